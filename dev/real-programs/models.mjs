@@ -18,7 +18,7 @@ const EXAMPLES = ['embed-texts', 'pdf-text', 'resize-photos'];
  */
 export async function installExamples(harness) {
   /** @type {Record<string, string>} */
-  const dependencies = { '@jspm/core': '2.1.0' };
+  const dependencies = { '@jspm/core': '2.1.0', 'node-inspect-extracted': '3.3.4' };
   for (const name of [...EXAMPLES, 'pictures']) fs.cpSync(path.join(ROOT, 'examples', name), harness.path(name), { recursive: true });
   for (const name of EXAMPLES) Object.assign(dependencies, JSON.parse(String(harness.read(`${name}/package.json`))).dependencies);
   const packages = Object.entries(dependencies).map(([name, version]) => `${name}@${version}`);

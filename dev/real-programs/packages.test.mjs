@@ -23,8 +23,12 @@ async function assertSameAsNode(code, items) {
 
 before(async () => {
   await harness.npmInstall('esbuild@0.28.2', 'tiktoken@1.0.22', 'xml2js@0.6.2');
-  await exec('npm', 'pack', '@jspm/core@2.1.0');
-  mirror = await startMirror({ '/@jspm/core/-/core-2.1.0.tgz': harness.path('jspm-core-2.1.0.tgz') });
+  write('same.mjs', 'export const same = (value) => value;');
+  await exec('npm', 'pack', '@jspm/core@2.1.0', 'node-inspect-extracted@3.3.4');
+  mirror = await startMirror({
+    '/@jspm/core/-/core-2.1.0.tgz': harness.path('jspm-core-2.1.0.tgz'),
+    '/node-inspect-extracted/-/node-inspect-extracted-3.3.4.tgz': harness.path('node-inspect-extracted-3.3.4.tgz'),
+  });
   Object.assign(harness.env, { npm_config_registry: mirror.url, XDG_CACHE_HOME: harness.path('.cache'), TZ: 'Asia/Kathmandu' });
   await harness.connect();
 });
@@ -58,6 +62,36 @@ test("pure built-in modules give Node's results in shard after shard", () => ass
     await xml2js.parseStringPromise(line), inspect({ a: [1] }), format('%d', 2), path.parse('/a/b.c'),
     await Readable.from([line]).toArray(), String(gunzipSync(await promisify(gzip)(Buffer.from(line)))),
   ];`, Array.from({ length: 8 }, (_, id) => `<order id="${id}"/>`)));
+
+test('built-in modules take typed arrays, and format values as Node does', () => assertSameAsNode(`
+  import querystring from 'node:querystring';
+  import { StringDecoder } from 'node:string_decoder';
+  import { format, inspect, promisify } from 'node:util';
+  import zlib from 'node:zlib';
+  export default async (text) => {
+    const bytes = new TextEncoder().encode('.' + text).subarray(1);
+    const packed = new Uint8Array(zlib.gzipSync(bytes, { level: zlib.constants.Z_BEST_SPEED }));
+    const decoder = new StringDecoder();
+    return [
+      String(zlib.gunzipSync(packed)), String(await promisify(zlib.unzip)(packed.buffer)),
+      decoder.write(bytes.subarray(0, 2)), decoder.end(new DataView(bytes.buffer, 3)),
+      format('%i %f %s %o', 1.5, '2.5', 3n, [1]), inspect(new Map([[text, new Set([bytes])]])), inspect(Buffer.from(text)),
+      querystring.escape(text), querystring.unescape('%C3%A9+a&b=%zz%ff'),
+    ];
+  };`, ['hé ?>']));
+
+test('Buffer is a global, and has base64url', () => assertSameAsNode(`
+  import { same } from './same.mjs';
+  export default (text) => {
+    const encoded = Buffer.from(same(text)).toString('base64url');
+    return [encoded, String(Buffer.from(encoded, 'base64url')), Buffer.byteLength(encoded, 'base64url')];
+  };`, ['', '?', '???>>>é']));
+
+test('a package that probes for Buffer finds none in a program for browsers', async () => {
+  write('node_modules/probe/index.js', "export default typeof Buffer === 'undefined' ? 'none' : Buffer.name;");
+  write('probe.mjs', "import found from 'probe';\nexport default () => [found, ArrayBuffer.name];");
+  assert.deepEqual(JSON.parse((await cluster('run', 'probe.mjs')).stdout), ['none', 'ArrayBuffer']);
+});
 
 test("JavaScript has this machine's time zone", () => assertSameAsNode(
   'export default (time) => [new Date(time).toISOString(), new Date(2024, 2, 1).getTime()];', ['2024-07-01T00:30:00']));

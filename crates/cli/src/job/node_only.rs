@@ -114,7 +114,7 @@ mod tests {
         );
 
         let message = "fs.readFileSync is part of Node.js, and jobs run in browsers";
-        let stack = "unavailable@node:cluster-builtin.js\nread@node_modules/a/a.js";
+        let stack = "unavailable@node:node_builtin.js\nread@node_modules/a/a.js";
         let text = explained(message, Some(stack)).unwrap();
         assert!(text.contains("it uses `fs.readFileSync`"), "{text}");
     }

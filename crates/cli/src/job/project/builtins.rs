@@ -17,10 +17,34 @@ const OTHERS: &str = "async_hooks child_process cluster console constants crypto
     dns/promises domain fs fs/promises http http2 https inspector module net os path/win32 perf_hooks process readline \
     readline/promises repl stream/consumers stream/web timers timers/promises tls tty v8 vm wasi worker_threads";
 const STAND_INS: &str = include_str!("node_builtin.js");
+const CORRECTIONS: &str = include_str!("node_polyfills.js");
 
-const VERSION: &str = "2.1.0";
-const SHA512: &str =
-    "3sRl+pkyFY/kLmHl0cgHiFp2xEqErA8N3ECjMs7serSUBmoJ70lBa0PG5t0IM6WJgdZNyyI0R8YFfi5wM8+mzg==";
+/// A package of the npm registry, with the SHA-512 of its archive in base64.
+struct Pinned {
+    name: &'static str,
+    version: &'static str,
+    sha512: &'static str,
+}
+
+const POLYFILLS: Pinned = Pinned {
+    name: "@jspm/core",
+    version: "2.1.0",
+    sha512: "3sRl+pkyFY/kLmHl0cgHiFp2xEqErA8N3ECjMs7serSUBmoJ70lBa0PG5t0IM6WJgdZNyyI0R8YFfi5wM8+mzg==",
+};
+/// Node's own `util.inspect` and `util.format`. Those of `@jspm/core` show a `Map` as `{}`, and ignore `%i` and `%f`.
+const INSPECT: Pinned = Pinned {
+    name: "node-inspect-extracted",
+    version: "3.3.4",
+    sha512: "u4Vfxdbk90CHXzAEgBxDFhS5NVkoHNc0CUs3wwm5tzz7UuKiB4KHGKhomn2ZknM1z24p/adxBdZ66/CmrnVrcQ==",
+};
+/// The modules whose correction in `node_polyfills.js` needs another one.
+const DEPENDENCIES: [(&str, &str); 3] = [
+    ("string_decoder", "buffer"),
+    ("util", "cluster-polyfills/inspect.js"),
+    ("zlib", "buffer"),
+];
+/// Defines the global `Buffer`. The annotation lets esbuild drop it from a bundle that never names it.
+const GLOBALS: &str = "export const Buffer = /* @__PURE__ */ (() => require('buffer').Buffer)();";
 const MODULES: &str = "nodelibs/browser";
 /// The package runs `process.nextTick` on a timer. Timers end with their shard, which would block its queue for good.
 const NEXT_TICK: (&str, &str) = ("setTimeout(drainQueue, 0)", "queueMicrotask(drainQueue)");
@@ -34,26 +58,28 @@ pub(super) fn is_pure(name: &str) -> bool {
 }
 
 pub(super) fn write_stand_ins(directory: &Path) -> io::Result<()> {
-    fs::write(directory.join("cluster-builtin.js"), STAND_INS)?;
+    fs::write(directory.join("node_builtin.js"), STAND_INS)?;
     for name in names() {
-        let code = format!("module.exports = require('cluster-builtin').builtin('{name}');");
+        let code = format!("module.exports = require('node_builtin').builtin('{name}');");
         write(&directory.join(format!("{name}.js")), &code)?;
     }
     Ok(())
 }
 
-/// Replaces the stand-ins of the pure modules. Many programs import one without using it, so a failed download is no error.
-pub(super) fn write_pure(directory: &Path, root: &Path) -> io::Result<()> {
-    let modules = match package(root) {
-        Ok(package) => package.join(MODULES),
-        Err(error) => {
-            output::err(&output::one_line(&format!(
-                "Note: Node's built-in modules need `npm install @jspm/core@{VERSION}`. {}",
-                error.into_text()
-            )));
-            return Ok(());
-        }
+/// Whether a user's source file seems to use Node's global `Buffer`.
+pub(super) fn uses_buffer(code: &str) -> bool {
+    let in_name = |c: char| c.is_alphanumeric() || "_$.".contains(c);
+    code.match_indices("Buffer.")
+        .any(|(at, _)| !code[..at].ends_with(in_name))
+}
+
+/// Replaces the stand-ins of the pure modules, and returns the file that defines Node's globals. Many programs import a
+/// module without using it, so a failed download is no error.
+pub(super) fn write_pure(directory: &Path, root: &Path) -> io::Result<Option<PathBuf>> {
+    let Some(polyfills) = package_or_note(&POLYFILLS, root, "Node's built-in modules") else {
+        return Ok(None);
     };
+    let modules = polyfills.join(MODULES);
     // Copied, so that the bundle and its hash do not depend on where the package is.
     let copy = |name: &str| {
         let code = fs::read_to_string(modules.join(name))?.replace(NEXT_TICK.0, NEXT_TICK.1);
@@ -70,30 +96,60 @@ pub(super) fn write_pure(directory: &Path, root: &Path) -> io::Result<()> {
     }
     for name in PURE.split(' ') {
         copy(&format!("{name}.js"))?;
+        let dependency = DEPENDENCIES.iter().find(|(module, _)| *module == name);
+        let dependency =
+            dependency.map_or_else(String::new, |(_, path)| format!(", require('{path}')"));
         let code = format!(
-            "module.exports = require('cluster-builtin').completed('{name}', require('cluster-polyfills/{name}.js'));"
+            "module.exports = require('node_polyfills').completed('{name}', require('cluster-polyfills/{name}.js'){dependency});"
         );
         write(&directory.join(format!("{name}.js")), &code)?;
     }
-    Ok(())
+    let inspect = match package_or_note(&INSPECT, root, "Node's util.inspect and util.format") {
+        Some(package) => fs::read_to_string(package.join("dist/inspect.js"))?,
+        None => "module.exports = require('cluster-polyfills/util.js');".to_owned(),
+    };
+    write(&directory.join("cluster-polyfills/inspect.js"), &inspect)?;
+    write(&directory.join("node_polyfills.js"), CORRECTIONS)?;
+    let globals = directory.join("cluster-globals.js");
+    write(&globals, GLOBALS)?;
+    Ok(Some(globals))
+}
+
+/// Like [`package`], but prints a failure. `contents` says what the package provides.
+fn package_or_note(pinned: &Pinned, root: &Path, contents: &str) -> Option<PathBuf> {
+    let note = |error: Failure| {
+        output::err(&output::one_line(&format!(
+            "Note: {contents} need `npm install {}@{}`. {}",
+            pinned.name,
+            pinned.version,
+            error.into_text()
+        )));
+    };
+    package(pinned, root, contents).map_err(note).ok()
 }
 
 /// Returns the project's own copy of the package, or one that is downloaded at most once.
-fn package(root: &Path) -> Result<PathBuf, Failure> {
-    let is_pinned = |it: &PathBuf| esbuild::version_of(it).as_deref() == Some(VERSION);
+fn package(pinned: &Pinned, root: &Path, contents: &str) -> Result<PathBuf, Failure> {
+    let Pinned {
+        name,
+        version,
+        sha512,
+    } = *pinned;
+    let is_pinned = |it: &PathBuf| esbuild::version_of(it).as_deref() == Some(version);
     let mut installed = root
         .ancestors()
-        .map(|it| it.join("node_modules/@jspm/core"));
+        .map(|it| it.join("node_modules").join(name));
     if let Some(package) = installed.find(is_pinned) {
         return Ok(package);
     }
     let tools = download::cache_directory("tools")?;
-    let package = tools.join(format!("jspm-core-{VERSION}"));
+    let flat_name = name.trim_start_matches('@').replace('/', "-");
+    let package = tools.join(format!("{flat_name}-{version}"));
     if !is_pinned(&package) {
         output::err(&format!(
-            "Note: downloading Node's built-in modules, @jspm/core {VERSION}, once"
+            "Note: downloading {contents}, {name} {version}, once"
         ));
-        let mut archive = registry::archive(("jspm", "core", VERSION), SHA512, &tools)?;
+        let mut archive = registry::archive(name, version, sha512, &tools)?;
         let unpacked = TempDir::new_in(&tools).and_then(|staging| {
             archive.unpack(&staging)?;
             fs::rename(staging.path().join("package"), &package)

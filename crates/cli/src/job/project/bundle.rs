@@ -146,11 +146,22 @@ pub(super) fn run(
             .strip_prefix('/')?
             .strip_suffix(".js")
     });
-    if used.any(builtins::is_pure) {
-        builtins::write_pure(generated, root).map_err(unwritten)?;
-    }
+    // Packages for browsers only probe for `Buffer`, and must not find one unless the program is written for Node.
+    let own_files = metafile
+        .inputs
+        .keys()
+        .filter(|path| !path.contains("node_modules/") && !path.contains(&*random));
+    let mut own_code = own_files
+        .filter_map(|path| fs::read_to_string(root.join(path)).ok())
+        .chain(text.map(str::to_owned));
+    let globals =
+        match used.any(builtins::is_pure) || own_code.any(|code| builtins::uses_buffer(&code)) {
+            true => builtins::write_pure(generated, root).map_err(unwritten)?,
+            false => None,
+        };
     let wasm = metafile.wasm_of_packages(root);
     let mut options = Vec::from_iter(wasm.iter().map(|it| format!("--external:{}", it.specifier)));
+    options.extend(globals.map(|file| format!("--inject:{}", file.display())));
     let links = String::from_iter(wasm.iter().enumerate().map(|(id, it)| it.linker(id)));
     if !links.is_empty() {
         fs::write(&linker, links).map_err(unwritten)?;

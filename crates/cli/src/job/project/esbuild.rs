@@ -101,7 +101,8 @@ pub(super) fn version_of(package: &Path) -> Option<String> {
 }
 
 fn install(platform: &str, sha512: &str, directory: &Path, binary: &Path) -> Result<(), Failure> {
-    let mut archive = registry::archive(("esbuild", platform, VERSION), sha512, directory)?;
+    let package = format!("@esbuild/{platform}");
+    let mut archive = registry::archive(&package, VERSION, sha512, directory)?;
     let entry = (archive.entries().into_iter().flatten())
         .map_while(Result::ok)
         .find(|entry| entry.path().is_ok_and(|path| path.ends_with(BINARY)))

@@ -100,6 +100,8 @@ const WORKING = {
   worker_threads: () => ({ isMainThread: true, parentPort: null }),
 };
 
+export const workingMembers = (/** @type {string} */ module) => WORKING[module]?.();
+
 /** @param {string} module */
 export function builtin(module) {
   // The catch-all is the prototype, because that is what survives esbuild's conversion to an ES module.
@@ -111,17 +113,5 @@ export function builtin(module) {
       return unavailable(`${module}.${name}`);
     },
   });
-  return Object.setPrototypeOf(Object.assign(unavailable(module), WORKING[module]?.()), members);
-}
-
-/**
- * Returns the CommonJS form of a module of `@jspm/core`, with the helpers that it lacks.
- * @type {(module: string, exports: Record<string, any>) => object}
- */
-export function completed(module, { default: main = {}, ...named }) {
-  for (const [name, value] of Object.entries({ ...named, ...WORKING[module]?.() })) {
-    // `import.meta.url` is an https address in a job, which the package's function rejects.
-    if (main[name] === undefined || name === 'fileURLToPath') Reflect.set(main, name, value);
-  }
-  return main;
+  return Object.setPrototypeOf(Object.assign(unavailable(module), workingMembers(module)), members);
 }

@@ -13,14 +13,16 @@ use crate::terminal::failure::Failure;
 
 const VARIABLES: [&str; 2] = ["npm_config_registry", "NPM_CONFIG_REGISTRY"];
 
-/// Downloads the archive of `@SCOPE/NAME` by way of `directory`, and checks it against `sha512`, which is in base64.
+/// Downloads the archive of `package` by way of `directory`, and checks it against `sha512`, which is in base64.
 pub(super) fn archive(
-    (scope, name, version): (&str, &str, &str),
+    package: &str,
+    version: &str,
     sha512: &str,
     directory: &Path,
 ) -> Result<tar::Archive<GzDecoder<Cursor<Vec<u8>>>>, Failure> {
     let registry = download::base_url(&VARIABLES, "https://registry.npmjs.org")?;
-    let url = format!("{registry}/@{scope}/{name}/-/{name}-{version}.tgz");
+    let name = package.rsplit('/').next().unwrap_or(package);
+    let url = format!("{registry}/{package}/-/{name}-{version}.tgz");
     let unusable =
         |reason: &dyn std::fmt::Display| Failure::message(format!("Cannot use {url}: {reason}"));
     let file = download::get(&url, directory)?;

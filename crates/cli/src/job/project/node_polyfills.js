@@ -1,0 +1,87 @@
+// @ts-check
+// Corrections to the modules of `@jspm/core`, which behave like early versions of Node.
+
+import { workingMembers } from './node_builtin.js';
+
+/** @typedef {Record<string, any>} Module */
+
+/**
+ * Views any kind of binary data as a `Buffer`. Other values stay as they are.
+ * @type {(buffer: Module, data: unknown) => unknown}
+ */
+function asBuffer({ Buffer }, data) {
+  if (ArrayBuffer.isView(data)) return Buffer.from(data.buffer, data.byteOffset, data.byteLength);
+  return data instanceof ArrayBuffer ? Buffer.from(data) : data;
+}
+
+/**
+ * Lets the named functions of `object` take any binary data as their first argument.
+ * @type {(object: Module, names: string[], buffer: Module) => void}
+ */
+function acceptBytes(object, names, buffer) {
+  for (const name of names) {
+    object[name] = new Proxy(object[name], {
+      apply: (original, self, [data, ...rest]) => Reflect.apply(original, self, [asBuffer(buffer, data), ...rest]),
+    });
+  }
+}
+
+const isBase64Url = (/** @type {unknown} */ encoding) => typeof encoding === 'string' && encoding.toLowerCase() === 'base64url';
+
+/**
+ * Adds the encoding `base64url`. The package's `base64` already reads both alphabets.
+ * @param {Module} buffer
+ */
+function addBase64Url({ Buffer }) {
+  const { isEncoding, byteLength, prototype } = Buffer;
+  const { toString, write } = prototype;
+  const known = (/** @type {unknown} */ encoding) => (isBase64Url(encoding) ? 'base64' : encoding);
+  Object.assign(Buffer, {
+    isEncoding: (/** @type {unknown} */ encoding) => isEncoding(known(encoding)),
+    byteLength: (/** @type {unknown} */ data, /** @type {unknown} */ encoding) => byteLength(data, known(encoding)),
+  });
+  // `Buffer.from` decodes with `write`, into a buffer that it sizes as for UTF-8 and then shortens.
+  prototype.write = function (/** @type {string} */ text, /** @type {unknown[]} */ ...rest) {
+    return write.call(this, text, ...rest.map(known));
+  };
+  prototype.toString = function (/** @type {unknown[]} */ ...given) {
+    const text = toString.apply(this, given.map(known));
+    return isBase64Url(given[0]) ? text.replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/, '') : text;
+  };
+}
+
+/**
+ * Like Node's `querystring.unescape`, leaves malformed escapes in place.
+ * @param {string} text
+ */
+const unescapeQuery = (text) => new URLSearchParams(`=${String(text).replace(/[+&]/g, encodeURIComponent)}`).get('');
+
+/**
+ * The correction of each module. Its second argument is the dependency that `builtins.rs` lists for the module.
+ * @type {Record<string, (module: Module, dependency: Module) => unknown>}
+ */
+const CORRECTIONS = {
+  buffer: addBase64Url,
+  querystring: (querystring) => Object.assign(querystring, { escape: encodeURIComponent, unescape: unescapeQuery }),
+  string_decoder: ({ StringDecoder }, buffer) => acceptBytes(StringDecoder.prototype, ['write', 'end'], buffer),
+  util: (util, { format, formatWithOptions, inspect, stripVTControlCharacters }) =>
+    Object.assign(util, { format, formatWithOptions, inspect, stripVTControlCharacters }),
+  zlib(zlib, buffer) {
+    const names = Object.keys(zlib);
+    acceptBytes(zlib, names.filter((name) => /^(?:deflate|inflate|gzip|gunzip|unzip)/.test(name)), buffer);
+    zlib.constants = Object.fromEntries(names.filter((name) => name.startsWith('Z_')).map((name) => [name, zlib[name]]));
+  },
+};
+
+/**
+ * Returns the CommonJS form of a module of `@jspm/core`, corrected, and with the helpers that it lacks.
+ * @type {(name: string, exports: Module, dependency: Module) => object}
+ */
+export function completed(name, { default: main = {}, ...named }, dependency) {
+  for (const [member, value] of Object.entries({ ...named, ...workingMembers(name) })) {
+    // `import.meta.url` is an https address in a job, which the package's function rejects.
+    if (main[member] === undefined || member === 'fileURLToPath') Reflect.set(main, member, value);
+  }
+  CORRECTIONS[name]?.(main, dependency);
+  return main;
+}
