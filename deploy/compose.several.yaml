@@ -55,22 +55,14 @@ services:
       interval: 2s
 
   caddy:
-    image: caddy:2.10-alpine
+    image: caddy:2-alpine
     restart: unless-stopped
     depends_on: [server-1, server-2, server-3]
     ports: ["80:80", "443:443", "443:443/udp"]
-    command:
-      - caddy
-      - reverse-proxy
-      - --from
-      - ${DOMAIN:?set DOMAIN to the name under which this machine is reached}
-      - --to
-      - server-1:8080
-      - --to
-      - server-2:8080
-      - --to
-      - server-3:8080
+    environment:
+      DOMAIN: ${DOMAIN:?set DOMAIN to the name under which this machine is reached}
     volumes:
+      - ./Caddyfile.several:/etc/caddy/Caddyfile:ro
       - certificates:/data
     read_only: true
     tmpfs: [/config]

@@ -30,7 +30,7 @@ services:
     stop_grace_period: 6m
 
   caddy:
-    image: caddy:2.10-alpine
+    image: caddy:2-alpine
     restart: unless-stopped
     depends_on: [server]
     ports: ["80:80", "443:443", "443:443/udp"]
