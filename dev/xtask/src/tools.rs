@@ -177,6 +177,12 @@ pub(crate) fn ensure_faketime() -> Result<bool> {
     Ok(is_installed("faketime") || (install("faketime")? && is_installed("faketime")))
 }
 
+/// Installs JavaScriptCore's shell if it is missing and we can. Returns whether it is available.
+pub(crate) fn ensure_jsc() -> Result<bool> {
+    let is_there = || succeeds("jsc", "--help");
+    Ok(is_there() || (install("libjavascriptcoregtk-4.0-bin")? && is_there()))
+}
+
 /// Installs Pebble, a test ACME CA, if it is missing and we can. Returns whether it is available.
 pub(crate) fn ensure_pebble() -> Result<bool> {
     let is_there = || succeeds("pebble", "-h") && succeeds("pebble-challtestsrv", "-h");

@@ -62,6 +62,18 @@ mod scientific {
     }
 }
 
+mod javascriptcore {
+    use super::*;
+
+    #[test]
+    fn time_zone_tests_pass() -> Result<()> {
+        let mut npm = Command::new("npm");
+        npm.args(["run", "test:jsc"])
+            .current_dir(artifacts::root().join("worker-wasm"));
+        pass(npm, "# SKIP")
+    }
+}
+
 mod slow {
     use super::*;
 

@@ -18,6 +18,8 @@ pub(super) enum Need {
     Postgres,
     Pebble,
     Faketime,
+    /// `jsc`, the shell of Safari's JavaScript engine.
+    JavaScriptCore,
     Valgrind,
     Systemd,
     /// The oldest and the newest Python that the client supports.
@@ -58,6 +60,7 @@ impl Need {
             }
             Self::Pebble => installed(tools::ensure_pebble()?, "pebble"),
             Self::Faketime => installed(tools::ensure_faketime()?, "faketime"),
+            Self::JavaScriptCore => installed(tools::ensure_jsc()?, "jsc, of JavaScriptCore"),
             Self::Valgrind => installed(tools::ensure_valgrind()?, "valgrind"),
             Self::Systemd => installed(tools::ensure_systemd_analyze()?, "systemd"),
             Self::Interpreters => PYTHON_VERSIONS.into_iter().try_for_each(interpreter),

@@ -35,6 +35,7 @@ const ROWS: &[Row] = {
         (&["*::postgres", "store::migration::tests", "e2e::nodes"], Extended, &[Postgres]),
         (&["*::firefox", "e2e::browser"], Extended, &[Firefox]),
         (&["*::scientific", "e2e::python_packages"], Extended, &[Wheels]),
+        (&["*::javascriptcore"], Extended, &[JavaScriptCore]),
         (&["*::root", "e2e::low_disk"], Extended, &[Root]),
         (&["server::https::acme", "e2e::https"], Extended, &[Pebble]),
         (&["server::https::acme", "server::clocks", "server::released", "server::stalls"], Extended, &[Faketime]),
