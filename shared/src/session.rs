@@ -375,12 +375,17 @@ impl Session {
         self.batches.resend_finished();
     }
 
-    /// Makes `token` the credential for later reconnects.
+    /// Makes `token` the credential for later reconnects. The invite that has earned it becomes the fallback.
     fn keep_token(&mut self, token: String) {
-        self.config.credential = Credential::Session {
+        let session = Credential::Session {
             token,
             resume: true,
         };
+        if let invite @ Credential::Invite(_) =
+            std::mem::replace(&mut self.config.credential, session)
+        {
+            self.config.fallback = Some(invite);
+        }
     }
 
     fn send_tickets(&mut self, unknown: &[Nonce]) {
@@ -395,10 +400,17 @@ impl Session {
 
     fn dismissed(&mut self, now: Reading, reason: ByeReason, retry_after_ms: Option<u32>) {
         let has_token = matches!(self.config.credential, Credential::Session { .. });
-        match (reason, &self.config.invite) {
-            (ByeReason::SessionUnknown, Some(invite)) if has_token => {
-                self.config.credential = Credential::Invite(invite.clone());
+        match (reason, &mut self.config.fallback) {
+            (ByeReason::SessionUnknown, Some(invite @ Credential::Invite(_))) if has_token => {
+                self.config.credential = invite.clone();
                 self.abandon_everything();
+                self.link.retry_at(now.mono);
+            }
+            (ByeReason::Unauthorized(_), Some(token @ Credential::Session { .. }))
+                if !has_token =>
+            {
+                self.config.credential = token.clone();
+                self.config.fallback = None;
                 self.link.retry_at(now.mono);
             }
             (reason, _) => {

@@ -61,8 +61,8 @@ pub(crate) struct JoinRequest {
     /// Proves ownership of the worker id.
     pub(crate) secret: WorkerSecret,
     pub(crate) credential: Credential,
-    /// The fallback if the server no longer accepts the session in `credential`.
-    pub(crate) invite: Option<String>,
+    /// The credential to try if the server rejects the first.
+    pub(crate) fallback: Option<Credential>,
     /// The signing key: SPKI DER in standard base64.
     pub(crate) signing_key: String,
     pub(crate) socket_url: String,

@@ -170,7 +170,7 @@ impl NativeWorker {
             worker: options.name.parse()?,
             secret: WorkerSecret::from_bytes(random()),
             credential: Credential::Invite(options.invite.clone()),
-            invite: Some(options.invite.clone()),
+            fallback: Some(Credential::Invite(options.invite.clone())),
             slots: options.slots,
             device: DeviceFacts {
                 secure_context: true,

@@ -44,7 +44,7 @@ impl Tab {
             worker: "worker-1".parse().unwrap(),
             secret: WorkerSecret::from_bytes([7; 16]),
             credential,
-            invite: Some("invite".into()),
+            fallback: Some(Credential::Invite("invite".into())),
             slots: 2,
             device: DeviceFacts::default(),
             arithmetic: 0,
@@ -523,6 +523,33 @@ fn invalid_session_token_falls_back_to_invite() {
     tab.frame(&bye);
     let dismissed = LinkStatus::Stopped(StopReason::Dismissed(ByeReason::SessionUnknown));
     assert_eq!(tab.status().link, dismissed, "the invite was tried too");
+}
+
+#[test]
+fn rejected_invite_falls_back_to_session_token_once() {
+    let token = Credential::Session {
+        token: "old".into(),
+        resume: false,
+    };
+    let mut tab = Tab::new();
+    tab.session.config.fallback = Some(token.clone());
+    let bye = |reason| ToWorker::Bye {
+        reason,
+        retry_after_ms: None,
+    };
+    tab.input(Input::Opened);
+    tab.frame(&bye(ByeReason::Unauthorized("used_up".into())));
+    tab.input(Input::Closed);
+    tab.input(Input::Tick);
+    tab.sent.clear();
+    tab.input(Input::Opened);
+    let Some(ToServer::Hello(hello)) = tab.sent.first() else {
+        panic!("hello comes first")
+    };
+    assert_eq!(hello.credential, token);
+    tab.frame(&bye(ByeReason::SessionUnknown));
+    let dismissed = LinkStatus::Stopped(StopReason::Dismissed(ByeReason::SessionUnknown));
+    assert_eq!(tab.status().link, dismissed);
 }
 
 #[test]

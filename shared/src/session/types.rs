@@ -28,8 +28,8 @@ pub struct SessionConfig {
     pub secret: WorkerSecret,
     /// The credential to try first.
     pub credential: Credential,
-    /// The fallback for an invalid session token.
-    pub invite: Option<String>,
+    /// The invite to try if a session token is rejected, or the token to try if a new invite is.
+    pub fallback: Option<Credential>,
     /// Shards that can run concurrently, at least 1.
     pub slots: u16,
     /// Self-reported device properties.

@@ -10,8 +10,7 @@ mod runtime;
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use shared::ids::JobId;
-use shared::wire::Credential;
+use shared::ids::{JobId, Nonce};
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::spawn_local;
 use web_sys::{Document, EventTarget, MessagePort, PageTransitionEvent, Window, Worker};
@@ -23,7 +22,7 @@ use super::{address, device, form};
 use crate::memory::MemoryBudget;
 use crate::messages::{FromRuntime, ToRuntime};
 use crate::page::blocked::BlockedReason;
-use crate::page::persisted::PersistedState;
+use crate::page::persisted::{MEMORY_CEILING, PersistedState};
 use crate::page::storage::BrowserStorage;
 use crate::page::wake_lock::{ScreenLock, WebLock};
 use crate::settings::Settings;
@@ -40,6 +39,8 @@ enum HostEvent {
     RetryConfig,
     Battery(Option<JsValue>),
     DeviceChanged,
+    /// Another tab has changed the device's memory ceiling.
+    CeilingChanged,
     StartPressed,
     LeavePressed,
     /// Pause for this many minutes; 0 pauses until resumed.
@@ -109,6 +110,10 @@ struct Host {
     battery: Option<JsValue>,
     settings: Settings,
     memory: MemoryBudget,
+    /// The memory ceiling that applies if the page or its sandbox dies now, in MB.
+    crash_ceiling_mb: Option<u32>,
+    /// Distinguishes this page from its reloads and duplicates.
+    page_id: Nonce,
     /// The slots that this device allowed when the page opened, before the battery level was known.
     slots: u16,
     screen_lock: ScreenLock,
@@ -133,6 +138,8 @@ impl Host {
             persisted: PersistedState::new(tab, device),
             settings: Settings::default(),
             memory: MemoryBudget::default(),
+            crash_ceiling_mb: None,
+            page_id: Nonce::from_bytes(random16(&window)),
             slots: 1,
             screen_lock: ScreenLock::default(),
             web_lock: WebLock::default(),
@@ -156,7 +163,10 @@ impl Host {
             self.persisted.save_invite(invite);
         }
         let credential = self.credential();
-        let is_returning = matches!(credential, Some(Credential::Session { .. }));
+        let is_returning = self
+            .persisted
+            .token(&self.persisted.worker(&self.random16()))
+            .is_some();
         let body = self.document.body();
         let dead_link = body.and_then(|body| body.get_attribute(DEAD_LINK));
         self.dead_link = dead_link.filter(|reason| !reason.is_empty());
@@ -170,7 +180,8 @@ impl Host {
         self.show_origin();
         self.show_settings();
         self.show_name();
-        self.learn_from_crash();
+        self.learn_from_page_crash();
+        self.watch_ceiling();
         self.listen_to_buttons();
         self.listen_to_lifecycle();
         self.fetch_config();
@@ -195,7 +206,12 @@ impl Host {
                 self.battery = battery;
                 self.watch_device();
             }
+            HostEvent::CeilingChanged => {
+                self.persisted.retract_crash(self.page_id);
+                self.update_offer();
+            }
             HostEvent::DeviceChanged => {
+                self.prepare_for_crash(self.crash_ceiling_mb);
                 self.state.apply(Event::Hidden(self.facts().is_hidden()));
                 self.notify(&ToRuntime::Device(self.facts()));
                 self.keep_awake();
@@ -229,11 +245,11 @@ impl Host {
             HostEvent::Entry(body) => self.on_entry_response(body.as_deref()),
             HostEvent::Closing => {
                 self.is_working = false;
-                self.persisted.prepare_for_crash(None);
+                self.prepare_for_crash(None);
                 self.notify(&ToRuntime::Leave);
             }
             HostEvent::Frozen(is_frozen) => {
-                self.persisted.prepare_for_crash(None);
+                self.prepare_for_crash(None);
                 self.notify(&ToRuntime::Frozen(is_frozen));
                 self.state.apply(Event::Frozen(is_frozen));
             }
@@ -255,15 +271,7 @@ impl Host {
     }
 
     fn random16(&self) -> [u8; 16] {
-        let mut bytes = [0; 16];
-        let crypto = self
-            .window
-            .crypto()
-            .expect_throw("pages have random numbers");
-        crypto
-            .get_random_values_with_u8_array(&mut bytes)
-            .expect_throw("sixteen bytes are within the browser's limit");
-        bytes
+        random16(&self.window)
     }
 
     /// Shows the page's origin, the one thing about the server that a page cannot fake.
@@ -303,6 +311,20 @@ impl Host {
         changed.forget();
     }
 
+    fn watch_ceiling(&self) {
+        let emit = Rc::clone(&self.emit);
+        let changed = Closure::<dyn FnMut(JsValue)>::new(move |event: JsValue| {
+            if device::property(&event, "key").is_some_and(|key| key == MEMORY_CEILING) {
+                emit(HostEvent::CeilingChanged);
+            }
+        });
+        self.window
+            .add_event_listener_with_callback("storage", changed.as_ref().unchecked_ref())
+            .expect_throw("pages can be listened to");
+        // The listener lives as long as the page.
+        changed.forget();
+    }
+
     fn ask_battery(&self) {
         let window = self.window.clone();
         let emit = Rc::clone(&self.emit);
@@ -320,4 +342,13 @@ impl Host {
         // The listener lives as long as the page.
         changed.forget();
     }
+}
+
+fn random16(window: &Window) -> [u8; 16] {
+    let mut bytes = [0; 16];
+    let crypto = window.crypto().expect_throw("pages have random numbers");
+    crypto
+        .get_random_values_with_u8_array(&mut bytes)
+        .expect_throw("sixteen bytes are within the browser's limit");
+    bytes
 }

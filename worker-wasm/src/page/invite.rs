@@ -21,15 +21,35 @@ pub(super) fn group(invite: &str) -> Option<String> {
     claims(invite)?.group
 }
 
+/// Whether a device with the session `token` should join with `invite` instead: the token stems from another invite,
+/// which may be about to be revoked. A public invite never replaces a group's token.
+pub(super) fn replaces(invite: &str, token: &str) -> bool {
+    let Some(Claims {
+        jti: Some(id),
+        group,
+        ..
+    }) = claims(invite)
+    else {
+        return false;
+    };
+    // The layout of a token's claims is the server's business. They contain the id of its invite as text.
+    let has_id = payload(token).is_some_and(|bytes| String::from_utf8_lossy(&bytes).contains(&id));
+    !has_id && (group.is_some() || shared::group::of_token(token).is_none())
+}
+
 #[derive(serde::Deserialize)]
 struct Claims {
+    jti: Option<String>,
     kid: Option<String>,
     group: Option<String>,
 }
 
 fn claims(invite: &str) -> Option<Claims> {
-    let payload = URL_SAFE_NO_PAD.decode(invite.split('.').nth(1)?).ok()?;
-    serde_json::from_slice(&payload).ok()
+    serde_json::from_slice(&payload(invite)?).ok()
+}
+
+fn payload(token: &str) -> Option<Vec<u8>> {
+    URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()
 }
 
 #[cfg(test)]

@@ -16,12 +16,16 @@ const SECRET: &str = "cluster_worker_secret";
 const TOKEN: &str = "cluster_session_token";
 const SIGNING_KEY: &str = "cluster_signing_key";
 const INVITE: &str = "cluster_worker_invite";
+/// The invite again, from when it is opened until the server has accepted or rejected it.
+const UNTRIED_INVITE: &str = "cluster_untried_invite";
 const SETTINGS: &str = "cluster_worker_settings";
 const TRAFFIC: &str = "cluster_worker_traffic";
 const PAUSE: &str = "cluster_worker_pause";
 const DEVICE_NAME: &str = "cluster_device_name";
-const MEMORY_CEILING: &str = "cluster_memory_ceiling";
+pub(super) const MEMORY_CEILING: &str = "cluster_memory_ceiling";
 const CRASH_CEILING: &str = "cluster_crash_ceiling";
+/// The id of the page that last seemed to have crashed, and the memory ceiling from before that.
+const LAST_CRASH: &str = "cluster_last_crash";
 
 /// Days for which a crash lowers the memory. Its cause may have been one job, or another program.
 const CEILING_DAYS: u32 = 7;
@@ -48,6 +52,7 @@ impl<S: KeyValueStore> PersistedState<S> {
     /// Stores the invite for this tab, and clears the tab's trusted signing key.
     pub(super) fn save_invite(&self, invite: &str) {
         self.tab.set(INVITE, invite);
+        self.tab.set(UNTRIED_INVITE, invite);
         self.tab.set(SIGNING_KEY, "");
     }
 
@@ -90,21 +95,39 @@ impl<S: KeyValueStore> PersistedState<S> {
         self.device.set(DEVICE_NAME, name.as_str());
     }
 
-    /// Stores the memory ceiling in MB that applies if this tab crashes, since it cannot do so afterwards.
-    pub(super) fn prepare_for_crash(&self, ceiling_mb: Option<u32>) {
-        let text = ceiling_mb.map_or_else(String::new, |it| it.to_string());
+    /// Stores the memory ceiling in MB that applies if `page` crashes, since it cannot do so afterwards.
+    pub(super) fn prepare_for_crash(&self, page: Nonce, ceiling_mb: Option<u32>) {
+        let text = ceiling_mb.map_or_else(String::new, |ceiling| format!("{ceiling} {page}"));
         if self.tab.get(CRASH_CEILING).unwrap_or_default() != text {
             self.tab.set(CRASH_CEILING, &text);
         }
     }
 
-    /// Makes the prepared ceiling, if any, that of the device.
-    pub(super) fn note_crash(&self, day: u32) {
-        if let Some(ceiling_mb) = self.tab.get(CRASH_CEILING).filter(|it| !it.is_empty()) {
-            self.device
-                .set(MEMORY_CEILING, &format!("{day} {ceiling_mb}"));
-            self.prepare_for_crash(None);
+    /// Applies the ceiling that an earlier page of this tab has prepared, if any. A duplicated tab inherits it from a
+    /// page that is still running, so that page can [retract](Self::retract_crash) it.
+    pub(super) fn note_page_crash(&self, day: u32) {
+        let prepared = self.tab.get(CRASH_CEILING).unwrap_or_default();
+        let (ceiling_mb, page) = prepared.split_once(' ').unwrap_or((&prepared, ""));
+        if let Ok(ceiling_mb) = ceiling_mb.parse() {
+            let previous = self.device.get(MEMORY_CEILING).unwrap_or_default();
+            self.device.set(LAST_CRASH, &format!("{page} {previous}"));
+            self.lower_memory_ceiling(day, ceiling_mb);
+            self.tab.set(CRASH_CEILING, "");
         }
+    }
+
+    /// Restores the previous ceiling if another tab has taken `page`, which is running, for crashed.
+    pub(super) fn retract_crash(&self, page: Nonce) {
+        let last_crash = self.device.get(LAST_CRASH).unwrap_or_default();
+        if let Some(previous) = last_crash.strip_prefix(&format!("{page} ")) {
+            self.device.set(LAST_CRASH, "");
+            self.device.set(MEMORY_CEILING, previous);
+        }
+    }
+
+    pub(super) fn lower_memory_ceiling(&self, day: u32, ceiling_mb: u32) {
+        self.device
+            .set(MEMORY_CEILING, &format!("{day} {ceiling_mb}"));
     }
 
     pub(super) fn memory_ceiling(&self, day: u32) -> Option<u32> {
@@ -170,31 +193,51 @@ impl<S: KeyValueStore> PersistedState<S> {
         WorkerSecret::from_bytes(*bytes.as_bytes())
     }
 
-    /// Returns the stored session token of `worker`, or else the invite. An invite to a group that the token does not
-    /// grant comes first, or a volunteer could never be added to one.
-    pub(super) fn credential(&self, worker: &WorkerId) -> Option<Credential> {
+    /// Returns the stored session token of `worker`, unless the invite is to a group that the token does not grant.
+    /// Otherwise a volunteer could never be added to one.
+    pub(super) fn token(&self, worker: &WorkerId) -> Option<String> {
         let is_own = |store: &S| store.get(WORKER).as_deref() == Some(worker.as_str());
         let token_in = |store: &S| store.get(TOKEN).filter(|_| is_own(store));
-        let invited_to = self.invite().and_then(|it| invite::group(&it));
+        let invited_to = self.invite().and_then(|invite| invite::group(&invite));
         let suffices = |token: &String| {
             invited_to
                 .as_deref()
-                .is_none_or(|it| shared::group::of_token(token) == Some(it))
+                .is_none_or(|group| shared::group::of_token(token) == Some(group))
         };
-        match token_in(&self.tab)
+        token_in(&self.tab)
             .or_else(|| token_in(&self.device))
             .filter(suffices)
-        {
-            Some(token) => Some(Credential::Session {
-                token,
-                resume: false,
-            }),
-            None => self.invite().map(Credential::Invite),
+    }
+
+    /// Returns the credential to try first: a new invite, or else the session token.
+    pub(super) fn credential(&self, worker: &WorkerId) -> Option<Credential> {
+        match self.token(worker) {
+            Some(token) if !self.has_new_invite_for(&token) => Some(session(token)),
+            Some(_) | None => self.invite().map(Credential::Invite),
         }
     }
 
+    /// Returns the credential to try if the server rejects the other one.
+    pub(super) fn fallback(&self, worker: &WorkerId) -> Option<Credential> {
+        match self.token(worker) {
+            Some(token) if self.has_new_invite_for(&token) => Some(session(token)),
+            Some(_) | None => self.invite().map(Credential::Invite),
+        }
+    }
+
+    /// Records that the invite was used or rejected, so that a session token comes first from now on.
+    pub(super) fn mark_invite_tried(&self) {
+        self.tab.set(UNTRIED_INVITE, "");
+    }
+
+    fn has_new_invite_for(&self, token: &str) -> bool {
+        let invite = self.tab.get(UNTRIED_INVITE).unwrap_or_default();
+        invite::replaces(&invite, token)
+    }
+
     /// Stores the id and session token for this tab, and for the device unless that has a session under another id.
-    /// A session in a group replaces one without, so that new tabs are in the group too.
+    /// A session in a group replaces one without, and one of a new invite replaces that of the old, so that new tabs
+    /// get them too.
     pub(super) fn joined(&self, worker: &WorkerId, token: &str) {
         let keep = |store: &S| {
             store.set(WORKER, worker.as_str());
@@ -203,14 +246,21 @@ impl<S: KeyValueStore> PersistedState<S> {
         keep(&self.tab);
         let is_same = self.device.get(WORKER).as_deref() == Some(worker.as_str());
         let is_member = |token: &str| shared::group::of_token(token).is_some();
-        if is_same
-            || self
-                .device
-                .get(TOKEN)
-                .is_none_or(|kept| is_member(token) && !is_member(&kept))
-        {
+        let is_outdated = |kept: String| {
+            (is_member(token) && !is_member(&kept))
+                || (self.has_new_invite_for(&kept) && !self.has_new_invite_for(token))
+        };
+        if is_same || self.device.get(TOKEN).is_none_or(is_outdated) {
             keep(&self.device);
         }
+        self.mark_invite_tried();
+    }
+}
+
+const fn session(token: String) -> Credential {
+    Credential::Session {
+        token,
+        resume: false,
     }
 }
 
@@ -226,6 +276,8 @@ fn fresh_name(random: &[u8; 16]) -> WorkerId {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use base64::Engine;
+    use base64::engine::general_purpose::URL_SAFE_NO_PAD;
     use std::cell::RefCell;
     use std::collections::BTreeMap;
     use std::rc::Rc;
@@ -248,10 +300,68 @@ mod tests {
     }
 
     fn session(token: &str) -> Option<Credential> {
-        Some(Credential::Session {
-            token: token.into(),
-            resume: false,
-        })
+        Some(super::session(token.into()))
+    }
+
+    /// Returns an invite with this id, and a session token that stems from it.
+    fn invite_and_token(id: &str, group: Option<&str>) -> (String, String) {
+        let claims = serde_json::json!({"jti": id, "group": group}).to_string();
+        let suffix = group.map_or_else(String::new, |group| format!(".{group}"));
+        (
+            format!("v1.{}.mac", URL_SAFE_NO_PAD.encode(claims)),
+            format!(
+                "s1.{}.mac{suffix}",
+                URL_SAFE_NO_PAD.encode(format!("worker {id} expiry"))
+            ),
+        )
+    }
+
+    #[test]
+    fn new_invite_comes_before_the_token_until_it_is_tried() {
+        for group in [None, Some("lab")] {
+            let [(old, old_token), (new, _)] = ["old", "new"].map(|id| invite_and_token(id, group));
+            let tab = tab_of(&Memory::default());
+            let worker = tab.worker(&[1; 16]);
+            tab.joined(&worker, &old_token);
+            tab.save_invite(&old);
+            assert_eq!(tab.credential(&worker), session(&old_token));
+            tab.save_invite(&new);
+            assert_eq!(
+                tab.credential(&worker),
+                Some(Credential::Invite(new.clone()))
+            );
+            assert_eq!(tab.fallback(&worker), session(&old_token));
+            tab.mark_invite_tried();
+            assert_eq!(tab.credential(&worker), session(&old_token));
+            assert_eq!(tab.fallback(&worker), Some(Credential::Invite(new)));
+        }
+    }
+
+    #[test]
+    fn public_invite_does_not_take_a_member_out_of_its_group() {
+        let (_, token) = invite_and_token("old", Some("lab"));
+        let tab = tab_of(&Memory::default());
+        let worker = tab.worker(&[1; 16]);
+        tab.joined(&worker, &token);
+        tab.save_invite(&invite_and_token("new", None).0);
+        assert_eq!(tab.credential(&worker), session(&token));
+    }
+
+    #[test]
+    fn new_invite_in_a_second_tab_replaces_the_token_of_the_device() {
+        let device = Memory::default();
+        let [(old, old_token), (new, new_token)] =
+            ["old", "new"].map(|id| invite_and_token(id, Some("lab")));
+        let [first, second]: [WorkerId; 2] =
+            ["worker-first", "worker-second"].map(|id| id.parse().unwrap());
+        let (first_tab, second_tab) = (tab_of(&device), tab_of(&device));
+        first_tab.save_invite(&old);
+        first_tab.joined(&first, &old_token);
+        second_tab.save_invite(&new);
+        second_tab.joined(&second, &new_token);
+        // The first tab's token is renewed.
+        first_tab.joined(&first, &old_token);
+        assert_eq!(tab_of(&device).credential(&second), session(&new_token));
     }
 
     #[test]
@@ -292,12 +402,26 @@ mod tests {
     fn crash_lowers_the_memory_of_all_tabs_for_a_week() {
         let device = Memory::default();
         let tab = tab_of(&device);
-        tab.prepare_for_crash(Some(900));
+        tab.prepare_for_crash(Nonce::from_bytes([1; 16]), Some(900));
         assert_eq!(tab.memory_ceiling(10), None);
-        tab.note_crash(10);
-        tab.note_crash(15);
+        tab.note_page_crash(10);
+        tab.note_page_crash(15);
         assert_eq!(tab_of(&device).memory_ceiling(17), Some(900));
         assert_eq!(tab_of(&device).memory_ceiling(18), None);
+    }
+
+    #[test]
+    fn running_page_retracts_the_crash_that_its_duplicate_has_noted() {
+        let device = Memory::default();
+        let [running, other] = [1, 2].map(|byte| Nonce::from_bytes([byte; 16]));
+        let duplicate = tab_of(&device);
+        duplicate.lower_memory_ceiling(9, 900);
+        duplicate.prepare_for_crash(running, Some(600));
+        duplicate.note_page_crash(10);
+        tab_of(&device).retract_crash(other);
+        assert_eq!(duplicate.memory_ceiling(10), Some(600));
+        tab_of(&device).retract_crash(running);
+        assert_eq!(duplicate.memory_ceiling(10), Some(900));
     }
 
     #[test]

@@ -74,7 +74,7 @@ impl Tab {
             worker: kept.worker.parse().unwrap(),
             secret: kept.secret.clone(),
             credential,
-            invite: Some("invite".into()),
+            fallback: Some(Credential::Invite("invite".into())),
             slots: u16::try_from(slots).unwrap(),
             device: DeviceFacts::default(),
             arithmetic: 0,

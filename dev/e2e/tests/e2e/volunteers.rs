@@ -229,6 +229,71 @@ async fn unused_cores_are_explained_and_a_crash_lowers_the_memory() -> Result<()
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn duplicated_or_hidden_page_does_not_count_as_crashed() -> Result<()> {
+    const MARKER: &str = "sessionStorage.cluster_crash_ceiling";
+    let cluster = Cluster::start().await?;
+    let tab = open_with(&cluster, "").await?;
+    let page = tab.page();
+    tab.start().await?;
+    set(page, "memory", "1000").await?;
+    run(
+        &cluster.api(),
+        &json!({"code": ENDLESS, "requires": {"memoryMb": 900}}),
+    )?;
+    page.wait_until(&format!("!!{MARKER}")).await?;
+
+    // The copy notes the crash while it opens, and the running page retracts that.
+    let marker = page.evaluate(MARKER).await?;
+    let copy = cluster.browser.open_beside(page, "about:blank").await?;
+    copy.run_before_load(&format!("if (window === top) {MARKER} = {marker}"))
+        .await?;
+    copy.goto(&format!("{}/worker", cluster.api().base()))
+        .await?;
+    copy.wait_until(&format!(
+        "{MARKER} === '' && localStorage.cluster_memory_ceiling === ''"
+    ))
+    .await?;
+
+    for (is_hidden, condition) in [(false, "!!"), (true, "!")] {
+        page.evaluate(&format!(
+            "Object.defineProperty(document, 'hidden', {{value: {is_hidden}, configurable: true}})
+                .dispatchEvent(new Event('visibilitychange'))"
+        ))
+        .await?;
+        page.wait_until(&format!("{condition}{MARKER}")).await?;
+    }
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn member_takes_a_new_invite_and_falls_back_from_an_invalid_one() -> Result<()> {
+    let cluster = Cluster::start().await?;
+    let api = cluster.api();
+    let invite = || -> Result<(String, String)> {
+        let url = text(&invite_to(&api, "lab")?, "inviteUrl")?.to_owned();
+        let id = text(&api.get("/api/invites")?.body["invites"][0], "jti")?.to_owned();
+        Ok((url, format!("/api/invites/{id}")))
+    };
+    let (old_url, old_path) = invite()?;
+    let tab = WorkerTab::join(&cluster.browser, &old_url).await?;
+    let visit = async |url: &str| {
+        tab.page().goto("about:blank").await?;
+        tab.page().goto(url).await?;
+        tab.wait_for_start().await?;
+        tab.start().await?;
+        shows_group(&tab, "lab").await
+    };
+    visit(&invite()?.0).await?;
+    api.delete(&old_path)?;
+    let (revoked_url, revoked_path) = invite()?;
+    api.delete(&revoked_path)?;
+    visit(&revoked_url).await?;
+    let job = submit(&api, json!({"requires": {"group": "lab"}}), 5)?;
+    assert_right(&api, &job).await?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn phone_without_storage_gets_its_language_and_the_offer_to_stay_on() -> Result<()> {
     let cluster = Cluster::start().await?;
     let phone = "Object.defineProperties(navigator, {languages: {value: ['nl', 'de-AT']}, userAgentData: {value: {mobile: true}}});

@@ -66,7 +66,7 @@ fn receive(frames: impl Iterator<Item = Vec<u8>>, keys: &KeyRing) {
         worker: "worker-golden".parse().expect("an id"),
         secret: WorkerSecret::from_bytes([7; 16]),
         credential: Credential::Invite("invite".into()),
-        invite: Some("invite".into()),
+        fallback: Some(Credential::Invite("invite".into())),
         slots: 2,
         device: DeviceFacts::default(),
         arithmetic: 0,

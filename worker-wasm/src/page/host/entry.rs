@@ -34,7 +34,7 @@ struct KeyConfig {
 }
 
 impl Host {
-    /// Returns the stored session token, or else the invite.
+    /// Returns the credential to try first.
     pub(super) fn credential(&self) -> Option<Credential> {
         let worker = self.persisted.worker(&self.random16());
         self.persisted.credential(&worker)
@@ -67,7 +67,7 @@ impl Host {
     }
 
     /// Blocks the page if the server rejects the credential, unless the worker is already working. If only the session
-    /// has ended, checks the stored invite instead.
+    /// has ended, checks the stored invite instead; if only a new invite is invalid, the session.
     pub(super) fn on_entry_response(&mut self, body: Option<&str>) {
         let entry: Option<WorkerEntry> = body.and_then(|json| serde_json::from_str(json).ok());
         let is_full = entry.as_ref().is_some_and(|entry| entry.is_full);
@@ -92,6 +92,11 @@ impl Host {
         // No invite lifts a ban.
         if entry.cause.as_deref() == Some(strings::BANNED) {
             return self.block_invite(strings::BANNED.into());
+        }
+        let worker = self.persisted.worker(&self.random16());
+        if let Some(Credential::Session { .. }) = self.persisted.fallback(&worker) {
+            self.persisted.mark_invite_tried();
+            return self.check_entry();
         }
         match self.persisted.invite() {
             Some(invite) if reason == strings::SESSION_OVER => self.check_entry_with(&invite),

@@ -2,6 +2,7 @@
 
 use js_sys::Date;
 use shared::caption::DeviceName;
+use wasm_bindgen::JsValue;
 
 use super::Host;
 use crate::memory::MemoryBudget;
@@ -44,9 +45,29 @@ impl Host {
                 .is_some_and(|it| it.has_attribute("data-unattended"))
     }
 
-    /// Lowers the memory if the tab or its sandbox has died while it used much.
-    pub(super) fn learn_from_crash(&mut self) {
-        self.persisted.note_crash(today());
+    /// Records the memory ceiling that a crash would justify now. A hidden page stores none for its successor, because
+    /// browsers discard hidden pages without any event, whatever memory they use.
+    pub(super) fn prepare_for_crash(&mut self, ceiling_mb: Option<u32>) {
+        self.crash_ceiling_mb = ceiling_mb;
+        let stored_mb = ceiling_mb.filter(|_| !self.document.hidden());
+        self.persisted.prepare_for_crash(self.page_id, stored_mb);
+    }
+
+    /// Lowers the memory if this tab's previous page has died while it used much.
+    pub(super) fn learn_from_page_crash(&mut self) {
+        if device::property(&self.document, "wasDiscarded") == Some(JsValue::TRUE) {
+            self.prepare_for_crash(None);
+        }
+        self.persisted.note_page_crash(today());
+        self.update_offer();
+    }
+
+    /// Lowers the memory if the sandbox has died while it used much.
+    pub(super) fn learn_from_sandbox_crash(&mut self) {
+        if let Some(ceiling_mb) = self.crash_ceiling_mb {
+            self.persisted.lower_memory_ceiling(today(), ceiling_mb);
+        }
+        self.prepare_for_crash(None);
         self.update_offer();
     }
 

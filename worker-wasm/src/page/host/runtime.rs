@@ -51,7 +51,7 @@ impl Host {
                 self.replace_frame();
             }
             FromRuntime::NeedFrame => {
-                self.learn_from_crash();
+                self.learn_from_sandbox_crash();
                 self.replace_frame();
             }
             FromRuntime::Joined {
@@ -67,7 +67,7 @@ impl Host {
             FromRuntime::Status(status) => {
                 self.count_traffic(status);
                 let ceiling_mb = self.memory.ceiling_after_crash(status.memory_mb);
-                self.persisted.prepare_for_crash(
+                self.prepare_for_crash(
                     ceiling_mb.filter(|_| self.is_working && status.running > 0),
                 );
                 self.note_wait(&status.link);
@@ -123,7 +123,7 @@ impl Host {
 
     /// Removes the sandbox frame and terminates the runtime.
     pub(super) fn end_work(&mut self) {
-        self.persisted.prepare_for_crash(None);
+        self.prepare_for_crash(None);
         self.is_working = false;
         self.keep_awake();
         self.frame.remove();
@@ -181,8 +181,8 @@ impl Host {
         Some(JoinRequest {
             secret: self.persisted.secret(self.random16()),
             credential: self.persisted.credential(&worker)?,
+            fallback: self.persisted.fallback(&worker),
             worker,
-            invite: self.persisted.invite(),
             signing_key: self.signing_key.clone()?,
             socket_url: address::socket_url(&self.document)?,
             contents_url: address::below_base(&self.document, CONTENTS_PATH)?.href(),

@@ -31,7 +31,7 @@ impl Runtime {
             worker: join_request.worker.clone(),
             secret: join_request.secret.clone(),
             credential: join_request.credential.clone(),
-            invite: join_request.invite.clone(),
+            fallback: join_request.fallback.clone(),
             slots,
             device: join_request.device.clone(),
             arithmetic: arithmetic(),
