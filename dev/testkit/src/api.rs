@@ -1,88 +1,167 @@
-//! A blocking HTTP API client: plain JSON in and out, with the client key.
+//! The HTTP client of all tests and benchmarks: blocking, with plain JSON in and out.
 //!
-//! It is untyped on purpose: a test that used the product's own types would not notice a renamed field. Tests
-//! and benchmarks call it from a thread that is waiting anyway.
+//! It is untyped on purpose: a test that used the product's own types would not notice a renamed field. It follows no
+//! redirect, and an error status is not an `Err`.
 
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use sdk::{Client, Http, HttpOptions, PollOptions};
+use sdk::PollOptions;
 use serde_json::{Value, json};
 use shared::api::RunJsRequest;
-use ureq::http::Method;
+use ureq::http::{self, HeaderMap};
 
-const CALL_LIMIT: Duration = Duration::from_secs(30);
+/// Ends a call that hangs. Some routes respond only after a timeout of their own.
+const CALL_LIMIT: Duration = Duration::from_secs(120);
+/// The idle time after which a pooled connection is not used again, because the server may be closing it.
+const MAX_IDLE: Duration = Duration::from_secs(2);
 const POLL: Duration = Duration::from_millis(50);
+const NO_HEADERS: [(&str, &str); 0] = [];
+const JSON_TYPE: [(&str, &str); 1] = [("content-type", "application/json")];
 
-/// A raw HTTP response.
+/// An HTTP response that has been read to its end.
 #[derive(Debug)]
 pub struct Response {
     pub status: u16,
+    pub headers: HeaderMap,
+    pub text: String,
     /// The JSON body, or null if it is not JSON.
     pub body: Value,
 }
 
-/// A client of one server.
+impl Response {
+    /// Returns the body, and panics if it is not JSON.
+    pub fn json(&self) -> Value {
+        serde_json::from_str(&self.text).unwrap_or_else(|error| panic!("{error}: {}", self.text))
+    }
+
+    pub fn header(&self, name: &str) -> Option<&str> {
+        let value = self.headers.get(name)?;
+        Some(value.to_str().expect("the header is ASCII"))
+    }
+
+    /// Asserts a problem document with this status, and returns its `error` message.
+    pub fn error(&self, status: u16) -> String {
+        assert_eq!(self.status, status, "{}", self.text);
+        let problem = self.json();
+        assert_eq!(problem["status"], status);
+        assert_eq!(problem["detail"], problem["error"]);
+        assert_eq!(self.header("content-type"), Some("application/json"));
+        problem["error"].as_str().expect("a text").to_owned()
+    }
+}
+
+/// A client of one server. Clones share their connections.
 #[derive(Debug, Clone)]
-pub struct ApiClient(Client);
+pub struct ApiClient {
+    base: String,
+    key: Option<String>,
+    agent: ureq::Agent,
+}
 
 impl ApiClient {
     /// Creates a client of the server at `base` (origin and base path).
     pub fn new(base: impl AsRef<str>, key: impl AsRef<str>) -> Self {
-        let host = base.as_ref().parse().expect("the address of a server");
-        let http_options = HttpOptions {
-            limit: CALL_LIMIT,
-            ..HttpOptions::default()
-        };
-        Self(Client::with(Http::new(host, &http_options), key.as_ref()))
+        let config = ureq::Agent::config_builder()
+            .http_status_as_error(false)
+            .max_redirects(0)
+            .max_idle_age(MAX_IDLE)
+            .proxy(None)
+            .timeout_global(Some(CALL_LIMIT));
+        Self {
+            base: base.as_ref().trim_end_matches('/').to_owned(),
+            key: Some(key.as_ref().to_owned()),
+            agent: config.build().into(),
+        }
+    }
+
+    /// Returns a client with the same key for another base URL.
+    #[must_use]
+    pub fn at(&self, base: &str) -> Self {
+        Self {
+            base: base.to_owned(),
+            ..self.clone()
+        }
+    }
+
+    #[must_use]
+    pub fn without_key(&self) -> Self {
+        Self {
+            key: None,
+            ..self.clone()
+        }
     }
 
     /// Returns the server's base URL, without a trailing slash.
     pub fn base(&self) -> &str {
-        self.0.host().as_str()
+        &self.base
     }
 
-    /// Sends a GET request. An error status is not an `Err`.
+    /// Sends a request, and returns the response before its body is read.
+    pub fn open(
+        &self,
+        method: &str,
+        path: &str,
+        headers: &[(impl AsRef<str>, impl AsRef<str>)],
+        body: Vec<u8>,
+    ) -> Result<http::Response<ureq::Body>> {
+        let mut request = http::Request::builder()
+            .method(method)
+            .uri(format!("{}{path}", self.base));
+        if let Some(key) = &self.key {
+            request = request.header("authorization", format!("Bearer {key}"));
+        }
+        for (name, value) in headers {
+            request = request.header(name.as_ref(), value.as_ref());
+        }
+        let response = self.agent.run(request.body(body)?);
+        response.with_context(|| format!("{method} {path} got no response from {}", self.base))
+    }
+
+    /// Sends a request, and reads the whole response.
+    pub fn send(
+        &self,
+        method: &str,
+        path: &str,
+        headers: &[(impl AsRef<str>, impl AsRef<str>)],
+        body: Vec<u8>,
+    ) -> Result<Response> {
+        let (head, body) = self.open(method, path, headers, body)?.into_parts();
+        let text = body.into_with_config().lossy_utf8(true).read_to_string()?;
+        Ok(Response {
+            status: head.status.as_u16(),
+            headers: head.headers,
+            body: serde_json::from_str(&text).unwrap_or_default(),
+            text,
+        })
+    }
+
     pub fn get(&self, path: &str) -> Result<Response> {
-        self.ask(Method::GET, path, None)
+        self.send("GET", path, &NO_HEADERS, Vec::new())
     }
 
     /// Sends a GET request and returns the body as text.
     pub fn text(&self, path: &str) -> Result<String> {
-        Ok(String::from_utf8(
-            self.0.ask(Method::GET, path, None)?.body,
-        )?)
+        Ok(self.get(path)?.text)
     }
 
-    /// Sends a POST request. An error status is not an `Err`.
     pub fn post(&self, path: &str, body: &Value) -> Result<Response> {
-        self.ask(Method::POST, path, Some(body))
+        self.send("POST", path, &JSON_TYPE, body.to_string().into_bytes())
     }
 
     /// Sends a POST request and returns the raw response body.
     pub fn post_bytes(&self, path: &str, body: &Value) -> Result<Vec<u8>> {
-        let body = body.to_string().into_bytes();
-        Ok(self.0.ask(Method::POST, path, Some(body))?.body)
+        let response = self.open("POST", path, &JSON_TYPE, body.to_string().into_bytes())?;
+        Ok(response.into_body().into_with_config().read_to_vec()?)
     }
 
     /// Uploads a file, and returns its hash.
     pub fn upload(&self, bytes: Vec<u8>) -> Result<Value> {
-        let response = self.0.ask(Method::POST, "/api/files", Some(bytes))?;
-        Ok(serde_json::from_slice::<Value>(&response.body)?["hash"].take())
+        Ok(self.send("POST", "/api/files", &JSON_TYPE, bytes)?.body["hash"].take())
     }
 
-    /// Sends a DELETE request. An error status is not an `Err`.
     pub fn delete(&self, path: &str) -> Result<Response> {
-        self.ask(Method::DELETE, path, None)
-    }
-
-    fn ask(&self, method: Method, path: &str, body: Option<&Value>) -> Result<Response> {
-        let body = body.map(|body| body.to_string().into_bytes());
-        let response = self.0.ask(method, path, body)?;
-        Ok(Response {
-            status: response.status.as_u16(),
-            body: response.json().unwrap_or(Value::Null),
-        })
+        self.send("DELETE", path, &NO_HEADERS, Vec::new())
     }
 
     /// Creates an invite and returns the response (see `docs/API.md`).

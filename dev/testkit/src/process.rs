@@ -85,11 +85,16 @@ impl OwnedProcess {
         self.kill()
     }
 
+    /// Sends a signal to the leader.
+    pub fn signal(&self, signal: Signal) -> io::Result<()> {
+        Ok(kill_process(self.pid(), signal)?)
+    }
+
     /// Suspends the leader (SIGSTOP) for `time`.
     pub fn freeze(&self, time: Duration) -> io::Result<()> {
-        kill_process(self.pid(), Signal::STOP)?;
+        self.signal(Signal::STOP)?;
         std::thread::sleep(time);
-        Ok(kill_process(self.pid(), Signal::CONT)?)
+        self.signal(Signal::CONT)
     }
 
     /// Suspends the whole group for a while, like a sleeping device.

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::ffi::OsString;
+use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -11,6 +12,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, bail};
+use rustix::process::Signal;
 
 use crate::api::ApiClient;
 use crate::ports::free_port;
@@ -18,6 +20,7 @@ use crate::process::OwnedProcess;
 use crate::secrets::{LeakScanner, SETTINGS, Secrets};
 
 const START_LIMIT: Duration = Duration::from_secs(60);
+const EXIT_LIMIT: Duration = Duration::from_secs(120);
 /// The time between SIGTERM and SIGKILL.
 const STOP_GRACE: Duration = Duration::from_secs(15);
 /// The number of output lines kept for failure reports.
@@ -28,6 +31,7 @@ const KEPT_LINES: usize = 200;
 pub struct ServerSetup {
     binary: PathBuf,
     data_dir: PathBuf,
+    working_dir: PathBuf,
     port: u16,
     key: String,
     variables: Vec<(OsString, OsString)>,
@@ -40,6 +44,7 @@ impl ServerSetup {
         Ok(Self {
             binary,
             data_dir: data_dir.to_owned(),
+            working_dir: data_dir.to_owned(),
             port: free_port()?,
             key: key.to_owned(),
             variables: Vec::new(),
@@ -50,6 +55,13 @@ impl ServerSetup {
     #[must_use]
     pub fn port(mut self, port: u16) -> Self {
         self.port = port;
+        self
+    }
+
+    /// Runs the server in another directory than its data directory.
+    #[must_use]
+    pub fn working_dir(mut self, directory: &Path) -> Self {
+        self.working_dir = directory.to_owned();
         self
     }
 
@@ -85,7 +97,8 @@ impl ServerSetup {
         secrets
     }
 
-    fn command(&self) -> Command {
+    /// Returns the command that starts the server, with its output piped.
+    pub fn command(&self) -> Command {
         let mut command = Command::new(&self.binary);
         command
             .env_clear()
@@ -97,7 +110,7 @@ impl ServerSetup {
             .env("PYTHON_PACKAGES_URL", "off")
             .envs(self.variables.iter().map(|(name, value)| (name, value)))
             .args(&self.arguments)
-            .current_dir(&self.data_dir)
+            .current_dir(&self.working_dir)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
@@ -106,7 +119,19 @@ impl ServerSetup {
 
     /// Starts the server and waits until it prints its address. On failure, the error includes its output.
     pub fn start(self) -> Result<ServerProcess> {
-        let (process, base, log) = start(&self)?;
+        let command = self.command();
+        self.start_command(command)
+    }
+
+    /// Works like [`Self::start`], but standard error goes to `file`, where it is not scanned for secrets.
+    pub fn start_with_log(self, file: File) -> Result<ServerProcess> {
+        let mut command = self.command();
+        command.stderr(file);
+        self.start_command(command)
+    }
+
+    fn start_command(self, command: Command) -> Result<ServerProcess> {
+        let (process, base, log) = start(&self, command)?;
         Ok(ServerProcess {
             setup: self,
             process,
@@ -190,6 +215,16 @@ impl ServerProcess {
         Ok(())
     }
 
+    pub fn signal(&self, signal: Signal) -> Result<()> {
+        Ok(self.process.signal(signal)?)
+    }
+
+    /// Waits until the server exits by itself.
+    pub fn wait(&mut self) -> Result<ExitStatus> {
+        let status = self.process.wait_for(EXIT_LIMIT)?;
+        status.with_context(|| format!("the server still runs after {EXIT_LIMIT:?}"))
+    }
+
     /// Suspends the server for `time`, like a sleeping machine.
     pub fn freeze(&self, time: Duration) -> Result<()> {
         Ok(self.process.freeze(time)?)
@@ -199,7 +234,7 @@ impl ServerProcess {
     pub fn restart(&mut self) -> Result<()> {
         self.process.kill()?;
         self.log.check();
-        let (process, base, log) = start(&self.setup)?;
+        let (process, base, log) = start(&self.setup, self.setup.command())?;
         self.process = process;
         self.base = base;
         self.log.append(&log);
@@ -234,8 +269,8 @@ impl Drop for ServerProcess {
     }
 }
 
-fn start(setup: &ServerSetup) -> Result<(OwnedProcess, String, Log)> {
-    let mut process = OwnedProcess::spawn(&mut setup.command())
+fn start(setup: &ServerSetup, mut command: Command) -> Result<(OwnedProcess, String, Log)> {
+    let mut process = OwnedProcess::spawn(&mut command)
         .with_context(|| format!("cannot start {}", setup.binary.display()))?;
     let log = Log::new(LeakScanner::new(setup.secrets(), &setup.data_dir));
     let (sender, addresses) = mpsc::channel();
@@ -281,7 +316,8 @@ impl Log {
     }
 
     fn follow(&self, pipe: Option<impl Read + Send + 'static>, addresses: Sender<String>) {
-        let (log, pipe) = (self.clone(), pipe.expect("output is piped in command()"));
+        let Some(pipe) = pipe else { return };
+        let log = self.clone();
         std::thread::spawn(move || {
             for line in BufReader::new(pipe).lines().map_while(Result::ok) {
                 let address = line.strip_prefix("Listening on ");

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 use shared::wire::ByeReason;
 use tempfile::TempDir;
-use testkit::{ServerProcess, ServerSetup, artifacts};
+use testkit::{ApiClient, ServerProcess, ServerSetup, artifacts};
 
 use crate::pattern::{Captures, capture, text_filled_in};
 use crate::response::{Expect, Response, is_contract_header};
@@ -44,8 +44,7 @@ pub(crate) async fn stage(stage: Stage) -> Result<Vec<Recorded>> {
 struct Player {
     server: ServerProcess,
     data: TempDir,
-    agent: ureq::Agent,
-    key: String,
+    api: ApiClient,
     signing_key: String,
     known: Captures,
     workers: BTreeMap<&'static str, Worker>,
@@ -63,17 +62,13 @@ impl Player {
             setup = setup.env(*name, value);
         }
         let server = setup.start()?;
-        let agent = ureq::Agent::config_builder()
-            .http_status_as_error(false)
-            .max_redirects(0)
-            .build();
+        let api = server.api();
         let base = server.base().to_owned();
         let root = base.splitn(4, '/').take(3).collect::<Vec<_>>().join("/");
         let mut player = Self {
             server,
             data,
-            agent: agent.into(),
-            key: key.to_owned(),
+            api,
             signing_key: String::new(),
             known: Captures::from([
                 ("base".into(), json!(base)),
@@ -220,27 +215,27 @@ impl Player {
 
     async fn request(&self, request: &Request) -> Result<Response> {
         let from = if request.at_root { "{root}" } else { "{base}" };
-        let url = text_filled_in(&format!("{from}{}", request.path), &self.known);
-        let mut http_request = ureq::http::Request::builder()
-            .method(request.method)
-            .uri(url);
-        if request.has_key {
-            http_request = http_request.header("authorization", format!("Bearer {}", self.key));
-        }
-        for (name, value) in &request.headers {
-            http_request = http_request.header(name, text_filled_in(value, &self.known));
-        }
+        let filled_in = |text: &str| text_filled_in(text, &self.known);
+        let api = self.api.at(&filled_in(from));
+        let api = if request.has_key {
+            api
+        } else {
+            api.without_key()
+        };
+        let (method, path) = (request.method, filled_in(&request.path));
+        let headers = request.headers.iter();
+        let headers: Vec<_> = headers
+            .map(|(name, value)| (name.clone(), filled_in(value)))
+            .collect();
         let body = match String::from_utf8(request.body.clone()) {
-            Ok(text) => text_filled_in(&text, &self.known).into_bytes(),
+            Ok(text) => filled_in(&text).into_bytes(),
             Err(no_text) => no_text.into_bytes(),
         };
-        let (http_request, agent) = (http_request.body(body)?, self.agent.clone());
         tokio::task::spawn_blocking(move || {
-            let mut response = agent.run(http_request)?;
-            let text = response.body_mut().read_to_string()?;
-            let headers = response.headers().iter();
+            let response = api.send(method, &path, &headers, body)?;
+            let (headers, text) = (response.headers.iter(), response.text);
             Ok(Response {
-                status: response.status().as_u16(),
+                status: response.status,
                 headers: headers
                     .filter(|(name, _)| is_contract_header(name.as_str()))
                     .map(|(name, value)| Ok((name.to_string(), value.to_str()?.to_owned())))

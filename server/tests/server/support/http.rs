@@ -1,25 +1,15 @@
-//! Test API client that returns error responses instead of failing on them.
+//! The test harness's HTTP client, on threads of its own, so that a server in the test's runtime can respond.
 
 use std::io::{BufRead, BufReader};
 
 use serde_json::Value;
+use testkit::ApiClient;
+pub(crate) use testkit::api::Response;
 use tokio::sync::mpsc;
 
-/// An HTTP client for one server.
+/// An HTTP client for one server, which panics if a request gets no response.
 #[derive(Debug, Clone)]
-pub(crate) struct Client {
-    base: String,
-    key: Option<String>,
-    agent: ureq::Agent,
-}
-
-/// An HTTP response with its body as text.
-#[derive(Debug)]
-pub(crate) struct Response {
-    pub(crate) status: u16,
-    pub(crate) headers: ureq::http::HeaderMap,
-    pub(crate) text: String,
-}
+pub(crate) struct Client(ApiClient);
 
 /// An open stream of Server-Sent Events.
 #[derive(Debug)]
@@ -46,52 +36,27 @@ impl Follower {
     }
 }
 
-impl Response {
-    pub(crate) fn json(&self) -> Value {
-        serde_json::from_str(&self.text).unwrap_or_else(|error| panic!("{error}: {}", self.text))
-    }
-
-    pub(crate) fn header(&self, name: &str) -> Option<&str> {
-        self.headers.get(name).map(|value| value.to_str().unwrap())
-    }
-
-    /// Asserts a problem document with this status, and returns its `error` message.
-    pub(crate) fn error(&self, status: u16) -> String {
-        assert_eq!(self.status, status, "{}", self.text);
-        let problem = self.json();
-        assert_eq!(problem["status"], status);
-        assert_eq!(problem["detail"], problem["error"]);
-        assert_eq!(self.header("content-type"), Some("application/json"));
-        problem["error"].as_str().expect("a text").to_owned()
-    }
-}
-
 impl Client {
     pub(crate) fn new(base: &str, key: &str) -> Self {
-        let agent = ureq::Agent::config_builder()
-            .http_status_as_error(false)
-            .max_redirects(0)
-            .build();
-        Self {
-            base: base.into(),
-            key: Some(key.into()),
-            agent: agent.into(),
-        }
+        Self(ApiClient::new(base, key))
     }
 
     /// Returns a client with the same key for another server.
     pub(crate) fn at(&self, base: &str) -> Self {
-        Self {
-            base: base.into(),
-            ..self.clone()
-        }
+        Self(self.0.at(base))
     }
 
     pub(crate) fn without_key(&self) -> Self {
-        Self {
-            key: None,
-            ..self.clone()
-        }
+        Self(self.0.without_key())
+    }
+
+    async fn blocking<T: Send + 'static>(
+        &self,
+        call: impl FnOnce(ApiClient) -> anyhow::Result<T> + Send + 'static,
+    ) -> T {
+        let api = self.0.clone();
+        let outcome = tokio::task::spawn_blocking(|| call(api)).await;
+        outcome.unwrap().unwrap()
     }
 
     pub(crate) async fn get(&self, path: &str) -> Response {
@@ -110,17 +75,13 @@ impl Client {
 
     /// Returns the binary body of a response that must succeed.
     pub(crate) async fn download(&self, path: &str) -> Vec<u8> {
-        let request = self.agent.get(format!("{}{path}", self.base));
-        let request = request.header(
-            "authorization",
-            format!("Bearer {}", self.key.as_ref().unwrap()),
-        );
-        let body = tokio::task::spawn_blocking(move || {
-            let mut response = request.call().unwrap();
+        let path = path.to_owned();
+        self.blocking(move |api| {
+            let mut response = api.open("GET", &path, &[("accept", "*/*")], Vec::new())?;
             assert_eq!(response.status(), 200);
-            response.body_mut().read_to_vec().unwrap()
-        });
-        body.await.unwrap()
+            Ok(response.body_mut().read_to_vec()?)
+        })
+        .await
     }
 
     pub(crate) async fn delete(&self, path: &str) -> Response {
@@ -134,26 +95,11 @@ impl Client {
         headers: &[(&str, &str)],
         body: Vec<u8>,
     ) -> Response {
-        let mut request = ureq::http::Request::builder()
-            .method(method)
-            .uri(format!("{}{path}", self.base));
-        if let Some(key) = &self.key {
-            request = request.header("authorization", format!("Bearer {key}"));
-        }
-        for (name, value) in headers {
-            request = request.header(*name, *value);
-        }
-        let request = request.body(body).unwrap();
-        let agent = self.agent.clone();
-        let response = tokio::task::spawn_blocking(move || {
-            let mut response = agent.run(request).unwrap();
-            Response {
-                status: response.status().as_u16(),
-                headers: response.headers().clone(),
-                text: response.body_mut().read_to_string().unwrap(),
-            }
-        });
-        response.await.unwrap()
+        let (method, path) = (method.to_owned(), path.to_owned());
+        let owned = |&(name, value): &(&str, &str)| (name.to_owned(), value.to_owned());
+        let headers: Vec<_> = headers.iter().map(owned).collect();
+        self.blocking(move |api| api.send(&method, &path, &headers, body))
+            .await
     }
 
     /// Submits a job that must be accepted, and returns its id.
@@ -165,15 +111,12 @@ impl Client {
 
     /// Returns a job's status.
     pub(crate) async fn job(&self, id: &str) -> Value {
-        let response = self.get(&format!("/api/jobs/{id}")).await;
-        assert_eq!(response.status, 200, "{}", response.text);
-        response.json()
+        let id = id.to_owned();
+        self.blocking(move |api| api.job(&id)).await
     }
 
     pub(crate) async fn job_without_result(&self, id: &str) -> Value {
-        let response = self.get(&format!("/api/jobs/{id}?result=none")).await;
-        assert_eq!(response.status, 200, "{}", response.text);
-        response.json()
+        self.job(&format!("{id}?result=none")).await
     }
 
     /// Opens a job's event stream, which starts with a snapshot.
@@ -182,40 +125,25 @@ impl Client {
     }
 
     pub(crate) async fn events(&self, path: &str) -> Follower {
-        let request = self.agent.get(format!("{}{path}", self.base));
-        let mut request = request.header("accept", "text/event-stream");
-        if let Some(key) = &self.key {
-            request = request.header("authorization", format!("Bearer {key}"));
-        }
+        let (path, accept) = (path.to_owned(), [("accept", "text/event-stream")]);
+        let response = self.blocking(move |api| api.open("GET", &path, &accept, Vec::new()));
+        let (head, body) = response.await.into_parts();
         let (sender, lines) = mpsc::unbounded_channel();
-        let headers = tokio::task::spawn_blocking(move || {
-            let response = request.call().unwrap();
-            let headers = response.headers().clone();
-            let body = BufReader::new(response.into_body().into_reader());
-            std::thread::spawn(move || {
-                for line in body.lines().map_while(Result::ok) {
-                    if sender.send(line).is_err() {
-                        return;
-                    }
-                }
-            });
-            headers
+        std::thread::spawn(move || {
+            let received = BufReader::new(body.into_reader()).lines();
+            received
+                .map_while(Result::ok)
+                .try_for_each(|line| sender.send(line))
         });
         Follower {
-            headers: headers.await.unwrap(),
+            headers: head.headers,
             lines,
         }
     }
 
     /// Creates an invite, and returns its token.
     pub(crate) async fn invite(&self) -> String {
-        let response = self
-            .post("/api/invites/worker", &serde_json::json!({}))
-            .await;
-        assert_eq!(response.status, 201, "{}", response.text);
-        response.json()["inviteToken"]
-            .as_str()
-            .expect("a token")
-            .to_owned()
+        let invite = self.blocking(|api| api.invite()).await;
+        invite["inviteToken"].as_str().expect("a token").to_owned()
     }
 }

@@ -1,52 +1,42 @@
-//! The server binary as a child process.
+//! The server binary as a child process, launched by the test harness with the settings of these tests.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{ExitStatus, Output, Stdio};
 
-use rustix::process::{Pid, Signal};
+use rustix::process::Signal;
+use testkit::{ServerProcess, ServerSetup};
 
 use super::Client;
-use super::server::KEY;
+use super::server::{KEY, NEVER_SILENT};
 
 /// A running server process, killed when dropped.
 #[derive(Debug)]
 pub(crate) struct Process {
-    child: Child,
+    process: ServerProcess,
     pub(crate) client: Client,
     pub(crate) url: String,
 }
 
-fn command(directory: &Path, values: &[(&str, &str)]) -> Command {
-    command_of(
-        env!("CARGO_BIN_EXE_cluster-server").as_ref(),
-        directory,
-        values,
+/// Configures a server that runs in `directory`, and keeps its data in the subdirectory `data`.
+fn setup(directory: &Path, values: &[(&str, &str)]) -> ServerSetup {
+    let program = env!("CARGO_BIN_EXE_cluster-server").into();
+    let setup = ServerSetup::new(program, &directory.join("data"), KEY).unwrap();
+    let values = [NEVER_SILENT].into_iter().chain(values.iter().copied());
+    values.fold(
+        setup.port(0).working_dir(directory),
+        |setup, (name, value)| setup.env(name, value),
     )
-}
-
-fn command_of(program: &Path, directory: &Path, values: &[(&str, &str)]) -> Command {
-    let mut command = Command::new(program);
-    command
-        .env_clear()
-        .current_dir(directory)
-        .envs([
-            ("HOST", "127.0.0.1"),
-            ("PORT", "0"),
-            ("CLIENT_API_KEY", KEY),
-            ("PYTHON_PACKAGES_URL", "off"),
-            super::server::NEVER_SILENT,
-        ])
-        .env("DATA_DIR", directory.join("data"))
-        .envs(values.iter().copied())
-        .stdin(Stdio::null());
-    command
 }
 
 /// Runs the server binary until it exits by itself.
 pub(crate) fn run_until_exit(directory: &Path, values: &[(&str, &str)], args: &[&str]) -> Output {
-    command(directory, values).args(args).output().unwrap()
+    setup(directory, values)
+        .command()
+        .args(args)
+        .output()
+        .unwrap()
 }
 
 /// Starts the server on a pseudo-terminal, returns the lines before "Listening on", and kills it.
@@ -60,9 +50,11 @@ pub(crate) fn shown_on_terminal(directory: &Path, values: &[(&str, &str)]) -> Ve
         .read(true)
         .write(true)
         .open(name.to_str().unwrap());
-    let mut child = command(directory, values)
+    let mut child = setup(directory, values)
+        .command()
         .env_remove("CLIENT_API_KEY")
         .stdout(terminal.unwrap())
+        .stderr(Stdio::inherit())
         .spawn()
         .unwrap();
     let mut lines = Vec::new();
@@ -81,65 +73,51 @@ pub(crate) fn shown_on_terminal(directory: &Path, values: &[(&str, &str)]) -> Ve
 impl Process {
     /// Starts the server in `directory`, and waits until it listens.
     pub(crate) fn start(directory: &Path, values: &[(&str, &str)]) -> Self {
-        Self::run(command(directory, values))
+        Self::of(setup(directory, values).start().unwrap())
     }
 
     /// Starts another server binary, like [`Self::start`].
     pub(crate) fn start_program(program: &Path, directory: &Path, values: &[(&str, &str)]) -> Self {
-        Self::run(command_of(program, directory, values))
+        Self::of(
+            setup(directory, values)
+                .binary(program.into())
+                .start()
+                .unwrap(),
+        )
     }
 
     /// Starts the server like [`Self::start`], with its log redirected to a file.
     pub(crate) fn start_with_log(directory: &Path, values: &[(&str, &str)], log: File) -> Self {
-        let mut command = command(directory, values);
-        command.stderr(log);
-        Self::run(command)
+        Self::of(setup(directory, values).start_with_log(log).unwrap())
     }
 
-    fn run(mut command: Command) -> Self {
-        let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
-        let stdout = child.stdout.take().expect("it is piped");
-        let line = BufReader::new(stdout)
-            .lines()
-            .next()
-            .expect("a line")
-            .unwrap();
-        let url = line.strip_prefix("Listening on ").expect(&line).to_owned();
+    fn of(process: ServerProcess) -> Self {
         Self {
-            child,
-            client: Client::new(&url, KEY),
-            url,
+            client: Client::new(process.base(), KEY),
+            url: process.base().to_owned(),
+            process,
         }
     }
 
     pub(crate) fn id(&self) -> u32 {
-        self.child.id()
+        self.process.id()
     }
 
     pub(crate) fn signal(&self, signal: Signal) {
-        let pid = Pid::from_raw(i32::try_from(self.id()).unwrap()).unwrap();
-        rustix::process::kill_process(pid, signal).unwrap();
+        self.process.signal(signal).unwrap();
     }
 
     pub(crate) fn is_running(&mut self) -> bool {
-        self.child.try_wait().unwrap().is_none()
+        self.process.is_running().unwrap()
     }
 
     /// Sends SIGKILL, and waits for the exit.
     pub(crate) fn kill(mut self) {
-        self.child.kill().unwrap();
-        self.child.wait().unwrap();
+        self.process.kill().unwrap();
     }
 
     /// Waits until the process exits by itself.
-    pub(crate) fn wait(mut self) -> std::process::ExitStatus {
-        self.child.wait().unwrap()
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+    pub(crate) fn wait(mut self) -> ExitStatus {
+        self.process.wait().unwrap()
     }
 }
