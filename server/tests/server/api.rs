@@ -1,37 +1,16 @@
-//! Tests of the API contract: shapes, errors, headers and paths.
+//! Errors, headers and paths of the API, beyond the contract table in `dev/e2e/tests/contract/`.
 
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::support::raw::SECURITY;
 use crate::support::server::KEY;
 use crate::support::{Client, TestServer, open};
 
 #[tokio::test]
-async fn health_config_and_worker_list_have_expected_fields() {
+async fn worker_list_is_not_cached() {
     let server = TestServer::start().await;
-    let anyone = server.client.without_key();
-    let health = anyone.get("/health").await.json();
-    assert_eq!(health["ok"], true);
-    assert_eq!(health["now"].as_str().unwrap().len(), 24);
-    let config = anyone.get("/api/public-config").await.json();
-    assert_eq!(config["signedJobTtlSec"], 120);
-    assert_eq!(
-        config["customJobLimits"],
-        json!({
-            "maxCodeBytes": 32_768, "maxArgsBytes": 32_768, "maxResultBytes": 1_048_576,
-            "minTimeoutMs": 0, "maxTimeoutMs": 9_007_199_254_740_991_u64, "defaultTimeoutMs": 0,
-        })
-    );
-    assert_eq!(config["jobSigningKeyId"].as_str().unwrap().len(), 64);
-    assert_eq!(
-        server.client.get("/api/auth/check").await.json(),
-        json!({"ok": true})
-    );
     let workers = server.client.get("/api/workers").await;
     assert_eq!(workers.header("cache-control"), Some("no-store"));
-    let workers = workers.json();
-    assert_eq!(workers, json!({"count": 0, "totalSlots": 0, "workers": []}));
 }
 
 #[tokio::test]
@@ -57,31 +36,17 @@ async fn typo_in_key_mnemonic_gets_a_hint() {
 }
 
 #[tokio::test]
-async fn api_key_is_accepted_in_every_encoding_and_others_get_401() {
+async fn wrong_keys_get_401_on_other_routes_than_the_key_check() {
     let server = TestServer::start().await;
     let anyone = server.client.without_key();
-    let words = shared::mnemonic::to_words(KEY).unwrap().to_uppercase();
-    let base64url = shared::mnemonic::to_base64url(&shared::mnemonic::key_bytes(KEY).unwrap());
-    let good = [
-        ("authorization", format!("bearer {KEY}")),
-        ("authorization", format!("BEARER  {}", KEY.to_uppercase())),
-        ("authorization", format!("Bearer {base64url}")),
-        ("authorization", format!("Bearer {words}")),
-        ("x-client-token", KEY.into()),
-    ];
-    for (name, value) in &good {
-        let response = anyone.get_with("/api/auth/check", &[(name, value)]).await;
-        assert_eq!(response.status, 200, "{name}: {value}");
-    }
     let bearer_wins = [("authorization", "Bearer wrong"), ("x-client-token", KEY)];
     for headers in [
-        &[][..],
-        &[("authorization", "Bearer")],
+        &[("authorization", "Bearer")][..],
         &[("authorization", KEY)],
         &[("x-client-token", "wrong")],
         &bearer_wins,
     ] {
-        for path in ["/api/auth/check", "/api/workers", "/api/jobs/x"] {
+        for path in ["/api/workers", "/api/jobs/x"] {
             let response = anyone.get_with(path, headers).await;
             assert_eq!(
                 response.error(401),
@@ -89,68 +54,6 @@ async fn api_key_is_accepted_in_every_encoding_and_others_get_401() {
                 "{headers:?}"
             );
         }
-    }
-    for path in ["/api/jobs", "/api/jobs/run-js", "/api/invites/worker"] {
-        let response = anyone.post(path, &json!({})).await;
-        assert_eq!(response.error(401), "Unauthorized client token.");
-    }
-}
-
-#[tokio::test]
-async fn invalid_submissions_get_400_with_documented_messages() {
-    let server = TestServer::start().await;
-    let operands = "Fields 'a' and 'b' must be integers in [-1000000000, 1000000000].";
-    for body in [
-        json!({}),
-        json!({"a": "1", "b": 2}),
-        json!({"a": 1_000_000_001, "b": 0}),
-        json!([]),
-    ] {
-        let error = server.client.post("/api/jobs", &body).await.error(400);
-        assert!(error.ends_with(operands), "{error}");
-    }
-    let sharded =
-        |config: Value| json!({"code": "1", "executionModel": "sharded", "shardConfig": config});
-    for (body, text) in [
-        (json!([]), "Body must be a JSON object."),
-        (json!({}), "code must be a non-empty string."),
-        (
-            json!({"code": "x".repeat(32_769)}),
-            "code exceeds max size (32768 bytes).",
-        ),
-        (
-            json!({"code": "1", "args": "x".repeat(32_768)}),
-            "args exceeds max size (32768 bytes).",
-        ),
-        (
-            json!({"code": "1", "timeoutMs": -1}),
-            "timeoutMs must be >= 0.",
-        ),
-        (
-            json!({"code": "1", "executionModel": "auto"}),
-            "executionModel must be 'single' or 'sharded'.",
-        ),
-        (
-            sharded(Value::Null),
-            "shardConfig is required for executionModel='sharded'.",
-        ),
-        (
-            sharded(json!({"totalUnits": 0, "unitsPerShard": 1})),
-            "shardConfig.totalUnits must be a positive integer.",
-        ),
-        (
-            json!({"code": "1", "redundancy": "quorum"}),
-            "redundancy is not supported by this server.",
-        ),
-    ] {
-        assert_eq!(
-            server
-                .client
-                .post("/api/jobs/run-js", &body)
-                .await
-                .error(400),
-            text
-        );
     }
 }
 
@@ -164,27 +67,12 @@ async fn request_bodies_follow_content_type_and_size_limit() {
             .send("POST", "/api/jobs/run-js", headers, body.to_vec())
             .await
     };
-    let malformed = send(&json_type, b"{\"code\":").await.error(400);
-    assert!(
-        malformed.starts_with("Body must be valid JSON:"),
-        "{malformed}"
-    );
     let deep = "[".repeat(10_000);
     assert!(
         send(&json_type, deep.as_bytes())
             .await
             .error(400)
             .starts_with("Body must be valid JSON:")
-    );
-    assert!(
-        send(&json_type, b"\"\xff\"")
-            .await
-            .error(400)
-            .starts_with("Body must be valid JSON:")
-    );
-    assert_eq!(
-        send(&json_type, b"7").await.error(400),
-        "Body must be a JSON object."
     );
     let as_curl_says = [("content-type", "application/x-www-form-urlencoded")];
     let taken = send(&as_curl_says, b"{\"code\":\"return 1\"}").await;
@@ -201,18 +89,6 @@ async fn request_bodies_follow_content_type_and_size_limit() {
         send(&json_type, b"{\"code\":\"'\xfc'\"}").await.error(400),
         "Body must be valid JSON: invalid UTF-8 at byte 11; send it in that encoding, or name its charset in \
          Content-Type."
-    );
-    let other_type = [("content-type", "text/plain")];
-    let no_code = "code must be a non-empty string.";
-    assert_eq!(
-        send(&other_type, b"{\"code\":\"1\"}").await.error(400),
-        no_code
-    );
-    assert_eq!(send(&json_type, b"").await.error(400), no_code);
-    let large = vec![b' '; 6 * 65_536 + 4097];
-    assert_eq!(
-        send(&json_type, &large).await.error(413),
-        "Body exceeds max size (397312 bytes)."
     );
     let escaped = format!("{{\"code\":\"{}\"}}", "\\u0041".repeat(32_768));
     assert_eq!(
@@ -267,20 +143,17 @@ async fn unknown_paths_and_methods_get_json_errors() {
     let server = TestServer::start().await;
     let client = &server.client;
     for path in [
-        "/api/nothing",
-        "/nothing",
         "/api/jobs/run-js/x",
         "/assets/nothing.js",
         "/assets/..%2fCargo.toml",
     ] {
         assert_eq!(client.get(path).await.error(404), "Not found.", "{path}");
     }
-    let unknown = "00000000-0000-4000-8000-000000000000";
     assert_eq!(client.get("/assets/%ff.js").await.error(404), "Not found.");
-    for id in [unknown, "not-an-id", "%ff"] {
-        let response = client.get(&format!("/api/jobs/{id}")).await;
-        assert_eq!(response.error(404), "Job not found.");
-    }
+    assert_eq!(
+        client.get("/api/jobs/%ff").await.error(404),
+        "Job not found."
+    );
     for (method, path, allowed) in [
         ("DELETE", "/api/workers", "GET,HEAD"),
         ("POST", "/health", "GET,HEAD"),
@@ -321,12 +194,9 @@ async fn invite_urls_use_forwarded_host_and_base_path() {
         ("x-forwarded-proto", "https"),
         ("x-forwarded-host", "grid.example"),
     ];
-    let body = json!({"ttlSec": 5, "workerLabel": "class 7"})
-        .to_string()
-        .into_bytes();
     let response = server
         .client
-        .send("POST", "/api/invites/worker", &headers, body)
+        .send("POST", "/api/invites/worker", &headers, b"{}".to_vec())
         .await;
     assert_eq!(response.status, 201, "{}", response.text);
     let invite = response.json();
@@ -335,7 +205,6 @@ async fn invite_urls_use_forwarded_host_and_base_path() {
         invite["inviteUrl"],
         format!("https://grid.example/Cluster/worker?invite={token}")
     );
-    assert_eq!(invite["ttlSec"], 60);
     let (code, slug) = (text(&invite, "shortCode"), text(&invite, "phraseSlug"));
     assert_eq!(
         text(&invite, "shortInviteUrl"),
@@ -345,9 +214,6 @@ async fn invite_urls_use_forwarded_host_and_base_path() {
         text(&invite, "phraseInviteUrl"),
         format!("https://grid.example/Cluster/p/{slug}")
     );
-    assert_eq!(text(&invite, "phraseCode"), slug.replace('-', " "));
-    let picture = text(&invite, "inviteQrDataUrl");
-    assert!(picture.starts_with("data:image/png;base64,"), "{picture}");
 }
 
 fn text(object: &Value, name: &str) -> String {
@@ -441,24 +307,14 @@ async fn unknown_invite_link_shows_html_error_to_browsers() {
 }
 
 #[tokio::test]
-async fn every_response_has_security_headers() {
+async fn every_response_has_a_content_security_policy() {
     let server = TestServer::start().await;
     for path in ["/health", "/api/workers", "/nothing", "/client", "/"] {
         let response = server.client.get(path).await;
-        for (name, value) in SECURITY {
-            assert_eq!(response.header(name), Some(value), "{path}");
-        }
         assert!(
             response.header("content-security-policy").is_some(),
             "{path}"
         );
-        assert_eq!(
-            response.header("strict-transport-security"),
-            None,
-            "not on http"
-        );
-        assert_eq!(response.header("server"), None);
-        assert_eq!(response.header("access-control-allow-origin"), None);
     }
 }
 
@@ -483,34 +339,6 @@ async fn pages_send_isolation_headers_only_in_secure_contexts() {
             assert_eq!(asks, is_asked, "{name} of {path} with {headers:?}");
         }
         assert_eq!(response.header("x-frame-options"), Some("SAMEORIGIN"));
-    }
-}
-
-#[tokio::test]
-async fn routes_are_served_under_base_path_case_insensitively() {
-    let server = TestServer::with(&[("BASE_PATH", "Grid/")]).await;
-    assert!(server.url.ends_with("/Grid"), "{}", server.url);
-    let root = Client::new(server.url.strip_suffix("/Grid").unwrap(), KEY);
-    for path in [
-        "/Grid/api/auth/check",
-        "/gRID/API/auth/check/",
-        "/health",
-        "/grid/health",
-    ] {
-        assert_eq!(root.get(path).await.status, 200, "{path}");
-    }
-    assert_eq!(root.get("/api/auth/check").await.status, 404);
-    for (path, target) in [
-        ("/", "/Grid"),
-        ("/Grid", "/Grid/client"),
-        ("/Grid/", "/Grid/client"),
-    ] {
-        let response = root.get(path).await;
-        assert_eq!(
-            (response.status, response.header("location")),
-            (302, Some(target)),
-            "{path}"
-        );
     }
 }
 

@@ -97,24 +97,6 @@ async fn concurrent_pause_and_resume_requests_all_succeed() {
 }
 
 #[tokio::test]
-async fn pause_rejects_unsharded_and_unknown_jobs() {
-    let server = TestServer::start().await;
-    let client = &server.client;
-    let single = client
-        .submit("/api/jobs/run-js", &json!({"code": "return 1"}))
-        .await;
-    for what in ["pause", "resume"] {
-        assert_eq!(rejection(client, &single, what).await, "not_sharded");
-        assert_eq!(rejection(client, "nothing", what).await, "job_not_found");
-    }
-    let stranger = client.without_key();
-    let response = stranger
-        .post(&format!("/api/jobs/{single}/cancel"), &json!({}))
-        .await;
-    assert_eq!(response.error(401), "Unauthorized client token.");
-}
-
-#[tokio::test]
 async fn cancelled_job_is_failed_and_late_results_are_stale() {
     let server = TestServer::start().await;
     let mut worker = server.worker().await;
@@ -198,28 +180,6 @@ async fn failed_job_keeps_its_partial_aggregate() {
     assert_eq!(state["status"], "failed");
     let hits = state["partial"]["aggregate"]["hits"].as_u64();
     assert_eq!(hits, Some(counted), "{state}");
-}
-
-#[tokio::test]
-async fn stop_all_cancels_and_counts_unfinished_jobs() {
-    let server = TestServer::start().await;
-    let client = &server.client;
-    let nothing = client.post("/api/jobs/stop-all", &json!({})).await;
-    assert_eq!(nothing.json(), json!({"ok": true, "stopped": 0}));
-    let mut jobs = vec![client.submit("/api/jobs", &json!({"a": 1, "b": 1})).await];
-    for _ in 0..2 {
-        jobs.push(client.submit("/api/jobs/run-js", &sharded(5)).await);
-    }
-    control(client, &jobs[1], "pause").await;
-    let stopped = client.post("/api/jobs/stop-all", &json!({})).await;
-    assert_eq!(stopped.json(), json!({"ok": true, "stopped": 3}));
-    for job in &jobs {
-        let state = client.job(job).await;
-        assert_eq!(
-            (&state["status"], &state["controlState"]),
-            (&json!("failed"), &json!("cancelled"))
-        );
-    }
 }
 
 #[tokio::test]

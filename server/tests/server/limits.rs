@@ -71,42 +71,19 @@ async fn connection_stream_sends_begin_and_end_events() {
 }
 
 #[tokio::test]
-async fn rate_limit_sends_headers_and_429_per_address() {
-    let settings = [
-        ("TRUST_PROXY", "1"),
-        ("API_RATE_LIMIT_MAX", "3"),
-        ("API_RATE_LIMIT_WINDOW_MS", "90500"),
-    ];
-    let server = TestServer::with(&settings).await;
-    for remaining in ["2", "1", "0"] {
-        let response = check_from(&server.client, "192.0.2.1").await;
+async fn rate_limit_counts_an_ipv6_network_as_one_address() {
+    let server = TestServer::with(&[("TRUST_PROXY", "1"), ("API_RATE_LIMIT_MAX", "3")]).await;
+    for host in 1..=3 {
+        let response = check_from(&server.client, &format!("2001:db8:0:1::{host}")).await;
         assert_eq!(response.status, 200);
-        assert_eq!(response.header("ratelimit-limit"), Some("3"));
-        assert_eq!(response.header("ratelimit-remaining"), Some(remaining));
-        assert_eq!(response.header("ratelimit-policy"), Some("3;w=91"));
-        let reset: u64 = response.header("ratelimit-reset").unwrap().parse().unwrap();
-        assert!((1..=91).contains(&reset), "{reset}");
-        assert_eq!(response.header("retry-after"), None);
     }
-    let rejected = check_from(&server.client, "192.0.2.1").await;
-    assert_eq!(rejected.error(429), "Too many requests. Slow down.");
-    assert_eq!(rejected.header("ratelimit-remaining"), Some("0"));
+    let rejected = check_from(&server.client, "2001:db8:0:1::4").await;
+    assert_eq!(rejected.status, 429);
     assert_eq!(
         rejected.header("retry-after"),
         rejected.header("ratelimit-reset")
     );
-    for name in ["content-security-policy", "x-content-type-options"] {
-        assert!(rejected.header(name).is_some(), "{name}");
-    }
-    let others = [("192.0.2.2", 200), ("2001:db8:0:1::1", 200)];
-    for (address, status) in others {
-        assert_eq!(check_from(&server.client, address).await.status, status);
-    }
-    for (host, status) in [("2", 200), ("3", 200), ("4", 429)] {
-        let address = format!("2001:db8:0:1::{host}");
-        let response = check_from(&server.client, &address).await;
-        assert_eq!(response.status, status, "one /64 is one address: {address}");
-    }
+    assert!(rejected.header("content-security-policy").is_some());
 }
 
 #[tokio::test]

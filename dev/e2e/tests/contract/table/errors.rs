@@ -103,6 +103,12 @@ pub(crate) fn stage() -> Stage {
         row("3", "what is no id", get("/api/jobs/7"), unknown()),
         row(
             "9",
+            "no events of a malformed id",
+            get("/api/jobs/x/events"),
+            unknown(),
+        ),
+        row(
+            "9",
             "no events of an unknown job",
             get(&format!("/api/jobs/{UNKNOWN}/events")),
             unknown(),

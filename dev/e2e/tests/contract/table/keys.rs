@@ -80,6 +80,7 @@ pub(crate) fn of_bytes() -> Stage {
         bearer("base64url with padding", &format!("{BASE64URL}=="), false),
         bearer("other bytes in hex", &format!("f{}", &KEY[1..]), false),
         bearer("an empty key", "", false),
+        bearer("two spaces after the scheme", &format!(" {KEY}"), true),
         check("no header", &[], false),
         check(
             "Bearer in any case",

@@ -6,7 +6,7 @@ use crate::response::Expect;
 use crate::row::{Request, Row, Stage, get, post, row};
 
 /// Routes that require the client key, with their methods.
-const CLIENT_ROUTES: [(&str, &str); 11] = [
+const CLIENT_ROUTES: [(&str, &str); 12] = [
     ("GET", "/api/auth/check"),
     ("POST", "/api/invites/worker"),
     ("POST", "/api/jobs"),
@@ -15,6 +15,7 @@ const CLIENT_ROUTES: [(&str, &str); 11] = [
     ("GET", "/api/jobs/some-id/events"),
     ("POST", "/api/jobs/some-id/pause"),
     ("POST", "/api/jobs/some-id/resume"),
+    ("POST", "/api/jobs/some-id/cancel"),
     ("POST", "/api/jobs/stop-all"),
     ("GET", "/api/workers"),
     ("GET", "/api/metrics/cluster"),

@@ -405,6 +405,10 @@ fn rejections() -> Vec<Row> {
         ),
         (json!({"code": "1", "executionModel": "auto"}), model),
         (json!({"code": "1", "executionModel": 7}), model),
+        (
+            json!({"code": "1", "redundancy": "quorum"}),
+            "redundancy is not supported by this server.",
+        ),
         (json!({"code": "1", "executionModel": "sharded"}), no_config),
         (
             json!({"code": "1", "executionModel": "sharded", "shardConfig": 7}),
