@@ -1,8 +1,11 @@
 //! A server inside the test's process.
 
+use std::path::Path;
+
 use server::Server;
 use server::config::{Config, Given, settings};
 use server::secrets::ServerSecrets;
+use shared::secrets::Secrets;
 use tempfile::TempDir;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
@@ -24,6 +27,24 @@ pub(crate) struct TestServer {
 
 /// Scripted workers answer pings only while a test waits for their messages.
 pub(super) const NEVER_SILENT: (&str, &str) = ("WORKER_SILENCE_MS", "3600000");
+
+/// Gives a new data directory the signing key of the test vectors, since generating one would be most of a test's time.
+fn provide_secrets(data_dir: &Path) {
+    let directory = store::data_dir::DataDir(data_dir);
+    if directory.secrets().exists() {
+        return;
+    }
+    let keys = include_str!("../../../../shared/testdata/keys.json");
+    let keys: serde_json::Value = serde_json::from_str(keys).unwrap();
+    let half = |name: &str| keys["signer"][name].as_str().unwrap().to_owned();
+    let secrets = Secrets {
+        client_api_key: KEY.into(),
+        worker_invite_secret: format!("{:064x}", getrandom::u64().unwrap()),
+        private_key_b64: half("pkcs8"),
+        public_key_b64: half("spki"),
+    };
+    directory.write_secrets(&secrets.to_lines()).unwrap();
+}
 
 impl TestServer {
     pub(crate) async fn start() -> Self {
@@ -49,6 +70,7 @@ impl TestServer {
             given.add(setting.expect("a known setting"), text);
         }
         let config = Config::new(&given).unwrap();
+        provide_secrets(&config.store.data_dir);
         let secrets = ServerSecrets::complete(&config.secrets, &config.store.data_dir)
             .unwrap()
             .secrets;
