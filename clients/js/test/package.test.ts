@@ -25,7 +25,7 @@ void test('the package can be packed, installed, imported and type-checked', asy
   await writeFile(join(directory, 'use.ts'), use);
   await mkdir(join(directory, 'node_modules/@types'));
   await symlink(join(root, 'node_modules/@types/node'), join(directory, 'node_modules/@types/node'));
-  const options = ['--strict', '--target', 'es2022', '--module', 'nodenext', '--types', 'node', '--skipLibCheck', 'false'];
+  const options = ['--strict', '--target', 'es2022', '--module', 'nodenext', '--types', 'node', '--skipDefaultLibCheck'];
   await run(process.execPath, [join(root, 'node_modules/typescript/bin/tsc'), ...options, 'use.ts'], { cwd: directory });
   assert.equal((await run(process.execPath, ['use.js'], { cwd: directory })).stdout, 'AbortError\n');
 });

@@ -29,7 +29,8 @@ pytestmark = pytest.mark.skipif(
 
 @pytest.fixture
 def cluster() -> Iterator[Cluster]:
-    with Cluster() as cluster:
+    """Each test's client continues one session, so that devices start Python once."""
+    with Cluster(session="test-cluster") as cluster:
         yield cluster
 
 
