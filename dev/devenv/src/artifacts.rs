@@ -90,8 +90,12 @@ pub fn wasm_program(name: &str) -> Result<PathBuf> {
     )
 }
 
-/// The oldest and the newest Python that the client is tested with.
-pub const PYTHON_VERSIONS: [&str; 3] = ["3.10", "3.14", "3.15"];
+/// The oldest Python that the client supports.
+pub const OLDEST_PYTHON: &str = "3.10";
+/// The Python that devices run, and so the one that the manual recommends.
+pub const RECOMMENDED_PYTHON: &str = "3.14";
+/// The versions of Python that the client is tested with.
+pub const PYTHON_VERSIONS: [&str; 3] = [OLDEST_PYTHON, RECOMMENDED_PYTHON, "3.15"];
 
 pub fn python_interpreter_directory(target: &Path, version: &str) -> PathBuf {
     target.join(format!("python{version}"))
@@ -126,6 +130,11 @@ pub fn axe() -> Result<PathBuf> {
 /// The virtual environment in `target` with the Python client's tools.
 pub fn python_client_directory(target: &Path) -> PathBuf {
     target.join("python-client")
+}
+
+/// The virtual environment in `target` with the Python client's tools on [`OLDEST_PYTHON`].
+pub fn oldest_python_client_directory(target: &Path) -> PathBuf {
+    target.join("python-client-oldest")
 }
 
 /// The directory in `target` for Pyodide's scientific wheels and their lock file.

@@ -18,25 +18,14 @@ const KEPT: [&str; 2] = ["package/axe.min.js", "package/LICENSE"];
 /// Downloads axe-core if it is missing.
 pub(crate) fn ensure() -> Result<()> {
     let directory = axe_directory(&tools::target_dir()?);
-    if directory.is_dir() {
-        return Ok(());
-    }
+    tools::ensure_directory(&directory, PACKAGE_SHA256, || fetch(&directory))
+}
+
+fn fetch(directory: &Path) -> Result<()> {
     ensure!(
         tools::ensure_npm()?,
         "the accessibility tests need npm to fetch axe-core: install it"
     );
-    // The final rename keeps an interrupted download from counting as complete.
-    let fresh = directory.with_extension("new");
-    if fresh.exists() {
-        fs::remove_dir_all(&fresh)?;
-    }
-    fs::create_dir_all(&fresh)?;
-    fetch(&fresh)?;
-    fs::rename(&fresh, &directory)?;
-    Ok(())
-}
-
-fn fetch(directory: &Path) -> Result<()> {
     let package = format!("axe-core@{AXE_VERSION}");
     let mut npm = Command::new("npm");
     tools::run(

@@ -5,25 +5,76 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result};
-use devenv::artifacts::python_client_directory;
+use devenv::artifacts::{
+    OLDEST_PYTHON, RECOMMENDED_PYTHON, oldest_python_client_directory, python_client_directory,
+    venv_program,
+};
 
-use crate::tools;
+use crate::{interpreters, tools};
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct PytestArgs {
+    /// Arguments of pytest, which runs in clients/python, such as `tests/test_pool.py` or `-k imap`.
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+    arguments: Vec<String>,
+}
+
+/// Runs pytest. Without `CLUSTER_HOST`, a Python process stands in for the devices.
+pub(crate) fn pytest(args: &PytestArgs) -> Result<()> {
+    let mut pytest = Command::new(venv_program(&ensure_python()?, "pytest"));
+    tools::exec(
+        pytest
+            .args(&args.arguments)
+            .current_dir(directory("python")),
+    )
+}
 
 /// Installs both clients' linters and test runners from npm and PyPI if they are missing or outdated.
 pub(crate) fn ensure() -> Result<()> {
     tools::ensure_node_modules(&directory("js"))?;
     tools::ensure_node_modules(&worker_scripts())?;
+    ensure_python().map(drop)
+}
+
+/// Installs the Python client and its tools, on the recommended Python if possible. Returns their environment.
+fn ensure_python() -> Result<PathBuf> {
+    let python = interpreters::ensure(RECOMMENDED_PYTHON).unwrap_or_else(|error| {
+        println!("The Python client is tested on this machine's Python, because {error}.");
+        tools::PYTHON.into()
+    });
     let environment = python_client_directory(&tools::target_dir()?);
-    let own = ["--editable", ".[test]"];
-    let pip = tools::ensure_python_program(&environment, "pip", &own, &directory("python"))?;
-    // A copy of the project file records which requirements are installed.
-    let project = fs::read(directory("python").join("pyproject.toml"))?;
-    let installed = environment.join("installed.toml");
-    if !fs::read(&installed).is_ok_and(|it| it == project) {
-        let mut pip = Command::new(pip);
-        pip.args(["install", "--quiet"]).args(own);
-        tools::run(pip.current_dir(directory("python")))?;
-        fs::write(installed, project)?;
+    ensure_environment(&python, &environment)?;
+    Ok(environment)
+}
+
+/// Installs the Python client and its test dependencies on the oldest Python that it supports.
+pub(crate) fn ensure_oldest_python() -> Result<()> {
+    let environment = oldest_python_client_directory(&tools::target_dir()?);
+    ensure_environment(&interpreters::ensure(OLDEST_PYTHON)?, &environment)
+}
+
+/// Creates a virtual environment with the test dependencies, in which `cluster_client` is that of this clone.
+fn ensure_environment(python: &Path, environment: &Path) -> Result<()> {
+    let client = directory("python");
+    let install = |arguments: &[&str]| {
+        let mut pip = Command::new(venv_program(environment, "pip"));
+        pip.args(tools::PIP_INSTALL).args(arguments);
+        tools::run(pip.current_dir(&client))
+    };
+    let project = fs::read_to_string(client.join("pyproject.toml"))?;
+    let requirements = project.split("\n[tool.").next().unwrap_or(&project);
+    // The environment names the clone whose sources it imports. Clones share a target directory in CI.
+    let (clone_marker, clone) = (environment.join("clone"), client.display().to_string());
+    let inputs = format!("{python:?} {environment:?} {requirements}");
+    tools::ensure_directory(environment, &inputs, || {
+        tools::run(Command::new(python).args(["-m", "venv"]).arg(environment))?;
+        install(&["--editable", ".[test]"])?;
+        Ok(fs::write(&clone_marker, &clone)?)
+    })?;
+    if fs::read_to_string(&clone_marker)? != clone {
+        fs::write(&clone_marker, "")?;
+        install(&["--no-deps", "--editable", "."])?;
+        fs::write(&clone_marker, &clone)?;
     }
     Ok(())
 }

@@ -11,10 +11,12 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
+use devenv::artifacts::venv_program;
 
 use crate::tools;
 
 const PROGRAM: &str = "cargo-deny";
+const PINNED: &str = "dev/xtask/cargo-deny.txt";
 /// The checks that need no advisory database.
 const LASTING: [&str; 3] = ["bans", "licenses", "sources"];
 /// The directory name that cargo-deny gives its clone of the advisory database.
@@ -108,17 +110,16 @@ fn check(rules: &[&str]) -> Result<()> {
     )
 }
 
-/// Returns a command for the installed cargo-deny, or else installs the version in `dev/xtask/cargo-deny.txt`.
+/// Returns a command for the installed cargo-deny, or else installs the version in [`PINNED`].
 fn program() -> Result<Command> {
     if tools::is_installed(PROGRAM) {
         return Ok(Command::new(PROGRAM));
     }
-    let pinned = [
-        "--require-hashes",
-        "--no-deps",
-        "--requirement=dev/xtask/cargo-deny.txt",
-    ];
+    let requirement = format!("--requirement={PINNED}");
+    let pinned = ["--require-hashes", "--no-deps", &requirement];
     let directory = tools::target_dir()?.join(PROGRAM);
-    let path = tools::ensure_python_program(&directory, PROGRAM, &pinned, &tools::root())?;
-    Ok(Command::new(path))
+    tools::ensure_directory(&directory, &read(PINNED)?, || {
+        tools::ensure_python_program(&directory, PROGRAM, &pinned, &tools::root()).map(drop)
+    })?;
+    Ok(Command::new(venv_program(&directory, PROGRAM)))
 }

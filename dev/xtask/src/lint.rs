@@ -5,7 +5,11 @@ use anyhow::Result;
 use crate::{clients, deny, editor, tidy, tools};
 
 /// Crates that are also compiled for browsers.
-const PAGE_CRATES: [&str; 2] = ["--package=worker-wasm", "--package=client-wasm"];
+const PAGE_CRATES: [&str; 3] = [
+    "--package=worker-wasm",
+    "--package=client-wasm",
+    "--package=unpacker",
+];
 
 pub(crate) fn run() -> Result<()> {
     tools::ensure_wasm_target()?;
@@ -18,7 +22,10 @@ pub(crate) fn run() -> Result<()> {
     tools::beside(others, || {
         quick()?;
         tools::step("clippy for wasm32", || {
-            clippy(&[["--target", tools::WASM_TARGET], PAGE_CRATES].concat())
+            // The build of the pages has already compiled their macros in this directory.
+            let pages = tools::target_dir()?.join(build_pages::TARGET);
+            let directory = format!("--target-dir={}", pages.display());
+            clippy(&[["--target", tools::WASM_TARGET, &directory], PAGE_CRATES].concat())
         })
     })
 }

@@ -17,6 +17,7 @@ mod deploy_matrix;
 mod editor;
 mod fuzz;
 mod fuzz_api;
+mod interpreters;
 mod lint;
 mod newer_caddy;
 mod old_clients;
@@ -63,6 +64,8 @@ enum Command {
     Lint,
     /// Test every main path once, or another tier of tests.
     Test(test::Args),
+    /// Run tests of the Python client that need no browser, without building the programs.
+    Pytest(clients::PytestArgs),
     /// Run the benchmarks in release mode, against baselines from the same run.
     Bench(bench::Args),
     /// Run only the browser benchmarks: throughput, efficiency, verification and page responsiveness.
@@ -104,6 +107,7 @@ fn main() -> Result<()> {
         Command::Lint => lint::run(),
         Command::Check => test::check(),
         Command::Test(args) => test::run(&args),
+        Command::Pytest(args) => clients::pytest(&args),
         Command::Bench(args) => bench::run(&args),
         Command::BenchBrowser => bench::run(&bench::Args::browser()),
         Command::Contract(args) => contract::run(&args),

@@ -18,16 +18,22 @@ pub(crate) fn are_available() -> bool {
 /// Installs the old Python and JavaScript clients, unless they are there.
 pub(crate) fn ensure() -> Result<()> {
     let directory = old_clients_directory(&tools::target_dir()?);
-    // This program is installed last, so it marks a complete directory.
-    if directory.join("venv/bin/pytest").exists() {
-        return Ok(());
-    }
-    extract(&directory)?;
-    tools::ensure_node_modules(&directory.join("clients/js"))?;
     // Their tests start Python with `-I`, so the client must be installed, and apart from today's.
     let packages = ["./clients/python", "pytest", "ipython"];
-    tools::ensure_python_program(&directory.join("venv"), "pytest", &packages, &directory)?;
-    Ok(())
+    tools::ensure_directory(&directory, &packages.join(" "), || {
+        extract(&directory)?;
+        let javascript = directory.join("clients/js");
+        tools::ensure_node_modules(&javascript)?;
+        for project in ["tsconfig.build.json", "tsconfig.test.json"] {
+            let mut tsc = Command::new(javascript.join("node_modules/.bin/tsc"));
+            tools::run(
+                tsc.args(["--noCheck", "--project", project])
+                    .current_dir(&javascript),
+            )?;
+        }
+        let environment = directory.join("venv");
+        tools::ensure_python_program(&environment, "pytest", &packages, &directory).map(drop)
+    })
 }
 
 /// Builds the old CLI from the sources that [`ensure`] has extracted, unless it is there.
@@ -52,7 +58,6 @@ pub(crate) fn ensure_cli() -> Result<()> {
 }
 
 fn extract(directory: &Path) -> Result<()> {
-    fs::create_dir_all(directory)?;
     let archive = directory.join("sources.tar");
     tools::run(
         git()

@@ -26,19 +26,14 @@ const TZDATA_SHA256: &str = "0a10eec6e13ef16b627fabed9a5f2ba61a62b1c67f327305f4e
 pub(crate) fn ensure() -> Result<()> {
     let target = tools::target_dir()?;
     let directory = python_wheels_directory(&target);
-    if directory.is_dir() {
-        return Ok(());
-    }
-    // An interrupted download leaves nothing that counts as done.
-    let work = directory.with_extension("new");
-    if work.exists() {
-        fs::remove_dir_all(&work)?;
-    }
-    fs::create_dir_all(work.join("mirror"))?;
-    download(&python_client_directory(&target).join("bin/python"), &work)?;
-    collect(&work)?;
-    fs::rename(work.join("mirror"), &directory)?;
-    Ok(fs::remove_dir_all(&work)?)
+    let inputs = format!("{PYODIDE} {CARRIER} {WANTED:?} {TZDATA_SHA256}");
+    tools::ensure_directory(&directory, &inputs, || {
+        let work = directory.join("work");
+        fs::create_dir(&work)?;
+        download(&python_client_directory(&target).join("bin/python"), &work)?;
+        collect(&work, &directory)?;
+        Ok(fs::remove_dir_all(&work)?)
+    })
 }
 
 fn download(python: &Path, work: &Path) -> Result<()> {
@@ -49,7 +44,7 @@ fn download(python: &Path, work: &Path) -> Result<()> {
                 .current_dir(work),
         )
     };
-    let pip = "-m pip download --quiet --no-deps --only-binary=:all: --python-version=3.12";
+    let pip = "-m pip download --quiet --no-cache-dir --no-deps --only-binary=:all: --python-version=3.12";
     run(python, &format!("{pip} {CARRIER} tzdata=={TZDATA}"))?;
     run(
         python,
@@ -66,7 +61,7 @@ fn download(python: &Path, work: &Path) -> Result<()> {
 }
 
 /// Moves the wanted wheels and their dependencies to `mirror`, and writes its lock file.
-fn collect(work: &Path) -> Result<()> {
+fn collect(work: &Path, mirror: &Path) -> Result<()> {
     let lock: Value = serde_json::from_slice(&fs::read(work.join("package/pyodide-lock.json"))?)?;
     let tzdata = file_named(work, "tzdata-")?;
     fs::rename(work.join(&tzdata), work.join(CARRIED_AT).join(&tzdata))?;
@@ -87,11 +82,11 @@ fn collect(work: &Path) -> Result<()> {
             ["file_name", "sha256"].map(|field| package[field].as_str().unwrap_or_default());
         let wheel = work.join(CARRIED_AT).join(name);
         tools::ensure_pinned(&wheel, hash)?;
-        fs::rename(wheel, work.join("mirror").join(name))?;
+        fs::rename(wheel, mirror.join(name))?;
     }
     let lock = json!({"info": lock["info"], "packages": packages});
     Ok(fs::write(
-        work.join("mirror/pyodide-lock.json"),
+        mirror.join("pyodide-lock.json"),
         lock.to_string(),
     )?)
 }

@@ -39,7 +39,11 @@ const QUICK_TARGETS: [&str; 6] = [
 ];
 
 /// Short runs of the randomised tests. The joined model needs this many to see every kind of failure.
-const SHORT_MODELS: [(&str, &str); 2] = [("MODEL_SCHEDULES", "100"), ("JOINED_SCHEDULES", "200")];
+const SHORT_MODELS: [(&str, &str); 3] = [
+    ("MODEL_SCHEDULES", "100"),
+    ("JOINED_SCHEDULES", "200"),
+    ("CRASH_KILLS", "8"),
+];
 
 /// The instruction limits of the Valgrind test hold for optimised parsers, which take too long to build for every tier.
 const OPTIMISED_PARSERS: &str = "--config=profile.dev.package.datasets.opt-level=2";
@@ -172,7 +176,7 @@ impl Plan<'_> {
             false => &["test"],
         };
         let mut command = tools::cargo(runner)?;
-        command
+        tools::cache_downloads(&mut command)?
             .args(["--no-fail-fast", "--locked"])
             .args(&self.targets)
             .args(["--", "--exact"])

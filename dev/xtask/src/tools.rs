@@ -13,7 +13,17 @@ pub(crate) use devenv::artifacts::{root, target_dir};
 use devenv::{BrowserKind, forget_package, is_root, postgres_programs};
 use sha2::{Digest, Sha256};
 
-const PYTHON: &str = if cfg!(windows) { "python" } else { "python3" };
+pub(crate) const PYTHON: &str = if cfg!(windows) { "python" } else { "python3" };
+
+/// Compiling every module would be most of an installation's time, and Python compiles those that it imports.
+pub(crate) const PIP_INSTALL: [&str; 3] = ["install", "--quiet", "--no-compile"];
+
+/// The variables that move a package manager's cache, and its directory in `target/downloads`.
+const DOWNLOAD_CACHES: [(&str, &str); 3] = [
+    ("PIP_CACHE_DIR", "pip"),
+    ("npm_config_cache", "npm"),
+    ("CONDA_PKGS_DIRS", "conda"),
+];
 
 /// A cargo command in the root of the repository, into the same target directory as this program.
 pub(crate) fn cargo<S: AsRef<OsStr>>(arguments: impl IntoIterator<Item = S>) -> Result<Command> {
@@ -26,11 +36,35 @@ pub(crate) fn cargo<S: AsRef<OsStr>>(arguments: impl IntoIterator<Item = S>) -> 
     Ok(command)
 }
 
+/// Makes the package managers that `command` starts cache their downloads in the target directory.
+pub(crate) fn cache_downloads(command: &mut Command) -> Result<&mut Command> {
+    let downloads = target_dir()?.join("downloads");
+    Ok(command.envs(DOWNLOAD_CACHES.map(|(variable, name)| (variable, downloads.join(name)))))
+}
+
+/// Empties `directory` and calls `fill`, unless an earlier call with the same `inputs` has completed.
+pub(crate) fn ensure_directory(
+    directory: &Path,
+    inputs: &str,
+    fill: impl FnOnce() -> Result<()>,
+) -> Result<()> {
+    let stamp = directory.join("inputs.stamp");
+    if std::fs::read_to_string(&stamp).is_ok_and(|recorded| recorded == inputs) {
+        return Ok(());
+    }
+    if directory.exists() {
+        std::fs::remove_dir_all(directory)?;
+    }
+    std::fs::create_dir_all(directory)?;
+    fill()?;
+    Ok(std::fs::write(stamp, inputs)?)
+}
+
 /// Runs a command to its end, its output shown.
 pub(crate) fn run(command: &mut Command) -> Result<()> {
     let shown = shown(command);
     println!("$ {shown}");
-    let status = command
+    let status = cache_downloads(command)?
         .status()
         .with_context(|| format!("cannot start `{shown}`"))?;
     ensure!(status.success(), "`{shown}` failed ({status})");
@@ -157,10 +191,7 @@ pub(crate) fn ensure_python_program(
         let mut python = Command::new(PYTHON);
         run(python.args(["-m", "venv", "--clear"]).arg(directory))?;
         let mut pip = Command::new(venv_program(directory, "pip"));
-        run(pip
-            .args(["install", "--quiet"])
-            .args(arguments)
-            .current_dir(place))?;
+        run(pip.args(PIP_INSTALL).args(arguments).current_dir(place))?;
     }
     Ok(path)
 }
@@ -318,4 +349,26 @@ fn shown(command: &Command) -> String {
         .map(|word| word.to_string_lossy())
         .collect::<Vec<_>>()
         .join(" ")
+}
+
+#[cfg(test)]
+mod tests {
+    use anyhow::bail;
+
+    use super::*;
+
+    #[test]
+    fn directory_is_filled_again_after_a_failure_or_for_other_inputs() {
+        let parent = tempfile::tempdir().unwrap();
+        let directory = parent.path().join("cached");
+        let fill = |inputs, name| {
+            let write = || Ok(std::fs::write(directory.join(name), "")?);
+            ensure_directory(&directory, inputs, write).unwrap();
+            ["first", "second"].map(|name| directory.join(name).exists())
+        };
+        assert!(ensure_directory(&directory, "1", || bail!("interrupted")).is_err());
+        assert_eq!(fill("1", "first"), [true, false]);
+        assert_eq!(fill("1", "second"), [true, false]);
+        assert_eq!(fill("2", "second"), [false, true]);
+    }
 }

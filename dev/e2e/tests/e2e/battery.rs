@@ -108,7 +108,12 @@ mod firefox {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn no_attack_escapes_the_sandbox() -> Result<()> {
-        battery(BrowserKind::Firefox, |_| true).await
+    async fn no_attack_on_a_layer_escapes_the_sandbox() -> Result<()> {
+        battery(BrowserKind::Firefox, is_main).await
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn no_other_attack_escapes_the_sandbox() -> Result<()> {
+        battery(BrowserKind::Firefox, |case| !is_main(case)).await
     }
 }

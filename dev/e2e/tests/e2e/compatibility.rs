@@ -1,4 +1,6 @@
 //! The unmodified clients and CLI of an earlier commit, against today's server with real tabs.
+//!
+//! Only those of their test files run that use a real server. The others cannot notice a change.
 
 use std::fs;
 use std::process::Command;
@@ -11,17 +13,23 @@ use crate::cluster::{Cluster, KEY};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_old_javascript_client_passes_its_tests() -> Result<()> {
-    let mut npm = Command::new("npm");
-    npm.arg("test")
-        .current_dir(artifacts::old_clients()?.join("clients/js"));
-    pass_with_workers(npm, None, "NOT TESTED").await
+    let mut node = Command::new("node");
+    node.args([
+        "--test",
+        "dist-test/test/cluster.test.js",
+        "dist-test/test/readme.test.js",
+    ])
+    .current_dir(artifacts::old_clients()?.join("clients/js"));
+    pass_with_workers(node, None, "NOT TESTED").await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_old_python_client_passes_its_tests() -> Result<()> {
     let old = artifacts::old_clients()?;
     let mut pytest = Command::new(old.join("venv/bin/pytest"));
-    pytest.current_dir(old.join("clients/python"));
+    pytest
+        .args(["tests/test_cluster.py", "tests/test_readme.py"])
+        .current_dir(old.join("clients/python"));
     pass_with_workers(pytest, None, "needs a server with devices").await
 }
 

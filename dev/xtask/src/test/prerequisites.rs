@@ -1,13 +1,14 @@
 //! Prerequisites of tests. System packages are installed only for root on a Debian-like system.
 
-use std::process::Command;
-
 use anyhow::{Context, Result, ensure};
 use build_pages::Mode;
 use devenv::BrowserKind;
-use devenv::artifacts::{PYTHON_VERSIONS, python_interpreter, python_interpreter_directory};
+use devenv::artifacts::{PYTHON_VERSIONS, RECOMMENDED_PYTHON};
 
-use crate::{axe, clients, cross, deploy_matrix, old_clients, package, python_wheels, tools, wasm};
+use crate::{
+    axe, clients, cross, deploy_matrix, interpreters, old_clients, package, python_wheels, tools,
+    wasm,
+};
 
 /// A prerequisite of a test. The variants are prepared in order, so that system packages precede downloads and builds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,11 +23,13 @@ pub(super) enum Need {
     JavaScriptCore,
     Valgrind,
     Systemd,
-    /// The oldest and the newest Python that the client supports.
+    /// Every version of Python that the client is tested with.
     Interpreters,
     /// Debian packages that test machines install.
     Machines,
     ClientTools,
+    /// The client's tools on the oldest Python too. The usual ones must then be on the recommended Python.
+    OldestPython,
     PackageTools,
     Axe,
     Wheels,
@@ -63,9 +66,15 @@ impl Need {
             Self::JavaScriptCore => installed(tools::ensure_jsc()?, "jsc, of JavaScriptCore"),
             Self::Valgrind => installed(tools::ensure_valgrind()?, "valgrind"),
             Self::Systemd => installed(tools::ensure_systemd_analyze()?, "systemd"),
-            Self::Interpreters => PYTHON_VERSIONS.into_iter().try_for_each(interpreter),
+            Self::Interpreters => PYTHON_VERSIONS
+                .into_iter()
+                .try_for_each(|version| interpreters::ensure(version).map(drop)),
             Self::Machines => deploy_matrix::prepare_usual(),
             Self::ClientTools => clients::ensure(),
+            Self::OldestPython => {
+                interpreters::ensure(RECOMMENDED_PYTHON)?;
+                clients::ensure_oldest_python()
+            }
             Self::PackageTools => {
                 package::ensure_sbom_validator()?;
                 package::ensure_wheel_tools().map(drop)
@@ -101,22 +110,4 @@ fn browser(kind: BrowserKind) -> Result<()> {
     let found = tools::ensure_browser(kind)?;
     found.with_context(|| format!("the browser tests need it: {}", kind.how_to_get()))?;
     Ok(())
-}
-
-/// Debian has one Python version only, so others come from conda-forge, into the target directory.
-fn interpreter(version: &str) -> Result<()> {
-    let target = tools::target_dir()?;
-    if tools::is_installed(python_interpreter(&target, version)) {
-        return Ok(());
-    }
-    ensure!(
-        tools::is_installed("micromamba"),
-        "these tests need python{version} on the PATH, or micromamba to fetch it"
-    );
-    let mut micromamba = Command::new("micromamba");
-    micromamba
-        .args(["create", "--yes", "--quiet", "--channel=conda-forge"])
-        .arg("--prefix")
-        .arg(python_interpreter_directory(&target, version));
-    tools::run(micromamba.arg(format!("python={version}")))
 }

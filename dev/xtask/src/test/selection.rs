@@ -123,9 +123,7 @@ mod tests {
         for flag in ["--workspace", "--lib", "--bin=cluster", "--test=e2e"] {
             assert!(builds(Tier::Default, flag), "{flag}");
         }
-        assert!(
-            !builds(Tier::Default, "--test=affinity") && builds(Tier::Extended, "--test=affinity")
-        );
+        assert!(!builds(Tier::Default, "--bin=xtask") && builds(Tier::Extended, "--bin=xtask"));
         assert!(!builds(Tier::Extended, "--test=liars") && builds(Tier::Full, "--test=liars"));
     }
 

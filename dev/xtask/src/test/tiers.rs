@@ -1,4 +1,4 @@
-//! Test tiers: the table that gives each test its tier and its prerequisites, by module path.
+//! Test tiers: the table that gives each test its tier and its prerequisites, by its path.
 //!
 //! A path starts with the name of the test's crate, such as `e2e::nodes::moving::…`. A test has the highest tier and
 //! all prerequisites of the rows that match it. A row that matches nothing is an error, so renames cannot go unnoticed.
@@ -11,12 +11,12 @@ pub(super) enum Tier {
     Default,
     /// PostgreSQL, Firefox, the scientific wheels, HTTPS, old clients, and more browser tests.
     Extended,
-    /// Other systems, Valgrind, full-size models, installer machines, endurance, benchmarks and the remaining browser
+    /// Other systems, Valgrind, full-size models, simulated fleets, installer machines, endurance, benchmarks and the remaining browser
     /// tests, with optimised pages.
     Full,
 }
 
-/// Module paths, their lowest tier, and their prerequisites. `*::name` is a module of that name anywhere.
+/// Paths of modules or tests, their lowest tier, and their prerequisites. `*::name` is a module of that name anywhere.
 type Row = (&'static [&'static str], Tier, &'static [Need]);
 
 #[rustfmt::skip]
@@ -29,7 +29,8 @@ const ROWS: &[Row] = {
         (&["e2e::clients"], Default, &[ClientTools]),
         (&["e2e::readme"], Default, &[Wheels]),
 
-        (&["*::slow", "affinity"], Extended, &[]),
+        (&["*::slow"], Extended, &[]),
+        (LONG_VARIATIONS, Extended, &[]),
         // The unit tests of development tools, whose dependencies nothing else needs.
         (&["page_builder", "xtask"], Extended, &[]),
         (&["*::postgres", "store::migration::tests", "e2e::nodes"], Extended, &[Postgres]),
@@ -39,14 +40,16 @@ const ROWS: &[Row] = {
         (&["*::root", "e2e::low_disk"], Extended, &[Root]),
         (&["server::https::acme", "e2e::https"], Extended, &[Pebble]),
         (&["server::https::acme", "server::clocks", "server::released", "server::stalls"], Extended, &[Faketime]),
+        (&["e2e::clients::oldest_python"], Extended, &[OldestPython]),
         (&["e2e::compatibility"], Extended, &[OldClients]),
         (&["installer::service::tests::systemd"], Extended, &[Systemd]),
 
-        (&["e2e::layers", "e2e::endurance", "liars", "package", "bench"], Full, &[]),
+        (&["e2e::layers", "e2e::endurance", "affinity", "liars", "package", "bench"], Full, &[]),
         (&["wasm_vectors"], Full, &[WasmCheck]),
         (&["e2e::compatibility::cli"], Full, &[OldCli]),
         (&["xtask::package::tests", "xtask::package::sbom"], Full, &[PackageTools]),
         (LONG_SIDE_PATHS, Full, &[]),
+        (RARE_VARIATIONS, Full, &[]),
         (&["e2e::windows"], Full, &[Wine]),
         (&["*::valgrind"], Full, &[Valgrind]),
         (&["*::interpreters"], Full, &[Interpreters]),
@@ -71,12 +74,45 @@ const MAIN_PATHS: [&str; 12] = [
     "e2e::wasi_commands",
 ];
 
-/// Browser tests that do not fit into the 45 minutes of `.ci/run`.
+/// Long tests whose subject has a shorter test in the default tier.
+const LONG_VARIATIONS: &[&str] = &[
+    "e2e::command_line::try_runs_first_shard_locally_and_counts_towards_quorum",
+    "e2e::languages::deterministic_mode_gives_wasm_virtual_clocks",
+    "e2e::languages::python_syntax_or_import_error_fails_the_job",
+    "e2e::languages::wasm_programs_read_files_at_any_offset",
+    "e2e::pi::shards_of_a_leaving_tab_are_reassigned",
+    "e2e::restart::acknowledged_jobs_and_results_survive_a_kill",
+    "e2e::restart::sigterm_exits_cleanly_and_loses_nothing",
+    "files::workbook_that_expands_to_huge_table_is_rejected",
+    "server::migrations",
+    "server::shares::one_key_cannot_take_all_job_capacity_across_restarts",
+    "shared::reduce::tests::encoded_state_stays_within_size_limit",
+    "untrusted_input::memory_grows_linearly_with_input",
+];
+
+/// Long tests whose subject has other tests in `.ci/run`.
+const RARE_VARIATIONS: &[&str] = &[
+    "client::lines::buffered_results_stream_falls_back_to_polling",
+    "e2e::battery::firefox::no_other_attack_escapes_the_sandbox",
+    "e2e::dashboard::device_table_shows_job_reputation_and_round_trip",
+    "e2e::dashboard::links_history_and_reload_work_under_a_base_path",
+    "e2e::invites::invite_opened_in_a_webview_works_in_another_browser",
+    "e2e::long_shards::wasi_checkpoint_survives_tab_and_server_loss",
+    "e2e::nodes::moving::long_shard_is_visible_and_resumes_on_another_node",
+    "e2e::nodes::moving::reputation_follows_a_device_to_another_node",
+    "e2e::outputs::the_dashboard_runs_a_command_over_a_directory_and_saves_its_outputs",
+    "e2e::reuse::library_file_of_a_later_item_is_added_and_own_file_is_not",
+    "e2e::scripts::slow_shards_that_were_batched_as_fast_ones_are_assigned_again",
+    "e2e::sessions::leaking_python_executor_is_replaced",
+    "e2e::timeline::large_fleet_renders_only_nearby_devices_and_the_blamed_one_first",
+    "files::damaged_parquet_gives_valid_json_or_an_error",
+    "joined::invariants_hold_with_rsa_signatures",
+    "server::bad_input::every_route_rejects_bad_input_under_a_base_path",
+];
+
+/// Modules of browser tests that do not fit into the 30 minutes of `.ci/run`.
 const LONG_SIDE_PATHS: &[&str] = &[
-    "e2e::abuse",
-    "e2e::accessibility",
     "e2e::asleep",
-    "e2e::bad_frames",
     "e2e::bench",
     "e2e::browser",
     "e2e::client_file",
@@ -85,7 +121,6 @@ const LONG_SIDE_PATHS: &[&str] = &[
     "e2e::clients::slow",
     "e2e::contract_client",
     "e2e::controls",
-    "e2e::crash",
     "e2e::doctor",
     "e2e::editor",
     "e2e::error_pages",
@@ -93,6 +128,7 @@ const LONG_SIDE_PATHS: &[&str] = &[
     "e2e::first_use",
     "e2e::gallery",
     "e2e::gpu",
+    "e2e::instances::firefox",
     "e2e::liars::firefox",
     "e2e::low_disk",
     "e2e::nodes::commands",
@@ -101,19 +137,23 @@ const LONG_SIDE_PATHS: &[&str] = &[
     "e2e::nodes::limits",
     "e2e::nodes::outages",
     "e2e::nodes::rotation",
+    "e2e::nodes::uneven",
     "e2e::odd_devices",
+    "e2e::optimised",
     "e2e::plain_pages",
     "e2e::politeness",
     "e2e::programs::firefox",
-    "e2e::projects::models",
+    "e2e::projects",
     "e2e::python_packages::builders",
     "e2e::python_packages::firefox",
+    "e2e::readme::slow",
     "e2e::restart::firefox",
     "e2e::restart::slow",
     "e2e::reuse::postgres",
     "e2e::scripts::firefox",
     "e2e::spinning",
     "e2e::translated",
+    "e2e::trusted_types::firefox",
     "e2e::views",
     "e2e::volunteers::postgres",
 ];
@@ -122,10 +162,10 @@ const LONG_SIDE_PATHS: &[&str] = &[
 const SMOKE: [&str; 3] = ["e2e::pi", "e2e::programs", "e2e::tutorial"];
 
 /// Server tests that `cargo xtask check` leaves out for their duration.
-const NOT_QUICK: [&str; 3] = ["server::bad_input", "server::migrations", "server::shares"];
+const NOT_QUICK: [&str; 2] = ["server::bad_input", "server::shares"];
 
-/// Randomised tests. They run briefly in the default tier, and again at full size in the full tier.
-const MODELS: [&str; 2] = ["scheduler::model", "joined"];
+/// Randomised tests. They run briefly in their own tier, and again at full size in the full tier.
+const MODELS: [&str; 3] = ["scheduler::model", "joined", "e2e::crash"];
 
 pub(super) fn tier_of(test: &str) -> Tier {
     let is_side_path = is_in(test, &["e2e"]) && !is_in(test, &MAIN_PATHS);
@@ -177,7 +217,7 @@ fn rows_of(test: &str) -> impl Iterator<Item = &'static Row> {
 fn is_in(test: &str, modules: &[&str]) -> bool {
     modules.iter().any(|module| match module.strip_prefix('*') {
         Some(anywhere) => test.contains(&format!("{anywhere}::")),
-        None => test.starts_with(&format!("{module}::")),
+        None => test == *module || test.starts_with(&format!("{module}::")),
     })
 }
 
@@ -186,12 +226,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn modules_decide_the_tier_and_test_names_do_not() {
+    fn paths_decide_the_tier_and_similar_names_do_not() {
         for (test, tier) in [
             ("shared::rng::tests::firefox", Tier::Default),
             ("store::postgres_url::tests::parses", Tier::Default),
             ("e2e::pi::runs_in_firefox", Tier::Default),
             ("e2e::pi::firefox::runs", Tier::Extended),
+            (LONG_VARIATIONS[0], Tier::Extended),
             ("e2e::pictures::runs", Tier::Extended),
             ("e2e::layers::firefox::runs", Tier::Full),
         ] {
@@ -217,7 +258,7 @@ mod tests {
     #[test]
     fn module_without_tests_is_stale() {
         let stale = stale_modules(&["e2e::pi::runs"], Tier::Extended);
-        assert!(stale.contains(&"affinity") && !stale.contains(&"liars"));
+        assert!(stale.contains(&"page_builder") && !stale.contains(&"liars"));
         assert!(stale.contains(&"e2e::tutorial") && !stale.contains(&"e2e::pi"));
     }
 }
