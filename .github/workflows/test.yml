@@ -19,14 +19,18 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 150
+    timeout-minutes: 240
     # The tests install Debian's packages. Those that mount disks or boot machines need a privileged container, and
     # those that count processes need an init process that reaps orphans.
     container:
       image: rust:1.95-bookworm
       options: --privileged --init --shm-size=2g
+      volumes:
+        - /usr/local/lib/android:/runner/android
+        - /usr/share/dotnet:/runner/dotnet
     env:
       EVERY_TEST: ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
+      CLUSTER_CI_CACHE: /var/cache/cluster-ci
     steps:
       - uses: actions/checkout@v6
         with:
@@ -44,11 +48,22 @@ jobs:
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           rustup component add clippy rustfmt
-      - run: bash .ci/run
-        if: env.EVERY_TEST == 'false'
-      - uses: mamba-org/setup-micromamba@v3
-        if: env.EVERY_TEST == 'true'
+      - name: Install micromamba, which fetches the versions of Python that the client is tested on
+        uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
+      - uses: actions/cache@v5
+        if: env.EVERY_TEST == 'false'
+        with:
+          path: |
+            ${{ env.CLUSTER_CI_CACHE }}
+            /usr/local/cargo/registry
+          key: ci-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'clients/python/pyproject.toml', '**/package-lock.json') }}
+          restore-keys: ci-
+      - run: bash .ci/run
+        if: env.EVERY_TEST == 'false'
+      - name: Delete the runner's unused SDKs, since every test together needs nearly all of its free disk space
+        if: env.EVERY_TEST == 'true'
+        run: find /runner/android /runner/dotnet -mindepth 1 -delete
       - run: cargo xtask test --all
         if: env.EVERY_TEST == 'true'

@@ -143,7 +143,7 @@ const LONG_SIDE_PATHS: &[&str] = &[
     "e2e::plain_pages",
     "e2e::politeness",
     "e2e::programs::firefox",
-    "e2e::projects",
+    "e2e::projects::models",
     "e2e::python_packages::builders",
     "e2e::python_packages::firefox",
     "e2e::readme::slow",
