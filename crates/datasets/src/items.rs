@@ -43,6 +43,8 @@ pub(crate) struct Items<'s> {
     bytes: u64,
     sample: Vec<Box<RawValue>>,
     rounded: Option<String>,
+    /// The number of NaN and infinite values that became `null`.
+    non_finite: u64,
 }
 
 impl<'s> Items<'s> {
@@ -54,6 +56,7 @@ impl<'s> Items<'s> {
             bytes: 0,
             sample: Vec::new(),
             rounded: None,
+            non_finite: 0,
         }
     }
 
@@ -87,6 +90,11 @@ impl<'s> Items<'s> {
         Ok(())
     }
 
+    /// Records that `count` NaN or infinite values became `null`, for the note in the summary.
+    pub(crate) fn count_non_finite(&mut self, count: u64) {
+        self.non_finite += count;
+    }
+
     pub(crate) fn too_large(&self, line: u64) -> DatasetError {
         DatasetError::ItemTooLarge {
             line,
@@ -99,6 +107,13 @@ impl<'s> Items<'s> {
         if self.count == 0 {
             return Err(DatasetError::Empty);
         }
+        let mut notes = Vec::from_iter(self.rounded);
+        if self.non_finite > 0 {
+            notes.push(format!(
+                "NaN and infinite values became null: {} in total",
+                self.non_finite
+            ));
+        }
         Ok(DatasetSummary {
             items: self.count,
             bytes: self.bytes,
@@ -108,7 +123,7 @@ impl<'s> Items<'s> {
             sheet: None,
             columns: Vec::new(),
             sample: self.sample,
-            notes: self.rounded.into_iter().collect(),
+            notes,
         })
     }
 }

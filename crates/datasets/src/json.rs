@@ -1,6 +1,7 @@
 //! Streaming readers for NDJSON and JSON arrays.
 //!
-//! Values are validated but not parsed, so an item keeps the exact digits and field order of its file.
+//! Values are validated but not parsed, so an item keeps the exact digits and field order of its file. The only change is
+//! that `NaN`, `Infinity` and `-Infinity`, which Python writes although JSON lacks them, become `null`.
 
 use std::fs::File;
 
@@ -42,16 +43,47 @@ pub(crate) fn read_lines(
     while let Some(line) = lines.next()? {
         let json = line.text.trim_ascii();
         if !json.is_empty() && line.text.first() != comment.as_ref() {
-            check(json, line.number)?;
-            items.push(json, line.number)?;
+            push(json, line.number, items)?;
         }
     }
     Ok(())
 }
 
-/// Whether `text` is one whole JSON value.
+/// Whether `text` is one whole JSON value, apart from non-finite numbers.
 pub(crate) fn is_value(text: &[u8]) -> bool {
-    serde_json::from_slice::<IgnoredAny>(text).is_ok()
+    let (json, _) = replace_non_finite(text);
+    serde_json::from_slice::<IgnoredAny>(&json).is_ok()
+}
+
+/// Validates one JSON value that starts in `line`, and makes it an item.
+fn push(json: &[u8], line: u64, items: &mut Items<'_>) -> Result<(), DatasetError> {
+    if serde_json::from_slice::<IgnoredAny>(json).is_ok() {
+        return items.push(json, line);
+    }
+    let (json, replaced) = replace_non_finite(json);
+    check(&json, line)?;
+    items.count_non_finite(replaced);
+    items.push(&json, line)
+}
+
+/// Replaces `NaN`, `Infinity` and `-Infinity` outside strings by `null`. Returns the text and the number of replacements.
+fn replace_non_finite(text: &[u8]) -> (Vec<u8>, u64) {
+    let (mut json, mut replaced) = (Vec::with_capacity(text.len()), 0);
+    let (mut is_in_string, mut is_escaped) = (false, false);
+    let is_in_token = |byte: &u8| is_word(*byte) && !byte.is_ascii_whitespace();
+    for token in text.chunk_by(|first, second| is_in_token(first) && is_in_token(second)) {
+        if !is_in_string && matches!(token, b"NaN" | b"Infinity" | b"-Infinity") {
+            json.extend_from_slice(b"null");
+            replaced += 1;
+            continue;
+        }
+        for &byte in token {
+            is_in_string ^= byte == b'"' && !is_escaped;
+            is_escaped = byte == b'\\' && !is_escaped;
+        }
+        json.extend_from_slice(token);
+    }
+    (json, replaced)
 }
 
 /// Validates one JSON value.
@@ -226,8 +258,7 @@ impl Values {
     }
 
     fn finish(&mut self, items: &mut Items<'_>) -> Result<(), DatasetError> {
-        check(&self.item, self.begins)?;
-        items.push(&self.item, self.begins)?;
+        push(&self.item, self.begins, items)?;
         self.item.clear();
         Ok(())
     }

@@ -44,7 +44,6 @@ fn read_rows(
     let root = Node::root(schema.root_schema())?;
     let budget = Budget::new(file.try_clone()?, max_bytes);
     let mut json = Vec::new();
-    let mut non_finite = 0;
     let is_int96_utc = writers::is_int96_utc(metadata.file_metadata());
     for group in metadata.row_groups() {
         let columns = group.columns().iter().map(|chunk| {
@@ -63,7 +62,7 @@ fn read_rows(
             items.push(&json, row)?;
             budget.end_row();
         }
-        non_finite += columns.iter().map(|column| column.non_finite).sum::<u64>();
+        items.count_non_finite(columns.iter().map(|column| column.non_finite).sum());
     }
     let mut summary = items.finish(DataFormat::Parquet)?;
     // `ColumnType` cannot describe nested or binary values.
@@ -72,10 +71,5 @@ fn read_rows(
     summary
         .notes
         .extend(writers::notes(metadata.file_metadata()));
-    if non_finite > 0 {
-        summary.notes.push(format!(
-            "NaN and infinite values became null: {non_finite} in total"
-        ));
-    }
     Ok(summary)
 }

@@ -63,6 +63,37 @@ const ITEMS: [&str; 3] = [
     r#"{"zip":"20095","place":null,"price":null,"open":null,"since":null}"#,
 ];
 
+#[test]
+fn non_finite_numbers_in_json_become_null_with_a_note() {
+    for (file, expected, count) in [
+        (
+            "{\"a\": NaN, \"b\": [Infinity, -Infinity]}\n{\"a\": 1}\n",
+            &[r#"{"a": null, "b": [null, null]}"#, r#"{"a": 1}"#][..],
+            3,
+        ),
+        ("[NaN, 1]\n[2,\tNaN]\n", &["[null, 1]", "[2,\tnull]"], 2),
+        ("[NaN, {\"a\": Infinity}]", &["null", r#"{"a":null}"#], 2),
+        (
+            "{\n \"a\": NaN\n}\n{\n \"a\": 1\n}",
+            &[r#"{"a":null}"#, r#"{"a":1}"#],
+            1,
+        ),
+        (
+            r#"{"NaN": "a \" NaN \\", "b": NaN, "c": " Infinity "}"#,
+            &[r#"{"NaN": "a \" NaN \\", "b": null, "c": " Infinity "}"#],
+            1,
+        ),
+    ] {
+        assert_eq!(items(file), expected, "{file}");
+        assert_eq!(
+            diagnostics(file, &[]),
+            format!("NaN and infinite values became null: {count} in total")
+        );
+    }
+    let scalars = read("NaN\n1.5\n-Infinity\n", &[("format", "ndjson")]);
+    assert_eq!(scalars.unwrap().0, ["null", "1.5", "null"]);
+}
+
 fn encoded(text: &str, encoding: &'static Encoding) -> Vec<u8> {
     encoding.encode(text).0.into_owned()
 }
@@ -280,9 +311,9 @@ fn malformed_input_error_names_cause_and_line() {
             "there are only: a, b",
         ),
         (
-            b"{\"a\":1}\n{\"a\":NaN}\n",
+            b"{\"a\":1}\n{\"a\":NaN,\"b\":NaNs}\n",
             &[],
-            "Line 2 is not valid JSON: expected value at 'NaN}'",
+            "Line 2 is not valid JSON: expected value at 'NaNs}'",
         ),
         (b"[1,\n2,\n]", &[], "Line 3: an item is missing"),
         (
@@ -702,10 +733,10 @@ fn parquet_values_keep_their_meaning() {
             "text number number number number boolean date date"
         );
         let notes = [
-            "Column 'at' has INT96 timestamps without a time zone, which JavaScript reads as local times; append Z if they are UTC",
             "NaN and infinite values became null: 1 in total",
+            "Column 'at' has INT96 timestamps without a time zone, which JavaScript reads as local times; append Z if they are UTC",
         ];
-        assert_eq!(summary.notes, notes[usize::from(name != "gzip-int96")..]);
+        assert_eq!(summary.notes, notes[..=usize::from(name == "gzip-int96")]);
     }
     assert_eq!(
         items(fixture("nested")),
