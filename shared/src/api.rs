@@ -88,7 +88,9 @@ pub use shards::{
 };
 pub use submit::{Args, ExecutionModel, RunJsRequest};
 pub use time::{IsoTime, NotIsoTime};
-pub use timeline::{Loss, LossCause, Span, SpanKind, Timeline, TimelineDevice, Verdict};
+pub use timeline::{
+    Loss, LossCause, Span, SpanKind, Timeline, TimelineDevice, Verdict, device_label,
+};
 pub use workers::{
     BannedWorker, WorkerActivity, WorkerCondition, WorkerControlled, WorkerList, WorkerRow,
     WorkerState,

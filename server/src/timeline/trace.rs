@@ -12,7 +12,7 @@ pub(crate) fn trace(timeline: &Timeline) -> String {
     let mut tid = timeline.devices.len();
     for (pid, device) in (1..).zip(&timeline.devices) {
         add(
-            json!({"ph": "M", "name": "process_name", "pid": pid, "tid": pid, "args": {"name": device.name}}),
+            json!({"ph": "M", "name": "process_name", "pid": pid, "tid": pid, "args": {"name": device.label()}}),
         );
         for (slot, spans) in (1..).zip(&device.slots) {
             tid += 1;

@@ -1,6 +1,6 @@
 //! The verdict: divides the fleet's slot time into use and losses, and words the largest loss with its remedy.
 
-use shared::api::{Loss, LossCause, SpanKind, Verdict};
+use shared::api::{Loss, LossCause, SpanKind, Verdict, device_label};
 use shared::ids::WorkerId;
 
 use super::part::{Attempt, Part};
@@ -15,7 +15,7 @@ const LONG_SHARD: u64 = 3;
 struct Straggler<'p> {
     cause: LossCause,
     worker: &'p WorkerId,
-    device: &'p str,
+    device: String,
     attempt: Attempt,
     usual_us: u64,
 }
@@ -136,7 +136,7 @@ fn straggler(part: &Part) -> Option<Straggler<'_>> {
             (attempt.run_us >= LONG_SHARD * usual_us).then_some((LossCause::LongCall, usual_us))?
         }
     };
-    let device = device.name.as_deref().unwrap_or(worker.as_str());
+    let device = device_label(worker, device.name.as_deref().unwrap_or(worker.as_str()));
     Some(Straggler {
         cause,
         worker,
@@ -153,7 +153,7 @@ fn explanation(
 ) -> (String, String) {
     let unit = if part.is_calls { "call" } else { "shard" };
     let fixed = |reason: &str, remedy: &str| (reason.to_owned(), remedy.to_owned());
-    let device = straggler.map_or("a device", |it| it.device);
+    let device = straggler.map_or("a device", |straggler| &straggler.device);
     let took = straggler.map_or_else(String::new, |it| {
         format!(
             "{} against a usual {}",

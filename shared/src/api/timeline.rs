@@ -86,6 +86,22 @@ pub struct TimelineDevice {
     pub slots: Vec<Vec<Span>>,
 }
 
+impl TimelineDevice {
+    /// Returns the device as [`device_label`] words it.
+    pub fn label(&self) -> String {
+        device_label(&self.worker_id, &self.name)
+    }
+}
+
+/// Identifies a device in a text. The worker id comes first, because a volunteer can choose any name, also that of
+/// another device or worker.
+pub fn device_label(worker: &WorkerId, name: &str) -> String {
+    match name == worker.as_str() {
+        true => name.to_owned(),
+        false => format!("{worker} \"{}\"", name.replace('"', "'")),
+    }
+}
+
 /// A reason why slots did not compute results.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -161,4 +177,21 @@ pub struct Timeline {
     pub names: Vec<String>,
     /// Sorted by name.
     pub devices: Vec<TimelineDevice>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn label_names_the_worker_even_if_its_name_imitates_another() {
+        let worker = "worker-a".parse().unwrap();
+        for (name, label) in [
+            ("worker-a", "worker-a"),
+            ("worker-b", r#"worker-a "worker-b""#),
+            (r#"x" or worker-b "y"#, r#"worker-a "x' or worker-b 'y""#),
+        ] {
+            assert_eq!(device_label(&worker, name), label);
+        }
+    }
 }

@@ -118,7 +118,7 @@ fn devices(timeline: &Timeline) -> Vec<String> {
             }
         });
         rows.push(
-            [device.name.clone(), device.attempts.to_string()]
+            [device.label(), device.attempts.to_string()]
                 .into_iter()
                 .chain(times)
                 .collect(),

@@ -361,7 +361,7 @@ fn slow_device_is_named() {
     assert_blames(
         &timeline,
         LossCause::SlowDevice,
-        "others finished first, such as Laptop 2 (more than",
+        "others finished first, such as w-2 \"Laptop 2\" (more than",
     );
     assert!(has(&timeline, SpanKind::Copy) && has(&timeline, SpanKind::Overtaken));
     assert!(!timeline.verdict.text.contains("drain"));
@@ -379,7 +379,7 @@ fn slow_device_that_the_job_waited_for_is_named() {
     assert_blames(
         &fleet.run(40),
         LossCause::SlowDevice,
-        "ran on the slow device Laptop 2 (30.0 s against a usual 1.0 s)",
+        "ran on the slow device w-2 \"Laptop 2\" (30.0 s against a usual 1.0 s)",
     );
 }
 
