@@ -22,6 +22,7 @@ pub(crate) mod metrics;
 mod nodes;
 pub(crate) mod openapi;
 pub(crate) mod packages;
+mod paging;
 pub(crate) mod prometheus;
 mod redirect;
 pub(crate) mod response_budget;

@@ -7,7 +7,6 @@
 mod backlog;
 mod capacity;
 mod contents;
-mod disk_usage;
 mod dispatcher;
 mod effects;
 mod event_log;

@@ -5,7 +5,7 @@ use shared::time::UnixMillis;
 
 use crate::error::StoreFuture;
 
-/// The limit on stored revocations, and separately on stored session actions.
+/// The limit on stored revocations, and separately on stored session actions and on workers with revoked tokens.
 pub const MAX_ADMIN_ACTIONS: usize = 100_000;
 /// Once this many revocations are stored, only known invites can be revoked.
 pub(crate) const MAX_UNKNOWN_REVOKED: usize = MAX_ADMIN_ACTIONS / 2;
@@ -28,6 +28,10 @@ pub trait AdminActionStore {
         action: SessionAction,
         until: UnixMillis,
     ) -> StoreFuture<()>;
+
+    /// Revokes a worker's session tokens of all generations before `generation`, which is also the time at which the
+    /// revocation expires. The limit is the same as for the revocations of invites.
+    fn revoke_tokens(&self, worker: WorkerId, generation: UnixMillis) -> StoreFuture<()>;
 
     /// Bans a worker, and every other worker with the same secret. Returns `None` for an unknown worker.
     fn ban_worker(&self, worker: WorkerId) -> StoreFuture<Option<Profile>>;
@@ -79,6 +83,8 @@ pub struct StoredAdminActions {
     pub revoked: Vec<(String, UnixMillis)>,
     /// Session actions, each with its expiry.
     pub sessions: Vec<(SessionId, SessionAction, UnixMillis)>,
+    /// Workers with revoked session tokens, each with its first valid generation.
+    pub token_generations: Vec<(WorkerId, UnixMillis)>,
     /// Banned workers, each with the digest of its secret.
     pub banned: Vec<(WorkerId, Digest32)>,
 }

@@ -1,20 +1,11 @@
-//! The job archive: listing jobs, removing them, and retrying their failed shards.
+//! The job archive: removing jobs, and retrying their failed shards.
 
 use shared::ids::{Digest32, JobId};
 
 use super::jobs::{StoredJob, UnfinishedJob};
 use crate::error::StoreFuture;
-use crate::viewer::Viewer;
 
 pub trait ArchiveStore {
-    /// Returns up to `limit` jobs that `viewer` may see, newest first, starting after the job `after`.
-    fn jobs(
-        &self,
-        viewer: Viewer,
-        after: Option<JobId>,
-        limit: usize,
-    ) -> StoreFuture<Vec<StoredJob>>;
-
     /// Deletes a job that has ended, and frees its quota in the database.
     fn remove_job(&self, job: JobId) -> StoreFuture<JobRemoval>;
 

@@ -72,8 +72,8 @@ pub trait BlobIndex {
     /// Deletes the rows of those `files` that nothing refers to, and returns them.
     fn remove_orphans(&self, files: Vec<Digest32>) -> StoreFuture<Vec<Stored>>;
 
-    /// Returns the space that jobs and their results take in the database.
-    fn job_usage(&self) -> StoreFuture<JobUsage>;
+    /// Returns the space that is taken in the database.
+    fn job_usage(&self) -> StoreFuture<DatabaseUsage>;
 
     /// Lists all blobs, once for each owner.
     fn inventory(&self) -> StoreFuture<Vec<OwnedBlob>>;
@@ -85,13 +85,13 @@ pub trait BlobIndex {
     fn get_chunk(&self, chunk: BlobChunk) -> StoreFuture<Option<Vec<u8>>>;
 }
 
-/// Bytes that jobs and their results take.
+/// The bytes that jobs, results, checkpoints, logs, timelines, reports of scripts and idempotency records take.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum JobUsage {
-    /// The used size of a database file on the local disk.
-    File(u64),
-    /// Per key, in a database on another machine.
-    ByKey(BTreeMap<Arc<str>, u64>),
+pub struct DatabaseUsage {
+    /// The bytes of each key that has any.
+    pub by_key: BTreeMap<Arc<str>, u64>,
+    /// The used size of the database's file, if that is on the local disk.
+    pub file_bytes: Option<u64>,
 }
 
 /// The address of one chunk of a blob in the database.

@@ -38,6 +38,5 @@ pub struct CheckpointKey {
 pub struct ListedCheckpoint {
     pub job: JobId,
     pub shard: u64,
-    pub bytes: u64,
     pub has_job_ended: bool,
 }

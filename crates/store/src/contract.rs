@@ -4,13 +4,16 @@ pub(super) mod admin_actions;
 pub(super) mod blob_index;
 pub(super) mod calls;
 pub(super) mod invites;
+pub(super) mod job_list;
 pub(super) mod jobs;
 pub(super) mod keys;
 pub(super) mod long_shards;
 pub(super) mod reputation;
 pub(super) mod reuse;
 pub(super) mod samples;
+pub(super) mod scripts;
 pub(super) mod timelines;
+pub(super) mod usage;
 pub(super) mod workers;
 
 pub(super) use samples::StoreLocation;
@@ -58,6 +61,7 @@ macro_rules! with_contract {
             admin_actions:
                 revocation_lasts_at_least_until_invite_expiry,
                 drain_does_not_override_session_end,
+                token_generation_never_goes_back,
                 ban_covers_all_workers_with_the_same_secret;
             reputation:
                 reputation_entries_are_updated_and_deleted_individually,
@@ -69,8 +73,16 @@ macro_rules! with_contract {
                 latest_checkpoint_is_kept_while_job_runs,
                 job_log_keeps_newest_lines_with_sequence_numbers;
             timelines:
-                timeline_is_replaced_and_deleted_with_its_job,
-                sessions_are_paged_hidden_cancelled_and_expired;
+                timeline_is_replaced_and_deleted_with_its_job;
+            scripts:
+                sessions_are_paged_hidden_cancelled_and_expired,
+                only_the_latest_clients_of_a_script_are_kept,
+                script_knows_whether_it_has_an_unfinished_job;
+            job_list:
+                headers_are_paged_and_limited_to_their_scope;
+            usage:
+                jobs_and_their_reused_results_are_charged_until_deleted,
+                reports_timelines_and_idempotency_records_are_charged;
             blob_index:
                 blobs_of_unfinished_jobs_cannot_be_removed,
                 unused_blobs_are_evicted_least_recently_used_first,

@@ -13,6 +13,9 @@ pub const MAX_KEPT: u64 = 100_000;
 pub trait IdempotencyStore {
     /// Returns the response stored for this idempotency key within the last [`KEPT_MS`].
     fn stored_response(&self, name: IdempotencyKey) -> StoreFuture<Option<StoredResponse>>;
+
+    /// Deletes the records that are older than [`KEPT_MS`], which frees their quota.
+    fn expire_responses(&self) -> StoreFuture<()>;
 }
 
 /// The lookup key of an idempotency record.

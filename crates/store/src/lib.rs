@@ -19,6 +19,7 @@ mod error;
 pub mod idempotency;
 pub mod invite_state;
 mod invites;
+mod job_list;
 mod jobs;
 mod keys;
 mod logs;
@@ -36,6 +37,7 @@ mod receipts;
 mod records;
 mod reputation;
 mod reuse;
+mod scripts;
 mod sql;
 pub mod sqlite;
 mod sweeper;
@@ -55,6 +57,7 @@ pub use archive::{JobRemoval, Reopening};
 pub use checkpoints::{CheckpointKey, ListedCheckpoint};
 pub use idempotency::{IdempotencyKey, IdempotencyRecord, StoredResponse};
 pub use invites::{InviteLink, InviteRecord, InviteToken, ListedInvite, NewInvite};
+pub use job_list::{JobHeader, ListScope};
 pub use jobs::{
     Arrival, EndedJob, EndedJobs, NewJob, Outcome, OwnPart, Progress, Sharing, StoredJob,
     UnfinishedJob,
@@ -63,11 +66,9 @@ pub use keys::{StoredKey, key_name, new_owner};
 pub use logs::{MAX_JOB_LOG_LINES, NewLines};
 pub use ranges::between as shards_between;
 pub use receipts::Receipt;
-pub use records::state_bytes;
 pub use reuse::{ReusedRange, ReusedResults, Reusing};
-pub use timelines::{
-    MAX_TIMELINE_PARTS, NewReport, StoredReport, StoredSession, TimelineKey, TimelineSubject,
-};
+pub use scripts::{NewReport, ReportDetail, SCRIPT_IDLE_MS, StoredReport, StoredSession};
+pub use timelines::{MAX_TIMELINE_PARTS, TimelineKey, TimelineSubject};
 pub use viewer::Viewer;
 pub use workers::{Admission, Entry, EntryInvite, IsHere, nobody};
 
@@ -79,6 +80,7 @@ use checkpoints::CheckpointStore;
 use devices::DeviceStore;
 use idempotency::IdempotencyStore;
 use invites::InviteStore;
+use job_list::JobListStore;
 use jobs::JobStore;
 use keys::KeyStore;
 use logs::LogStore;
@@ -86,12 +88,14 @@ use nodes::NodeStore;
 use receipts::ReceiptStore;
 use reputation::ReputationStore;
 use reuse::ReuseStore;
+use scripts::ScriptStore;
 use timelines::TimelineStore;
 use workers::WorkerStore;
 
 /// The database. Its methods queue work and return at once; writes fail with [`StoreError::Busy`] if the queue is full.
 pub trait Store:
     JobStore
+    + JobListStore
     + ArchiveStore
     + ReceiptStore
     + ReuseStore
@@ -104,6 +108,7 @@ pub trait Store:
     + CheckpointStore
     + LogStore
     + TimelineStore
+    + ScriptStore
     + KeyStore
     + IdempotencyStore
     + NodeStore

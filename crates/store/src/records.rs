@@ -70,11 +70,6 @@ pub(crate) fn decode_state(bytes: &[u8]) -> Result<ReducerState, Corrupt> {
     }
 }
 
-/// Returns the stored size of a reducer state.
-pub fn state_bytes(state: &ReducerState) -> u64 {
-    encode_state(state).len() as u64
-}
-
 fn to_cbor(mut bytes: Vec<u8>, value: &impl Serialize) -> Vec<u8> {
     ciborium::into_writer(value, &mut bytes).expect("records are serialisable");
     bytes

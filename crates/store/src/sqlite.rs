@@ -23,6 +23,7 @@ mod single_node;
 mod sql;
 mod sweep;
 mod transfer;
+mod usage;
 mod watermarks;
 mod writer;
 
@@ -40,6 +41,7 @@ use crate::sqlite::file_guard::FileGuard;
 pub(super) use crate::sqlite::transfer::{
     add_arrivals, add_completed, add_skipped, arrivals, arrived, completed, migrate, skipped, spec,
 };
+pub(super) use crate::sqlite::usage::recount_rows;
 use crate::sweeper::Sweeper;
 use crate::tables::WorkerIds;
 use crate::workers::IsHere;

@@ -281,11 +281,12 @@ fn scripts_and_timelines() -> Vec<Route> {
                 Operation::submit("Reports the calls of a script")
                     .takes::<SessionReport>(json!({"session": "a", "client": "1", "name": "fit.py", "functions": functions}))
                     .gives::<SessionReported>(200)
-                    .error(400, "a field is invalid"),
+                    .error(400, "a field is invalid")
+                    .error(507, FULL),
             ),
         at("/api/sessions/{session}")
             .get(sessions::show, Operation::read("Returns a script's functions and exceptions").gives::<SessionView>(200).error(404, unknown))
-            .delete(sessions::remove, change("Deletes a script's counts and timeline").gives_nothing(204).error(409, "the script has open calls")),
+            .delete(sessions::remove, change("Deletes a script's counts and timeline").gives_nothing(204).error(409, "the script has open calls or an unfinished job")),
         at("/api/sessions/{session}/cancel").post(sessions::cancel, change("Cancels a script").gives::<Stopped>(200)),
         at("/api/sessions/{session}/timeline").get(timelines::of_session, timeline("Returns a script's timeline and verdict").error(404, unknown)),
         at("/api/sessions/{session}/trace").get(timelines::session_trace, trace("Returns a script's timeline as trace events").error(404, unknown)),

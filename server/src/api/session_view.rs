@@ -1,17 +1,29 @@
 //! A script as clients see it: the sum of the last reports of its session's clients.
 
 use shared::api::{
-    CallCounts, CallException, IsoTime, MAX_SESSION_ENTRIES, SessionReport, SessionRow,
-    SessionStatus, SessionView,
+    CallCounts, CallException, IsoTime, MAX_EXCEPTION_JOBS, MAX_SESSION_ENTRIES, SessionReport,
+    SessionRow, SessionStatus, SessionView,
 };
-use store::{StoredReport, StoredSession, key_name};
+use store::{SCRIPT_IDLE_MS, StoredReport, StoredSession, key_name};
+
+use crate::http::problem::ApiError;
 
 /// Clients report every 10 s while they have open calls. In milliseconds.
 const LOST_MS: u64 = 60_000;
-/// A client without open calls counts as ended after this many milliseconds, until it reports again.
-const IDLE_MS: u64 = 600_000;
 
-pub(super) fn view(session: &StoredSession) -> SessionView {
+/// Returns the list entry of a session that was read with the summaries of its reports.
+pub(super) fn row(session: &StoredSession) -> SessionRow {
+    sum(session).row
+}
+
+/// Returns the view of a session that was read with its whole reports. They may take 16 MiB, so they are parsed on a
+/// blocking thread.
+pub(super) async fn view(session: StoredSession) -> Result<SessionView, ApiError> {
+    let view = tokio::task::spawn_blocking(move || sum(&session));
+    view.await.map_err(|_| ApiError::Internal)
+}
+
+fn sum(session: &StoredSession) -> SessionView {
     let mut view = SessionView {
         row: SessionRow {
             id: session.id,
@@ -29,9 +41,13 @@ pub(super) fn view(session: &StoredSession) -> SessionView {
         if let Ok(report) = serde_json::from_slice(&stored.data) {
             add(&mut view, stored, report);
         }
+        view.functions.truncate(MAX_SESSION_ENTRIES);
+        view.exceptions.truncate(MAX_SESSION_ENTRIES);
     }
-    view.functions.truncate(MAX_SESSION_ENTRIES);
-    view.exceptions.truncate(MAX_SESSION_ENTRIES);
+    // Lists show a script in place of its jobs, so no report may make an unfinished job look ended.
+    if session.has_unfinished_job {
+        view.row.status = SessionStatus::Running;
+    }
     view
 }
 
@@ -57,7 +73,9 @@ fn add(view: &mut SessionView, stored: &StoredReport, report: SessionReport) {
             None => view.functions.push(function),
         }
     }
-    for new in report.exceptions {
+    for mut new in report.exceptions {
+        // Earlier releases stored any number.
+        new.jobs.truncate(MAX_EXCEPTION_JOBS);
         let is_same = |it: &&mut CallException| {
             (&it.function, &it.kind, &it.file, it.line)
                 == (&new.function, &new.kind, &new.file, new.line)
@@ -77,7 +95,7 @@ fn status(stored: &StoredReport, report: &SessionReport) -> SessionStatus {
         _ if stored.is_cancelled || report.interrupted => SessionStatus::Cancelled,
         true if stored.age_ms < LOST_MS => SessionStatus::Running,
         true => SessionStatus::Lost,
-        false if stored.age_ms < IDLE_MS && !report.closed => SessionStatus::Idle,
+        false if stored.age_ms < SCRIPT_IDLE_MS && !report.closed => SessionStatus::Idle,
         false => SessionStatus::Done,
     }
 }

@@ -7,22 +7,25 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, Request, State};
 use axum::http::StatusCode;
 use shared::api::{
-    MAX_SESSION_ENTRIES, SessionList, SessionReport, SessionReported, SessionRow, SessionStatus,
-    SessionView, Stopped,
+    MAX_EXCEPTION_JOBS, MAX_SESSION_ENTRIES, SessionList, SessionReport, SessionReported,
+    SessionRow, SessionStatus, SessionView, Stopped,
 };
 use shared::ids::ClientSessionId;
 use shared::time::UnixMillis;
-use store::{NewReport, StoredSession};
+use store::{ListScope, NewReport, ReportDetail, StoredSession};
 
 use super::extract::{ApiClient, Submitter};
-use super::session_view::view;
-use super::{body, jobs};
+use super::paging::{batch_sizes, page_size};
+use super::session_view::{row, view};
+use super::{body, jobs, run_to_completion};
 use crate::app::App;
 use crate::http::problem::ApiError;
 
 const MAX_REPORT_BYTES: usize = 256 << 10;
-/// Sessions loaded at a time, and at most for one request.
-const SCANNED: (usize, usize) = (50, 1_000);
+/// The limit on the sessions that are read at a time.
+const MAX_BATCH: usize = 64;
+/// The limit on the sessions that are read for one request.
+const MAX_SCANNED: usize = 1_000;
 
 type Id = Result<Path<String>, PathRejection>;
 
@@ -33,21 +36,22 @@ pub(crate) async fn report(
     request: Request,
 ) -> Result<Json<SessionReported>, ApiError> {
     let body = body::read(request, MAX_REPORT_BYTES).await?;
-    let report: SessionReport =
+    let mut report: SessionReport =
         serde_json::from_slice(&body).map_err(|it| ApiError::MalformedJson(it.to_string()))?;
     if report.functions.len().max(report.exceptions.len()) > MAX_SESSION_ENTRIES {
         return Err(ApiError::BadRequest(format!(
             "A report may have {MAX_SESSION_ENTRIES} functions and as many exceptions; sum up the others."
         )));
     }
+    for exception in &mut report.exceptions {
+        exception.jobs.truncate(MAX_EXCEPTION_JOBS);
+    }
     let id = ClientSessionId::of(&client.owner(), report.session.as_str());
-    let stored = app.store.report_session(NewReport {
-        session: id,
-        client: report.client.as_str().into(),
-        owner: client.owner(),
-        is_private: report.private,
-        data: serde_json::to_vec(&report).expect("a report serialises to JSON"),
-    });
+    let report = NewReport::new(id, client.owner(), &report);
+    let claim = app.client_keys.claim_to_submit(client.owner());
+    // The report's reservation must last until it is stored, even if the client disconnects.
+    let stored =
+        run_to_completion(async move { Ok(app.storage.report_session(report, claim).await?) });
     Ok(Json(SessionReported {
         id,
         cancelled: stored.await?,
@@ -60,26 +64,27 @@ pub(crate) async fn list(
     client: ApiClient,
     Query(query): Query<HashMap<String, String>>,
 ) -> Result<Json<SessionList>, ApiError> {
-    let (limit, has_status) = (
-        jobs::page_size(&query)?,
-        status_filter(query.get("status"))?,
-    );
+    let (limit, has_status) = (page_size(&query)?, status_filter(query.get("status"))?);
+    let scope = match query.get("status").map(String::as_str) {
+        Some("running" | "unfinished" | "queued" | "paused") => ListScope::Unfinished,
+        _ => ListScope::All,
+    };
     let text = query
         .get("q")
         .map_or_else(String::new, |it| it.trim().to_lowercase());
     let mut after = query.get("after").map(|it| cursor(it)).transpose()?;
     let mut sessions = Vec::new();
-    'pages: for _ in 0..SCANNED.1 / SCANNED.0 {
-        let page = app
+    'batches: for size in batch_sizes(limit, MAX_BATCH, MAX_SCANNED) {
+        let batch = app
             .store
-            .sessions(client.viewer(), after, SCANNED.0)
+            .sessions(client.viewer(), scope, after, size)
             .await?;
-        for stored in &page {
+        for stored in &batch {
             if sessions.len() == limit {
-                break 'pages;
+                break 'batches;
             }
             after = Some((stored.created_at, stored.id));
-            let row = view(stored).row;
+            let row = row(stored);
             if has_status(&row)
                 && (row.name.to_lowercase().contains(&text)
                     || row.id.to_string().starts_with(&text))
@@ -87,7 +92,7 @@ pub(crate) async fn list(
                 sessions.push(row);
             }
         }
-        if page.len() < SCANNED.0 {
+        if batch.len() < size {
             after = None;
             break;
         }
@@ -130,7 +135,11 @@ pub(crate) async fn show(
     client: ApiClient,
     id: Id,
 ) -> Result<Json<SessionView>, ApiError> {
-    Ok(Json(view(&visible(&app, &client, id_of(id)?).await?)))
+    let session = app
+        .store
+        .session(client.viewer(), id_of(id)?, ReportDetail::Whole);
+    let session = session.await?.ok_or(ApiError::UnknownSession)?;
+    Ok(Json(view(session).await?))
 }
 
 /// `POST /api/sessions/<id>/cancel`
@@ -140,7 +149,7 @@ pub(crate) async fn cancel(
     id: Id,
 ) -> Result<Json<Stopped>, ApiError> {
     let session = own(&app, &client, id).await?;
-    if view(&session).row.status != SessionStatus::Done {
+    if row(&session).status != SessionStatus::Done {
         app.store.cancel_session(session.id).await?;
     }
     jobs::cancel_all(&app, Some(session.owner), Some(session.id)).await
@@ -153,7 +162,7 @@ pub(crate) async fn remove(
     id: Id,
 ) -> Result<StatusCode, ApiError> {
     let session = own(&app, &client, id).await?;
-    if view(&session).row.status == SessionStatus::Running {
+    if row(&session).status == SessionStatus::Running {
         return Err(ApiError::Conflict(
             "The script has not ended; cancel it first.",
         ));
@@ -168,13 +177,14 @@ pub(super) fn id_of(id: Id) -> Result<ClientSessionId, ApiError> {
         .ok_or(ApiError::UnknownSession)
 }
 
+/// Returns a session with the summaries of its reports, if the client may see it.
 pub(super) async fn visible(
     app: &App,
     client: &ApiClient,
     id: ClientSessionId,
 ) -> Result<StoredSession, ApiError> {
     app.store
-        .session(client.viewer(), id)
+        .session(client.viewer(), id, ReportDetail::Summary)
         .await?
         .ok_or(ApiError::UnknownSession)
 }

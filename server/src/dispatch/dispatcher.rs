@@ -221,7 +221,6 @@ impl Dispatcher {
             Message::RemoteProgress(node, jobs) => self.effects.note_remote_progress(node, jobs),
             Message::TakeLogs(reply) => {
                 let logs = self.logs.take(|job| self.effects.submitted(job).is_some());
-                self.effects.count_logs(&logs);
                 let _ = reply.send(logs);
             }
             Message::TakeTimelines(due, reply) => {

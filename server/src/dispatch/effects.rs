@@ -36,7 +36,6 @@ use super::watchers::Watch;
 use super::worker::{Join, LiveWorker, session_ended};
 use crate::auth::admin_actions::{AdminActions, Dismissed};
 use crate::devices::Devices;
-use crate::dispatch::disk_usage;
 use crate::dispatch::running::Brief;
 use crate::dispatch::settings::EventSettings;
 use crate::dispatch::shard_stats::{EndedShardStats, Sample, ShardsSnapshot};
@@ -109,9 +108,7 @@ impl EffectRunner {
 
     pub(super) fn add_job(&mut self, job: ReadyJob) -> JobOutline {
         let items = self.open_items(&job.spec);
-        let bytes = disk_usage::of_job(&job.spec);
         let outline = self.jobs.add(job, items);
-        self.count_on_disk(outline.job, bytes);
         let running = self.jobs.get_mut(outline.job);
         if let Some(events) = running.and_then(|job| job.events.as_mut())
             && !outline.reclaim
@@ -612,19 +609,9 @@ impl EffectRunner {
         texts
     }
 
-    /// Charges database bytes to the quota of the job's key. With PostgreSQL, the database does this accounting.
-    fn count_on_disk(&self, job: JobId, bytes: u64) {
-        let is_counted = bytes > 0 && !self.parts.store.may_be_shared();
-        if let Some(running) = self.jobs.get(job).filter(|_| is_counted) {
-            let (results, kept) = (&self.parts.storage.results, self.parts.retention);
-            results.add(job, &running.owner, bytes, kept);
-        }
-    }
-
     fn persist(&self, delta: Box<Delta>) {
         let (job, seq) = (delta.job, delta.seq);
         let commits = self.commits.clone();
-        self.count_on_disk(job, disk_usage::of_delta(&delta));
         let (metrics, began) = (Arc::clone(&self.parts.metrics), Instant::now());
         let done = Box::new(move |stored: Result<Sharing, _>| {
             match &stored {

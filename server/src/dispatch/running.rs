@@ -54,9 +54,6 @@ pub(super) struct RunningJob {
     /// Shard statistics; `None` if the job is not sharded, or too many jobs have statistics.
     pub(super) shard_stats: Option<Box<ShardStats>>,
     pub(super) progress: ReportedProgress,
-    /// The peak checkpoint bytes charged to the key's quota so far.
-    pub(super) checkpoint_bytes: u64,
-    pub(super) log_bytes: u64,
     watchers: Watchers,
     /// The last time that the job was seen to have a watcher.
     followed_at: Instant,
@@ -99,8 +96,6 @@ impl RunningJobs {
             events: EventNumbers::of(&job.outline),
             shard_stats: shard_stats.map(Box::new),
             progress: ReportedProgress::default(),
-            checkpoint_bytes: 0,
-            log_bytes: 0,
             watchers: Watchers::default(),
             followed_at: Instant::now(),
             _permit: job.permit,

@@ -1,4 +1,4 @@
-//! Background task that stores timelines and deletes expired sessions.
+//! Background task that stores timelines and deletes expired sessions and idempotency records.
 
 use std::time::Duration;
 
@@ -18,6 +18,9 @@ pub(super) async fn run(app: App, retention: Option<Duration>) {
         let since = UnixMillis(app.clock.running().0.saturating_sub(kept_ms));
         if let Err(error) = app.store.expire_sessions(since).await {
             tracing::debug!(%error, "cannot delete expired sessions; will retry");
+        }
+        if let Err(error) = app.store.expire_responses().await {
+            tracing::debug!(%error, "cannot delete expired idempotency records; will retry");
         }
         for _ in 0..INTERVALS_PER_EXPIRY {
             tokio::time::sleep(INTERVAL).await;

@@ -138,7 +138,7 @@ fn dump(database: &Connection) -> String {
         writeln!(text, "PRAGMA {name} = {number};").unwrap();
     }
     let parts = "SELECT name, sql FROM sqlite_schema WHERE sql IS NOT NULL \
-                 AND name NOT LIKE 'sqlite_%' ORDER BY type = 'index', rowid";
+                 AND name NOT LIKE 'sqlite_%' ORDER BY type <> 'table', rowid";
     for (name, sql) in all(parts) {
         writeln!(text, "{sql};").unwrap();
         let columns = all(&format!(

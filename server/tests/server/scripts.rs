@@ -166,3 +166,121 @@ async fn pages_list_each_script_once() {
     let with_errors = server.client.get("/api/sessions?limit=2&status=errors");
     assert_eq!(with_errors.await.json()["sessions"], first["sessions"]);
 }
+
+#[tokio::test]
+async fn script_with_an_unfinished_job_is_running_whatever_its_client_reports() {
+    let server = TestServer::start().await;
+    let (client, body) = (&server.client, calls(false));
+    let mut worker = server.worker().await;
+    tokio::join!(client.post("/api/calls", &body), async {
+        worker.assigned().await;
+        let mut session = String::new();
+        for ending in ["interrupted", "closed"] {
+            session = report(client, json!({ending: true, "functions": []})).await;
+            let listed = client.get("/api/sessions?status=unfinished").await.json();
+            assert_eq!(listed["sessions"][0]["status"], "running", "{ending}");
+        }
+        assert_eq!(client.delete(&session).await.status, 409);
+        client.post(&format!("{session}/cancel"), &json!({})).await;
+        assert_eq!(client.get(&session).await.json()["status"], "cancelled");
+    });
+}
+
+#[tokio::test]
+async fn list_entry_and_page_of_a_script_agree() {
+    let server = TestServer::start().await;
+    // The second function's excess must not cancel out the open calls of the first.
+    let functions = json!([
+        {"name": "f", "calls": {"submitted": 5, "running": 2}},
+        {"name": "g", "calls": {"submitted": 1, "done": 6}},
+    ]);
+    let jobs = Vec::from_iter((0..100).map(|number| number.to_string()));
+    let exception = json!({"function": "f", "type": "E", "message": "", "count": 1, "jobs": jobs});
+    let session = report(
+        &server.client,
+        json!({"functions": functions, "exceptions": [exception]}),
+    )
+    .await;
+    let mut page = server.client.get(&session).await.json();
+    assert_eq!(page["status"], "running");
+    assert_eq!(page["exceptions"][0]["jobs"], json!(jobs[..8]));
+    let fields = page.as_object_mut().unwrap();
+    fields.retain(|name, _| name != "functions" && name != "exceptions");
+    assert_eq!(
+        server.client.get("/api/sessions").await.json()["sessions"],
+        json!([page])
+    );
+}
+
+#[tokio::test]
+async fn reports_count_against_the_share_of_their_key_across_restarts() {
+    const QUOTA: &[(&str, &str)] = &[("STORAGE_MAX_BYTES", "1mb")];
+    let server = TestServer::with(QUOTA).await;
+    let ada = holder(&server, "ada", "submit").await;
+    let exception = json!({"function": "f", "type": "E", "message": "💻".repeat(300), "count": 1});
+    let large = |number: usize| {
+        json!({
+            "session": "a", "client": number.to_string(), "name": "fit.py", "closed": true, "functions": [],
+            "exceptions": vec![&exception; 50],
+        })
+    };
+    let mut stored = 0;
+    while ada.post("/api/sessions", &large(stored)).await.status == 200 {
+        stored += 1;
+        assert!(stored < 60, "reports are not limited");
+    }
+
+    let server = TestServer::on(server.stop().await, QUOTA).await;
+    let ada = ada.at(&server.url);
+    let keys = server.client.get("/api/keys").await.json();
+    assert!(
+        keys["storage"][1]["usedBytes"].as_u64().unwrap() > 800_000,
+        "{keys}"
+    );
+    let rejected = ada.post("/api/sessions", &large(stored)).await.error(507);
+    assert!(rejected.contains("scripts of this key"), "{rejected}");
+    let upload = ada.send("POST", "/api/files", &[], vec![0; 100_000]).await;
+    assert!(upload.error(507).contains("of this key"));
+    report(&server.client, json!({})).await;
+
+    // A report that does not grow is still stored, and deleting the script frees the quota.
+    let session = report(&ada, large(0)).await;
+    assert_eq!(ada.delete(&session).await.status, 204);
+    report(&ada, large(stored)).await;
+}
+
+#[tokio::test]
+async fn lists_read_neither_whole_reports_nor_the_jobs_that_a_filter_rejects() {
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
+    let client = &server.client;
+    let named = |name| json!({"code": "return 1", "name": name});
+    let wanted = client.submit("/api/jobs/run", &named("Größe")).await;
+    let other = client.submit("/api/jobs/run", &named("other")).await;
+    client
+        .post(&format!("/api/jobs/{other}/cancel"), &json!({}))
+        .await;
+    report(client, json!({})).await;
+
+    // Reading a damaged job fails, and a damaged report has no name.
+    let database = rusqlite::Connection::open(directory.path().join("data/cluster.db")).unwrap();
+    let damage = format!(
+        "UPDATE jobs SET spec = x'ff' WHERE id = x'{}'; UPDATE session_reports SET data = x'ff'",
+        other.replace('-', "")
+    );
+    database.execute_batch(&damage).unwrap();
+    for filter in [
+        "status=unfinished",
+        "q=GR%C3%96",
+        &format!("q={}", &wanted[..13]),
+    ] {
+        let listed = client.get(&format!("/api/jobs?{filter}")).await.json();
+        assert_eq!(listed["jobs"][0]["jobId"], wanted, "{filter}: {listed}");
+    }
+    for filter in ["status=done", "status=errors", "session=other"] {
+        let listed = client.get(&format!("/api/jobs?{filter}")).await.json();
+        assert_eq!(listed["jobs"], json!([]), "{filter}: {listed}");
+    }
+    let listed = client.get("/api/sessions").await.json();
+    assert_eq!(listed["sessions"][0]["name"], "fit.py");
+}

@@ -9,6 +9,8 @@ use crate::ids::{ClientSessionId, JobId};
 
 /// Maximum functions, and maximum distinct exceptions, of a session.
 pub const MAX_SESSION_ENTRIES: usize = 50;
+/// The number of jobs that a report keeps for each exception.
+pub const MAX_EXCEPTION_JOBS: usize = 8;
 
 /// Numbers of calls. A submitted call waits, or is in exactly one of the other counts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,7 +74,7 @@ pub struct CallException {
     pub source: Option<Caption<200>>,
     /// Number of calls.
     pub count: u64,
-    /// The ids of the first jobs in which it was raised.
+    /// The ids of the first jobs in which it was raised. The first 8 of each report are kept.
     #[serde(default)]
     pub jobs: Vec<Caption<36>>,
 }
@@ -103,6 +105,26 @@ pub struct SessionReport {
     pub exceptions: Vec<CallException>,
 }
 
+impl SessionReport {
+    /// Returns a short report that gives the same [`SessionRow`]: it has no exceptions, and its functions are summed.
+    pub fn summary(&self) -> Self {
+        // Functions without open calls are summed apart, so that excess counts in one cannot hide another's open calls.
+        let mut sums = [CallCounts::default(); 2];
+        for function in &self.functions {
+            sums[usize::from(function.calls.open() > 0)].add(function.calls);
+        }
+        let unnamed = |calls| FunctionCalls {
+            name: Caption::default(),
+            calls,
+        };
+        Self {
+            functions: sums.map(unnamed).into(),
+            exceptions: Vec::new(),
+            ..self.clone()
+        }
+    }
+}
+
 /// Response to `POST /api/sessions`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -120,7 +142,7 @@ pub struct SessionReported {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum SessionStatus {
-    /// Calls wait or run.
+    /// Calls wait or run, or the script has an unfinished job.
     Running,
     /// No call is open, but the script may make more.
     Idle,

@@ -37,8 +37,7 @@ impl BlobStore {
 
     /// Measures each claim's usage and quota. O(n) in the stored blobs.
     pub async fn storage_of(&self, claims: &[Claim]) -> Result<Vec<KeyStorage>, StoreError> {
-        let (usage, stored, free) = self.measure_results().await?;
-        let results = self.results.by_key(usage, stored);
+        let database = self.measure_results().await?;
         let inventory = self.store.inventory().await?;
         let mut blobs = HashMap::new();
         for blob in &inventory {
@@ -46,11 +45,11 @@ impl BlobStore {
         }
         let measure = |claim: &Claim| {
             let key = claim.key.as_str();
-            let used_bytes = results.get(key).unwrap_or(&0) + blobs.get(&Some(key)).unwrap_or(&0);
+            let used_bytes = database.of_key(key) + blobs.get(&Some(key)).unwrap_or(&0);
             KeyStorage {
                 name: key_name(key),
                 used_bytes,
-                quota_bytes: claim.most_of(used_bytes + free.unwrap_or_default()),
+                quota_bytes: claim.most_of(used_bytes + database.free.unwrap_or_default()),
             }
         };
         Ok(claims.iter().map(measure).collect())

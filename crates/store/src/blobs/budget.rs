@@ -1,12 +1,12 @@
 //! The disk quota for blobs and results.
 
+use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::usage::{Account, Held};
 use crate::Stored;
-use crate::blob_index::JobUsage;
+use crate::blob_index::DatabaseUsage;
 
 /// Disk space that is always left free, mainly for the database.
 const RESERVE_BYTES: u64 = 1 << 30;
@@ -23,23 +23,39 @@ pub(super) struct Budget {
     taken: Mutex<u64>,
     /// Blobs that other nodes have received, and of which this node has no copy.
     elsewhere: Mutex<Held>,
-    /// The bytes that results take in the database.
-    results: AtomicU64,
+    /// The database's usage when it was last measured.
+    database: Mutex<Arc<Measurement>>,
+}
+
+/// The part of the quota that the database takes.
+#[derive(Debug, Default)]
+pub(super) struct Measurement {
+    pub(super) bytes: u64,
+    /// The parts of `bytes` that keys are charged for.
+    pub(super) by_key: BTreeMap<Arc<str>, u64>,
+    /// The space left for more; `None` if the quota or the disk is exhausted.
+    pub(super) free: Option<u64>,
+}
+
+impl Measurement {
+    pub(super) fn of_key(&self, key: &str) -> u64 {
+        self.by_key.get(key).copied().unwrap_or_default()
+    }
 }
 
 /// The reason why no more space can be reserved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Exhausted {
     #[error(
-        "Storage quota reached: jobs, their results, files and datasets may take {max} bytes in total. Finished jobs keep their results until they are deleted, and unused files and datasets stay for an hour. Delete jobs that you no longer need (in the dashboard, or with DELETE /api/jobs/<id>), or ask the operator to raise STORAGE_MAX_BYTES."
+        "Storage quota reached: jobs, their results, scripts, files and datasets may take {max} bytes in total. Finished jobs keep their results until they are deleted, and unused files and datasets stay for an hour. Delete jobs that you no longer need (in the dashboard, or with DELETE /api/jobs/<id>), or ask the operator to raise STORAGE_MAX_BYTES."
     )]
     Budget { max: u64 },
     #[error(
-        "Storage quota reached: the files, datasets and job results of this key may currently take {max} bytes; the rest is reserved for other keys. Delete jobs, files or datasets that you no longer need, or ask the operator to raise STORAGE_MAX_BYTES."
+        "Storage quota reached: the files, datasets, jobs and scripts of this key may currently take {max} bytes; the rest is reserved for other keys. Delete jobs, scripts, files or datasets that you no longer need, or ask the operator to raise STORAGE_MAX_BYTES."
     )]
     Share { max: u64 },
     #[error(
-        "Storage quota reached: the jobs of this key and their results have used up its share. Delete jobs that you do not need, or ask the operator to raise STORAGE_MAX_BYTES."
+        "Storage quota reached: the jobs of this key, their results and its scripts have used up its share. Delete jobs or scripts that you do not need, or ask the operator to raise STORAGE_MAX_BYTES."
     )]
     Jobs,
     #[error(
@@ -56,7 +72,7 @@ impl Budget {
             max: if max == 0 { automatic() } else { max },
             taken: Mutex::new(taken),
             elsewhere: Mutex::default(),
-            results: AtomicU64::new(0),
+            database: Mutex::default(),
         }
     }
 
@@ -74,46 +90,61 @@ impl Budget {
             *taken = sum;
             return Ok(());
         }
-        let others = self.results.load(Ordering::Relaxed) + self.elsewhere().bytes;
+        let database = Arc::clone(&self.database());
+        let others = database.bytes + self.elsewhere().bytes;
         let Some(free) = self.max.checked_sub(sum.saturating_add(others)) else {
-            return Err(self.exhausted());
+            return Err(Exhausted::Budget { max: self.max });
         };
         if let Some(key_usage) = &account.key_usage {
             let mut held = key_usage.held();
-            let own = held.bytes + bytes;
+            let own = held.bytes + bytes + database.of_key(&account.claim.key);
             let max = account.claim.most_of(own + free);
             if own > max {
                 return Err(Exhausted::Share { max });
             }
-            held.bytes = own;
+            held.bytes += bytes;
         }
         *taken = sum;
         Ok(())
     }
 
-    /// Records the database's usage. Returns the bytes that results take, and the space left for more, which is `None`
-    /// if the quota or the disk is exhausted.
-    pub(super) fn space_for_results(
-        &self,
-        usage: &JobUsage,
-        directory: &Path,
-    ) -> (u64, Option<u64>) {
-        let (results, of_disk) = match usage {
-            JobUsage::File(bytes) => (
+    /// Records the database's usage, and returns what it means for the quota.
+    pub(super) fn measure(&self, usage: DatabaseUsage, directory: &Path) -> Arc<Measurement> {
+        let DatabaseUsage {
+            mut by_key,
+            file_bytes,
+        } = usage;
+        let charged: u64 = by_key.values().sum();
+        let (bytes, of_disk) = match file_bytes {
+            Some(bytes) => (
                 bytes.saturating_sub(BARE_DATABASE_BYTES),
                 free_bytes(directory).checked_sub(RESERVE_BYTES),
             ),
-            JobUsage::ByKey(keys) => (keys.values().sum(), Some(u64::MAX)),
+            None => (charged, Some(u64::MAX)),
         };
-        self.results.store(results, Ordering::Relaxed);
+        // The keys together are not charged for more than the whole database is.
+        if charged > bytes {
+            for own in by_key.values_mut() {
+                *own = (*own as f64 * bytes as f64 / charged as f64) as u64;
+            }
+        }
         let taken = *self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let blobs = taken.saturating_add(self.elsewhere().bytes);
-        let free = self.max.checked_sub(blobs.saturating_add(results));
-        (results, free.min(of_disk))
+        let free = self
+            .max
+            .checked_sub(blobs.saturating_add(bytes))
+            .min(of_disk);
+        let measurement = Arc::new(Measurement {
+            bytes,
+            by_key,
+            free,
+        });
+        *self.database() = Arc::clone(&measurement);
+        measurement
     }
 
-    pub(super) const fn exhausted(&self) -> Exhausted {
-        Exhausted::Budget { max: self.max }
+    fn database(&self) -> MutexGuard<'_, Arc<Measurement>> {
+        self.database.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns whether `bytes` would fit if nothing else were stored.

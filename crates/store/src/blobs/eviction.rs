@@ -7,11 +7,10 @@ use quota::Claim;
 use scheduler::{Owner, QuotaExceeded};
 use shared::time::UnixMillis;
 
-use super::budget::Exhausted;
+use super::budget::{Exhausted, Measurement};
 use super::error::BlobError;
 use super::handle::{BlobStore, blocking};
 use super::usage::Account;
-use crate::blob_index::JobUsage;
 use crate::{StoreError, Stored};
 
 /// A blob is safe from eviction for this long after its last use, so a client that saw it can rely on it.
@@ -48,11 +47,10 @@ impl BlobStore {
         Ok(())
     }
 
-    /// Updates the budget from the database. Returns its usage, the bytes of all results, and the free quota if any.
-    pub(super) async fn measure_results(&self) -> Result<(JobUsage, u64, Option<u64>), StoreError> {
+    /// Updates the budget from the database.
+    pub(super) async fn measure_results(&self) -> Result<Arc<Measurement>, StoreError> {
         let usage = self.store.job_usage().await?;
-        let (stored, free) = self.budget.space_for_results(&usage, self.directory.path());
-        Ok((usage, stored, free))
+        Ok(self.budget.measure(usage, self.directory.path()))
     }
 
     /// Returns which keys have no quota left for results, after evicting unreferenced blobs.
@@ -61,10 +59,9 @@ impl BlobStore {
         claim: impl Fn(&str) -> Claim,
     ) -> Result<QuotaExceeded, StoreError> {
         loop {
-            let (usage, stored, free) = self.measure_results().await?;
-            let space = (stored, free.unwrap_or_default());
-            let keys = self.results.over_quota(usage, space, &claim);
-            let lack = match free {
+            let database = self.measure_results().await?;
+            let keys = self.results.over_quota(&database, &claim);
+            let lack = match database.free {
                 Some(_) => QuotaExceeded::For(keys.iter().map(|key| Owner::named(key)).collect()),
                 None => QuotaExceeded::Total,
             };

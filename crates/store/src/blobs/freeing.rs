@@ -10,8 +10,7 @@ impl BlobStore {
     /// Deletes a job that has ended.
     pub async fn remove_job(&self, job: JobId) -> Result<JobRemoval, StoreError> {
         let removal = self.store.remove_job(job).await?;
-        if let JobRemoval::Removed(stored, files) = &removal {
-            self.results.forget(job, &stored.owner);
+        if let JobRemoval::Removed(_, files) = &removal {
             self.remove_orphans(files.clone()).await;
         }
         Ok(removal)
@@ -25,12 +24,6 @@ impl BlobStore {
         receipt: Receipt,
     ) -> Result<bool, StoreError> {
         let freed = self.store.acknowledge(job, owner, receipt).await?;
-        let bytes = if freed.is_complete {
-            u64::MAX
-        } else {
-            freed.row_bytes
-        };
-        self.results.subtract(job, bytes);
         self.remove_orphans(freed.files).await;
         Ok(freed.row_bytes > 0)
     }

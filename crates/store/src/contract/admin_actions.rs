@@ -60,6 +60,18 @@ pub(crate) async fn drain_does_not_override_session_end(location: &dyn StoreLoca
     assert_eq!(admin_actions, expected);
 }
 
+pub(crate) async fn token_generation_never_goes_back(location: &dyn StoreLocation) {
+    let store = location.open();
+    for generation in [5, 7, 6] {
+        store
+            .revoke_tokens(named(1), UnixMillis(generation))
+            .await
+            .unwrap();
+    }
+    let stored = store.admin_actions().await.unwrap();
+    assert_eq!(stored.token_generations, [(named(1), UnixMillis(7))]);
+}
+
 pub(crate) async fn ban_covers_all_workers_with_the_same_secret(location: &dyn StoreLocation) {
     let (own, other) = (Digest32::of(b"own"), Digest32::of(b"other"));
     let serial_of = |result: Result<Option<Profile>, StoreError>| {

@@ -4,8 +4,7 @@ use scheduler::{Delta, JobEnd};
 use shared::ids::{Digest32, ShardIndex};
 use shared::time::UnixMillis;
 
-use super::samples::{StoreLocation, add_rows, call_job, delta, job_id, persist};
-use crate::blob_index::JobUsage;
+use super::samples::{StoreLocation, add_rows, all_jobs, call_job, delta, job_id, persist};
 use crate::{JobRemoval, NewJob, Receipt, Store, StoreError, Stored};
 
 async fn end(store: &dyn Store, number: u8, seq: u64, end: JobEnd) {
@@ -18,10 +17,10 @@ async fn end(store: &dyn Store, number: u8, seq: u64, end: JobEnd) {
 }
 
 async fn usage(store: &dyn Store) -> u64 {
-    match store.job_usage().await.unwrap() {
-        JobUsage::File(bytes) => bytes,
-        JobUsage::ByKey(keys) => keys.values().sum(),
-    }
+    let usage = store.job_usage().await.unwrap();
+    usage
+        .file_bytes
+        .unwrap_or_else(|| usage.by_key.values().sum())
 }
 
 /// Returns the position and shard of each stored result.
@@ -122,11 +121,7 @@ pub(crate) async fn a_job_outlives_its_acknowledged_results(location: &dyn Store
     let freed = acknowledge(4).await.unwrap();
     assert_eq!((freed.is_complete, freed.files), (true, vec![file]));
     assert!(usage(&*store).await < empty + 20_000);
-    let listed = store
-        .jobs(crate::Viewer::Admin, None, 10)
-        .await
-        .unwrap()
-        .remove(0);
+    let listed = all_jobs(&*store).await.remove(0);
     let items = listed.spec.program().unwrap().item_totals();
     assert_eq!((listed.progress.completed, items), (4, Some((4, 3))));
     assert_eq!(store.awaits_receipt(job).await, Ok(false));

@@ -217,7 +217,10 @@ pub(crate) async fn private_job_is_visible_to_its_owner_and_admins(location: &dy
         (Viewer::Key("ada".into()), vec![private, public]),
         (Viewer::Key("ben".into()), vec![public]),
     ] {
-        let listed = store.jobs(viewer.clone(), None, 10).await.unwrap();
+        let listed = store
+            .job_headers(viewer.clone(), crate::ListScope::All, None, 10)
+            .await
+            .unwrap();
         assert_eq!(Vec::from_iter(listed.iter().map(|it| it.job)), expected);
         assert_eq!(
             store

@@ -31,9 +31,9 @@ pub(crate) async fn latest_checkpoint_is_kept_while_job_runs(location: &dyn Stor
     assert_eq!(store.checkpoint(own).await, Ok(None));
     let listed = async || {
         let all = store.checkpoints().await.unwrap();
-        Vec::from_iter(all.iter().map(|it| (it.shard, it.bytes, it.has_job_ended)))
+        Vec::from_iter(all.iter().map(|it| (it.shard, it.has_job_ended)))
     };
-    assert_eq!(listed().await, [(1, 3, false)]);
+    assert_eq!(listed().await, [(1, false)]);
 
     let end = Delta {
         end: Some(JobEnd::Cancelled),
@@ -41,7 +41,7 @@ pub(crate) async fn latest_checkpoint_is_kept_while_job_runs(location: &dyn Stor
     };
     persist(&*store, end).await.unwrap();
     assert_eq!(store.put_checkpoint(shared, "late".into()).await, Ok(false));
-    assert_eq!(listed().await, [(1, 3, true)]);
+    assert_eq!(listed().await, [(1, true)]);
 }
 
 pub(crate) async fn job_log_keeps_newest_lines_with_sequence_numbers(location: &dyn StoreLocation) {

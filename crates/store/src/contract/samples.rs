@@ -12,8 +12,8 @@ use tokio::sync::oneshot;
 
 use crate::jobs::Sharing;
 use crate::{
-    Entry, EntryInvite, InviteRecord, InviteToken, NewInvite, NewJob, Store, StoreError,
-    UnfinishedJob,
+    Entry, EntryInvite, InviteRecord, InviteToken, ListScope, NewInvite, NewJob, Store, StoreError,
+    StoredJob, UnfinishedJob, Viewer,
 };
 
 /// The location of a test database, which can be closed and opened again.
@@ -167,4 +167,20 @@ pub(crate) fn invite(jti: &str, codes: &[&str], phrases: &[&str]) -> NewInvite {
 
 pub(crate) fn named(number: u8) -> WorkerId {
     format!("worker-{number}").parse().unwrap()
+}
+
+/// Returns all jobs, newest first.
+pub(crate) async fn all_jobs(store: &dyn Store) -> Vec<StoredJob> {
+    let headers = store.job_headers(Viewer::Admin, ListScope::All, None, 100);
+    let mut jobs = Vec::new();
+    for header in headers.await.unwrap() {
+        jobs.push(store.job(header.job).await.unwrap().unwrap());
+    }
+    jobs
+}
+
+/// Returns the bytes in the database that a key is charged for.
+pub(crate) async fn usage(store: &dyn Store, key: &str) -> u64 {
+    let usage = store.job_usage().await.unwrap();
+    usage.by_key.get(key).copied().unwrap_or(0)
 }

@@ -206,6 +206,7 @@ pub(super) fn to_file(
             sqlite::add_skipped(file, job, progress.seq, &progress.skipped)?;
         }
         let last = rows_to_file(connection, file, job, &mut bytes)?;
+        sqlite::recount_rows(file, job)?;
         if state.arrived > last {
             // The positions of results that were deleted for a retry stay taken.
             sqlite::add_arrivals(file, job, state.arrived + 1, &RangeSetBlaze::new())?;

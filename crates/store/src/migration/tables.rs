@@ -31,7 +31,7 @@ const fn numbered(name: &'static str, columns: &'static [&'static str]) -> Table
 }
 
 /// The tables to copy, with the targets of foreign keys first.
-const TABLES: [Table; 25] = [
+const TABLES: [Table; 27] = [
     table("own_times", &["id", "running_ms", "signing_ms"]),
     table(
         "workers",
@@ -65,6 +65,7 @@ const TABLES: [Table; 25] = [
     ),
     table("invite_uses", &["jti", "worker"]),
     table("revoked_invites", &["jti", "until_ms"]),
+    table("revoked_tokens", &["worker", "until_ms"]),
     table("session_orders", &["session", "state", "until_ms"]),
     table(
         "device_proofs",
@@ -104,7 +105,16 @@ const TABLES: [Table; 25] = [
     table("programs", &["hash", "owner", "data"]),
     table(
         "jobs",
-        &["id", "created_ms", "owner", "spec", "program", "private"],
+        &[
+            "id",
+            "created_ms",
+            "owner",
+            "spec",
+            "program",
+            "private",
+            "name",
+            "session",
+        ],
     ),
     table("job_receipts", &["job", "seq", "used_ms"]),
     table("job_needs", &["job", "dataset", "file"]),
@@ -114,10 +124,17 @@ const TABLES: [Table; 25] = [
         "job_logs",
         &["job", "after_seq", "last_seq", "owner", "data"],
     ),
-    table("job_timelines", &["job", "part", "used_ms", "data"]),
+    table(
+        "job_timelines",
+        &["job", "part", "owner", "used_ms", "data"],
+    ),
     table(
         "session_timelines",
         &["session", "part", "owner", "private", "used_ms", "data"],
+    ),
+    table(
+        "scripts",
+        &["id", "owner", "private", "created_ms", "used_ms"],
     ),
     table(
         "session_reports",
@@ -125,11 +142,11 @@ const TABLES: [Table; 25] = [
             "session",
             "client",
             "owner",
-            "private",
             "cancelled",
             "created_ms",
             "updated_ms",
             "used_ms",
+            "summary",
             "data",
         ],
     ),

@@ -1,24 +1,30 @@
 use std::sync::Arc;
 
-use shared::ids::ShardIndex;
+use shared::ids::{ClientSessionId, ShardIndex};
+use shared::time::UnixMillis;
 use shared::wire::{ResultStatus, ShardResult};
 use testkit::postgres::Postgres;
 
 use super::*;
+use crate::admin_actions::AdminActionStore;
+use crate::blob_index::BlobIndex;
 use crate::contract::samples::{
-    add_rows, call_job, collecting_job, delta, entry, invite, job_id, named, persist, sharded_job,
+    add_rows, all_jobs, call_job, collecting_job, delta, entry, invite, job_id, named, persist,
+    sharded_job,
 };
+use crate::contract::scripts::report;
 use crate::invites::InviteStore;
 use crate::jobs::JobStore;
 use crate::postgres::PostgresStore;
 use crate::receipts::{Receipt, ReceiptStore};
+use crate::scripts::ScriptStore;
 use crate::sqlite::SqliteStore;
 use crate::workers::WorkerStore;
-use crate::{Store, nobody};
+use crate::{ListScope, Store, Viewer, nobody};
 
 /// Dumps the data that clients can read from a store, for comparison.
 async fn snapshot(store: &dyn Store) -> String {
-    let mut jobs = store.jobs(crate::Viewer::Admin, None, 100).await.unwrap();
+    let mut jobs = all_jobs(store).await;
     // The two databases track the high-water mark differently.
     jobs.iter_mut().for_each(|job| job.progress.high_water = 0);
     let mut snapshot = format!("{jobs:?}");
@@ -32,6 +38,14 @@ async fn snapshot(store: &dyn Store) -> String {
     }
     snapshot += &format!("\n{:?}", store.invites(10).await.unwrap());
     snapshot += &format!("\n{:?}", store.knows_worker(named(1)).await);
+    snapshot += &format!("\n{:?}", store.admin_actions().await.unwrap());
+    for script in store
+        .sessions(Viewer::Admin, ListScope::All, None, 10)
+        .await
+        .unwrap()
+    {
+        snapshot += &format!("\n{:?} {:?}", script.id, script.reports[0].data);
+    }
     snapshot
 }
 
@@ -73,7 +87,14 @@ async fn data_round_trips_from_sqlite_through_postgres() {
         .admit_worker(entry(named(1), b"own", Some(("a", false))))
         .await
         .unwrap();
+    let script = ClientSessionId::from_bytes([1; 16]);
+    store
+        .report_session(report(script, "a", false))
+        .await
+        .unwrap();
+    store.revoke_tokens(named(1), UnixMillis(7)).await.unwrap();
     let before = snapshot(&store).await;
+    let usage_before = store.job_usage().await.unwrap().by_key;
     store.close().await.unwrap();
     drop(store);
 
@@ -104,6 +125,7 @@ async fn data_round_trips_from_sqlite_through_postgres() {
     run(Box::new(move || into_file(&from, &to))).unwrap();
     let store = SqliteStore::open(home.path(), None, nobody()).unwrap();
     assert_eq!(snapshot(&store).await, before);
+    assert_eq!(store.job_usage().await.unwrap().by_key, usage_before);
     let seq = store.job(job_id(5)).await.unwrap().unwrap().progress.seq;
     add_rows(&store, 5, seq + 1, &[2], 10).await;
     assert_eq!(store.arrivals(job_id(5), 0).await.unwrap()[0].position, 3);

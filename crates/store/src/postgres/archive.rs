@@ -6,37 +6,16 @@ use shared::ids::JobId;
 use super::connection::{Columns, PgConnection};
 use super::errors::PostgresError;
 use super::handle::{PostgresStore, WriteContext};
-use super::jobs::{JOB_COLUMNS, JOB_TABLES, job, skipped, stored_job, unfinished_job};
+use super::jobs::{job, skipped, unfinished_job};
 use super::ranges;
 use super::usage::ROW_OVERHEAD_BYTES;
 use crate::archive::{ArchiveStore, JobRemoval, Reopening};
 use crate::error::StoreFuture;
-use crate::jobs::StoredJob;
 use crate::outcomes::{REDUCED, REMOVED};
 use crate::sql::number;
 use crate::tables::{blob_refs, deletion};
-use crate::viewer::Viewer;
 
 impl ArchiveStore for PostgresStore {
-    fn jobs(
-        &self,
-        viewer: Viewer,
-        after: Option<JobId>,
-        limit: usize,
-    ) -> StoreFuture<Vec<StoredJob>> {
-        self.read(move |connection| {
-            let sql = format!(
-                "SELECT {JOB_COLUMNS} FROM {JOB_TABLES} \
-                 WHERE outcome IS DISTINCT FROM $1 \
-                 AND ($2::bytea IS NULL OR serial < (SELECT serial FROM jobs WHERE id = $2)) \
-                 AND (private = 0 OR jobs.owner = coalesce($4::text, jobs.owner)) ORDER BY serial DESC LIMIT $3"
-            );
-            let after = after.as_ref().map(|after| after.as_bytes().as_slice());
-            let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-            connection.all(&sql, &[&REMOVED, &after, &limit, &viewer.owner()], stored_job)
-        })
-    }
-
     fn remove_job(&self, id: JobId) -> StoreFuture<JobRemoval> {
         self.write(move |context| remove(context.connection, id))
     }

@@ -11,7 +11,7 @@ use super::connection::PgConnection;
 use super::errors::PostgresError;
 use super::reducers::Reducers;
 use super::{rows, usage};
-use crate::blob_index::JobUsage;
+use crate::blob_index::DatabaseUsage;
 use crate::change::Backend;
 use crate::clock::Clock;
 use crate::data_dir::Held;
@@ -87,7 +87,7 @@ impl SqlStore for PostgresStore {
         self.clock.running()
     }
 
-    fn usage(&self) -> StoreFuture<JobUsage> {
+    fn usage(&self) -> StoreFuture<DatabaseUsage> {
         self.read(usage::by_key)
     }
 

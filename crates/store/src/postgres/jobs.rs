@@ -108,13 +108,13 @@ pub(super) fn insert(context: &mut WriteContext<'_>, job: &NewJob) -> Result<(),
 }
 
 /// The columns for [`stored_job`]. Counts include all nodes' parts, but the reducer state does not.
-pub(super) const JOB_COLUMNS: &str = "id, created_ms, spec, owner, outcome, result, error, paused, checks, workers, \
+const JOB_COLUMNS: &str = "id, created_ms, spec, owner, outcome, result, error, paused, checks, workers, \
      free::text AS free, reducer_state, greatest(updated_ms, last_ms) AS updated_ms, greatest(s.seq, last) AS seq, \
      completed + coalesce(done, 0)::bigint AS completed, failed_shards + coalesce(failed, 0)::bigint AS failed_shards, \
      (SELECT data FROM programs WHERE hash = jobs.program AND programs.owner = jobs.owner) AS code";
 
 /// The `FROM` clause for [`JOB_COLUMNS`].
-pub(super) const JOB_TABLES: &str = "job_states s JOIN jobs ON id = s.job LEFT JOIN LATERAL \
+const JOB_TABLES: &str = "job_states s JOIN jobs ON id = s.job LEFT JOIN LATERAL \
      (SELECT max(updated_ms) AS last_ms, max(p.seq) AS last, sum(p.completed) AS done, sum(p.failed_shards) AS failed \
       FROM job_parts p WHERE p.job = s.job) parts ON true";
 
@@ -286,7 +286,7 @@ fn ended_job(row: &Row) -> Result<EndedJob, PostgresError> {
     })
 }
 
-pub(super) fn stored_job(row: &Row) -> Result<StoredJob, PostgresError> {
+fn stored_job(row: &Row) -> Result<StoredJob, PostgresError> {
     let state: Option<&[u8]> = row.try_get("reducer_state")?;
     let checks: Option<&[u8]> = row.try_get("checks")?;
     let workers: Option<i64> = row.value("workers")?;

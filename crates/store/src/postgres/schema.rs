@@ -11,6 +11,7 @@ use super::node::{APPLICATION, LEASE_SEC};
 use super::ranges;
 use crate::ranges::between;
 use crate::records::decode_spec;
+use crate::tables::list_columns;
 
 /// PostgreSQL 14, the first version with multiranges.
 const MIN_SERVER: i32 = 140_000;
@@ -29,6 +30,11 @@ const MIGRATIONS: &[Migration] = &[
     Migration::of(include_str!("schema/6.sql")),
     Migration::of(include_str!("schema/7.sql")),
     Migration::of(include_str!("schema/8.sql")),
+    Migration {
+        sql: include_str!("schema/9.sql"),
+        fill: Some(|connection| Ok(list_columns::fill(connection)?)),
+        after: "",
+    },
 ];
 
 /// The schema version that this program writes.

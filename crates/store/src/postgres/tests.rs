@@ -16,7 +16,7 @@ use crate::StoreError;
 use crate::admin_actions::AdminActionStore;
 use crate::archive::ArchiveStore;
 use crate::contract::samples::{
-    collecting_job, delta, job_id, only_unfinished, persist, sharded_job,
+    all_jobs, collecting_job, delta, job_id, only_unfinished, persist, sharded_job, usage,
 };
 use crate::contract::{StoreLocation, run_contract};
 use crate::invites::InviteStore;
@@ -38,7 +38,7 @@ impl TestNode {
     }
 
     /// Creates a database from an SQL dump.
-    fn with(postgres: &Postgres, dump: &'static str) -> Self {
+    fn with(postgres: &Postgres, dump: &str) -> Self {
         let own = Self::new(postgres);
         own.run(dump);
         own
@@ -107,14 +107,6 @@ async fn chunks_of_rejected_dataset_are_deleted() {
     store.put_chunk(chunk, vec![1]).await.unwrap();
     assert_eq!(store.add_dataset(new).await, Ok(missing));
     assert_eq!(store.get_chunk(chunk).await, Ok(None));
-}
-
-async fn usage(store: &PostgresStore, key: &str) -> u64 {
-    use crate::blob_index::{BlobIndex, JobUsage};
-    let Ok(JobUsage::ByKey(keys)) = store.job_usage().await else {
-        panic!("PostgreSQL counts by key");
-    };
-    keys.get(key).copied().unwrap_or(0)
 }
 
 #[tokio::test]
@@ -467,7 +459,7 @@ async fn schema_1_dump_migrates_without_data_loss() {
     let postgres = Postgres::start();
     let own = TestNode::with(&postgres, RELEASED);
     let store = own.try_open().unwrap();
-    let jobs = store.jobs(crate::Viewer::Admin, None, 10).await.unwrap();
+    let jobs = all_jobs(&store).await;
     let seen: Vec<_> = jobs
         .iter()
         .map(|job| {
@@ -551,11 +543,7 @@ async fn schema_2_dump_migrates_without_data_loss() {
         (elsewhere.free, folded.fields[0].nearest),
         (970, Some(435.0))
     );
-    let ended = store
-        .jobs(crate::Viewer::Admin, None, 10)
-        .await
-        .unwrap()
-        .remove(1);
+    let ended = all_jobs(&store).await.remove(1);
     let rows = store.rows(ended.job, shared::ids::ShardIndex(0)).await;
     assert_eq!(rows.unwrap().len(), 20);
 

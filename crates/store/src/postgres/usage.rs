@@ -1,21 +1,24 @@
-//! Bytes that each key's jobs and results take, for quotas.
+//! The bytes that each key has in the database, for quotas.
 //!
-//! Table sizes say nothing about owners and do not shrink after a delete. Instead a trigger (`schema/3.sql`) appends
-//! each change of a job's size to `job_usage`. Appending takes no lock, so nodes never wait for each other.
+//! Table sizes say nothing about owners and do not shrink after a delete. Instead triggers (see `schema/3.sql`) append
+//! each change of a row's size to `job_usage`. Appending takes no lock, so nodes never wait for each other.
 
 use super::connection::{Columns, PgConnection};
 use super::errors::PostgresError;
-use crate::blob_index::JobUsage;
+use crate::blob_index::DatabaseUsage;
 
 /// The tuple header and two index entries of a result row. `schema/3.sql` uses the same number.
 pub(crate) const ROW_OVERHEAD_BYTES: i64 = 160;
 
-pub(super) fn by_key(connection: &mut PgConnection) -> Result<JobUsage, PostgresError> {
+pub(super) fn by_key(connection: &mut PgConnection) -> Result<DatabaseUsage, PostgresError> {
     let sql = "SELECT owner, sum(bytes)::bigint AS bytes FROM job_usage GROUP BY owner HAVING sum(bytes) > 0";
     let keys = connection.all(sql, &[], |row| {
         Ok((row.value::<String>("owner")?.into(), row.count("bytes")?))
     })?;
-    Ok(JobUsage::ByKey(keys.into_iter().collect()))
+    Ok(DatabaseUsage {
+        by_key: keys.into_iter().collect(),
+        file_bytes: None,
+    })
 }
 
 /// Replaces the rows of each key that has many by their sum.

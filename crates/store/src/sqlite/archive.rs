@@ -7,31 +7,21 @@ use rusqlite::{Connection, OptionalExtension, Transaction, params};
 use shared::ids::JobId;
 
 use super::handle::SqliteStore;
-use super::jobs::{JOB_COLUMNS, job, stored_job};
+use super::jobs::job;
 use super::shard_sets::{insert_completed, skipped};
 use super::sql::Db;
-use super::{arrivals, sweep};
+use super::{arrivals, sweep, usage};
 use crate::archive::{ArchiveStore, JobRemoval, Reopening};
 use crate::error::StoreFuture;
-use crate::jobs::{StoredJob, UnfinishedJob};
+use crate::jobs::UnfinishedJob;
 use crate::outcomes::{REDUCED, REMOVED};
 use crate::ranges;
 use crate::tables::{blob_refs, deletion};
-use crate::viewer::Viewer;
 
 /// After this time, or an error, the sweeper deletes the remaining rows of a deleted job.
 const MAX_DELETION_TIME: Duration = Duration::from_secs(10);
 
 impl ArchiveStore for SqliteStore {
-    fn jobs(
-        &self,
-        viewer: Viewer,
-        after: Option<JobId>,
-        limit: usize,
-    ) -> StoreFuture<Vec<StoredJob>> {
-        self.read(move |connection| jobs(connection, &viewer, after, limit))
-    }
-
     fn remove_job(&self, id: JobId) -> StoreFuture<JobRemoval> {
         let removed = self.write(move |context| remove(context.transaction, id));
         let writes = self.writes.clone();
@@ -61,24 +51,6 @@ impl ArchiveStore for SqliteStore {
             reopened.await
         })
     }
-}
-
-fn jobs(
-    connection: &Connection,
-    viewer: &Viewer,
-    after: Option<JobId>,
-    limit: usize,
-) -> rusqlite::Result<Vec<StoredJob>> {
-    let sql = format!(
-        "SELECT {JOB_COLUMNS} FROM jobs JOIN job_states ON job = id \
-         WHERE outcome IS NOT ?1 AND (?2 IS NULL OR jobs.rowid < (SELECT rowid FROM jobs WHERE id = ?2)) \
-         AND (private = 0 OR owner = coalesce(?4, owner)) ORDER BY jobs.rowid DESC LIMIT ?3"
-    );
-    let mut statement = connection.prepare_cached(&sql)?;
-    let after = after.as_ref().map(JobId::as_bytes);
-    let limit = i64::try_from(limit).unwrap_or(i64::MAX);
-    let jobs = statement.query_map(params![REMOVED, after, limit, viewer.owner()], stored_job)?;
-    jobs.collect()
 }
 
 /// Deletes a job and a first slice of its rows. The flag in the result says whether rows may remain.
@@ -143,6 +115,7 @@ fn reopen(
     for range in failed.ranges() {
         delete.execute(params![id.as_bytes(), range.start(), range.end()])?;
     }
+    usage::recount_rows(transaction, id)?;
     transaction
         .prepare_cached("DELETE FROM job_skipped WHERE job = ?1")?
         .execute((id.as_bytes(),))?;

@@ -8,6 +8,7 @@ use rusqlite::{Connection, OptionalExtension, Row, Transaction, params};
 use shared::ids::{JobId, ShardIndex};
 
 use super::sql::Db;
+use super::usage::ROW_OVERHEAD_BYTES;
 use crate::error::{Corrupt, corrupt};
 use crate::jobs::Arrival;
 use crate::outcomes::REMOVED;
@@ -78,6 +79,9 @@ pub(super) fn delete_through(
             deleted.extend(bytes.map(|bytes| (shard, bytes)));
         }
     }
+    let bytes = deleted.iter().map(|(_, bytes)| ROW_OVERHEAD_BYTES + bytes);
+    let sql = "UPDATE job_states SET row_bytes = row_bytes - $2 WHERE job = $1";
+    db.execute(sql, &[id, &bytes.sum::<u64>()])?;
     // The last row stays, because it gives the next position.
     let sql = "DELETE FROM job_arrivals WHERE job = $1 AND first <= $2 AND first + count - 1 <= $2 \
                AND first + count - 1 < $3";

@@ -11,6 +11,7 @@ use shared::wire::ShardResult;
 use super::arrivals;
 use super::shard_sets::{self, delete_completed, insert_completed, insert_skipped};
 use super::sql::Db;
+use super::usage::ROW_OVERHEAD_BYTES;
 use crate::merged_deltas::{Found, MergedDelta, MergedDeltas};
 use crate::outcomes::Written;
 use crate::ranges;
@@ -132,15 +133,16 @@ impl Deltas {
         at: (UnixMillis, UnixMillis),
     ) -> rusqlite::Result<()> {
         let is_readable = folded.is_readable();
+        let mut row_bytes = 0;
         if is_readable && folded.rows.iter().any(|rows| !rows.is_empty()) {
-            insert_rows(transaction, job, &folded.rows)?;
+            row_bytes = insert_rows(transaction, job, &folded.rows)?;
             arrivals::note(transaction, job, &folded.completed)?;
         }
         self.has_garbage |= !is_readable;
         if !folded.skipped.is_empty() {
             insert_skipped(transaction, job, folded.last.seq, &folded.skipped)?;
         }
-        update_state(transaction, folded, at, is_readable)?;
+        update_state(transaction, folded, at, is_readable, row_bytes)?;
         if let Some(open) = self.open.get_mut(&job) {
             open.seq = folded.last.seq;
         }
@@ -181,6 +183,7 @@ fn update_state(
     folded: &MergedDelta<'_>,
     (now, running): (UnixMillis, UnixMillis),
     is_readable: bool,
+    added_row_bytes: u64,
 ) -> rusqlite::Result<()> {
     let last = folded.last;
     let Written {
@@ -192,7 +195,7 @@ fn update_state(
                completed = completed + ?5, failed_shards = ?6, \
                reducer_state = coalesce(?7, reducer_state), outcome = ?8, result = ?9, error = ?10, \
                paused = ?11, sweep = (?12 AND EXISTS (SELECT 1 FROM job_rows r WHERE r.job = ?1)), \
-               ended_ms = ?13, checks = ?14 \
+               ended_ms = ?13, checks = ?14, row_bytes = row_bytes + ?15 \
                WHERE job = ?1";
     transaction.prepare_cached(sql)?.execute(params![
         last.job.as_bytes(),
@@ -211,21 +214,26 @@ fn update_state(
         last.checked
             .as_ref()
             .map(|it| serde_json::to_string(it).expect("the value is serialisable")),
+        added_row_bytes,
     ])?;
     Ok(())
 }
 
+/// Returns the bytes that the new rows count for.
 fn insert_rows(
     transaction: &Transaction<'_>,
     job: JobId,
     rows: &[&[(ShardIndex, ShardResult)]],
-) -> rusqlite::Result<()> {
+) -> rusqlite::Result<u64> {
     let sql = "INSERT INTO job_rows (job, shard, result) VALUES (?1, ?2, ?3)";
     let mut statement = transaction.prepare_cached(sql)?;
+    let mut bytes = 0;
     for (shard, result) in rows.iter().copied().flatten() {
-        statement.execute(params![job.as_bytes(), shard.0, encode_result(result)])?;
+        let record = encode_result(result);
+        bytes += ROW_OVERHEAD_BYTES + record.len() as u64;
+        statement.execute(params![job.as_bytes(), shard.0, record])?;
     }
-    Ok(())
+    Ok(bytes)
 }
 
 #[cfg(test)]

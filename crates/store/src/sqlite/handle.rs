@@ -5,10 +5,10 @@ use std::sync::Arc;
 use rusqlite::Connection;
 use shared::time::UnixMillis;
 
-use super::arrivals;
 use super::readers::Readers;
 use super::sql::Db;
-use crate::blob_index::JobUsage;
+use super::{arrivals, usage};
+use crate::blob_index::DatabaseUsage;
 use crate::clock::Clock;
 use crate::data_dir::Held;
 use crate::error::StoreFuture;
@@ -61,13 +61,8 @@ impl SqlStore for SqliteStore {
         self.clock.running()
     }
 
-    fn usage(&self) -> StoreFuture<JobUsage> {
-        self.read(|connection| {
-            let pragma =
-                |name| connection.pragma_query_value(None, name, |row| row.get::<_, u64>(0));
-            let pages = pragma("page_count")?.saturating_sub(pragma("freelist_count")?);
-            Ok(JobUsage::File(pages * pragma("page_size")?))
-        })
+    fn usage(&self) -> StoreFuture<DatabaseUsage> {
+        self.read(usage::measure)
     }
 
     fn query<T: Send + 'static>(

@@ -107,7 +107,7 @@ pub(super) fn insert(context: &WriteContext<'_>, job: &NewJob) -> rusqlite::Resu
     Ok(())
 }
 
-pub(super) const JOB_COLUMNS: &str = "id, created_ms, spec, updated_ms, seq, high_water, completed, \
+const JOB_COLUMNS: &str = "id, created_ms, spec, updated_ms, seq, high_water, completed, \
      failed_shards, reducer_state, outcome, result, error, paused, owner, checks, workers, \
      (SELECT data FROM programs WHERE hash = jobs.program AND programs.owner = jobs.owner) AS code";
 
@@ -220,7 +220,7 @@ fn rows(
     Ok((is_whole && is_known(connection, job)?).then_some(page))
 }
 
-pub(super) fn stored_job(row: &Row<'_>) -> rusqlite::Result<StoredJob> {
+fn stored_job(row: &Row<'_>) -> rusqlite::Result<StoredJob> {
     Ok(StoredJob {
         job: JobId::from_bytes(row.get("id")?),
         owner: row.get("owner")?,

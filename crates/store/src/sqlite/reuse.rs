@@ -8,7 +8,7 @@ use super::context::WriteContext;
 use super::handle::SqliteStore;
 use super::shard_sets::insert_completed;
 use super::sql::Db;
-use super::{archive, arrivals, jobs};
+use super::{archive, arrivals, jobs, usage};
 use crate::error::StoreFuture;
 use crate::jobs::{NewJob, UnfinishedJob};
 use crate::ranges;
@@ -38,6 +38,7 @@ fn insert(
     }
     jobs::insert(context, job)?;
     reuse::copy(&mut Db(transaction), id, results)?;
+    usage::recount_rows(transaction, id)?;
     let completed = results.completed();
     arrivals::note(transaction, id, &completed)?;
     insert_completed(transaction, id, 0, &ranges::encode(&completed))?;

@@ -1,15 +1,22 @@
 //! The SQLite schema and its migrations. A released migration is never changed.
 
+mod version_20;
+
 use rusqlite::{Connection, TransactionBehavior};
 
 use super::errors::OpenError;
 use super::shrink;
+use super::sql::Db;
+use crate::tables::list_columns;
 
 /// The `application_id` of Cluster's databases: "clus" in ASCII.
 const APPLICATION_ID: i32 = 0x636c_7573;
 
 /// The first schema version with files and datasets.
 pub(super) const WITH_FILES: usize = 10;
+
+/// The first schema version with the columns of [`list_columns`].
+const WITH_LIST_COLUMNS: usize = 20;
 
 /// Schema version `n` results from the first `n` migrations.
 const MIGRATIONS: &[&str] = &[
@@ -369,6 +376,7 @@ const MIGRATIONS: &[&str] = &[
         PRIMARY KEY (session, client)
     ) STRICT;
     ",
+    version_20::MIGRATION,
 ];
 
 /// Creates the tables, or migrates them to the current version.
@@ -378,6 +386,9 @@ pub(super) fn migrate(connection: &mut Connection) -> Result<(), OpenError> {
     let version = version(&transaction)?;
     for migration in &MIGRATIONS[version..] {
         transaction.execute_batch(migration)?;
+    }
+    if version < WITH_LIST_COLUMNS {
+        list_columns::fill(&mut Db(&transaction)).map_err(rusqlite::Error::from)?;
     }
     transaction.pragma_update(None, "application_id", APPLICATION_ID)?;
     transaction.pragma_update(None, "user_version", MIGRATIONS.len() as u32)?;
@@ -460,6 +471,41 @@ mod tests {
         migrate(&mut connection).unwrap();
         let owner = connection.query_row("SELECT owner FROM client_keys", (), |row| row.get(0));
         assert_eq!(owner, Ok("ada".to_owned()));
+    }
+
+    #[test]
+    fn migration_summarises_reports_and_charges_their_key() {
+        let mut connection = Connection::open_in_memory().unwrap();
+        let report = r#"{"session":"a","client":"1","name":"fit.py","functions":[{"name":"f","calls":{"submitted":3}}]}"#;
+        let sql = format!(
+            "{} PRAGMA application_id = {APPLICATION_ID}; PRAGMA user_version = 19; INSERT INTO session_reports VALUES \
+             (zeroblob(16), '1', 'ada', 0, 1, 5, 6, 7, CAST('{report}' AS BLOB)), \
+             (zeroblob(16), '2', 'ada', 1, 0, 4, 8, 9, x'ff')",
+            MIGRATIONS[..19].concat()
+        );
+        connection.execute_batch(&sql).unwrap();
+        migrate(&mut connection).unwrap();
+        let text = |sql: &str| {
+            connection
+                .query_row(sql, (), |row| row.get::<_, String>(0))
+                .unwrap()
+        };
+        assert_eq!(
+            text("SELECT concat_ws(' ', owner, private, created_ms, used_ms) FROM scripts"),
+            "ada 1 4 9"
+        );
+        let first = |column| {
+            text(&format!(
+                "SELECT CAST({column} AS TEXT) FROM session_reports WHERE client = '1'"
+            ))
+        };
+        assert_eq!([first("data"), first("cancelled")], [report, "1"]);
+        let parse = |json: &str| serde_json::from_str::<shared::api::SessionReport>(json).unwrap();
+        assert_eq!(parse(&first("summary")), parse(report).summary());
+        assert_eq!(
+            text("SELECT concat_ws(' ', owner, bytes) FROM job_usage"),
+            format!("ada {}", 2 * 1024 + report.len() + 1)
+        );
     }
 
     #[test]

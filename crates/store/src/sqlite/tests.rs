@@ -425,3 +425,34 @@ async fn large_idempotency_records_count_more_towards_the_limit() {
     assert!(store.stored_response(name(1)).await.unwrap().is_none());
     assert!(store.stored_response(name(2)).await.unwrap().is_some());
 }
+
+#[tokio::test]
+async fn charges_that_a_key_cannot_delete_expire() {
+    use crate::contract::{scripts::report, timelines::part};
+    use crate::{TimelineSubject, contract::samples::usage};
+
+    let directory = tempfile::tempdir().unwrap();
+    let store = SqliteStore::open(directory.path(), None, crate::nobody()).unwrap();
+    let store: &dyn Store = &store;
+    let [reported, unreported] =
+        [1, 2].map(|number| shared::ids::ClientSessionId::from_bytes([number; 16]));
+    store
+        .report_session(report(reported, "a", false))
+        .await
+        .unwrap();
+    let report_bytes = usage(store, "ada").await;
+    let timelines = [(reported, "kept"), (unreported, "expired")];
+    let timelines = timelines.map(|(id, data)| part(TimelineSubject::Session(id), 1, data));
+    store.save_timelines(timelines.into()).await.unwrap();
+    let database = Connection::open(directory.path().join(crate::data_dir::DATABASE)).unwrap();
+    let age = "UPDATE session_timelines SET used_ms = 1; \
+               INSERT INTO answers VALUES ('ada', 1, 'POST /api/files', 'one', x'', 201, '{}', 1)";
+    database.execute_batch(age).unwrap();
+
+    store.expire_sessions(UnixMillis(0)).await.unwrap();
+    store.expire_responses().await.unwrap();
+    assert_eq!(
+        usage(store, "ada").await,
+        report_bytes + "kept".len() as u64
+    );
+}

@@ -1,4 +1,4 @@
-//! The tables of admin actions: revoked invites, drained or ended sessions, and bans.
+//! The tables of admin actions: revoked invites and tokens, drained or ended sessions, and bans.
 
 use shared::ids::{Digest32, SessionId, WorkerId};
 use shared::time::UnixMillis;
@@ -52,6 +52,16 @@ impl<S: SqlStore> AdminActionStore for S {
         })
     }
 
+    fn revoke_tokens(&self, worker: WorkerId, generation: UnixMillis) -> StoreFuture<()> {
+        self.update(move |tx| {
+            let sql = "INSERT INTO revoked_tokens (worker, until_ms) VALUES ($1, $2) \
+                       ON CONFLICT (worker) DO UPDATE SET until_ms = greatest(revoked_tokens.until_ms, excluded.until_ms)";
+            tx.db.execute(sql, &[&worker.as_str(), &generation.0])?;
+            delete_excess(tx.db, "revoked_tokens", "worker")?;
+            tx.announce(ADMIN_ACTIONS)
+        })
+    }
+
     fn ban_worker(&self, worker: WorkerId) -> StoreFuture<Option<Profile>> {
         self.update(move |tx| ban(tx, &worker, Some(tx.now.0)))
     }
@@ -82,6 +92,10 @@ impl<S: SqlStore> AdminActionStore for S {
         self.query(|db| {
             let sql = "SELECT jti, until_ms FROM revoked_invites ORDER BY jti";
             let revoked = db.all(sql, &[], |row| Ok((row.get("jti")?, row.time("until_ms")?)))?;
+            // Read before the session actions, so that no revocation is seen without the drain that came before it.
+            let sql = "SELECT worker AS id, until_ms FROM revoked_tokens ORDER BY worker";
+            let token_generations =
+                db.all(sql, &[], |row| Ok((worker_id(row)?, row.time("until_ms")?)))?;
             let sql = "SELECT session, state, until_ms FROM session_orders ORDER BY session";
             let sessions = db.all(sql, &[], |row| {
                 let action = match row.get("state")? {
@@ -106,6 +120,7 @@ impl<S: SqlStore> AdminActionStore for S {
             Ok(StoredAdminActions {
                 revoked,
                 sessions,
+                token_generations,
                 banned,
             })
         })

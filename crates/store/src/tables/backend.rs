@@ -3,7 +3,7 @@
 use shared::ids::JobId;
 use shared::time::UnixMillis;
 
-use crate::blob_index::JobUsage;
+use crate::blob_index::DatabaseUsage;
 use crate::error::StoreFuture;
 use crate::sql::{Sql, SqlResult};
 use crate::tables::worker_ids::WorkerIds;
@@ -23,7 +23,7 @@ pub(crate) trait SqlStore {
     /// Returns the current running time.
     fn running(&self) -> UnixMillis;
 
-    fn usage(&self) -> StoreFuture<JobUsage>;
+    fn usage(&self) -> StoreFuture<DatabaseUsage>;
 
     /// Runs a query on a pooled connection.
     fn query<T: Send + 'static>(

@@ -6,7 +6,7 @@ use shared::time::UnixMillis;
 use super::backend::SqlStore;
 use super::{datasets, files, receipts};
 use crate::blob_index::{
-    BlobChunk, BlobIndex, JobUsage, NewDataset, NewFile, OwnedBlob, Page, Removal, Stored,
+    BlobChunk, BlobIndex, DatabaseUsage, NewDataset, NewFile, OwnedBlob, Page, Removal, Stored,
     StoredDataset, StoredFile,
 };
 use crate::error::StoreFuture;
@@ -52,7 +52,7 @@ impl<S: SqlStore> BlobIndex for S {
         self.query(move |db| files::is_in_result(db, file, &viewer))
     }
 
-    fn job_usage(&self) -> StoreFuture<JobUsage> {
+    fn job_usage(&self) -> StoreFuture<DatabaseUsage> {
         self.usage()
     }
 

@@ -45,14 +45,13 @@ impl<S: SqlStore> CheckpointStore for S {
 
     fn checkpoints(&self) -> StoreFuture<Vec<ListedCheckpoint>> {
         self.query(|db| {
-            let sql = "SELECT c.job, c.shard, CAST(length(c.data) AS BIGINT) AS bytes, \
+            let sql = "SELECT c.job, c.shard, \
                        (SELECT count(*) FROM job_states s WHERE s.job = c.job AND s.outcome IS NULL) AS running \
                        FROM checkpoints c";
             db.all(sql, &[], |row| {
                 Ok(ListedCheckpoint {
                     job: JobId::from_bytes(row.get("job")?),
                     shard: row.get("shard")?,
-                    bytes: row.get("bytes")?,
                     has_job_ended: row.get::<u64>("running")? == 0,
                 })
             })

@@ -10,8 +10,6 @@ use crate::idempotency::{
 };
 use crate::sql::{Params, Sql, SqlResult};
 
-/// Expired records deleted with each new one, so that they never pile up.
-const EXPIRING: u64 = 8;
 /// In SQLite a record counts once more for each multiple of this size.
 const USUAL_BYTES: usize = 1024;
 
@@ -34,6 +32,15 @@ impl<S: SqlStore> IdempotencyStore for S {
             )
         })
     }
+
+    fn expire_responses(&self) -> StoreFuture<()> {
+        self.update(|tx| {
+            let oldest = tx.running.0.saturating_sub(KEPT_MS);
+            tx.db
+                .execute("DELETE FROM answers WHERE kept_ms <= $1", &[&oldest])
+                .map(drop)
+        })
+    }
 }
 
 /// Stores a record in the transaction of the change that it reports.
@@ -43,9 +50,6 @@ pub(crate) fn keep(
     running: UnixMillis,
 ) -> SqlResult<()> {
     let IdempotencyRecord { name, response } = record;
-    let sql = "DELETE FROM answers WHERE (owner, route, key) IN \
-               (SELECT owner, route, key FROM answers WHERE kept_ms <= $1 ORDER BY kept_ms LIMIT $2)";
-    db.execute(sql, &[&running.0.saturating_sub(KEPT_MS), &EXPIRING])?;
     // Nodes insert concurrently, so PostgreSQL numbers the rows from a sequence that all owners share.
     let weight = 1 + response.body.len() / USUAL_BYTES;
     let (column, number, oldest) = match db.is_shared() {

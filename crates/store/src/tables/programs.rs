@@ -3,6 +3,7 @@
 use shared::ids::{Digest32, JobId};
 use shared::job::JobSpec;
 
+use super::list_columns;
 use crate::error::{Corrupt, corrupt};
 use crate::jobs::NewJob;
 use crate::records::{decode_spec, encode_spec};
@@ -31,12 +32,23 @@ pub(crate) fn insert_job(db: &mut dyn Sql, job: &NewJob) -> SqlResult<()> {
         let sql = "UPDATE datasets SET private = 1 WHERE id = $1 AND owner = $2";
         db.execute(sql, &[data.dataset.as_bytes(), &job.owner])?;
     }
-    let sql = "INSERT INTO jobs (id, created_ms, spec, owner, program, private) VALUES ($1, $2, $3, $4, $5, $6)";
+    let sql = "INSERT INTO jobs (id, created_ms, spec, owner, program, private, name, session) \
+               VALUES ($1, $2, $3, $4, $5, $6, $7, $8)";
+    let (name, session) = list_columns::of_job(&spec, &job.owner);
     let private = i64::from(is_private);
     let (id, spec) = (job.job.as_bytes(), encode_spec(&spec));
     db.execute(
         sql,
-        &[id, &job.created_at.0, &spec, &job.owner, &program, &private],
+        &[
+            id,
+            &job.created_at.0,
+            &spec,
+            &job.owner,
+            &program,
+            &private,
+            &name,
+            &session,
+        ],
     )
     .map(drop)
 }

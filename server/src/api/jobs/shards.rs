@@ -8,7 +8,7 @@ use axum::response::{IntoResponse, Response};
 use shared::api::{CallException, IsoTime, JobShards, ShardCounts};
 use shared::ids::JobId;
 use shared::plan::Plan;
-use store::{Viewer, shards_between};
+use store::{ReportDetail, Viewer, shards_between};
 
 use super::lookup::{self, Found};
 use crate::api::extract::ApiClient;
@@ -78,8 +78,12 @@ async fn exceptions(app: &App, job: JobId) -> Vec<CallException> {
                 it.spec.access().is_private,
             ),
         };
-        let session = app.store.session(Viewer::Admin, id).await.ok()??;
-        (is_private || !session.is_private).then(|| session_view::view(&session).exceptions)
+        let session = app.store.session(Viewer::Admin, id, ReportDetail::Whole);
+        let session = session
+            .await
+            .ok()?
+            .filter(|session| is_private || !session.is_private)?;
+        Some(session_view::view(session).await.ok()?.exceptions)
     };
     let (mut all, id) = (reported.await.unwrap_or_default(), job.to_string());
     all.retain(|it| it.jobs.iter().any(|job| job.as_str() == id));

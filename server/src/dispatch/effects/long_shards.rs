@@ -1,21 +1,15 @@
-//! Checkpoint access, reported progress, and the quota that checkpoints and logs take.
-
-use std::collections::BTreeMap;
+//! Checkpoint access and reported progress.
 
 use scheduler::{CheckpointAccess, Scheduler};
 use shared::envelope::LeafJob;
 use shared::ids::JobId;
-use shared::limits::MAX_LOG_LINE_CHARS;
 use shared::task::Task;
+use store::ListedCheckpoint;
 use store::nodes::NodeId;
-use store::{ListedCheckpoint, MAX_JOB_LOG_LINES, NewLines};
 
 use super::EffectRunner;
 use crate::dispatch::long_shards::Refreshed;
 use crate::dispatch::mailbox::CheckpointRequest;
-
-/// The size at which a job's log stops growing, in bytes.
-const MAX_LOG_BYTES: u64 = (MAX_JOB_LOG_LINES * MAX_LOG_LINE_CHARS) as u64;
 
 impl EffectRunner {
     pub(in crate::dispatch) fn checkpoint_access(
@@ -54,7 +48,6 @@ impl EffectRunner {
     ) -> Refreshed {
         let now = self.parts.clock.mono();
         self.checkpoints.refresh(stored, now);
-        self.count_checkpoints(stored);
         let local = scheduler.reported_progress();
         self.jobs.refresh_progress(|job, progress| {
             let completed = || scheduler.job(job).map_or(0, |it| it.progress.completed);
@@ -83,31 +76,5 @@ impl EffectRunner {
 
     pub(in crate::dispatch) fn done_shards(&self, job: JobId) -> Option<f64> {
         self.jobs.get(job)?.progress.done
-    }
-
-    /// Charges each job's quota for the peak total size of its checkpoints.
-    fn count_checkpoints(&mut self, stored: &[ListedCheckpoint]) {
-        let mut totals: BTreeMap<JobId, u64> = BTreeMap::new();
-        for checkpoint in stored {
-            *totals.entry(checkpoint.job).or_default() += checkpoint.bytes;
-        }
-        for (id, bytes) in totals {
-            if let Some(job) = self.jobs.get_mut(id) {
-                let more = bytes.saturating_sub(job.checkpoint_bytes);
-                job.checkpoint_bytes += more;
-                self.count_on_disk(id, more);
-            }
-        }
-    }
-
-    pub(in crate::dispatch) fn count_logs(&mut self, logs: &BTreeMap<JobId, NewLines>) {
-        for (id, new) in logs {
-            if let Some(job) = self.jobs.get_mut(*id) {
-                let bytes = new.lines.iter().map(|(_, line)| line.len() as u64);
-                let more = bytes.sum::<u64>().min(MAX_LOG_BYTES - job.log_bytes);
-                job.log_bytes += more;
-                self.count_on_disk(*id, more);
-            }
-        }
     }
 }

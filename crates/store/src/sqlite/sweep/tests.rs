@@ -11,6 +11,7 @@ use crate::StoreError;
 use crate::clock::Clock;
 use crate::contract::samples::{delta, job_id, persist, sharded_job};
 use crate::data_dir::DATABASE;
+use crate::job_list::{JobListStore, ListScope};
 use crate::jobs::JobStore;
 use crate::sqlite::SqliteStore;
 
@@ -249,7 +250,12 @@ async fn deleted_job_stays_a_cursor_while_the_file_shrinks() {
         .unwrap();
     for number in 2..=4 {
         let next_page = store
-            .jobs(crate::Viewer::Admin, Some(job_id(number)), 10)
+            .job_headers(
+                crate::Viewer::Admin,
+                ListScope::All,
+                Some(job_id(number)),
+                10,
+            )
             .await
             .unwrap();
         assert_eq!(next_page.len(), 1, "after job {number}");

@@ -1,0 +1,201 @@
+//! The route that lists jobs. Filters work on a job's header, so only the jobs of the page are loaded.
+
+use std::collections::HashMap;
+
+use axum::Json;
+use axum::extract::{Query, State};
+use shared::api::{ControlState, IsoTime, JobList, JobState, JobStatus, TaskView};
+use shared::ids::JobId;
+use store::{JobHeader, ListScope, Outcome, StoredJob};
+
+use super::state::{self, Detail};
+use crate::api::extract::ApiClient;
+use crate::api::paging::{batch_sizes, page_size};
+use crate::app::App;
+use crate::dispatch::job_status;
+use crate::http::problem::ApiError;
+
+/// The limit on the headers that are read at a time.
+const MAX_BATCH: usize = 1_000;
+/// The limit on the headers that are read for one request.
+const MAX_SCANNED: usize = 10_000;
+
+#[derive(Debug)]
+struct ListQuery {
+    status: Option<Wanted>,
+    /// A session's id, or `none` for the jobs outside the listed scripts.
+    session: Option<String>,
+    /// The search text, in lower case.
+    text: Option<String>,
+    limit: usize,
+    after: Option<JobId>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Wanted {
+    Status(JobStatus),
+    Control(ControlState),
+    Unfinished,
+    /// Failed without being cancelled, or with failed shards.
+    Errors,
+}
+
+impl ListQuery {
+    fn read(query: &HashMap<String, String>) -> Result<Self, ApiError> {
+        let bad_request = |text: &str| ApiError::BadRequest(text.into());
+        let status = match query.get("status").map(String::as_str) {
+            None | Some("") => None,
+            Some("queued") => Some(Wanted::Status(JobStatus::Queued)),
+            Some("running") => Some(Wanted::Status(JobStatus::Running)),
+            Some("done") => Some(Wanted::Status(JobStatus::Done)),
+            Some("failed") => Some(Wanted::Status(JobStatus::Failed)),
+            Some("paused") => Some(Wanted::Control(ControlState::Paused)),
+            Some("cancelled") => Some(Wanted::Control(ControlState::Cancelled)),
+            Some("errors") => Some(Wanted::Errors),
+            Some("unfinished") => Some(Wanted::Unfinished),
+            Some(_) => {
+                return Err(bad_request(
+                    "status must be one of: queued, running, done, failed, paused, cancelled, unfinished, errors.",
+                ));
+            }
+        };
+        let after = query.get("after").map(|job| job.parse());
+        Ok(Self {
+            status,
+            session: query.get("session").cloned(),
+            text: query.get("q").map(|text| text.trim().to_lowercase()),
+            limit: page_size(query)?,
+            after: after.transpose().map_err(|_| {
+                bad_request("after must be the 'next' value of a previous response.")
+            })?,
+        })
+    }
+
+    fn scope(&self) -> ListScope {
+        match self.status {
+            Some(Wanted::Status(status)) if !status.is_final() => ListScope::Unfinished,
+            Some(Wanted::Unfinished | Wanted::Control(ControlState::Paused)) => {
+                ListScope::Unfinished
+            }
+            _ => ListScope::All,
+        }
+    }
+
+    fn wants_name_and_session(&self, header: &JobHeader) -> bool {
+        let has_session = match self.session.as_deref() {
+            None => true,
+            Some("none") => !header.is_in_listed_script,
+            Some(wanted) => header.session.is_some_and(|id| id.to_string() == wanted),
+        };
+        has_session
+            && self.text.as_ref().is_none_or(|text| {
+                header.name.to_lowercase().contains(text)
+                    || header.job.to_string().starts_with(text)
+            })
+    }
+
+    fn wants_status(
+        &self,
+        (status, control): (JobStatus, ControlState),
+        failed_shards: u64,
+    ) -> bool {
+        self.status.is_none_or(|wanted| match wanted {
+            Wanted::Status(wanted) => status == wanted,
+            Wanted::Control(wanted) => control == wanted,
+            Wanted::Unfinished => !status.is_final(),
+            Wanted::Errors => {
+                failed_shards > 0
+                    || (status == JobStatus::Failed && control != ControlState::Cancelled)
+            }
+        })
+    }
+}
+
+/// `GET /api/jobs`
+pub(crate) async fn list(
+    State(app): State<App>,
+    client: ApiClient,
+    Query(query): Query<HashMap<String, String>>,
+) -> Result<Json<JobList>, ApiError> {
+    let query = ListQuery::read(&query)?;
+    let (mut jobs, mut after) = (Vec::new(), query.after);
+    'batches: for size in batch_sizes(query.limit, MAX_BATCH, MAX_SCANNED) {
+        let headers = app
+            .store
+            .job_headers(client.viewer(), query.scope(), after, size)
+            .await?;
+        for header in &headers {
+            if jobs.len() == query.limit {
+                break 'batches;
+            }
+            after = Some(header.job);
+            jobs.extend(entry(&app, &query, header).await?);
+        }
+        if headers.len() < size {
+            after = None;
+            break;
+        }
+    }
+    let next = after.map(|job| job.to_string());
+    Ok(Json(JobList { jobs, next }))
+}
+
+/// Loads a job's list entry if the query wants that job.
+async fn entry(
+    app: &App,
+    query: &ListQuery,
+    header: &JobHeader,
+) -> Result<Option<JobState>, ApiError> {
+    if !query.wants_name_and_session(header) || !may_have_status(app, query, header).await? {
+        return Ok(None);
+    }
+    // The job may have changed or been deleted since its header was read.
+    let Some(stored) = app.store.job(header.job).await? else {
+        return Ok(None);
+    };
+    let state = shown(app, &stored).await?;
+    let failed_shards = match &state.task {
+        TaskView::RunJs(task) => task.shards.map_or(0, |shards| shards.failed),
+        TaskView::Add { .. } => 0,
+    };
+    let is_wanted = query.wants_status((state.status, state.control_state), failed_shards);
+    Ok(is_wanted.then_some(state))
+}
+
+/// Returns false if a job's header, or the scheduler, shows that the query does not want its status.
+async fn may_have_status(
+    app: &App,
+    query: &ListQuery,
+    header: &JobHeader,
+) -> Result<bool, ApiError> {
+    if let Some(ending) = header.ending {
+        return Ok(query.wants_status(job_status::of_ended(ending), header.failed_shards));
+    }
+    Ok(app.dispatch.job(header.job).await?.is_none_or(|live| {
+        let progress = &live.view.progress;
+        let status = job_status::of_running(live.spec.plan(), progress, live.has_workers);
+        query.wants_status(status, progress.failed)
+    }))
+}
+
+/// Builds a job's list entry: its state without the result, plus timestamps and worker count.
+async fn shown(app: &App, stored: &StoredJob) -> Result<JobState, ApiError> {
+    let live = match stored.outcome {
+        None => app.dispatch.job(stored.job).await?,
+        Some(_) => None,
+    };
+    let workers = match (&live, &stored.outcome) {
+        (Some(live), _) => live.workers,
+        (None, Some(Outcome::Single(_))) => Some(1),
+        (None, _) => stored.workers,
+    };
+    let mut state = match live {
+        Some(live) => state::of_live(stored.job, &live),
+        None => state::of_stored(stored, Detail::WithoutResult),
+    };
+    state.workers = workers;
+    state.partial = None;
+    state.created_at = Some(IsoTime(stored.created_at));
+    state.updated_at = Some(IsoTime(stored.updated_at));
+    Ok(state)
+}
