@@ -68,7 +68,7 @@ pub(crate) async fn drain(
     run_to_completion(async move {
         let session = session_of(&app, &worker).await?;
         app.admin_actions
-            .apply(session, SessionAction::Drain)
+            .dismiss(&worker, session, SessionAction::Drain)
             .await?;
         app.dispatch.drain(session).await?;
         Ok(state_changed(worker, WorkerState::Draining))
@@ -85,7 +85,9 @@ pub(crate) async fn disconnect(
     let worker = named(worker)?;
     run_to_completion(async move {
         let session = session_of(&app, &worker).await?;
-        app.admin_actions.apply(session, SessionAction::End).await?;
+        app.admin_actions
+            .dismiss(&worker, session, SessionAction::End)
+            .await?;
         app.dispatch.dismiss(Dismissed::Session(session)).await?;
         Ok(state_changed(worker, WorkerState::Disconnected))
     })

@@ -14,7 +14,7 @@ use shared::time::UnixMillis;
 use store::clock::Clock;
 use store::{MAX_ADMIN_ACTIONS, Profile, SessionAction, Store, StoreError, StoredAdminActions};
 
-use crate::auth::session_token::{MAX_ABSENCE_DAYS, SessionClaims};
+use crate::auth::session_token::{FIRST_GENERATION, MAX_ABSENCE_DAYS, SessionClaims};
 
 /// Time for which an action must be kept: no affected session token is issued after it, and none lives longer. Includes
 /// an hour of margin.
@@ -41,6 +41,8 @@ pub(crate) struct NewAdminActions {
 struct Known {
     revoked: HashMap<String, UnixMillis>,
     sessions: HashMap<SessionId, (SessionAction, UnixMillis)>,
+    /// The first valid generation of each worker that has had its session tokens revoked.
+    token_generations: HashMap<WorkerId, UnixMillis>,
     banned_workers: HashSet<WorkerId>,
     banned_secrets: HashSet<Digest32>,
     /// Serial number of each device's latest ban or unban since startup, because database replies can arrive out of
@@ -115,15 +117,22 @@ impl AdminActions {
             .map(|(action, _)| *action)
     }
 
+    /// Returns the generation for the tokens of a worker that joins with an invite now.
+    pub(crate) fn token_generation(&self, worker: &WorkerId) -> UnixMillis {
+        self.known().token_generation(worker)
+    }
+
     /// Whether a session token with these claims is still allowed.
     pub(crate) fn allow(&self, claims: &SessionClaims) -> bool {
         let known = self.known();
-        let has_ended = known
-            .sessions
-            .get(&claims.session)
-            .is_some_and(|(action, _)| *action == SessionAction::End);
+        let is_current = match known.sessions.get(&claims.session) {
+            Some((SessionAction::End, _)) => false,
+            // A draining worker still needs its token to finish its shards.
+            Some((SessionAction::Drain, _)) => true,
+            None => claims.generation >= known.token_generation(&claims.worker),
+        };
         let is_revoked = known.revoked.contains_key(&claims.invite);
-        !has_ended && !is_revoked && !known.banned_workers.contains(&claims.worker)
+        is_current && !is_revoked && !known.banned_workers.contains(&claims.worker)
     }
 
     /// Revokes an invite, and the session tokens of the workers that used it. Returns false for an unknown invite if
@@ -148,6 +157,23 @@ impl AdminActions {
             .set_session_action(session, action, until)
             .await?;
         self.known().note(session, action, until);
+        Ok(())
+    }
+
+    /// Applies an admin action to a worker's session, and revokes the tokens of its earlier sessions, each of which would
+    /// open a new one.
+    pub(crate) async fn dismiss(
+        &self,
+        worker: &WorkerId,
+        session: SessionId,
+        action: SessionAction,
+    ) -> Result<(), StoreError> {
+        self.apply(session, action).await?;
+        // Tokens carry the generation instead of their time of issue, which a crash or another node's clock could put
+        // after this moment.
+        let generation = self.end().max(self.token_generation(worker).plus(1));
+        self.store.revoke_tokens(worker.clone(), generation).await?;
+        self.known().revoke_tokens(worker, generation);
         Ok(())
     }
 
@@ -211,6 +237,19 @@ impl Known {
         forget_excess(&mut self.revoked, |until| *until);
     }
 
+    fn token_generation(&self, worker: &WorkerId) -> UnixMillis {
+        self.token_generations
+            .get(worker)
+            .copied()
+            .unwrap_or(FIRST_GENERATION)
+    }
+
+    fn revoke_tokens(&mut self, worker: &WorkerId, generation: UnixMillis) {
+        let generation = generation.max(self.token_generation(worker));
+        self.token_generations.insert(worker.clone(), generation);
+        forget_excess(&mut self.token_generations, |until| *until);
+    }
+
     fn ban(&mut self, profile: &Profile) {
         if self.is_last_ban(profile) {
             self.banned_secrets.insert(profile.secret);
@@ -249,6 +288,7 @@ impl From<StoredAdminActions> for Known {
             sessions: sessions
                 .map(|(session, action, until)| (session, (action, until)))
                 .collect(),
+            token_generations: stored.token_generations.into_iter().collect(),
             banned_secrets: stored.banned.iter().map(|(_, secret)| *secret).collect(),
             banned_workers: stored
                 .banned

@@ -21,6 +21,9 @@ use crate::limits::input::MAX_SESSION_TOKEN_BYTES;
 /// The maximum of `DEVICE_ABSENCE_DAYS`.
 pub(crate) const MAX_ABSENCE_DAYS: u64 = 365;
 
+/// The generation of the tokens of a worker that was never drained or disconnected.
+pub(crate) const FIRST_GENERATION: UnixMillis = UnixMillis(0);
+
 const VERSION: &str = "s1";
 const PURPOSE: &[u8] = b"cluster session token v1";
 
@@ -34,6 +37,10 @@ pub(crate) struct SessionClaims {
     /// The group of that invite.
     #[serde(skip)]
     pub group: Option<GroupName>,
+    /// Draining or disconnecting a worker raises its generation, which revokes the tokens that it got until then. In a
+    /// token it follows the other fields, because the tokens of earlier releases lack it.
+    #[serde(skip)]
+    pub generation: UnixMillis,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -70,7 +77,8 @@ impl SessionTokens {
             claims,
             expires_at_sec: now.0 / 1000 + self.lifetime_days * 86_400,
         };
-        let payload = postcard::to_stdvec(&stamped).expect("claims have no unserialisable part");
+        let payload = postcard::to_stdvec(&(&stamped, stamped.claims.generation.0))
+            .expect("claims have no unserialisable part");
         let payload = BASE64URL.encode(payload);
         let group = stamped.claims.group.as_ref();
         let mac = mac_of(&self.mac, &payload, group.zip(Some(secret)))
@@ -105,9 +113,10 @@ impl SessionTokens {
             return None;
         }
         let payload = BASE64URL.decode(payload).ok()?;
-        let stamped: Stamped = postcard::from_bytes(&payload).ok()?;
+        let (stamped, rest): (Stamped, _) = postcard::take_from_bytes(&payload).ok()?;
         (now.0 / 1000 <= stamped.expires_at_sec).then(|| SessionClaims {
             group: member.map(|(group, _)| group),
+            generation: postcard::from_bytes(rest).map_or(FIRST_GENERATION, UnixMillis),
             ..stamped.claims
         })
     }
@@ -143,7 +152,25 @@ mod tests {
             session: SessionId::from_bytes([7; 16]),
             invite: "5f0c".into(),
             group: None,
+            generation: NOW,
         }
+    }
+
+    #[test]
+    fn token_of_an_earlier_release_has_the_first_generation() {
+        let tokens = SessionTokens::new("secret", None, 30);
+        let stamped = Stamped {
+            claims: claims(),
+            expires_at_sec: NOW.0,
+        };
+        let payload = BASE64URL.encode(postcard::to_stdvec(&stamped).unwrap());
+        let mac = mac_of(&tokens.mac, &payload, None).finalize().into_bytes();
+        let token = format!("s1.{payload}.{}", BASE64URL.encode(mac));
+        let expected = SessionClaims {
+            generation: FIRST_GENERATION,
+            ..claims()
+        };
+        assert_eq!(tokens.check(&token, None, NOW), Some(expected));
     }
 
     #[test]

@@ -48,6 +48,7 @@ enum CredentialKind {
     /// A session token, which is valid for one worker id only.
     Token {
         resume: Option<SessionId>,
+        generation: UnixMillis,
     },
 }
 
@@ -55,7 +56,7 @@ impl Allowed {
     const fn resume(&self) -> Option<SessionId> {
         match self.by {
             CredentialKind::Invite => None,
-            CredentialKind::Token { resume } => resume,
+            CredentialKind::Token { resume, .. } => resume,
         }
     }
 
@@ -94,7 +95,13 @@ impl Gateway {
         let loaded = self.devices.load(&named.worker).await;
         loaded.map_err(|error| store_failed(&error))?;
         let resumes = allowed.resume() == Some(named.session);
+        let generation = match allowed.by {
+            // A token passes its generation on, so that a revocation during this admission covers the new token too.
+            CredentialKind::Token { generation, .. } if named.worker == hello.worker => generation,
+            _ => self.admin_actions.token_generation(&named.worker),
+        };
         let claims = SessionClaims {
+            generation,
             worker: named.worker,
             session: named.session,
             invite: allowed.invite.jti,
@@ -219,6 +226,7 @@ impl Gateway {
                     },
                     by: CredentialKind::Token {
                         resume: resume.then_some(claims.session),
+                        generation: claims.generation,
                     },
                 })
             }
@@ -256,7 +264,9 @@ impl Gateway {
             "banned"
         } else if self.admin_actions.is_revoked(&claims.invite) {
             Closed::Revoked.reason()
-        } else if self.admin_actions.about(claims.session).is_some() {
+        } else if self.admin_actions.about(claims.session).is_some()
+            || !self.admin_actions.allow(&claims)
+        {
             "ended_session"
         } else {
             "expired_session"

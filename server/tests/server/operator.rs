@@ -459,6 +459,40 @@ async fn disconnected_worker_releases_shards_and_may_rejoin() {
 }
 
 #[tokio::test]
+async fn drain_and_disconnect_revoke_the_tokens_of_earlier_visits() {
+    let directory = tempfile::tempdir().unwrap();
+    let server = Process::start(directory.path(), &[]);
+    let token = server.client.invite().await;
+    let (mut revoked, mut valid) = (Vec::new(), Vec::new());
+    for (number, action) in [(1, "disconnect"), (2, "drain")] {
+        let first = Worker::offer(&server.url, &device(number, &token)).await;
+        let (earlier, earlier_token) = (back(number, &first, false), first.welcome().token.clone());
+        first.vanish().await;
+        let mut second = Worker::offer(&server.url, &earlier).await;
+        assert_eq!(second.welcome().worker.as_str(), earlier.worker);
+        applied_action(&server.client, number, action).await;
+        assert_eq!(bye_reason(&mut second).await, ended());
+        let rejected = Worker::rejected(&server.url, &earlier).await;
+        assert_eq!(rejected, ByeReason::SessionUnknown, "{action}");
+        let holder = Client::new(&server.url, &earlier_token);
+        assert_eq!(holder.get("/api/worker/metrics").await.status, 401);
+
+        // Joining again with an invite does not make the earlier token valid again.
+        let invited = Worker::offer(&server.url, &device(number, &token)).await;
+        valid.push(back(number, &invited, false));
+        revoked.push(earlier);
+    }
+
+    server.kill();
+    let server = Process::start(directory.path(), &[]);
+    for (revoked, valid) in revoked.iter().zip(&valid) {
+        let rejected = Worker::rejected(&server.url, revoked).await;
+        assert_eq!(rejected, ByeReason::SessionUnknown);
+        Worker::offer(&server.url, valid).await;
+    }
+}
+
+#[tokio::test]
 async fn session_ended_while_offline_cannot_resume() {
     let server = TestServer::start().await;
     let token = server.client.invite().await;
