@@ -1,4 +1,5 @@
 mod hosting;
+mod released;
 mod replication;
 
 use std::sync::Arc;
