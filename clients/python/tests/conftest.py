@@ -89,11 +89,11 @@ def science(account):
     for module in ("numpy", "pandas", "scipy", "sklearn"):
         pytest.importorskip(module)
     with ClusterExecutor(**account, progress=False, packages=wanted) as pool:
-        if lacking := set(wanted) - pool._finder._offer.versions.keys():
+        if lacking := set(wanted) - pool._connection.finder._offer.versions.keys():
             pytest.skip(f"the server does not offer {', '.join(sorted(lacking))}")
         with warnings.catch_warnings():  # Otherwise the first test would get the warning about other versions.
             warnings.simplefilter("ignore")
-            pool._finder.check(wanted, Needs())
+            pool._connection.finder.check(wanted, Needs())
         yield pool
 
 

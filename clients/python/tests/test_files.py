@@ -20,8 +20,9 @@ import pytest
 from conftest import REAL
 
 from cluster_client import ClusterError, ClusterExecutor, DeviceDiffers
+from cluster_client._dispatch._batch import Batch
 from cluster_client._dispatch._dispatcher import Dispatcher
-from cluster_client._dispatch._sending import Batch, Options
+from cluster_client._dispatch._sending import Options
 from cluster_client._files import _sharing
 
 pytestmark = pytest.mark.skipif(not all(REAL.values()), reason="needs devices: set CLUSTER_HOST and CLIENT_API_KEY")
@@ -71,7 +72,8 @@ def items(monkeypatch):
     sent, job = [], Batch.job
 
     def recorded(batch):
-        sent.extend(sorted(map(os.path.basename, json.loads(it.parts[-1].text)["files"])) for it in batch.tasks)
+        attachments = (json.loads(task.request.attachment.text) for task in batch.tasks)
+        sent.extend(sorted(map(os.path.basename, attachment["files"])) for attachment in attachments)
         return job(batch)
 
     monkeypatch.setattr(Batch, "job", recorded)
@@ -348,7 +350,7 @@ def test_initializer_and_caches_read_shared_files(sharing, is_checked, monkeypat
     results, fulfil = {}, Dispatcher._fulfil
 
     def recorded(dispatcher, task, line):
-        results.setdefault(tuple(it.text for it in task.parts), set()).add(line["value"])
+        results.setdefault(tuple(it.text for it in task.request.item_parts), set()).add(line["value"])
         fulfil(dispatcher, task, line)
 
     monkeypatch.setattr(Dispatcher, "_fulfil", recorded)

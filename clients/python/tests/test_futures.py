@@ -126,7 +126,7 @@ def test_more_jobs_than_streams_are_taken_over(state):
         for number in range(30):
             futures.append(pool.submit(square, number))
             state.wait_for(lambda: len(state.jobs) == len(futures))
-        until(lambda: futures[-1].is_accepted)
+        until(lambda: futures[-1].job)
         assert len(pool._dispatcher._streams._followers) == 4
         state.set(permits=None)
     assert [future.result() for future in futures] == [number * number for number in range(30)]
@@ -136,7 +136,7 @@ def test_a_future_runs_once_a_device_has_it_and_can_be_cancelled_until_then(stat
     state.permits = 0
     with ClusterExecutor() as pool:
         futures = [pool.submit(square, number) for number in range(6)]
-        until(lambda: futures[-1].is_accepted)
+        until(lambda: futures[-1].job)
         assert not any(future.running() for future in futures)
         state.set(permits=2)
         assert futures[1].result() == 1
@@ -166,7 +166,7 @@ def test_shutdown_waits_for_the_thread_that_is_stopping_a_job(state, monkeypatch
     state.permits = 0
     pool = ClusterExecutor()
     future = pool.submit(square, 1)
-    until(lambda: future.is_accepted)
+    until(lambda: future.job)
     dispatcher, may_request = pool._dispatcher, threading.Event()
     request, release = pool._calls.http.request, dispatcher._releases._send
 

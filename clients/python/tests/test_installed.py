@@ -317,7 +317,7 @@ def test_optional_modules_are_provided_when_a_call_imports_them(optional, real_p
         assert pool.submit(optional.features, 0).result() == ("early", "late")
         assert capsys.readouterr().out == "once\n"
         assert list(pool.map(optional.features, range(3))) == [("early", "late")] * 3
-        assert list(pool._finder._latest(()).sources) == ["acme", "acme-early", "acme-late"]
+        assert list(pool._connection.finder._latest(()).sources) == ["acme", "acme-early", "acme-late"]
 
 
 @pytest.mark.slow

@@ -156,7 +156,7 @@ def test_output_does_not_continue_the_line_of_the_bar(capsys):
 def test_logs_are_followed_through_broken_responses(state):
     state.permits = 0
     with Cluster() as cluster:
-        until(lambda future=cluster.submit(abs, 1): future.is_accepted)  # noqa: B008
+        until(lambda future=cluster.submit(abs, 1): future.job)  # noqa: B008
         job = cluster.job("0")
         log(state, "[log] \x1ba")
         assert list(job.logs()) == [LogLine(1, 0, "[log] a")]

@@ -28,7 +28,7 @@ def chunks(monkeypatch):
 
     def recording(self, tasks):
         tasks = list(tasks)
-        submitted.extend([[len(it.parts) - 1 for it in tasks]] if tasks else [])
+        submitted.extend([[it.calls for it in tasks]] if tasks else [])
         enqueue(self, tasks)
 
     monkeypatch.setattr(Dispatcher, "_enqueue", recording)

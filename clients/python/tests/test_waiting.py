@@ -61,7 +61,7 @@ def test_each_outage_is_reported_once(state, caplog):
 def test_stream_that_always_breaks_off_is_reported_and_ends(state, idle_pool, caplog, monkeypatch):
     monkeypatch.setattr("cluster_client._transport._calls._RETRY_SECONDS", 1)
     future = idle_pool.submit(abs, 1)
-    until(lambda: future.is_accepted)
+    until(lambda: future.job)
     state.set(permits=None, cut_after=0)
     assert isinstance(future.exception(60), Unreachable)
     assert "stopped sending the results" in caplog.text
@@ -69,7 +69,7 @@ def test_stream_that_always_breaks_off_is_reported_and_ends(state, idle_pool, ca
 
 def test_wait_for_a_job_reports_its_reason(state, idle_pool, caplog):
     state.status = {"waiting": "no worker"}
-    until(lambda future=idle_pool.submit(abs, 1): future.is_accepted)  # noqa: B008
+    until(lambda future=idle_pool.submit(abs, 1): future.job)  # noqa: B008
     state.jobs[0].logs = [{"seq": 1, "shard": 0, "line": "a"}]
     with contextlib.closing(Cluster().job("0").logs(follow=True)) as lines:
         next(lines)

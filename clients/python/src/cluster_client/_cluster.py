@@ -5,22 +5,19 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from ._dispatch._outcomes import json_outcomes
-from ._dispatch._packing import JsonPacker, Packer, RecentFunction
-from ._dispatch._sending import Files, Sending, Task
+from ._dispatch._futures import Submitted
+from ._dispatch._json import JsonTasks
+from ._dispatch._packing import JsonPacker, RecentFunction
+from ._dispatch._sending import Files, Sending
 from ._errors import ClusterError
 from ._files._directories import expanded
 from ._job import Job
 from ._options import CallOptions, JobOptions
-from ._pickling._libraries import Mode
-from ._pickling._program import Packed, packed
-from ._session import NewTask, Session
+from ._session import Session
 from ._storage import Blob, DataSet, UploadFailed
-from ._task import Part
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -50,12 +47,15 @@ class Cluster(Session):
         **options: Unpack[JobOptions],
     ) -> None:
         super().__init__(url, key, packages, files or {}, progress, options)
-        self._recent = RecentFunction()
+        self._uploads, self._recent = self._connection.uploads, RecentFunction()
+        #: The kinds of conversion that were reported.
+        self._warned: set[str] = set()
 
     def submit(self, fn: Callable[..., _T], /, *args: Any, **kwargs: Any) -> Future[_T]:
         """Calls a function on some device. Raises `CannotTravel` if the function or an argument cannot be sent."""
         self._check_open()
-        future = self._submit(JsonPacker(fn, self._recent.packed(fn), self._uploads, self._warned), args, kwargs)
+        packer = JsonPacker(fn, self._recent.packed(fn), self._uploads, self._warned)
+        future = self._submit(self._tasks(self._submitting), packer, args, kwargs, Submitted())
         self._recent.submitted(future)
         return future
 
@@ -78,19 +78,11 @@ class Cluster(Session):
         `options` are fields of a submission, such as `priority=10` or `timeout_ms=5000`.
         """
         mapped = self._map(fn, iterables, timeout, chunksize, buffersize, packages, files, progress, options)
-        mapped.start_lazily()
+        mapped.start_lazily(self._dispatcher)
         return mapped.results()
 
-    def _packer(self, function: Callable[..., Any], options: object = None) -> Packer:  # noqa: ARG002
-        return JsonPacker(function, packed(function, Mode.CLUSTER), self._uploads, self._warned)
-
-    def _tasks(self, sending: Sending) -> NewTask:
-        def new_task(name: str, definitions: Packed, parts: Sequence[Part]) -> Task:
-            count, source_paths = len(parts) - 1, definitions.source_paths
-            read = partial(json_outcomes, count=count, source_paths=source_paths, name=name, warned=self._warned)
-            return Task(sending, name, definitions, parts, read)
-
-        return new_task
+    def _tasks(self, sending: Sending) -> JsonTasks:
+        return JsonTasks(sending, self._warned)
 
     def run(
         self,
@@ -125,7 +117,7 @@ class Cluster(Session):
             raise ClusterError(f"{path} is not a program: the file name must end with .js, .py or .wasm")
         if items is not None and not isinstance(items, DataSet):
             items = self.dataset(items)
-        found = self._finder.find(
+        found = self._connection.finder.find(
             packages or () if language != "python" else self._options.packages if packages is None else packages
         )
         job = {

@@ -13,29 +13,21 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _unread
-from ._adapters import UNPICKLING
 from ._codec import _registry
 from ._comparison import Comparison, compared
 from ._device._batches import run_batch
-from ._dispatch._globals import lookups_of
-from ._dispatch._outcomes import SectionReader, exact_outcomes
-from ._dispatch._packing import ExactPacker, Packer
+from ._dispatch._exact import ExactTasks, PoolState
+from ._dispatch._futures import CallFuture, Submitted
 from ._dispatch._script import stem_of
-from ._dispatch._sending import Call, Files, Options, Sending, Task
+from ._dispatch._sending import Files, Sending
 from ._dispatch._task_limit import TaskLimit
 from ._errors import CannotTravel
 from ._files._paths import Paths
-from ._files._sharing import ItemFiles, Sharing, Submission
-from ._groups import group_of
-from ._notices import KINDS, Notices, Origin
+from ._files._sharing import Sharing
 from ._options import ExecutorOptions, MapOptions
-from ._packages._missing import Requests, import_kinds
-from ._pickling._program import Packed, name_of, packed_all, packed_initializer
-from ._pickling._statements import Statements
-from ._session import NewTask, Session
+from ._pickling._program import name_of, packed_initializer
+from ._session import Session
 from ._state._environment import Env, variables_of
-from ._state._snapshot import Snapshot
-from ._task import Outcome, Part
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -52,14 +44,6 @@ _OTHER_POOL_ARGUMENTS = {
     "context": "omit it",
     "thread_name_prefix": "calls do not run in threads, so omit it",
 }
-_CHECKED_LIMIT = (
-    "With redundancy or verify_on, an attempt that the server repeats may reuse an interpreter despite "
-    "max_tasks_per_child. Reset the state that your function depends on at its start"
-)
-_CHECKED_LOGS = (
-    "With redundancy, the log records of calls go to the job's log instead of your handlers, because the results of "
-    "devices must be equal. Read them with `cluster logs`, or return the messages with the result"
-)
 
 
 class ClusterExecutor(Session):
@@ -75,9 +59,7 @@ class ClusterExecutor(Session):
     names further classes that results may contain.
     """
 
-    _shows_output = _sends_installed = _may_unpickle = True
-    #: Devices keep module variables apart for executors that differ in this, even if they share a session.
-    _generation = 0
+    _is_exact = True
 
     def __init__(
         self,
@@ -110,7 +92,7 @@ class ClusterExecutor(Session):
             raise ValueError("max_tasks_per_child must be >= 1")
         _check_fields(submission_fields)
         variables, initargs = variables_of(env), tuple(initargs)
-        self._sharing = Sharing(share, outputs, initargs)
+        self._pool_state = PoolState(Sharing(share, outputs, initargs))
         prepared = None if initializer is None else packed_initializer(initializer, initargs)
         stem = stem_of(submission_fields.get("session")) or uuid.uuid4().hex
         self._session_prefix = f"{stem}-{uuid.uuid4().hex[:12]}"
@@ -118,10 +100,6 @@ class ClusterExecutor(Session):
         super().__init__(url, key, packages or (), files or {}, progress, fields, max_workers, prepared, variables)
         self._task_limit = TaskLimit(self._session_prefix, max_tasks_per_child) if max_tasks_per_child else None
         self._chunksize = max_tasks_per_child and 1
-        self._notices = Notices()
-        self._statements = Statements()
-        # The `warnings` registry that suppresses repeated warnings from devices.
-        self._shown: dict[Any, Any] = {}
 
     def submit(self, fn: Callable[..., _T], /, *args: Any, **kwargs: Any) -> Future[_T]:
         """Calls a function on some device. If the call cannot be sent, its future raises `CannotTravel`."""
@@ -130,9 +108,10 @@ class ClusterExecutor(Session):
             adapter = _registry.of_module(str(getattr(fn, "__module__", None)))
             fn, args, finish = adapter.rewrite(fn, args) or (fn, args, None)
             calls = len(args[0]) if isinstance(fn, partial) and fn.func is run_batch else 1
-            future: Call = self._submit(self._packer(fn), args, kwargs, finish, calls)
+            tasks = self._tasks(self._submitting)
+            future: CallFuture = self._submit(tasks, tasks.packer(fn), args, kwargs, Submitted(finish, calls))
         except CannotTravel as error:
-            future = Call()
+            future = CallFuture()
             future.set_exception(error)
         failures = self._failures(fn)
         future.on_read = failures.mark_read
@@ -183,93 +162,8 @@ class ClusterExecutor(Session):
         arguments, named = copy.deepcopy((args, kwargs))
         return compared(fn(*arguments, **named), remote.result())
 
-    def _packer(self, function: Callable[..., Any], options: Options | None = None) -> Packer:
-        pack = partial(self._pack, (options or self._options).packages)
-        return ExactPacker(function, self._uploads, pack, has_share=bool(self._sharing.roots))
-
-    def _pack(self, packages: Sequence[str | Path], definitions: Sequence[object]) -> Packed:
-        whole = packed_all(definitions)
-        absent = self._finder.absent(packages, whole.needs)
-        return packed_all(definitions, absent=absent) if absent else whole
-
-    def _check(self, options: Options, definitions: Packed) -> None:
-        for module in () if options.unpickles else UNPICKLING & definitions.needs.imports:
-            raise CannotTravel(
-                f"{module} unpickles what its pool returns, which would let a device run code on this machine. "
-                'Use devices that you trust, with group= and results="pickle"'
-            )
-        super()._check(options, definitions)
-
-    def _tasks(self, sending: Sending) -> NewTask:
-        state, submitter = Snapshot(sending.options.variables, self._generation), Origin.here()
-        # Readers outlive the submission, so they refer to neither the executor nor the whole state.
-        notices, logs, environment = self._notices, state.logs, state.environment
-        kinds = {**KINDS, "variable": environment.explain_read, "environment": environment.explain_listing}
-        kinds |= import_kinds(self._finder, sending.options.packages)
-        has_data, has_group = bool(sending.options.files), group_of(sending.options.fields) is not None
-        submission = Submission(self._sharing, self._uploads, notices, has_data=has_data, has_group=has_group)
-        sending.shared_bytes, sending.task_limit = submission.shared_bytes, self._task_limit
-        checked: Packed | None = None
-        policy = _registry.Policy(sending.options.result_types, is_strict=CAN_RUN_LOCALLY.get())
-
-        def new_task(name: str, definitions: Packed, parts: Sequence[Part]) -> Task:
-            nonlocal checked, policy
-            source_paths, classes = definitions.source_paths, definitions.classes
-            if initializer := self._options.initializer:
-                source_paths, classes = {**initializer.source_paths, **source_paths}, [*classes, *initializer.classes]
-            if definitions is not checked:  # The tasks of a batch share their definitions.
-                checked, policy = definitions, policy._replace(packages=_packages_of(definitions, initializer))
-                references = [*definitions.references, *(initializer.references if initializer else ())]
-                policy = policy._replace(references=references)
-                self._warn_of_differences(definitions, state, sending)
-            origin = submitter._replace(name=name)
-            explained = {**kinds, "global": lookups_of(definitions, initializer)}
-
-            def read_logs(records: object, _: list[Outcome]) -> None:
-                if logger := logs.handle(records, source_paths):
-                    notices.warn(origin, "level", f"logged to {logger!r} below its level here. Lower that to see it")
-
-            withheld = {**initializer.withheld, **definitions.withheld} if initializer else definitions.withheld
-            read_notices = partial(notices.read, origin, explained, withheld=withheld)
-            readers: dict[str, SectionReader] = {"logs": read_logs, "notices": read_notices}
-            files = ItemFiles(submission, origin, parts, source_paths.values())
-            readers["files"] = files.read  # Last, because only a call that has succeeded has outputs.
-            checks = {"imports": Requests(self._finder, sending.options.packages), **files.checks}
-            checks |= {"spent": self._task_limit.reader()} if self._task_limit else {}
-            read = partial(exact_outcomes, count=len(parts) - 1, source_paths=source_paths, name=name, classes=classes)
-            read = partial(read, unpickles=sending.options.unpickles, policy=policy)
-            task = Task(
-                sending,
-                name,
-                definitions,
-                parts,
-                partial(read, shown=self._shown, readers=readers, checks=checks),
-            )
-            task.state = state
-            files.attach(task)
-            if self._task_limit:
-                task.session, task.may_run_again = self._task_limit.next_session(), True
-            return task
-
-        return new_task
-
-    def _warn_of_differences(self, definitions: Packed, state: Snapshot, sending: Sending) -> None:
-        imports = definitions.needs.imports
-        for module, problem in state.problems:
-            if any(it.partition(".")[0] == module for it in imports):
-                self._warn_once(problem)
-        if "logging" in imports and not sending.options.is_captured:
-            self._warn_once(_CHECKED_LOGS)
-        if self._task_limit and not sending.options.is_captured:
-            self._warn_once(_CHECKED_LIMIT)
-        if text := self._statements.warning(definitions, self._options.initializer):
-            self._warn_once(text)
-
-
-def _packages_of(*code: Packed | None) -> frozenset[str]:
-    """The packages that code imports, except those with an adapter, which lists the classes that are safe."""
-    modules = (name for it in code if it for name in (*it.needs.imports, *it.needs.optional))
-    return frozenset(it.partition(".")[0] for it in modules).difference(_registry.MODULES, [__package__])
+    def _tasks(self, sending: Sending) -> ExactTasks:
+        return ExactTasks(sending, self._pool_state, is_strict=CAN_RUN_LOCALLY.get())
 
 
 def _check_fields(fields: Mapping[str, Any]) -> None:

@@ -31,7 +31,7 @@ def _explain_version(text: str) -> str | None:
     return f"uses {feature} of Python 3.{sys.version_info[1]}, which devices lack: they run {version[:8]} in a browser"
 
 
-#: The kinds that need nothing but their text. `ClusterExecutor._tasks` adds those that depend on the submission.
+#: The kinds that need nothing but their text. `ExactTasks` adds those that depend on the submission.
 KINDS: Mapping[str, Explain] = {
     "fact": _facts.REPORTS.get,
     "version": _explain_version,

@@ -162,7 +162,7 @@ class Pool(standard.Pool):
         with self._changed:
             self._state = _TERMINATE
             self._changed.notify_all()
-        self._executor._dispatcher.abandon()
+        self._executor._route.abandon()
         self._events.put(None)
         self.join()
 
@@ -218,7 +218,7 @@ class Pool(standard.Pool):
         if not futures:
             self._post(event)
         if self._state == _TERMINATE:  # They may have been submitted after `terminate` had cancelled the others.
-            self._executor._dispatcher.abandon()
+            self._executor._route.abandon()
 
     def _fail(self, result: _Result, error: BaseException) -> None:
         """Like a standard pool, this reports a task that cannot be sent through its result."""

@@ -8,19 +8,16 @@ import itertools
 import multiprocessing.pool
 import os
 import uuid
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Executor, ProcessPoolExecutor
-from pathlib import Path
 from typing import Any
 
 from ._device._import_hooks import when_imported
+from ._dispatch._exact import PoolState
 from ._dispatch._script import stem_of
 from ._executor import ClusterExecutor
 from ._files._paths import roots_of
-from ._pickling._program import Packed
 from ._pool import Pool
-
-_MAX_PACKED = 16
 
 
 class Replacement:
@@ -95,21 +92,9 @@ class _Executor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[misc, unu
         except IndexError:
             session = f"{stem_of(block.executor._options.fields['session'])}-{uuid.uuid4().hex[:12]}"
         super().__init__(**options | {"session": options.get("session", session)})
-        self._generation, block.has_pools = next(_generations), True
-        first = block.executor
-        self._notices, self._warned, self._shown = first._notices, first._warned, first._shown
-        self._finder = first._finder
-        #: By the ids of the definitions, which the entry keeps alive.
-        self._packed: dict[tuple[int, ...], tuple[list[object], Packed]] = {}
-
-    def _pack(self, packages: Sequence[str | Path], definitions: Sequence[object]) -> Packed:
-        """Packs code once, since a process pool does not see later changes of globals either."""
-        key = tuple(map(id, definitions))
-        if (known := self._packed.get(key)) is None:
-            if len(self._packed) >= _MAX_PACKED:
-                self._packed.clear()
-            known = self._packed[key] = list(definitions), super()._pack(packages, definitions)
-        return known[1]
+        block.has_pools, first = True, block.executor
+        self._connection.finder = first._connection.finder
+        self._pool_state = PoolState(self._pool_state.sharing, first._pool_state.warned, next(_generations), frozen={})
 
     def map(self, fn: Callable[..., Any], *iterables: Iterable[Any], **options: Any) -> Iterator[Any]:
         if "submit" in vars(self):  # tqdm wraps it to count the calls of the standard `map`.
@@ -124,7 +109,7 @@ class _Executor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[misc, unu
             self._warm = []
 
     def terminate_workers(self) -> None:
-        self._dispatcher.abandon()
+        self._route.abandon()
         self.shutdown()
 
     kill_workers = terminate_workers

@@ -9,35 +9,24 @@ import uuid
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Executor
-from functools import cached_property, partial
+from functools import cached_property
 from pathlib import Path
 from types import TracebackType
 from typing import Any, NoReturn
 
 from ._codec._exceptions import printable
+from ._dispatch._connection import Connection
 from ._dispatch._dispatcher import Dispatcher
+from ._dispatch._futures import Submitted, Task
 from ._dispatch._map import Mapped, Plan
 from ._dispatch._packing import Packer
-from ._dispatch._script import script_of
-from ._dispatch._sending import Files, Options, Sending, Task
+from ._dispatch._route import Route, TaskFactory
+from ._dispatch._sending import Files, Options, Sending
+from ._dispatch._task_limit import TaskLimit
 from ._errors import ClusterError
-from ._groups import Guard, merged
-from ._notices import Origin
-from ._packages._finder import Finder
+from ._groups import merged
 from ._pickling._program import Packed, name_of
-from ._secrets import Secrets
 from ._state._environment import Variables
-from ._storage import Uploads
-from ._task import Outcome, Part
-from ._transport._calls import Calls
-from ._transport._http import Http
-from ._transport._results import Line
-from ._transport._settings import account, connection_check
-
-Reader = Callable[[Line], list[Outcome]]
-# Creates a task from a function's name, its definitions, and the callable followed by its calls. The task's result is
-# the list of their outcomes.
-NewTask = Callable[[str, Packed, Sequence[Part]], Task]
 
 #: Fields that belong to one kind of redundancy, and do not carry over to another.
 _REDUNDANCY_FIELDS = ("quorum", "checkRate")
@@ -49,12 +38,9 @@ _SLOTS_SECONDS = 10.0
 class Session(Executor, ABC):
     """An executor whose jobs share warm interpreters on devices."""
 
-    #: Whether the output of calls is shown here.
-    _shows_output = False
-    #: Whether pure-Python packages come from this machine instead of the package index.
-    _sends_installed = False
-    #: Whether `results="pickle"` is an option.
-    _may_unpickle = False
+    #: Whether values stay exact. Such a client also shows output, and sends packages as they are installed here.
+    _is_exact = False
+    _task_limit: TaskLimit | None = None
     # The default `chunksize` of `map`. None lets it grow with the number of calls.
     _chunksize: int | None = None
 
@@ -70,21 +56,15 @@ class Session(Executor, ABC):
         initializer: Packed | None = None,
         variables: Variables | None = None,
     ) -> None:
-        found = account(url, key)
-        self._calls = Calls(Http(found.url, found.key, connection_check(found, key)))
-        self._guard = Guard(self._calls, may_unpickle=self._may_unpickle)
         fields = merged({"session": uuid.uuid4().hex}, _camel(fields))
-        self._guard.check(fields)
-        self._finder = Finder(self._calls, sends_installed=self._sends_installed)
-        self._uploads = Uploads(self._calls, Secrets(found.key, Origin.here().issue))
-        script = script_of(self._calls, found.key, fields["session"])
-        self._dispatcher = Dispatcher(
-            self._calls, self._uploads, script, max_in_flight, shows_output=self._shows_output
-        )
+        self._connection = Connection(url, key, fields["session"], is_exact=self._is_exact)
+        self._calls = self._connection.calls
+        self._connection.guard.check(fields)
+        self._dispatcher = Dispatcher(self._connection, max_in_flight, shows_output=self._is_exact)
+        self._route: Route = self._dispatcher
         self._options = Options(packages, files, fields, initializer, variables or {})
         self._progress, self._max_in_flight = progress, max_in_flight
-        #: The kinds of warning that were given, and the functions that were mapped.
-        self._warned: set[str] = set()
+        #: The names of the functions that were mapped.
         self._mapped: set[str] = set()
         self._slots = (0, -_SLOTS_SECONDS)
         self._is_shut = False
@@ -116,37 +96,33 @@ class Session(Executor, ABC):
 
     def report(self) -> str:
         """Returns the server's verdict on the calls so far: the fleet's use, the largest loss, and its remedy."""
-        return printable(self._dispatcher.script.verdict())
+        return printable(self._connection.script.verdict())
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Takes no more calls, and waits for those that were submitted. Ctrl-C cancels them."""
         self._is_shut = True
         if cancel_futures:
-            self._dispatcher.cancel_waiting()
+            self._route.cancel_waiting()
         if not wait:
             return
         try:
-            self._dispatcher.wait()
+            self._route.wait()
         except KeyboardInterrupt:
-            self._dispatcher.abandon()
+            self._route.abandon()
             raise
         finally:
-            self._dispatcher.clean_up()
+            self._route.clean_up()
             self._calls.http.close()
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
         if isinstance(error, KeyboardInterrupt):
-            self._dispatcher.abandon()
+            self._route.abandon()
         self.shutdown()
 
     @abstractmethod
-    def _packer(self, function: Callable[..., Any], options: Options | None = None) -> Packer:
-        """Returns a packer for the calls of a function, with the function's current state."""
-
-    @abstractmethod
-    def _tasks(self, sending: Sending) -> NewTask:
+    def _tasks(self, sending: Sending) -> TaskFactory:
         """Returns the task factory for the `submit` or `map` that is being called."""
 
     def _check_open(self) -> None:
@@ -159,40 +135,29 @@ class Session(Executor, ABC):
         if "redundancy" in fields:
             common = {name: value for name, value in common.items() if name not in _REDUNDANCY_FIELDS}
         combined = merged(common, _camel(fields))
-        self._guard.check(combined)
+        self._connection.guard.check(combined)
         return combined
 
     @cached_property
     def _submitting(self) -> Sending:
-        options = dataclasses.replace(self._options, files=dict(self._options.files))
-        return Sending(self._finder, self._uploads, options)
+        return self._sending(dataclasses.replace(self._options, files=dict(self._options.files)))
 
-    def _check(self, options: Options, definitions: Packed) -> None:
-        """Fails for packages that devices cannot have, and warns of differences, before anything is sent."""
-        for packed in (options.initializer, definitions):
-            if packed:
-                self._finder.check(options.packages, packed.needs)
-
-    def _warn_once(self, text: str) -> None:
-        if text not in self._warned:
-            self._warned.add(text)
-            Origin.here().warn(text)
+    def _sending(self, options: Options) -> Sending:
+        return Sending(self._connection.finder, self._connection.uploads, options, self._task_limit)
 
     def _submit(
         self,
+        tasks: TaskFactory,
         packer: Packer,
         arguments: tuple[Any, ...],
         named: Mapping[str, Any],
-        finish: Callable[[Any], Any] | None = None,
-        calls: int = 1,
+        submitted: Submitted,
     ) -> Task:
         call = packer.call(arguments, named)
         definitions = packer.definitions()
-        self._check(self._options, definitions)
-        task = self._tasks(self._submitting)(packer.name, definitions, (packer.callee, call))
-        task.read = partial(_only_value, task.read, finish)
-        task.calls, task.is_chunk = calls, False
-        self._dispatcher.submit([task])
+        tasks.check(definitions)
+        task = tasks.task(packer.name, definitions, (packer.callee, call), submitted)
+        self._route.submit([task])
         return task
 
     def _map(
@@ -223,13 +188,11 @@ class Session(Executor, ABC):
             self._options.initializer,
             self._options.variables if variables is None else variables,
         )
-        sending = Sending(self._finder, self._uploads, options)
+        sending = self._sending(options)
         sending.is_kept = name_of(function) not in self._mapped
         self._mapped.add(name_of(function))
         plan = Plan(
-            sending,
-            partial(self._packer, function, options),
-            partial(self._check, options),
+            function,
             self._tasks(sending),
             _length(iterables),
             chunksize or self._chunksize,
@@ -238,14 +201,7 @@ class Session(Executor, ABC):
             self._progress if progress is None else progress,
             lambda: self._max_workers,
         )
-        return Mapped(self._dispatcher, plan, zip(*iterables))
-
-
-def _only_value(read: Reader, finish: Callable[[Any], Any] | None, line: Line) -> Any:
-    [(value, error)] = read(line)
-    if error is not None:
-        raise error
-    return finish(value) if finish else value
+        return Mapped(self._route, plan, zip(*iterables))
 
 
 def _camel(fields: Mapping[str, Any]) -> dict[str, Any]:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import Any, NamedTuple, Protocol
+from collections.abc import Sequence
+from typing import Any, NamedTuple
 
 from ._errors import ClusterError
 from ._storage import Blob
@@ -23,28 +23,16 @@ class Part(NamedTuple):
     paths: Sequence[str] = ()
 
 
-class PendingTask(Protocol):
-    """A `Task` whose input may still change."""
-
-    parts: Sequence[Part]
-    may_run_again: bool
-    read: Callable[..., Any]
-
-    def fail(self, error: BaseException) -> None: ...
-
-    def add_done_callback(self, fn: Callable[[Any], object]) -> None: ...
-
-
 class RunAgain(BaseException):
-    """Raised by the reader of a task that `may_run_again`: its result is void, and its input is sent once more.
+    """Raised by the reader of a request that `may_run_again`: its result is void, and its input is sent once more.
 
-    `change` first adds what the device has lacked to the task. The reader must bound the repeats.
-    This is no `Exception`, because a device can make its call raise any of those.
+    The reader must bound the repeats. This is no `Exception`, because a device can make its call raise any of those.
     """
 
-    def __init__(self, change: Callable[[PendingTask], None]) -> None:
+    def __init__(self, attachment: Part | None = None) -> None:
+        """`attachment` replaces that of the request, if the device has lacked shared files."""
         super().__init__()
-        self.change = change
+        self.attachment = attachment
 
 
 class Postponed(ClusterError):

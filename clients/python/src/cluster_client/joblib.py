@@ -30,7 +30,7 @@ from joblib.parallel import (
 )
 
 from ._device._batches import run_batch
-from ._dispatch._sending import Task
+from ._dispatch._futures import Task
 from ._errors import CannotTravel
 from ._executor import CAN_RUN_LOCALLY, ClusterExecutor
 from ._groups import restrictions_of
@@ -152,7 +152,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         futures = list(self._futures)
         for future in futures:
             future.cancel()
-        self._executor._dispatcher.abandon(it for it in futures if isinstance(it, Task))
+        self._executor._route.abandon(it for it in futures if isinstance(it, Task))
 
     def terminate(self) -> None:
         """Ends one `Parallel` call; the next one tries devices again."""
@@ -165,10 +165,10 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
 
     def _check_scikit_learn(self, batch: Callable[..., Any], calls: object) -> None:
         """Rejects scikit-learn tasks if devices have another minor version, whose internals and pickles differ."""
-        versions = self._executor._finder.versions(self._executor._options.packages, "scikit-learn")
+        versions = self._executor._connection.finder.versions(self._executor._options.packages, "scikit-learn")
         if not versions or versions[0].split(".")[:2] == versions[1].split(".")[:2]:
             return
-        packer = self._executor._packer(batch)
+        packer = self._executor._tasks(self._executor._submitting).packer(batch)
         packer.call((calls,), {})
         if "sklearn" in packer.definitions().needs.modules:
             raise CannotTravel(

@@ -6,8 +6,9 @@ import time
 from typing import Any
 
 from .._transport._reasons import PAUSED, reason_in
+from ._batch import Batch
+from ._futures import Task
 from ._output import LiveOutput
-from ._sending import Batch, Task
 
 #: A job that takes this long stays in the job list.
 _KEPT_SECONDS = 5.0

@@ -11,21 +11,23 @@ import sys
 import threading
 from collections import Counter, deque
 from collections.abc import Iterable
-from concurrent.futures import CancelledError, Future, InvalidStateError
+from concurrent.futures import CancelledError, Future
 from functools import partial
 from typing import Any
 
 from .._codec._exceptions import printable
+from .._errors import ClusterError
 from .._job import ended_early
-from .._storage import UploadFailed, Uploads
+from .._storage import UploadFailed
 from .._task import Outcome, Postponed, RunAgain
-from .._transport._calls import Calls
 from .._transport._results import Line, Restorer
 from . import _exit
 from ._accepted import AcceptedJob
+from ._batch import Batch
+from ._connection import Connection
+from ._futures import Task
 from ._releases import CLEANUP_SECONDS, Releases
-from ._script import Script
-from ._sending import Batch, Sending, Task
+from ._sending import Sending
 from ._streams import Follower, Streams
 from ._waiting import wait_for
 from ._watcher import Watcher
@@ -41,12 +43,11 @@ _ALL_RESULTS = 2**31 - 1
 
 
 class Dispatcher:
-    """Gives each task exactly one outcome, through lost connections and server restarts."""
+    """The `Route` to devices. It gives each task one outcome, through lost connections and server restarts."""
 
-    def __init__(
-        self, calls: Calls, uploads: Uploads, script: Script, max_in_flight: int | None, *, shows_output: bool
-    ) -> None:
-        self._calls, self._uploads, self._max_in_flight = calls, uploads, max_in_flight
+    def __init__(self, connection: Connection, max_in_flight: int | None, *, shows_output: bool) -> None:
+        calls, script = connection.calls, connection.script
+        self._calls, self._uploads, self._max_in_flight = calls, connection.uploads, max_in_flight
         self._lock = threading.RLock()
         self._has_work = threading.Condition(self._lock)
         self._changed = threading.Condition(self._lock)
@@ -76,6 +77,10 @@ class Dispatcher:
             self.script.submitted(task.name, task.calls, is_private=task.sending.is_private)
         self._enqueue(tasks)
 
+    def resubmit(self, chunk: Task, error: BaseException, singles: Iterable[Task]) -> None:
+        self.script.retract(chunk.name, chunk.calls, error)
+        self.submit(singles)
+
     def _enqueue(self, tasks: Iterable[Task]) -> None:
         with self._lock:
             for task in tasks:
@@ -91,8 +96,8 @@ class Dispatcher:
 
     def wait_until_accepted(self, task: Task) -> None:
         """Waits until the server has accepted the task's job, or raises the error with which it was rejected."""
-        wait_for(self._changed, lambda: task.is_accepted or task.done())
-        if not task.is_accepted and task.done():
+        wait_for(self._changed, lambda: task.job or task.done())
+        if not task.job and task.done():
             task.result()
 
     def wait(self) -> None:
@@ -152,11 +157,11 @@ class Dispatcher:
             job = self._open.pop(task, None)
             self._awaited.discard(task)
             task.single = None
-            if task.may_run_again:
-                task.drop_input()
+            if task.job:  # Until then, a thread may be building the job.
+                task.request = None
             if job:
                 self._leave(job, task)
-            if not self._awaited or not task.is_accepted:
+            if not self._awaited or not task.job:
                 self._changed.notify_all()
 
     def _leave(self, job: AcceptedJob, task: Task) -> None:
@@ -280,7 +285,7 @@ class Dispatcher:
         batch = follower.batch
         job, blobs = batch.job()
         likely_missing = [it for it in batch.item_blobs.values() if not callable(it.content)]
-        env = batch.sending.options.variables if batch.tasks[0].state else None  # `Cluster` has no such option.
+        env = batch.env
         del batch  # The arguments are freed once the server has accepted the job.
         post = partial(self._streams.submit, follower, receive=self._receive)
         self._uploads.submit(job, blobs, post, env, likely_missing)
@@ -311,9 +316,9 @@ class Dispatcher:
             job = AcceptedJob(line["jobId"], batch, is_acknowledged=bool(line.get("acknowledge")))
             self._jobs[job.id] = follower.jobs[job.id] = job
             for task in batch.tasks:
-                task.is_accepted, task.job = True, job.id
-                if not task.may_run_again:
-                    task.drop_input()
+                task.job = job.id
+                if task.done() or not (batch.offers_modules or (task.request and task.request.may_run_again)):
+                    task.request = None
                 if task in self._open:
                     self._open[task] = job
                 else:
@@ -353,7 +358,7 @@ class Dispatcher:
         try:
             if "unreadable" in line:
                 raise line["unreadable"]
-            value = task.read(line)
+            value = task.reader.read(line)
             if (single := task.single) and isinstance(value[-1][1], Postponed):
                 self._split(task, value, {n: single(n) for n, it in enumerate(value) if isinstance(it[1], Postponed)})
                 return
@@ -362,8 +367,7 @@ class Dispatcher:
         except Exception as error:
             task.fail(BaseException.with_traceback(error, None))  # A device can shadow the method with an attribute.
         else:
-            with contextlib.suppress(InvalidStateError):  # It was abandoned meanwhile.
-                task.set_result(value)
+            task.complete(value)
 
     def _split(self, chunk: Task, outcomes: list[Outcome], singles: dict[int, Task]) -> None:
         """Submits the postponed calls of a chunk one by one. The chunk's future stays running until all are done."""
@@ -375,8 +379,7 @@ class Dispatcher:
                 del singles[position]
                 if singles:
                     return
-            with contextlib.suppress(InvalidStateError):
-                chunk.set_result(outcomes)
+            chunk.complete(outcomes)
 
         with self._lock:
             if job := self._open.get(chunk):
@@ -391,12 +394,15 @@ class Dispatcher:
 
     def _run_again(self, task: Task, again: RunAgain, shown: Counter[tuple[int, str]] | None) -> None:
         """Requeues a task at the front, ahead of those that no device has had. Its future stays running."""
+        if (request := task.request) is None:
+            task.fail(ClusterError("A device asked for a call again without a reason: try with redundancy='quorum'"))
+            return
         with self._lock:
             if job := self._open.get(task):
-                again.change(task)
-                if limit := task.sending.task_limit:
-                    task.session = limit.next_session()
-                task.replayed, self._open[task] = shown, None
+                limit = task.sending.task_limit
+                session = limit.next_session() if limit else None
+                task.request = request._replace(session=session, attachment=again.attachment or request.attachment)
+                task.job, task.replayed, self._open[task] = None, shown, None
                 self._queue.appendleft(task)
                 self._leave(job, task)
                 self._wake()

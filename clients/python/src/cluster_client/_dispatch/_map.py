@@ -16,9 +16,10 @@ from .._pickling._program import Packed
 from .._task import Outcome, Part
 from .._transport._http import TOO_LATE
 from ._dispatcher import Dispatcher
+from ._futures import Task
 from ._packing import MAX_ITEM_CHARACTERS, Packer
 from ._progress import Progress, State
-from ._sending import Sending, Task
+from ._route import Route, TaskFactory
 
 #: Batches of an input of unknown length grow, so that the first results come soon.
 _FIRST_CALLS, _GROWTH = 1_000, 4
@@ -40,11 +41,8 @@ _JOB_ERRORS = (JobFailed, Refused, Unreachable, futures.CancelledError)
 class Plan:
     """The parts of a `map` that its executor provides."""
 
-    sending: Sending
-    new_packer: Callable[[], Packer]
-    # `check` verifies the packages of definitions. `new_task` creates the task for a callable and its calls.
-    check: Callable[[Packed], None]
-    new_task: Callable[[str, Packed, Sequence[Part]], Task]
+    function: Callable[..., Any]
+    tasks: TaskFactory
     count: int | None
     chunksize: int | None
     buffersize: int | None
@@ -66,16 +64,17 @@ class _Chunk(NamedTuple):
 class Mapped:
     """The calls of a `map` that are submitted and not yet returned."""
 
-    def __init__(self, dispatcher: Dispatcher, plan: Plan, arguments: Iterator[tuple[Any, ...]]) -> None:
-        self._dispatcher, self._plan = dispatcher, plan
+    def __init__(self, route: Route, plan: Plan, arguments: Iterator[tuple[Any, ...]]) -> None:
+        self._route, self._plan, self._tasks = route, plan, plan.tasks
+        self._sending = plan.tasks.sending
         self._arguments: Iterator[tuple[Any, ...]] | None = arguments
-        self._packer = plan.new_packer()
-        plan.check(self._packer.definitions())
+        self._packer = self._tasks.packer(plan.function)
+        self._tasks.check(self._packer.definitions())
         self._name = self._packer.name
         # Seeded random numbers follow the chunks, and devices that check each other must run the same calls.
-        options = plan.sending.options
+        options = self._sending.options
         is_fixed = not options.is_captured or options.fields.keys() & {"seed", "deterministic"}
-        plan.sending.may_split = not (plan.chunksize or is_fixed)
+        self._sending.may_split = not (plan.chunksize or is_fixed)
         self._size = _FIRST_CALLS if plan.count is None else min(max(plan.count, 1), _MAX_CALLS)
         self._chunks: deque[_Chunk] = deque()
         #: The next batch is submitted when fewer chunks than this are left.
@@ -92,24 +91,24 @@ class Mapped:
             while self._arguments and not self._plan.buffersize:
                 self._submit_batch(self._size)
         except BaseException:
-            _abandon(self._dispatcher, self._chunks)
+            _abandon(self._route, self._chunks)
             raise
 
-    def start_lazily(self) -> None:
+    def start_lazily(self, dispatcher: Dispatcher) -> None:
         """Submits the first batch, and raises if that fails. Calls are cancelled when this object is freed."""
-        self._fails_alone = self._plan.sending.is_awaited = False
-        weakref.finalize(self, _abandon, self._dispatcher, self._chunks).atexit = False
+        self._fails_alone = self._sending.is_awaited = False
+        weakref.finalize(self, _abandon, self._route, self._chunks).atexit = False
         try:
             self._refill()
             if self._chunks and isinstance(first := self._chunks[0].task, Task):
-                self._dispatcher.wait_until_accepted(first)
+                dispatcher.wait_until_accepted(first)
         except BaseException:
-            _abandon(self._dispatcher, self._chunks)
+            _abandon(self._route, self._chunks)
             raise
 
     def submit(self, arguments: Iterable[tuple[Any, ...]]) -> list[futures.Future[list[Outcome]]]:
         """Submits these calls, and returns the futures of their chunks. The program does not wait for them at exit."""
-        self._arguments, self._plan.sending.is_awaited = iter(arguments), False
+        self._arguments, self._sending.is_awaited = iter(arguments), False
         self.start()
         chunks: list[futures.Future[list[Outcome]]] = []
         while self._chunks:
@@ -128,7 +127,7 @@ class Mapped:
     def progress(self) -> Progress:
         """Starts a progress bar, which the caller must close."""
         progress = Progress(self._name, self._plan.count, self._state, is_shown=self._plan.is_shown)
-        self._plan.sending.has_bar = progress.is_visible
+        self._sending.has_bar = progress.is_visible
         return progress
 
     def _refill(self) -> None:
@@ -149,9 +148,9 @@ class Mapped:
             chunks = self._chunked(self._packer, [part for _, part in calls], length)
         except CannotTravel:  # An argument has brought a function or class that cannot be sent.
             chunks = [self._alone(arguments, number) for number, (arguments, _) in enumerate(calls, first)]
-            self._packer = self._plan.new_packer()
+            self._packer = self._tasks.packer(self._plan.function)
         self._chunks += chunks
-        self._dispatcher.submit(it.task for it in chunks if isinstance(it.task, Task))
+        self._route.submit(it.task for it in chunks if isinstance(it.task, Task))
         return len(chunks)
 
     def _gathered(self, size: int) -> list[tuple[tuple[Any, ...], Part | CannotTravel]]:
@@ -189,20 +188,20 @@ class Mapped:
 
     def _alone(self, arguments: tuple[Any, ...], number: int) -> _Chunk:
         try:
-            packer = self._plan.new_packer()
+            packer = self._tasks.packer(self._plan.function)
             return self._chunked(packer, [packer.call(arguments, {})], 1)[0]
         except CannotTravel as error:
             return _Chunk(self._numbered(error, number), 1)
 
     def _chunked(self, packer: Packer, calls: Sequence[Part | CannotTravel], length: int) -> list[_Chunk]:
         definitions = packer.definitions()
-        self._plan.check(definitions)
+        self._tasks.check(definitions)
         if definitions.needs.uses_job:  # Progress and checkpoints belong to a shard.
             length = 1
         groups: list[list[Part] | CannotTravel] = []
         group: list[Part] = []
         size = 0
-        shares = max(self._plan.parallelism(), _MIN_SHARES) if self._plan.sending.may_split and length > 1 else 0
+        shares = max(self._plan.parallelism(), _MIN_SHARES) if self._sending.may_split and length > 1 else 0
         longest = min(_HEAD_FACTOR * length, _MAX_CALLS // _USUAL_ITEMS)
         for position, call in enumerate(calls):
             if isinstance(call, CannotTravel):
@@ -211,7 +210,7 @@ class Mapped:
                 continue
             # The files of a chunk are in a device's memory together.
             weight = len(call.text) + sum(blob.size for blob in call.blobs) // 128 if call.blobs else len(call.text)
-            weight += self._plan.sending.shared_bytes(call) // 128 if call.paths else 0
+            weight += self._tasks.shared_bytes(call) // 128 if call.paths else 0
             if not group or len(group) > length or size + weight > MAX_ITEM_CHARACTERS:
                 group, size = [packer.callee], 0
                 groups.append(group)
@@ -223,10 +222,9 @@ class Mapped:
 
     def _chunk(self, definitions: Packed, parts: Sequence[Part]) -> _Chunk:
         calls = len(parts) - 1
-        task = self._plan.new_task(self._name, definitions, parts)
-        if calls > 1 and self._plan.sending.may_split:
-            new_task = partial(self._plan.new_task, self._name, definitions)
-            task.single = lambda position: new_task((parts[0], parts[position + 1]))
+        is_divisible = calls > 1 and self._sending.may_split
+        single = partial(_single, self._tasks, self._name, definitions, parts) if is_divisible else None
+        task = self._tasks.task(self._name, definitions, parts, single=single)
         return _Chunk(task, calls, (definitions, parts) if calls > 1 else None)
 
     def results(self) -> Iterator[Any]:
@@ -244,7 +242,7 @@ class Mapped:
         finally:
             progress.close()
             self._arguments = None
-            _abandon(self._dispatcher, self._chunks)
+            _abandon(self._route, self._chunks)
 
     def _next_outcomes(self) -> list[tuple[Any, Exception | None]]:
         """Waits for the first chunk, and returns its outcomes in reverse, so that each is freed once yielded."""
@@ -259,15 +257,17 @@ class Mapped:
         is_of_argument = (
             task.failed_upload
             and again
-            and (task.may_run_again or any(it.hash == task.failed_upload for part in again[1][1:] for it in part.blobs))
+            and (
+                (task.request and task.request.attachment)  # Any of the calls may be the one that needs a shared file.
+                or any(it.hash == task.failed_upload for part in again[1][1:] for it in part.blobs)
+            )
         )
         if error is not None and again and (is_of_argument or not isinstance(error, _JOB_ERRORS)):
             # One call has failed the whole item, so repeat its calls one by one to save the others.
             definitions, (callee, *calls) = again
-            self._dispatcher.script.retract(task.name, task.calls, error)
             chunks = [self._chunk(definitions, (callee, call)) for call in calls]
             self._chunks.extendleft(reversed(chunks))
-            self._dispatcher.submit(it.task for it in chunks if isinstance(it.task, Task))
+            self._route.resubmit(task, error, (it.task for it in chunks if isinstance(it.task, Task)))
             return []
         outcomes: list[tuple[Any, Exception | None]] = task.result()
         outcomes.reverse()
@@ -279,7 +279,11 @@ class Mapped:
 
     def _state(self) -> State:
         ahead = sum(it.calls for it in self._chunks.copy() if isinstance(it.task, Task) and it.task.done())
-        return State(self._finished + ahead, *self._dispatcher.activity(self._plan.sending))
+        return State(self._finished + ahead, *self._route.activity(self._sending))
+
+
+def _single(tasks: TaskFactory, name: str, definitions: Packed, parts: Sequence[Part], position: int) -> Task:
+    return tasks.task(name, definitions, (parts[0], parts[position + 1]))
 
 
 def failed(error: BaseException) -> futures.Future[Any]:
@@ -289,7 +293,7 @@ def failed(error: BaseException) -> futures.Future[Any]:
     return future
 
 
-def _abandon(dispatcher: Dispatcher, chunks: deque[_Chunk]) -> None:
+def _abandon(route: Route, chunks: deque[_Chunk]) -> None:
     tasks = [it.task for it in chunks if isinstance(it.task, Task)]
     chunks.clear()
-    dispatcher.abandon(tasks)
+    route.abandon(tasks)

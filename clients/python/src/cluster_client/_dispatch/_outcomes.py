@@ -6,7 +6,7 @@ import errno
 import warnings
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures.process import BrokenProcessPool
-from typing import Any
+from typing import Any, NamedTuple
 
 from .._codec import _decoder
 from .._codec._exceptions import built, has_own_text, printable
@@ -18,9 +18,6 @@ from .._task import MISSING_FILE, Outcome, Postponed
 from .._transport._results import Line
 from .._values import warn_once
 from . import _output, _pickled
-
-#: Gets an untrusted section of a result, and may replace the outcomes of the item's calls.
-SectionReader = Callable[[object, list[Outcome]], None]
 
 _MAX_KINDS_OF_CHANGE = _MAX_WARNINGS = 100
 #: Pyodide numbers errors as WASI does.
@@ -59,49 +56,55 @@ def json_outcomes(
     return outcomes
 
 
-def exact_outcomes(
-    line: Line,
-    count: int,
-    source_paths: Mapping[str, str],
-    name: str,
-    classes: Sequence[type],
-    shown: dict[Any, Any],
-    readers: Mapping[str, SectionReader] | None = None,
-    checks: Mapping[str, Callable[[object], None]] | None = None,
-    *,
-    unpickles: bool = False,
-    policy: Policy | None = None,
-) -> list[Outcome]:
-    """Like `json_outcomes`, for a `ClusterExecutor`. Shows the calls' output, and warnings that are not in `shown`.
+class SentCode(NamedTuple):
+    """The facts about a function and its initializer that decide how a result is decoded."""
 
-    `readers` get the sections that the modules on the device have added to the result, by name. `checks` get
-    theirs before anything is shown, and may raise `RunAgain`. `unpickles` must come from the options of the
-    submission, never from a response.
-    """
+    name: str
+    #: The caller's files, by the names that tracebacks of devices have for them.
+    source_paths: Mapping[str, str] = {}
+    #: The classes whose instances may come back.
+    classes: Sequence[type] = ()
+    policy: Policy = Policy()
+    #: Whether the values are pickles. This must come from the options of the submission, never from a response.
+    unpickles: bool = False
+
+
+class Message(NamedTuple):
+    """The decoded result of a `ClusterExecutor`'s item. The warnings and sections are still untrusted."""
+
+    outcomes: list[Outcome]
+    output: list[_output.Piece]
+    warnings: list[object]
+    #: The further parts that the modules on the device have added, by name.
+    sections: Mapping[object, object]
+
+
+def decoded(line: Line, count: int, code: SentCode, checks: Mapping[str, Callable[[object], None]] = {}) -> Message:
+    """Like `json_outcomes`, for a `ClusterExecutor`. `checks` get their sections first, and may raise `RunAgain`."""
     message = _value_of(line)
-    match _decoder.loads(message, classes, policy) if isinstance(message, bytes) else None:
+    match _decoder.loads(message, code.classes, code.policy) if isinstance(message, bytes) else None:
         case (list(values), dict(failures), list(output), list(warned), *rest) if len(values) == count:
             outcomes: list[Outcome] = [(it, None) for it in values]
         case _:
             raise _malformed()
     sections = rest[0] if rest and isinstance(rest[0], dict) else {}
-    for section, check in (checks or {}).items():
+    for section, check in checks.items():
         if section in sections:
             check(sections[section])
-    if unpickles:
-        sent = [*classes, *(policy.references if policy else ())]
-        outcomes = [_pickled.outcome(it, name, sent) for it in values]
+    if code.unpickles:
+        sent = [*code.classes, *code.policy.references]
+        outcomes = [_pickled.outcome(it, code.name, sent) for it in values]
     for position, failure in failures.items():
         if type(position) is not int or not 0 <= position < count:
             raise _malformed()
-        outcomes[position] = None, _failure(failure, source_paths, name)
-    _output.show(filter(_is_piece, output), line.get("shown"))
-    for warning in warned[:_MAX_WARNINGS]:
+        outcomes[position] = None, _failure(failure, code.source_paths, code.name)
+    return Message(outcomes, [*filter(_is_piece, output)], warned[:_MAX_WARNINGS], sections)
+
+
+def issue_warnings(warned: Sequence[object], source_paths: Mapping[str, str], shown: dict[Any, Any]) -> None:
+    """Issues the warnings of a message that are not in the registry `shown`."""
+    for warning in warned:
         _warn(warning, source_paths, shown)
-    for section, read in (readers or {}).items():
-        if section in sections:
-            read(sections[section], outcomes)
-    return outcomes
 
 
 def _failure(failure: object, source_paths: Mapping[str, str], name: str) -> Exception:

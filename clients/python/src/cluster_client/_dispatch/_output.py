@@ -11,8 +11,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from .._codec._exceptions import printable
 from .._errors import ClusterError
 from .._transport._calls import Calls
+from ._futures import Task
 from ._progress import erase_bar
-from ._sending import Task
 
 #: 1 for standard output or 2 for standard error, and text.
 Piece = tuple[int, str]

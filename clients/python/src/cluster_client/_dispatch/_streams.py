@@ -17,8 +17,8 @@ from .._transport._calls import Backoff, Calls
 from .._transport._http import Stream
 from .._transport._results import Line, call_lines
 from ._accepted import AcceptedJob
+from ._batch import Batch
 from ._releases import JSON, Releases
-from ._sending import Batch
 
 _MAX_STREAMS = 4
 # The most jobs that one request may follow.

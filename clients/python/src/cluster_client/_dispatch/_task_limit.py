@@ -32,6 +32,6 @@ class TaskLimit:
         def read(_: object) -> None:
             if next(refusals) > _MAX_REFUSALS:
                 raise ClusterError("Devices keep declining this call: try again without max_tasks_per_child=")
-            raise RunAgain(lambda _: None)
+            raise RunAgain
 
         return read

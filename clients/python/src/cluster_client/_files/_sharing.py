@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import json
 import os
@@ -9,8 +10,8 @@ import threading
 import time
 import warnings
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import cached_property, partial
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
 from itertools import islice
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -20,7 +21,7 @@ from .._device._files import DEVICE_HOME
 from .._errors import ClusterError, DeviceDiffers, RemoteError, UntrustedOutput
 from .._notices import Notices, Origin
 from .._storage import Uploads
-from .._task import MISSING_FILE, Outcome, Part, PendingTask, RunAgain
+from .._task import MISSING_FILE, Outcome, Part, RunAgain
 from .._values import warn
 from . import _report
 from ._attachments import Attachments
@@ -191,25 +192,30 @@ class ItemFiles:
         """The readers that may raise `RunAgain`."""
         return {"needed": self._read_shortage, "seen": self._read_seen} if self._sharing.roots else {}
 
-    def attach(self, task: PendingTask) -> None:
-        """Adds the manifest and the files that the arguments name to a task, or fails it."""
+    def attachment(self) -> Part | None:
+        """Returns the manifest with the files that the arguments name. Raises `ClusterError` if they are too large."""
         if not self._sharing.is_used:
-            return
-        if self._sharing.outputs.roots:
-            task.read = partial(_read_with_outputs, task.read)
+            return None
+        self._state = self._submission.state([name for names in self._groups for name in names])
+        groups = [self._submission.files_among(it, self._state.snapshot) for it in self._groups]
+        named = [path for it in groups for path in it]
+        certain = [path for it in groups if len(it) <= _MAX_NAMED for path in it]
+        self._attachments = Attachments([*self._sharing.of_setup.copy(), *certain], named, self._origin.name)
+        self._verified = set(named)
+        if self._submission.settings["isWindows"]:
+            self._warn_of_backslashes(self._state.snapshot)
+        return self._part()
+
+    @contextlib.contextmanager
+    def explaining_size(self) -> Iterator[None]:
+        """Adds to the error for a result that is too large that outputs are a part of it."""
         try:
-            self._state = self._submission.state([name for names in self._groups for name in names])
-            groups = [self._submission.files_among(it, self._state.snapshot) for it in self._groups]
-            named = [path for it in groups for path in it]
-            certain = [path for it in groups if len(it) <= _MAX_NAMED for path in it]
-            self._attachments = Attachments([*self._sharing.of_setup.copy(), *certain], named, self._origin.name)
-            self._verified = set(named)
-            if self._submission.settings["isWindows"]:
-                self._warn_of_backslashes(self._state.snapshot)
-            task.parts, task.may_run_again = (*task.parts, self._part()), bool(self._sharing.roots)
-        except ClusterError as error:
-            task.fail(error)
-        task.add_done_callback(self._release)
+            yield
+        except RemoteError as error:
+            if error.type == "ResultTooLarge" and self._sharing.outputs.roots:
+                size = error.args[0].partition(";")[0]
+                error.args = (f"{size}. The files written to outputs= count too: divide the work among more calls",)
+            raise
 
     def _warn_of_backslashes(self, snapshot: Snapshot) -> None:
         texts = (it.replace("\\", "/") for names in self._groups for it in names if "\\" in it)
@@ -220,7 +226,7 @@ class ItemFiles:
             )
             self._submission.notices.warn(self._origin, "backslash", sentence)
 
-    def _release(self, _: object) -> None:
+    def release(self, _: object) -> None:
         """Drops the snapshot, so that a future that the caller keeps does not keep the copies of old files."""
         self._state = self._attachments = None
         del self._submission
@@ -242,7 +248,7 @@ class ItemFiles:
         return Part(text, [snapshot.manifest, *blobs])
 
     def _again(self) -> RunAgain:
-        return RunAgain(partial(_replace_attachment, self._part()))
+        return RunAgain(self._part())
 
     def _read_shortage(self, section: object) -> None:
         assert self._state and self._attachments
@@ -334,17 +340,3 @@ class ItemFiles:
             if error is not None or submission.warned[kind] < _MAX_WARNINGS:
                 outcomes[position] = submission.notices.added(outcomes[position], self._origin, kind, sentence)
                 submission.warned[kind] += outcomes[position][1] is None
-
-
-def _read_with_outputs(read: Callable[[Any], Any], line: object) -> Any:
-    try:
-        return read(line)
-    except RemoteError as error:
-        if error.type == "ResultTooLarge":
-            size = error.args[0].partition(";")[0]
-            error.args = (f"{size}. The files written to outputs= count too: divide the work among more calls",)
-        raise
-
-
-def _replace_attachment(part: Part, task: PendingTask) -> None:
-    task.parts = (*task.parts[:-1], part)

@@ -13,7 +13,7 @@ from itertools import starmap
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from .._dispatch._dispatcher import Dispatcher
+from .._dispatch._route import Route
 from .._dispatch._sending import Files
 from .._executor import ClusterExecutor
 from .._files._paths import Paths
@@ -95,7 +95,7 @@ class LocalCluster(ClusterExecutor):
             self._view.show()
             if announced.worker_error:
                 _log.warning(_NO_WORKER, announced.worker_error, self.local_invite_url)
-            self._stopper = _Stopper(self._process, self._dispatcher, self._calls.http, self._view)
+            self._stopper = _Stopper(self._process, self._route, self._calls.http, self._view)
             weakref.finalize(self, self._stopper.request).atexit = False
         except BaseException:
             self._process.stop()
@@ -166,8 +166,8 @@ def _server_flag(name: str, value: object) -> str:
 class _Stopper:
     """Stops a cluster on request, after its calls. It does not refer to the executor, which could then not be freed."""
 
-    def __init__(self, process: ManagedProcess, dispatcher: Dispatcher, http: Http, view: LocalView) -> None:
-        self._process, self._dispatcher, self._http, self._view = process, dispatcher, http, view
+    def __init__(self, process: ManagedProcess, route: Route, http: Http, view: LocalView) -> None:
+        self._process, self._route, self._http, self._view = process, route, http, view
         self._owner = os.getpid()
         # Unlike an event, this queue may be used during garbage collection.
         self._requests: queue.SimpleQueue[None] = queue.SimpleQueue()
@@ -191,8 +191,8 @@ class _Stopper:
     def _run(self) -> None:
         self._requests.get()
         try:
-            self._dispatcher.wait()
-            self._dispatcher.clean_up()
+            self._route.wait()
+            self._route.clean_up()
         finally:
             self._process.stop()
             self._view.close()
@@ -201,6 +201,6 @@ class _Stopper:
 
     def _at_exit(self) -> None:
         if not self.is_inherited:
-            self._dispatcher.abandon()
+            self._route.abandon()
             self.request()
             self.join()

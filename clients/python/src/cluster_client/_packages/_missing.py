@@ -26,7 +26,7 @@ class Requests:
                 "A device asked for a module that was not offered to it: try again with redundancy='quorum'"
             )
         self._provided |= modules
-        raise RunAgain(lambda _: None)
+        raise RunAgain
 
 
 def import_kinds(finder: Finder, wanted: Sequence[str | Path]) -> Mapping[str, Callable[[str], str | None]]:

@@ -1,0 +1,182 @@
+"""The job that a batch of tasks becomes."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+import json
+from functools import cache, lru_cache
+from typing import Any
+
+from .._pickling._modules import Needs
+from .._pickling._program import SOURCES_FILE, Packed, program, sources
+from .._state._environment import Variables
+from .._state._snapshot import Snapshot
+from .._storage import Blob
+from ._futures import Task
+from ._sending import Sending
+
+# The size limit for the items of one request. The server allows 8 MiB in all.
+_MAX_BYTES = 7 << 20
+_MAX_ITEMS = 100_000
+# Bytes and files of one batch, so that devices start while the files of later calls are still uploading.
+_MAX_UPLOADS = 4 << 20, 64
+# The limits while devices have nothing else to do. Seeded results depend on where a job ends, and keep the others.
+_FIRST_UPLOADS = 512 << 10, 32
+_MAX_ITEM_FILES, _MAX_DEFINITION_FILES = 1024, 16
+# The bytes reserved for the other fields of `args`, and for the key of each entry.
+_ARGS_RESERVE, _ENTRY_BYTES = 256, 80
+# Every interpreter has these. Naming them would make a new program, which each device must fetch and load.
+_ALWAYS_IMPORTED = {"collections", "functools", "itertools", "json", "math", "os", "pathlib", "re", "sys", "time"}
+
+
+class Batch:
+    """The tasks of one job."""
+
+    def __init__(self, sending: Sending, max_args_bytes: int, *, is_first: bool = False) -> None:
+        self.sending = sending
+        is_hurried = is_first and sending.may_split
+        self._max_upload_bytes, self._max_uploads = _FIRST_UPLOADS if is_hurried else _MAX_UPLOADS
+        self.tasks: list[Task] = []
+        #: The files that items name.
+        self.item_blobs: dict[str, Blob] = {}
+        #: Whether devices may ask for optional modules, and so for another run of any task. `job` sets it.
+        self.offers_modules = False
+        self._items: list[str] = []
+        self._bytes = self._upload_bytes = self._uploads = 0
+        self._numbers: dict[str, int] = {}
+        self._entries: list[tuple[str, str | None]] = []
+        self._in_files: list[Packed | Snapshot] = []
+        self._needs = Needs()
+        self._latest: Packed | None = None
+        self._remaining = max_args_bytes - _ARGS_RESERVE
+        self._inline_bytes = self._remaining // 4
+        initializer = sending.options.initializer
+        self._initializer = initializer and self._entry(initializer)
+        self._state: tuple[str, str | None] | None = None
+        self._session: str | None = None
+        self._variables: tuple[tuple[str, str], ...] = ()
+
+    def add(self, task: Task) -> bool:
+        """Adds a task. Returns False if it does not fit this job."""
+        request = task.request
+        assert request
+        definitions, parts = request.definitions, request.item_parts
+        text = ",".join([part.text for part in parts])
+        size = len(text) if text.isascii() else len(text.encode())
+        is_new = definitions.key not in self._numbers
+        blobs = {it.hash: it for part in parts for it in part.blobs if it.hash not in self.item_blobs}
+        unsent = [it for it in blobs.values() if not self.sending.uploads.is_sent(it)]
+        if self.tasks and (
+            task.sending is not self.sending
+            or request.session != self._session
+            or (request.state and request.state.key) != (self._state and self._state[0])
+            or len(self.tasks) == _MAX_ITEMS
+            or self._bytes + size > _MAX_BYTES
+            or (unsent and (self._upload_bytes >= self._max_upload_bytes or self._uploads >= self._max_uploads))
+            or (blobs and len(self.item_blobs) >= _MAX_ITEM_FILES)
+            or (is_new and self._remaining < self._inline_bytes * 4 // 3 + _ENTRY_BYTES)
+            or (is_new and len(self._in_files) >= _MAX_DEFINITION_FILES)
+        ):
+            return False
+        if not self.tasks:
+            self._session = request.session
+            if request.state:
+                self._state = self._entry(request.state)
+                self._variables = tuple((k, v) for k, v in request.state.environment.sent.items() if v is not None)
+        if is_new:
+            self._numbers[definitions.key] = len(self._entries)
+            self._entries.append(self._entry(definitions))
+        elif definitions is not self._latest:
+            self._needs.update(definitions.needs)
+        self._latest = definitions
+        self.item_blobs |= blobs
+        self._uploads += len(unsent)
+        self._upload_bytes += sum(it.size for it in unsent)
+        self._items.append(f"[{self._numbers[definitions.key]},{text}]")
+        self._bytes += size + 8
+        self.tasks.append(task)
+        return True
+
+    def _entry(self, content: Packed | Snapshot) -> tuple[str, str | None]:
+        if not isinstance(content, Snapshot):
+            self._needs.update(content.needs)
+        self._remaining -= _ENTRY_BYTES
+        if len(content.payload) > min(self._inline_bytes, self._remaining * 3 // 4):
+            self._in_files.append(content)
+            return content.key, None
+        text = base64.b64encode(content.payload).decode()
+        self._remaining -= len(text)
+        return content.key, text
+
+    @property
+    def env(self) -> Variables | None:
+        """The option `env` of the tasks, or None for those of a `Cluster`, which has no such option."""
+        return self.sending.options.variables if self._state else None
+
+    def users_of(self, digest: str) -> list[Task]:
+        """The tasks that need a file: those that name it, or all for a file of the whole job."""
+        named = [it for it in self.tasks if it.request and it.request.names(digest)]
+        return named or self.tasks
+
+    def job(self) -> tuple[str, list[Blob]]:
+        """The JSON of the submission, and all files that it names."""
+        sending, options = self.sending, self.sending.options
+        found, packages = sending.finder.for_devices(options.packages, self._needs)
+        wheels = [sending.uploads.blob(path) for path in found.wheels]
+        files = sending.files() | {f"cluster-client/{it.key}": Blob(it.key, it.payload) for it in self._in_files}
+        files[SOURCES_FILE] = _sources_blob()
+        variables = self._variables if self._needs.modules else ()
+        self.offers_modules = bool(packages.get("offered"))
+        imports, uses_job = frozenset(self._needs.imports) - _ALWAYS_IMPORTED, self._needs.uses_job
+        code = _program_blob(imports, uses_job, variables, json.dumps(packages), watches_files=bool(self._state))
+        names = list(dict.fromkeys(task.name for task in self.tasks))
+        calls: dict[str, Any] = {
+            "definitions": self._entries,
+            "initializer": self._initializer,
+            "isCaptured": options.is_captured,
+        }
+        calls |= {"pickles": True} if options.unpickles else {}
+        calls |= {"types": [it.__qualname__ for it in options.result_types]} if options.result_types else {}
+        calls |= {"maySplit": True} if sending.may_split else {}
+        calls |= {"maxTasks": sending.task_limit.max_tasks} if sending.task_limit else {}
+        job = {
+            "language": "python",
+            "name": names[0][:100] + (f" and {len(names) - 1} more" if len(names) > 1 else ""),
+            "program": code.hash,
+            "args": {"calls": calls | ({"state": self._state} if self._state else {})},
+            "files": {name: blob.hash for name, blob in files.items()},
+            **({"packages": [*found.names, *(it.hash for it in wheels)]} if found.names or wheels else {}),
+            **{name: it for name, it in options.fields.items() if name not in ("results", "resultTypes")},
+            **({"session": self._session} if self._session else {}),
+        }
+        text = f'{json.dumps(job, separators=(",", ":"))[:-1]},"items":[{",".join(self._items)}]}}'
+        return text, [code, *wheels, *files.values(), *self.item_blobs.values()]
+
+
+@lru_cache(maxsize=32)
+def _program_blob(
+    imports: frozenset[str],
+    uses_job: bool,
+    variables: tuple[tuple[str, str], ...],
+    packages: str,
+    *,
+    watches_files: bool,
+) -> Blob:
+    text = program(frozenset() if variables else imports, uses_job=uses_job, packages=packages)
+    if watches_files:
+        text += "\n\nfrom cluster_client import _overlay\nfrom cluster_client._device import _files\n\n"
+        text += "_files.install(_overlay.SCRIPT)\n"
+    if variables:
+        text += "\n\nfrom cluster_client._device._environment import import_with\n\n"
+        text += f"import_with({dict(variables)!r}, {sorted(imports)!r})\n"
+    return _blob(text.encode())
+
+
+@cache
+def _sources_blob() -> Blob:
+    return _blob(sources())
+
+
+def _blob(content: bytes) -> Blob:
+    return Blob(hashlib.sha256(content).hexdigest(), content)

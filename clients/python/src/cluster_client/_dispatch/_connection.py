@@ -1,0 +1,26 @@
+"""A client's means of talking to one server."""
+
+from __future__ import annotations
+
+from .._groups import Guard
+from .._notices import Origin
+from .._packages._finder import Finder
+from .._secrets import Secrets
+from .._storage import Uploads
+from .._transport._calls import Calls
+from .._transport._http import Http
+from .._transport._settings import account, connection_check
+from ._script import script_of
+
+
+class Connection:
+    """Creating one sends no request."""
+
+    def __init__(self, url: str | None, key: str | None, session: object, *, is_exact: bool) -> None:
+        """`is_exact` is true for a `ClusterExecutor`, and false for a `Cluster`."""
+        self.account = account(url, key)
+        self.calls = Calls(Http(self.account.url, self.account.key, connection_check(self.account, key)))
+        self.guard = Guard(self.calls, may_unpickle=is_exact)
+        self.finder = Finder(self.calls, sends_installed=is_exact)
+        self.uploads = Uploads(self.calls, Secrets(self.account.key, Origin.here().issue))
+        self.script = script_of(self.calls, self.account.key, session)

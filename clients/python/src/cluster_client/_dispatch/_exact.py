@@ -1,0 +1,189 @@
+"""The tasks of a `ClusterExecutor`, whose values arrive exactly as they are."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from .._adapters import UNPICKLING
+from .._codec import _registry
+from .._errors import CannotTravel, ClusterError
+from .._files._sharing import ItemFiles, Sharing, Submission
+from .._groups import group_of
+from .._notices import KINDS, Notices, Origin
+from .._packages._missing import Requests, import_kinds
+from .._pickling._modules import PACKAGE
+from .._pickling._program import Packed, packed_all
+from .._pickling._statements import Statements
+from .._state._snapshot import Snapshot
+from .._task import Part
+from ._futures import Submitted, Task
+from ._globals import lookups_of
+from ._outcomes import SentCode
+from ._packing import ExactPacker, Packer
+from ._reading import ExactReader, Reporting
+from ._request import Request
+from ._sending import Sending
+
+_MAX_FROZEN = 16
+_CHECKED_LIMIT = (
+    "With redundancy or verify_on, an attempt that the server repeats may reuse an interpreter despite "
+    "max_tasks_per_child. Reset the state that your function depends on at its start"
+)
+_CHECKED_LOGS = (
+    "With redundancy, the log records of calls go to the job's log instead of your handlers, because the results of "
+    "devices must be equal. Read them with `cluster logs`, or return the messages with the result"
+)
+
+
+@dataclass
+class Warned:
+    """The warnings that were given, so that none is repeated. The pools of one `replace_pools` block share this."""
+
+    notices: Notices = field(default_factory=Notices)
+    statements: Statements = field(default_factory=Statements)
+    texts: set[str] = field(default_factory=set)
+    #: The `warnings` registry for the warnings of calls.
+    registry: dict[Any, Any] = field(default_factory=dict)
+
+    def warn_once(self, text: str) -> None:
+        if text not in self.texts:
+            self.texts.add(text)
+            Origin.here().warn(text)
+
+
+@dataclass
+class PoolState:
+    """The state that all submissions of one executor or pool have in common."""
+
+    sharing: Sharing
+    warned: Warned = field(default_factory=Warned)
+    #: Devices keep module variables apart for pools that differ in this, even if they share a session.
+    generation: int = 0
+    #: For a pool that packs code only once, as a process pool does not see later changes of globals either: the packed
+    #: code by the ids of its definitions, which the entry keeps alive.
+    frozen: dict[tuple[int, ...], tuple[list[object], Packed]] | None = None
+
+
+class ExactTasks:
+    """The `TaskFactory` of one `submit` or `map`. It takes the caller's settings when it is created."""
+
+    def __init__(self, sending: Sending, pool: PoolState, *, is_strict: bool = False) -> None:
+        """With `is_strict`, a result that would lack methods here is refused, because the call can run locally."""
+        self.sending, self._pool, self._is_strict = sending, pool, is_strict
+        self._options = options = sending.options
+        self._state, self._origin = Snapshot(options.variables, pool.generation), Origin.here()
+        has_data, has_group = bool(options.files), group_of(options.fields) is not None
+        self._files = Submission(pool.sharing, sending.uploads, pool.warned.notices, has_data, has_group)
+        #: The tasks of a batch share their definitions, and all that follows from those.
+        self._latest: tuple[Packed, SentCode, Reporting] | None = None
+
+    def packer(self, function: Callable[..., Any]) -> Packer:
+        return ExactPacker(function, self.sending.uploads, self._pack, has_share=bool(self._pool.sharing.roots))
+
+    def _pack(self, definitions: Sequence[object]) -> Packed:
+        frozen, key = self._pool.frozen, tuple(map(id, definitions))
+        if frozen is None:
+            return self._pack_now(definitions)
+        if (known := frozen.get(key)) is None:
+            if len(frozen) >= _MAX_FROZEN:
+                frozen.clear()
+            known = frozen[key] = list(definitions), self._pack_now(definitions)
+        return known[1]
+
+    def _pack_now(self, definitions: Sequence[object]) -> Packed:
+        whole = packed_all(definitions)
+        absent = self.sending.finder.absent(self._options.packages, whole.needs)
+        return packed_all(definitions, absent=absent) if absent else whole
+
+    def check(self, definitions: Packed) -> None:
+        for module in () if self._options.unpickles else UNPICKLING & definitions.needs.imports:
+            raise CannotTravel(
+                f"{module} unpickles what its pool returns, which would let a device run code on this machine. "
+                'Use devices that you trust, with group= and results="pickle"'
+            )
+        for code in filter(None, (self._options.initializer, definitions)):
+            self.sending.finder.check(self._options.packages, code.needs)
+
+    def shared_bytes(self, call: Part) -> int:
+        return self._files.shared_bytes(call)
+
+    def task(
+        self,
+        name: str,
+        definitions: Packed,
+        parts: Sequence[Part],
+        submitted: Submitted | None = None,
+        single: Callable[[int], Task] | None = None,
+    ) -> Task:
+        if self._latest is None or self._latest[0] is not definitions:
+            self._warn_of_differences(definitions)
+        reader, files = self._reader(name, definitions, parts)
+        try:
+            task = Task(self._request(name, definitions, parts, files), reader, submitted, single)
+        except ClusterError as error:
+            task = Task(Request(self.sending, name, definitions, parts), reader, submitted)
+            task.fail(error)
+        if self._pool.sharing.is_used:
+            task.add_done_callback(files.release)
+        return task
+
+    def _request(self, name: str, definitions: Packed, parts: Sequence[Part], files: ItemFiles) -> Request:
+        attachment, limit = files.attachment(), self.sending.task_limit
+        session, may_run_again = limit.next_session() if limit else None, bool(limit or self._pool.sharing.roots)
+        return Request(self.sending, name, definitions, parts, self._state, session, attachment, may_run_again)
+
+    def _reader(self, name: str, definitions: Packed, parts: Sequence[Part]) -> tuple[ExactReader, ItemFiles]:
+        if self._latest is None or self._latest[0] is not definitions:
+            self._latest = definitions, self._sent_code(name, definitions), self._reporting(name, definitions)
+        _, code, reporting = self._latest
+        files = ItemFiles(self._files, reporting.origin, parts, code.source_paths.values())
+        checks: dict[str, Callable[[object], None]] = {"imports": Requests(self.sending.finder, self._options.packages)}
+        checks |= files.checks
+        if self.sending.task_limit:
+            checks["spent"] = self.sending.task_limit.reader()
+        return ExactReader(code, len(parts) - 1, reporting, files, checks), files
+
+    def _sent_code(self, name: str, definitions: Packed) -> SentCode:
+        codes = [code for code in (definitions, self._options.initializer) if code]
+        references = [reference for code in codes for reference in code.references]
+        policy = _registry.Policy(self._options.result_types, _packages_of(codes), self._is_strict, references)
+        source_paths = {file: path for code in reversed(codes) for file, path in code.source_paths.items()}
+        classes = [kind for code in codes for kind in code.classes]
+        return SentCode(name, source_paths, classes, policy, self._options.unpickles)
+
+    def _reporting(self, name: str, definitions: Packed) -> Reporting:
+        initializer, environment, warned = self._options.initializer, self._state.environment, self._pool.warned
+        kinds = {
+            **KINDS,
+            **import_kinds(self.sending.finder, self._options.packages),
+            "variable": environment.explain_read,
+            "environment": environment.explain_listing,
+            "global": lookups_of(definitions, initializer),
+        }
+        withheld = {**initializer.withheld, **definitions.withheld} if initializer else definitions.withheld
+        origin = self._origin._replace(name=name)
+        return Reporting(origin, warned.notices, kinds, withheld, self._state.logs, warned.registry)
+
+    def _warn_of_differences(self, definitions: Packed) -> None:
+        warned = self._pool.warned
+        for problem in self._unsent_settings(definitions):
+            warned.warn_once(problem)
+        if "logging" in definitions.needs.imports and not self._options.is_captured:
+            warned.warn_once(_CHECKED_LOGS)
+        if self.sending.task_limit and not self._options.is_captured:
+            warned.warn_once(_CHECKED_LIMIT)
+        if text := warned.statements.warning(definitions, self._options.initializer):
+            warned.warn_once(text)
+
+    def _unsent_settings(self, definitions: Packed) -> list[str]:
+        """Describes the settings that devices do not get, of the packages that the definitions import."""
+        packages = {module.partition(".")[0] for module in definitions.needs.imports}
+        return [problem for package, problem in self._state.problems if package in packages]
+
+
+def _packages_of(codes: Sequence[Packed]) -> frozenset[str]:
+    """The packages that code imports, except those with an adapter, which lists the classes that are safe."""
+    modules = (name for code in codes for name in (*code.needs.imports, *code.needs.optional))
+    return frozenset(name.partition(".")[0] for name in modules).difference(_registry.MODULES, [PACKAGE])

@@ -1,0 +1,42 @@
+"""The immutable input of one item, and the interface that reads its result."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple, Protocol
+
+from .._pickling._program import Packed
+from .._state._snapshot import Snapshot
+from .._task import Outcome, Part
+from .._transport._results import Line
+from ._sending import Sending
+
+
+class Request(NamedTuple):
+    """All that a device needs to run one or more calls of a function."""
+
+    sending: Sending
+    name: str
+    definitions: Packed
+    #: The callable, followed by the arguments of each call.
+    parts: Sequence[Part]
+    #: The caller's settings for a `ClusterExecutor`, and a session that replaces the client's. Both belong to a job.
+    state: Snapshot | None = None
+    session: str | None = None
+    #: The manifest of `share` and `outputs`, with the shared files that the calls get.
+    attachment: Part | None = None
+    #: Whether the result may ask for another run, so that the input must be kept until the task is done.
+    may_run_again: bool = False
+
+    @property
+    def item_parts(self) -> Sequence[Part]:
+        return (*self.parts, self.attachment) if self.attachment else self.parts
+
+    def names(self, digest: str) -> bool:
+        """Whether the file with this hash holds the definitions or one of the arguments."""
+        return self.definitions.key == digest or any(blob.hash == digest for it in self.item_parts for blob in it.blobs)
+
+
+class ResultReader(Protocol):
+    def read(self, line: Line) -> list[Outcome]:
+        """Returns the outcome of each call. Raises the error of an item that has failed as a whole, or `RunAgain`."""

@@ -1,0 +1,64 @@
+"""The two interfaces on the path of a call: a factory packs calls into tasks, and a route gives them their outcomes.
+
+`ClusterExecutor`, `Pool` and the joblib backend use only these, so a layer that implements them serves all three.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any, Protocol
+
+from .._pickling._program import Packed
+from .._task import Part
+from ._futures import Submitted, Task
+from ._packing import Packer
+from ._sending import Sending
+
+
+class TaskFactory(Protocol):
+    """Creates the tasks of one `submit` or `map`."""
+
+    sending: Sending
+
+    def packer(self, function: Callable[..., Any]) -> Packer:
+        """Returns a packer for the calls of a function, with the function's current state."""
+
+    def check(self, definitions: Packed) -> None:
+        """Raises `CannotTravel` for packages that devices cannot have, before anything is sent."""
+
+    def task(
+        self,
+        name: str,
+        definitions: Packed,
+        parts: Sequence[Part],
+        submitted: Submitted | None = None,
+        single: Callable[[int], Task] | None = None,
+    ) -> Task:
+        """Returns the task for a callable and its calls. It has already failed if its files cannot be attached."""
+
+    def shared_bytes(self, call: Part) -> int:
+        """The total size of the shared files that a call names."""
+
+
+class Route(Protocol):
+    """Gives each task exactly one outcome."""
+
+    def submit(self, tasks: Iterable[Task]) -> None: ...
+
+    def resubmit(self, chunk: Task, error: BaseException, singles: Iterable[Task]) -> None:
+        """Submits the calls of a chunk that has failed as a whole once more, one by one."""
+
+    def wait(self) -> None:
+        """Returns when all awaited tasks are done."""
+
+    def cancel_waiting(self) -> None:
+        """Cancels the tasks that have not started."""
+
+    def abandon(self, tasks: Iterable[Task] | None = None) -> None:
+        """Cancels these tasks, or all, even if they are running."""
+
+    def clean_up(self) -> None:
+        """Frees what the tasks have used, after the last one."""
+
+    def activity(self, sending: Sending) -> tuple[float, str | None]:
+        """The sum of the fractions that running tasks have reported, and the reason why none runs."""
