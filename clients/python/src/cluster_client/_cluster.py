@@ -155,6 +155,7 @@ class Cluster(Session):
         `reading` says how to read a file where the server would guess wrong: `types="zip:text"`, `header=3`,
         `delimiter="tab"`, `sheet="Prices"`, `format="lines"`, `encoding="cp1252"`, `quote="none"`, `comment="#"`.
         """
+        self._fields_with({})  # A restricted process must not upload to another server.
         return self._uploads.dataset(source, {name: str(value) for name, value in reading.items()})
 
 

@@ -62,7 +62,7 @@ class Pool(standard.Pool):
             **options,
         )
         # Unlike an executor, a pool is terminated when the program ends.
-        self._executor._submitting.is_awaited = False
+        self._executor._awaits_calls = False
         #: Guards the state, and all results.
         self._changed = threading.Condition()
         self._unfinished = 0

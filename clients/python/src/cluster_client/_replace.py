@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Executor, ProcessPoolExecutor
 from typing import Any
 
+from . import _restrictions
 from ._device._import_hooks import when_imported
 from ._dispatch._exact import PoolState
 from ._dispatch._script import stem_of
@@ -29,6 +30,7 @@ class Replacement:
         self.options: dict[str, Any] = {"progress": False, **options, **paths}
         #: Serves joblib, and rejects wrong options before the program starts.
         self.executor = ClusterExecutor(**self.options)
+        self.restriction = _restrictions.Restriction.of(self.executor.url, self.executor._options.fields)
         self.process = os.getpid()
         #: The sessions of pools that have shut down. Many programs open a pool for each step.
         self.warm: list[str] = []
@@ -52,11 +54,18 @@ def replace_pools(**options: Any) -> Iterator[None]:
             yield
         finally:
             _active.remove(replacement)
+            if replacement.restriction:
+                _restrictions.end(replacement.restriction)
 
 
 def begin(options: dict[str, Any]) -> Replacement:
     """Replaces the pools from now on."""
-    _active.append(replacement := Replacement(options))
+    if (outer := _active[-1] if _active else None) and outer.restriction and "url" not in options:
+        options = {name: outer.options[name] for name in ("url", "key") if name in outer.options} | options
+    replacement = Replacement(options)
+    if replacement.restriction:
+        _restrictions.begin(replacement.restriction)
+    _active.append(replacement)
     _install()
     return replacement
 

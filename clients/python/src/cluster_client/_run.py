@@ -103,7 +103,7 @@ def run(given: argparse.Namespace) -> int:
         sys.last_value = BaseException.with_traceback(error, below)
         sys.excepthook(type(error), error, below)
         return 1
-    if not (replacement.has_pools or "_submitting" in vars(replacement.executor)):
+    if not (replacement.has_pools or replacement.executor._submissions):
         pools = "multiprocessing.Pool, ProcessPoolExecutor or joblib.Parallel with several processes"
         sys.stderr.write(f"note: no pool was replaced, because the main process of {name} opened no {pools}\n")
     return 0

@@ -9,12 +9,12 @@ import uuid
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Executor
-from functools import cached_property
 from pathlib import Path
 from types import TracebackType
 from typing import Any, NoReturn
 
 from ._codec._exceptions import printable
+from . import _restrictions
 from ._dispatch._connection import Connection
 from ._dispatch._dispatcher import Dispatcher
 from ._dispatch._futures import Submitted, Task
@@ -41,6 +41,8 @@ class Session(Executor, ABC):
     #: Whether values stay exact. Such a client also shows output, and sends packages as they are installed here.
     _is_exact = False
     _task_limit: TaskLimit | None = None
+    #: Whether `shutdown` and the end of the program wait for the calls.
+    _awaits_calls = True
     # The default `chunksize` of `map`. None lets it grow with the number of calls.
     _chunksize: int | None = None
 
@@ -59,6 +61,7 @@ class Session(Executor, ABC):
         fields = merged({"session": uuid.uuid4().hex}, _camel(fields))
         self._connection = Connection(url, key, fields["session"], is_exact=self._is_exact)
         self._calls = self._connection.calls
+        fields = _restrictions.inherited(self.url, fields)
         self._connection.guard.check(fields)
         self._dispatcher = Dispatcher(self._connection, max_in_flight, shows_output=self._is_exact)
         self._route: Route = self._dispatcher
@@ -68,6 +71,7 @@ class Session(Executor, ABC):
         self._mapped: set[str] = set()
         self._slots = (0, -_SLOTS_SECONDS)
         self._is_shut = False
+        self._submissions: tuple[object, Sending] | None = None
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}({self.url!r})"
@@ -134,16 +138,23 @@ class Session(Executor, ABC):
         common = self._options.fields
         if "redundancy" in fields:
             common = {name: value for name, value in common.items() if name not in _REDUNDANCY_FIELDS}
-        combined = merged(common, _camel(fields))
+        combined = _restrictions.inherited(self.url, merged(common, _camel(fields)))
         self._connection.guard.check(combined)
         return combined
 
-    @cached_property
+    @property
     def _submitting(self) -> Sending:
-        return self._sending(dataclasses.replace(self._options, files=dict(self._options.files)))
+        """The origin of all `submit` calls, for as long as the process's restrictions stay the same."""
+        restrictions = _restrictions.current()
+        if self._submissions is None or self._submissions[0] != restrictions:
+            options = dataclasses.replace(self._options, files=dict(self._options.files), fields=self._fields_with({}))
+            self._submissions = restrictions, self._sending(options)
+        return self._submissions[1]
 
     def _sending(self, options: Options) -> Sending:
-        return Sending(self._connection.finder, self._connection.uploads, options, self._task_limit)
+        sending = Sending(self._connection.finder, self._connection.uploads, options, self._task_limit)
+        sending.is_awaited = self._awaits_calls
+        return sending
 
     def _submit(
         self,

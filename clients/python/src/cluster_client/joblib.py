@@ -37,7 +37,8 @@ from ._groups import restrictions_of
 from ._packages._messages import INSTALL_CAVEAT, INSTALL_COMMAND
 from ._packages._missing import missing_module_note
 from ._pickling._program import name_of
-from ._transport._settings import Account, account
+from ._restrictions import current as current_restrictions
+from ._transport._settings import account
 
 __all__ = ["ClusterBackend", "RanLocally"]
 
@@ -55,12 +56,16 @@ class RanLocally(UserWarning):
 
 
 @functools.cache
-def _shared_executor(_server: Account, _process: int, **restrictions: Any) -> ClusterExecutor:
+def _cached_executor(_key: object, **options: Any) -> ClusterExecutor:
+    return ClusterExecutor(progress=False, **options)
+
+
+def _shared_executor(**options: Any) -> ClusterExecutor:
     """Returns one executor for each server and group, so that devices stay warm from one `Parallel` to the next.
 
     A forked child has none of its parent's threads, so it needs its own.
     """
-    return ClusterExecutor(progress=False, **restrictions)
+    return _cached_executor((account(None, None), os.getpid(), current_restrictions()), **options)
 
 
 class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
@@ -74,7 +79,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
     def __init__(self, executor: ClusterExecutor | None = None, **options: Any) -> None:
         super().__init__(nesting_level=options.get("nesting_level"))  # joblib 1.3 rejects options that it lacks.
         self._options, self._is_given = options, executor is not None
-        self._executor = executor or _shared_executor(account(None, None), os.getpid())
+        self._executor = executor or _shared_executor()
         # Naming the backend again inside a `parallel_config` does not lift that block's restrictions.
         outer = {} if executor else getattr(get_active_backend()[0], "_restrictions", {})
         inherited = restrictions_of(executor._options.fields) if executor else outer | {"results": None}
@@ -107,7 +112,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
             self._initialization = {"initializer": options["initializer"], "initargs": options.get("initargs", ())}
             self._executor = ClusterExecutor(progress=False, **self._initialization, **restrictions)
         elif restrictions and not self._is_given:
-            self._executor = _shared_executor(account(None, None), os.getpid(), **restrictions)
+            self._executor = _shared_executor(**restrictions)
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
         """Returns the number of batches to run at a time. None or a negative number means the whole cluster."""

@@ -1,0 +1,92 @@
+"""The restrictions of the open `replace_pools` blocks, which every client of this process inherits.
+
+They apply to all threads, because a block's pools may be opened by any of them. Child processes that do not fork get
+them through an environment variable.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import threading
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from ._errors import ClusterError
+from ._groups import group_of, merged
+
+_VARIABLE = "CLUSTER_RESTRICTIONS"
+
+
+class Restriction(NamedTuple):
+    """The options with which one block keeps its data from devices or from other keys."""
+
+    url: str
+    group: str | None
+    verify_on: str | None
+    is_private: bool
+
+    @classmethod
+    def of(cls, url: str, fields: Mapping[str, Any]) -> Restriction | None:
+        """The restriction in the fields of a submission to the server at `url`, if they have one."""
+        restriction = cls(url, group_of(fields), fields.get("verifyOn"), bool(fields.get("private")))
+        return restriction if any(restriction[1:]) else None
+
+
+def _of_parent_process() -> tuple[Restriction, ...]:
+    try:
+        return tuple(Restriction(*entry) for entry in json.loads(os.environ.get(_VARIABLE) or "[]"))
+    except (TypeError, ValueError):
+        raise ClusterError(f"The environment variable {_VARIABLE} is for child processes only: unset it") from None
+
+
+_lock = threading.Lock()
+_open = _of_parent_process()
+
+
+def current() -> tuple[Restriction, ...]:
+    """The restrictions that hold now."""
+    return _open
+
+
+def begin(restriction: Restriction) -> None:
+    with _lock:
+        _replace_all((*_open, restriction))
+
+
+def end(restriction: Restriction) -> None:
+    with _lock, contextlib.suppress(ValueError):
+        position = _open.index(restriction)
+        _replace_all((*_open[:position], *_open[position + 1 :]))
+
+
+def _replace_all(restrictions: tuple[Restriction, ...]) -> None:
+    global _open
+    _open = restrictions
+    if restrictions:
+        os.environ[_VARIABLE] = json.dumps(restrictions)
+    else:
+        os.environ.pop(_VARIABLE, None)
+
+
+def inherited(url: str, fields: Mapping[str, Any]) -> dict[str, Any]:
+    """Adds the restrictions that hold now to the fields of a submission. Raises if these contradict one."""
+    fields = dict(fields)
+    for outer in _open:
+        if outer.group and outer.url != url:
+            raise ClusterError(
+                f"This process is restricted to the group {outer.group!r} of {outer.url}, so nothing is sent to {url}. "
+                "Use that server, or move this code out of the restricted block or script"
+            )
+        for option, own, required in (
+            ("group", group_of(fields), outer.group),
+            ("verify_on", fields.get("verifyOn"), outer.verify_on),
+        ):
+            if required and own not in (None, required):
+                raise ClusterError(
+                    f"{option}={own!r} contradicts {option}={required!r}, which holds for this whole process while its "
+                    "block or script runs. Give only one of them"
+                )
+        fields = merged(fields, {"group": outer.group, "verifyOn": outer.verify_on, "private": outer.is_private or None})
+    return fields
