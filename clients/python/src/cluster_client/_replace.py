@@ -16,6 +16,7 @@ from . import _restrictions
 from ._device._import_hooks import when_imported
 from ._dispatch._exact import PoolState
 from ._dispatch._script import stem_of
+from ._dispatch._seeds import Seeds
 from ._executor import ClusterExecutor
 from ._files._paths import roots_of
 from ._pool import Pool
@@ -74,6 +75,7 @@ def _current() -> Replacement | None:
     """A forked child has none of its parent's threads and connections, so it gets its own state."""
     if _active and _active[-1].process != os.getpid():
         Replacement.__init__(_active[-1], _active[-1].options)
+        _active[-1].executor._seeds = Seeds(repr(multiprocessing.current_process()._identity).encode())
     return _active[-1] if _active else None
 
 
@@ -102,7 +104,7 @@ class _Executor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[misc, unu
             session = f"{stem_of(block.executor._options.fields['session'])}-{uuid.uuid4().hex[:12]}"
         super().__init__(**options | {"session": options.get("session", session)})
         block.has_pools, first = True, block.executor
-        self._connection.finder = first._connection.finder
+        self._connection.finder, self._seeds = first._connection.finder, first._seeds
         self._pool_state = PoolState(self._pool_state.sharing, first._pool_state.warned, next(_generations), frozen={})
 
     def map(self, fn: Callable[..., Any], *iterables: Iterable[Any], **options: Any) -> Iterator[Any]:

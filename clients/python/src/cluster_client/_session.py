@@ -21,6 +21,7 @@ from ._dispatch._futures import Submitted, Task
 from ._dispatch._map import Mapped, Plan
 from ._dispatch._packing import Packer
 from ._dispatch._route import Route, TaskFactory
+from ._dispatch._seeds import Seeds
 from ._dispatch._sending import Files, Options, Sending
 from ._dispatch._task_limit import TaskLimit
 from ._errors import ClusterError
@@ -71,6 +72,7 @@ class Session(Executor, ABC):
         self._mapped: set[str] = set()
         self._slots = (0, -_SLOTS_SECONDS)
         self._is_shut = False
+        self._seeds = Seeds()
         self._submissions: tuple[object, Sending] | None = None
 
     def __repr__(self) -> str:
@@ -167,7 +169,8 @@ class Session(Executor, ABC):
         call = packer.call(arguments, named)
         definitions = packer.definitions()
         tasks.check(definitions)
-        task = tasks.task(packer.name, definitions, (packer.callee, call), submitted)
+        streams = self._seeds.streams(self._options.fields)
+        task = tasks.task(packer.name, definitions, (packer.callee, call), next(streams) if streams else None, submitted)
         self._route.submit([task])
         return task
 
@@ -211,6 +214,8 @@ class Session(Executor, ABC):
             until,
             self._progress if progress is None else progress,
             lambda: self._max_workers,
+            self._seeds,
+            "seed" in fields,
         )
         return Mapped(self._route, plan, zip(*iterables))
 

@@ -31,6 +31,7 @@ from joblib.parallel import (
 
 from ._device._batches import run_batch
 from ._dispatch._futures import Task
+from ._dispatch._seeds import seed_of
 from ._errors import CannotTravel
 from ._executor import CAN_RUN_LOCALLY, ClusterExecutor
 from ._groups import restrictions_of
@@ -119,6 +120,10 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         if n_jobs == 0:
             raise ValueError("n_jobs == 0 in Parallel has no meaning")
         return self._executor._max_workers if n_jobs is None or n_jobs < 0 else n_jobs
+
+    def compute_batch_size(self) -> int:
+        """Seeded random numbers follow the batches, whose automatic sizes would differ from run to run."""
+        return 1 if seed_of(self._executor._options.fields) is not None else int(super().compute_batch_size())
 
     def submit(self, func: Any, callback: Callable[[Future[Any]], None] | None = None) -> Future[Any]:
         """Starts a batch of tasks."""

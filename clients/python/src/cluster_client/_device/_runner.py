@@ -4,7 +4,8 @@ An item is `[number, callable, call, ...]`. The number selects one of the job's 
 `[key, null]` if it is in the file `/data/cluster-client/KEY`. For `Cluster` the callable is null and each call is JSON.
 For `ClusterExecutor` both are `[pickle, buffer, ...]`, and the result is a message in the closed value format.
 The caller's `state` is one more entry like those. Modules that act around calls are subclasses of `Concern`. With
-`share` or `outputs`, an object for `_files` follows the calls.
+`share` or `outputs`, an object for `_files` follows the calls. With a seed, a list of the number and the state for
+`_random` may take the place of the number.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from typing import Any
 from .. import _adapters, _current  # noqa: F401 (fills the registry)
 from .._codec._encoder import Encoder, dumps
 from .._codec._format import Unsupported
-from . import _facts, _notices, _pickled
+from . import _facts, _notices, _pickled, _random
 from ._concern import Concern, Item
 from ._environment import Environment
 from ._files import files
@@ -71,6 +72,9 @@ _tasks_started = 0
 def run(packages: dict[str, Any], item: list[Any], args: dict[str, Any], job: Any = None) -> Any:
     """The result of an item. `packages` is for `Item`. `job` is the runtime's object for progress and checkpoints."""
     number, callee, *calls = item
+    if isinstance(number, list):
+        number, *random_state = number
+        _random.use_stream(random_state)
     attached = calls.pop() if isinstance(calls[-1], dict) else None
     if len(calls) > 1:  # Several calls would read each other's checkpoints.
         job = None

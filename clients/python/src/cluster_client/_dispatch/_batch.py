@@ -21,7 +21,7 @@ _MAX_BYTES = 7 << 20
 _MAX_ITEMS = 100_000
 # Bytes and files of one batch, so that devices start while the files of later calls are still uploading.
 _MAX_UPLOADS = 4 << 20, 64
-# The limits while devices have nothing else to do. Seeded results depend on where a job ends, and keep the others.
+# The limits for a map that may be split, while devices have nothing else to do.
 _FIRST_UPLOADS = 512 << 10, 32
 _MAX_ITEM_FILES, _MAX_DEFINITION_FILES = 1024, 16
 # The bytes reserved for the other fields of `args`, and for the key of each entry.
@@ -93,8 +93,10 @@ class Batch:
         self.item_blobs |= blobs
         self._uploads += len(unsent)
         self._upload_bytes += sum(it.size for it in unsent)
-        self._items.append(f"[{self._numbers[definitions.key]},{text}]")
-        self._bytes += size + 8
+        number, random_state = self._numbers[definitions.key], request.stream and request.stream.state_at(len(self.tasks))
+        head = str([number, *random_state] if random_state else number)
+        self._items.append(f"[{head},{text}]")
+        self._bytes += size + len(head) + 7
         self.tasks.append(task)
         return True
 

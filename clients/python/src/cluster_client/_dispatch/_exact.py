@@ -24,6 +24,7 @@ from ._outcomes import SentCode
 from ._packing import ExactPacker, Packer
 from ._reading import ExactReader, Reporting
 from ._request import Request
+from ._seeds import RandomStream
 from ._sending import Sending
 
 _MAX_FROZEN = 16
@@ -114,6 +115,7 @@ class ExactTasks:
         name: str,
         definitions: Packed,
         parts: Sequence[Part],
+        stream: RandomStream | None = None,
         submitted: Submitted | None = None,
         single: Callable[[int], Task] | None = None,
     ) -> Task:
@@ -121,7 +123,7 @@ class ExactTasks:
             self._warn_of_differences(definitions)
         reader, files = self._reader(name, definitions, parts)
         try:
-            task = Task(self._request(name, definitions, parts, files), reader, submitted, single)
+            task = Task(self._request(name, definitions, parts, files, stream), reader, submitted, single)
         except ClusterError as error:
             task = Task(Request(self.sending, name, definitions, parts), reader, submitted)
             task.fail(error)
@@ -129,10 +131,12 @@ class ExactTasks:
             task.add_done_callback(files.release)
         return task
 
-    def _request(self, name: str, definitions: Packed, parts: Sequence[Part], files: ItemFiles) -> Request:
+    def _request(
+        self, name: str, definitions: Packed, parts: Sequence[Part], files: ItemFiles, stream: RandomStream | None = None
+    ) -> Request:
         attachment, limit = files.attachment(), self.sending.task_limit
         session, may_run_again = limit.next_session() if limit else None, bool(limit or self._pool.sharing.roots)
-        return Request(self.sending, name, definitions, parts, self._state, session, attachment, may_run_again)
+        return Request(self.sending, name, definitions, parts, self._state, session, attachment, may_run_again, stream)
 
     def _reader(self, name: str, definitions: Packed, parts: Sequence[Part]) -> tuple[ExactReader, ItemFiles]:
         if self._latest is None or self._latest[0] is not definitions:

@@ -13,6 +13,7 @@ from ._futures import Submitted, Task
 from ._outcomes import json_outcomes
 from ._packing import JsonPacker, Packer
 from ._request import Request
+from ._seeds import RandomStream
 from ._sending import Sending
 
 
@@ -33,11 +34,12 @@ class JsonTasks:
         name: str,
         definitions: Packed,
         parts: Sequence[Part],
+        stream: RandomStream | None = None,
         submitted: Submitted | None = None,
         single: Callable[[int], Task] | None = None,
     ) -> Task:
         reader = _JsonReader(len(parts) - 1, definitions.source_paths, name, self._warned)
-        return Task(Request(self.sending, name, definitions, parts), reader, submitted, single)
+        return Task(Request(self.sending, name, definitions, parts, stream=stream), reader, submitted, single)
 
     def shared_bytes(self, call: Part) -> int:  # noqa: ARG002
         return 0

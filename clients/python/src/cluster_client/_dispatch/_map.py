@@ -20,6 +20,7 @@ from ._futures import Task
 from ._packing import MAX_ITEM_CHARACTERS, Packer
 from ._progress import Progress, State
 from ._route import Route, TaskFactory
+from ._seeds import Seeds, seed_of
 
 #: Batches of an input of unknown length grow, so that the first results come soon.
 _FIRST_CALLS, _GROWTH = 1_000, 4
@@ -51,6 +52,9 @@ class Plan:
     is_shown: bool | None
     #: Returns twice the number of slots, which may take a request.
     parallelism: Callable[[], int]
+    seeds: Seeds
+    #: Whether the `map` itself names a seed. Repeating it with the same arguments then repeats its random numbers.
+    has_own_seed: bool
 
 
 class _Chunk(NamedTuple):
@@ -76,6 +80,10 @@ class Mapped:
         is_fixed = not options.is_captured or options.fields.keys() & {"seed", "deterministic"}
         self._sending.may_split = not (plan.chunksize or is_fixed)
         self._size = _FIRST_CALLS if plan.count is None else min(max(plan.count, 1), _MAX_CALLS)
+        self._is_seeded = seed_of(options.fields) is not None
+        self._streams = None if plan.has_own_seed else plan.seeds.streams(options.fields)
+        #: The calls that the last batch lacks, because its input was slow. A seeded map adds them before the next.
+        self._missing = 0
         self._chunks: deque[_Chunk] = deque()
         #: The next batch is submitted when fewer chunks than this are left.
         self._low_water = 0
@@ -139,11 +147,17 @@ class Mapped:
 
     def _submit_batch(self, size: int) -> int:
         """Submits up to `size` calls, and returns the number of chunks."""
-        first = self._packed
-        calls = self._gathered(size)
-        if len(calls) == self._size:
-            self._size = min(self._size * _GROWTH, _MAX_CALLS)
+        first, wanted = self._packed, self._missing or size
         length = self._plan.chunksize or (1 if self._plan.buffersize else -(-size // _USUAL_ITEMS))
+        # Seeded numbers follow the chunks, so these must not depend on how fast the input comes.
+        calls = self._gathered(wanted, length if self._is_seeded else 1)
+        if self._is_seeded and self._arguments and not self._plan.buffersize:
+            self._missing = wanted - len(calls)
+        if len(calls) == wanted and size == self._size:
+            self._size = min(self._size * _GROWTH, _MAX_CALLS)
+        if self._is_seeded and self._streams is None:
+            texts = hash(tuple(part.text for _, part in calls if isinstance(part, Part)))
+            self._streams = self._plan.seeds.streams(self._sending.options.fields, (self._name, texts))
         try:
             chunks = self._chunked(self._packer, [part for _, part in calls], length)
         except CannotTravel:  # An argument has brought a function or class that cannot be sent.
@@ -153,11 +167,12 @@ class Mapped:
         self._route.submit(it.task for it in chunks if isinstance(it.task, Task))
         return len(chunks)
 
-    def _gathered(self, size: int) -> list[tuple[tuple[Any, ...], Part | CannotTravel]]:
+    def _gathered(self, size: int, step: int) -> list[tuple[tuple[Any, ...], Part | CannotTravel]]:
+        """Packs up to `size` calls. If the input is slow, it stops early at a multiple of `step`."""
         calls: list[tuple[tuple[Any, ...], Part | CannotTravel]] = []
         remaining, seconds_left = _MAX_BYTES, _GATHER_SECONDS
         counted: set[str] = set()
-        while self._arguments and len(calls) < size and remaining > 0 and seconds_left > 0:
+        while self._arguments and len(calls) < size and remaining > 0 and (seconds_left > 0 or len(calls) % step):
             begin = time.monotonic()
             arguments = next(self._arguments, None)
             seconds_left -= time.monotonic() - begin
@@ -224,7 +239,7 @@ class Mapped:
         calls = len(parts) - 1
         is_divisible = calls > 1 and self._sending.may_split
         single = partial(_single, self._tasks, self._name, definitions, parts) if is_divisible else None
-        task = self._tasks.task(self._name, definitions, parts, single=single)
+        task = self._tasks.task(self._name, definitions, parts, next(self._streams) if self._streams else None, None, single)
         return _Chunk(task, calls, (definitions, parts) if calls > 1 else None)
 
     def results(self) -> Iterator[Any]:

@@ -9,6 +9,7 @@ from .._pickling._program import Packed
 from .._state._snapshot import Snapshot
 from .._task import Outcome, Part
 from .._transport._results import Line
+from ._seeds import RandomStream
 from ._sending import Sending
 
 
@@ -27,6 +28,8 @@ class Request(NamedTuple):
     attachment: Part | None = None
     #: Whether the result may ask for another run, so that the input must be kept until the task is done.
     may_run_again: bool = False
+    #: The calls' random numbers, if the client has a seed.
+    stream: RandomStream | None = None
 
     @property
     def item_parts(self) -> Sequence[Part]:

@@ -12,6 +12,7 @@ from .._pickling._program import Packed
 from .._task import Part
 from ._futures import Submitted, Task
 from ._packing import Packer
+from ._seeds import RandomStream
 from ._sending import Sending
 
 
@@ -31,6 +32,7 @@ class TaskFactory(Protocol):
         name: str,
         definitions: Packed,
         parts: Sequence[Part],
+        stream: RandomStream | None = None,
         submitted: Submitted | None = None,
         single: Callable[[int], Task] | None = None,
     ) -> Task:
