@@ -88,6 +88,11 @@ class Pool(standard.Pool):
         """Stands for the list of processes, whose length Dask reads."""
         return range(self._processes)
 
+    @property
+    def _cache(self) -> range:
+        """Stands for the results that are not ready, whose number programs read to show their progress."""
+        return range(self._unfinished)
+
     def apply_async(
         self,
         func: Callable[..., _T],
@@ -254,6 +259,7 @@ class Pool(standard.Pool):
         except BaseException as error:
             self._fail(result, error)
             return result, None
+        result.mapped, result._chunksize = mapped, chunksize or 1
         self._when_done(chunks, lambda: result.finish(_joined(chunks)))
         return result, mapped
 
@@ -347,10 +353,20 @@ class _Result(standard.AsyncResult[Any]):
         self._owner: Pool | None = pool
         self._callbacks = callback, error_callback
         self._outcome: Outcome = None, None
+        #: The calls of a map, until it is ready.
+        self.mapped: Mapped | None = None
+        self._chunksize = 1
+
+    @property
+    def _number_left(self) -> int:
+        """The chunks of a map that have not ended. Programs multiply this by `_chunksize` to show their progress."""
+        mapped = self.mapped
+        return -(-mapped.unfinished_calls // self._chunksize) if mapped else 0
 
     def finish(self, outcome: Outcome) -> None:
         """Sets the outcome. The callback runs before the result becomes ready."""
         value, error = self._outcome = outcome
+        self.mapped = None
         try:
             if callback := self._callbacks[error is not None]:
                 callback(value if error is None else error)
@@ -400,6 +416,16 @@ class _Results(standard.IMapIterator):  # type: ignore[type-arg]
         self._submitted = self._ended = self._released = 0
         self._bytes_ahead = 0
         self._is_read = False
+
+    @property
+    def _index(self) -> int:
+        """The chunks whose results can be read or have been. Programs show this as their progress."""
+        return self._released
+
+    @property
+    def _length(self) -> int | None:
+        """The number of chunks, once the input has ended."""
+        return self._submitted if self._is_read else None
 
     def feed(self, mapped: Mapped | Exception, iterable: Iterable[Any], chunksize: int) -> None:
         """Submits each chunk as soon as it is read, because the input may wait for earlier results."""

@@ -129,6 +129,11 @@ class Mapped:
         """The futures of the chunks that are submitted and not yet returned."""
         return [it.task if isinstance(it.task, Task) else failed(it.task) for it in self._chunks]
 
+    @property
+    def unfinished_calls(self) -> int:
+        """The calls from `submit` whose chunks have not ended."""
+        return self._packed - self._finished
+
     def _count_finished(self, calls: int, _: object) -> None:
         self._finished += calls
 
