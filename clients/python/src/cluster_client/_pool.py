@@ -205,6 +205,9 @@ class Pool(standard.Pool):
                 "read results inside the `with` block, or call close() and join() first"
             )
 
+    def _timeout(self) -> Exception:
+        return multiprocessing.TimeoutError(*filter(None, [self._executor._route.explain_timeout()]))
+
     def _post(self, event: Callable[[], None]) -> None:
         if self._state != _TERMINATE:
             self._events.put(lambda: None if self._state == _TERMINATE else event())
@@ -392,8 +395,8 @@ class _Result(standard.AsyncResult[Any]):
 
     def get(self, timeout: float | None = None) -> Any:
         self.wait(timeout)
-        if not self.ready():
-            raise multiprocessing.TimeoutError
+        if pool := self._owner:
+            raise pool._timeout()
         self._failures.mark_read()
         value, error = self._outcome
         if error is not None:
@@ -484,7 +487,7 @@ class _Results(standard.IMapIterator):  # type: ignore[type-arg]
         with self._owner._changed:
             self._owner._wait(lambda: self._ready or self._is_complete(), timeout)
             if not self._ready:
-                raise StopIteration if self._is_complete() else multiprocessing.TimeoutError
+                raise StopIteration if self._is_complete() else self._owner._timeout()
             value, error = self._ready.popleft()
         if error is not None:
             raise error

@@ -40,6 +40,7 @@ _IDLE_SECONDS = 2.0
 _LARGE_JOB_BYTES = 4 << 20
 #: A `seq` beyond that of any result.
 _ALL_RESULTS = 2**31 - 1
+_UNASSIGNED = "waiting for a free device"
 
 
 class Dispatcher:
@@ -73,7 +74,7 @@ class Dispatcher:
         self.script.check_not_cancelled()
         tasks = [it for it in tasks if not it.done()]
         for task in tasks:
-            task.script = self.script
+            task.script, task.explain_timeout = self.script, self.explain_timeout
             self.script.submitted(task.name, task.calls, is_private=task.sending.is_private)
         self._enqueue(tasks)
 
@@ -145,6 +146,14 @@ class Dispatcher:
             reason = next(filter(None, map(AcceptedJob.lasting_wait, jobs)), None)
             return sum(max(it, 0.0) for it in reported), reason
 
+    def explain_timeout(self) -> str | None:
+        with self._lock:
+            reasons = [job.waiting or (None if job.started else _UNASSIGNED) for job in self._jobs.values()]
+            if not self._open or not all(reasons):
+                return None
+        reason = reasons[0] if reasons else "being sent to the devices"
+        return f"The call has not begun: it is {reason}. A timeout includes that time, so allow more for the first call"
+
     def show_note(self, note: object) -> None:
         """Logs the server's remark about a submission, once."""
         if isinstance(note, str) and note not in self._notes and len(self._notes) < 16:
@@ -156,7 +165,7 @@ class Dispatcher:
         with self._lock:
             job = self._open.pop(task, None)
             self._awaited.discard(task)
-            task.single = None
+            task.single = task.explain_timeout = None
             if task.job:  # Until then, a thread may be building the job.
                 task.request = None
             if job:

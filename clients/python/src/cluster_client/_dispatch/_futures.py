@@ -6,6 +6,7 @@ import contextlib
 import contextvars
 from collections import Counter
 from collections.abc import Callable, Sequence
+from concurrent import futures
 from concurrent.futures import Future, InvalidStateError
 from typing import Any, NamedTuple
 
@@ -19,6 +20,7 @@ class CallFuture(Future[Any]):
     """A future that tells when its outcome is read, and whose waits end at Ctrl-C."""
 
     on_read: Callable[[], None] | None = None
+    explain_timeout: Callable[[], str | None] | None = None
 
     def result(self, timeout: float | None = None) -> Any:
         self._wait(timeout)
@@ -33,6 +35,8 @@ class CallFuture(Future[Any]):
 
     def _wait(self, timeout: float | None) -> None:
         wait_for(self._condition, self.done, timeout)
+        if (explain := self.explain_timeout) and not self.done() and (text := explain()):
+            raise futures.TimeoutError(text)
         if self.on_read and self.done():
             self.on_read()
 

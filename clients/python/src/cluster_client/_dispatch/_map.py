@@ -271,8 +271,8 @@ class Mapped:
             raise task
         try:
             error = task.exception(self._time_left())
-        except futures.TimeoutError:
-            raise OutOfTime(TOO_LATE) from None
+        except futures.TimeoutError as timeout:
+            raise OutOfTime(". ".join((TOO_LATE, *timeout.args))) from None
         self._chunks.popleft()
         is_of_argument = (
             task.failed_upload

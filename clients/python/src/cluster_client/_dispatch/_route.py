@@ -62,5 +62,8 @@ class Route(Protocol):
     def clean_up(self) -> None:
         """Frees what the tasks have used, after the last one."""
 
+    def explain_timeout(self) -> str | None:
+        """The message for a timeout, if it may have passed before any open call could begin."""
+
     def activity(self, sending: Sending) -> tuple[float, str | None]:
         """The sum of the fractions that running tasks have reported, and the reason why none runs."""
