@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import argparse
+import atexit
 import builtins
+import os
 import pkgutil
 import re
 import runpy
 import sys
+import sysconfig
 import types
 from importlib.machinery import SourceFileLoader
 from pathlib import Path
@@ -81,8 +84,8 @@ def run(given: argparse.Namespace) -> int:
     if not (given.is_module or path.exists()):
         raise ClusterError(f"The script {name} does not exist. Options take one value each, and come before it")
     is_file = not given.is_module and pkgutil.get_importer(str(path)) is None
+    has_cwd = not getattr(sys.flags, "safe_path", sys.flags.isolated)
     if not given.is_module:
-        has_cwd = not getattr(sys.flags, "safe_path", sys.flags.isolated)
         sys.path[:has_cwd] = [str(path.resolve().parent)] * has_cwd if is_file else [str(path)]
     main = sys.modules["__main__"] = types.ModuleType("__main__")
     vars(main)["__builtins__"] = builtins
@@ -91,6 +94,9 @@ def run(given: argparse.Namespace) -> int:
         replacement = _replace.begin(_options(given))
     except (AttributeError, ImportError, OSError, TypeError, ValueError) as error:
         raise ClusterError(_as_flags(str(error))) from None
+    atexit.register(_note_unused, replacement, name, os.getpid())
+    if not given.is_module and (has_cwd or not is_file):
+        _forget_shadowed_modules(sys.path[0])
     try:
         if is_file:
             main.__file__, main.__loader__ = str(path), SourceFileLoader("__main__", str(path))
@@ -103,10 +109,25 @@ def run(given: argparse.Namespace) -> int:
         sys.last_value = BaseException.with_traceback(error, below)
         sys.excepthook(type(error), error, below)
         return 1
-    if not (replacement.has_pools or replacement.executor._submissions):
+    return 0
+
+
+def _note_unused(replacement: _replace.Replacement, name: str, process: int) -> None:
+    if process == os.getpid() and not (replacement.has_pools or replacement.executor._submissions):
         pools = "multiprocessing.Pool, ProcessPoolExecutor or joblib.Parallel with several processes"
         sys.stderr.write(f"note: no pool was replaced, because the main process of {name} opened no {pools}\n")
-    return 0
+
+
+def _forget_shadowed_modules(directory: str) -> None:
+    """Unloads the standard modules that this command has imported, if the program has its own of the same name."""
+    standard = Path(sysconfig.get_path("stdlib"))
+    for found in pkgutil.iter_modules([directory]):
+        origin = getattr(getattr(sys.modules.get(found.name), "__spec__", None), "origin", None)
+        if found.name in sys.stdlib_module_names and origin and Path(origin).is_relative_to(standard):
+            for name in [name for name in sys.modules if name.partition(".")[0] == found.name]:
+                del sys.modules[name]
+            note = f"{found.name} in {directory} has the name of a standard module, which devices import in its place"
+            sys.stderr.write(f"note: {note}. Rename it if calls use it\n")
 
 
 def _options(given: argparse.Namespace) -> dict[str, Any]:
