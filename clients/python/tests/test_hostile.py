@@ -24,7 +24,8 @@ from hostile import COLLIDING, MANY, Bytes, empty, exception, graph, integers, l
 from cluster_client import ClusterError, ClusterExecutor
 from cluster_client._codec._decoder import loads
 from cluster_client._codec._encoder import dumps
-from cluster_client._dispatch._outcomes import SentCode, decoded, issue_warnings
+from cluster_client._dispatch import _outcomes
+from cluster_client._dispatch._outcomes import SentCode, issue_warnings
 
 HAS_SCIENCE = all(map(importlib.util.find_spec, ("numpy", "pandas", "scipy")))
 needs_science = pytest.mark.skipif(not HAS_SCIENCE, reason="needs numpy, pandas and scipy")
@@ -276,7 +277,7 @@ def test_regular_keys_are_accepted():
 def outcome(error=None, warning=None):
     failures = ["dict", 0, ["tuple", "call", error, ""]] if error else ["dict"]
     head = ["tuple", ["list", None], failures, ["list"], ["list", *([warning] if warning else [])]]
-    message = decoded({"value": hostile.message(head)}, 1, SentCode("f()"))
+    message = _outcomes.decoded({"value": hostile.message(head)}, 1, SentCode("f()"))
     issue_warnings(message.warnings, {}, {})
     return message.outcomes[0][1]
 

@@ -88,5 +88,7 @@ def inherited(url: str, fields: Mapping[str, Any]) -> dict[str, Any]:
                     f"{option}={own!r} contradicts {option}={required!r}, which holds for this whole process while its "
                     "block or script runs. Give only one of them"
                 )
-        fields = merged(fields, {"group": outer.group, "verifyOn": outer.verify_on, "private": outer.is_private or None})
+        fields = merged(
+            fields, {"group": outer.group, "verifyOn": outer.verify_on, "private": outer.is_private or None}
+        )
     return fields

@@ -13,8 +13,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, NoReturn
 
-from ._codec._exceptions import printable
 from . import _restrictions
+from ._codec._exceptions import printable
 from ._dispatch._connection import Connection
 from ._dispatch._dispatcher import Dispatcher
 from ._dispatch._futures import Submitted, Task
@@ -170,7 +170,9 @@ class Session(Executor, ABC):
         definitions = packer.definitions()
         tasks.check(definitions)
         streams = self._seeds.streams(self._options.fields)
-        task = tasks.task(packer.name, definitions, (packer.callee, call), next(streams) if streams else None, submitted)
+        task = tasks.task(
+            packer.name, definitions, (packer.callee, call), next(streams) if streams else None, submitted
+        )
         self._route.submit([task])
         return task
 

@@ -93,7 +93,10 @@ class Batch:
         self.item_blobs |= blobs
         self._uploads += len(unsent)
         self._upload_bytes += sum(it.size for it in unsent)
-        number, random_state = self._numbers[definitions.key], request.stream and request.stream.state_at(len(self.tasks))
+        number, random_state = (
+            self._numbers[definitions.key],
+            request.stream and request.stream.state_at(len(self.tasks)),
+        )
         head = str([number, *random_state] if random_state else number)
         self._items.append(f"[{head},{text}]")
         self._bytes += size + len(head) + 7

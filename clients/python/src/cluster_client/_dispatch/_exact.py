@@ -132,7 +132,12 @@ class ExactTasks:
         return task
 
     def _request(
-        self, name: str, definitions: Packed, parts: Sequence[Part], files: ItemFiles, stream: RandomStream | None = None
+        self,
+        name: str,
+        definitions: Packed,
+        parts: Sequence[Part],
+        files: ItemFiles,
+        stream: RandomStream | None = None,
     ) -> Request:
         attachment, limit = files.attachment(), self.sending.task_limit
         session, may_run_again = limit.next_session() if limit else None, bool(limit or self._pool.sharing.roots)

@@ -244,7 +244,9 @@ class Mapped:
         calls = len(parts) - 1
         is_divisible = calls > 1 and self._sending.may_split
         single = partial(_single, self._tasks, self._name, definitions, parts) if is_divisible else None
-        task = self._tasks.task(self._name, definitions, parts, next(self._streams) if self._streams else None, None, single)
+        task = self._tasks.task(
+            self._name, definitions, parts, next(self._streams) if self._streams else None, None, single
+        )
         return _Chunk(task, calls, (definitions, parts) if calls > 1 else None)
 
     def results(self) -> Iterator[Any]:
