@@ -38,6 +38,7 @@ class State:
         self.packages = []
         # None simulates a released server, which has no route for groups.
         self.groups = ["local"]
+        self.workers = [{"maxSlots": 1}]
         self.datasets = []
         self.jobs = []
         # Pending faults: a request pattern, with a status and headers or None for a cut connection.
@@ -203,7 +204,7 @@ class Handler(BaseHTTPRequestHandler):
         if path == "/api/groups" and state.groups is not None:
             return 200, {"groups": [{"name": it} for it in state.groups]}
         if path == "/api/workers":
-            return 200, {"workers": [{"maxSlots": 1}]}
+            return 200, {"workers": state.workers}
         if path.startswith("/api/files/") and self.command == "GET":
             return (200, state.files[path[11:]]) if path[11:] in state.files else (404, {"error": "Not found."})
         if path.startswith("/api/files/"):

@@ -24,14 +24,14 @@ def fails_after_slow(number):
 @pytest.fixture
 def chunks(monkeypatch):
     """The number of calls in each task, for each submission."""
-    submitted, enqueue = [], Dispatcher._enqueue
+    submitted, enqueue = [], Dispatcher.enqueue
 
     def recording(self, tasks):
         tasks = list(tasks)
         submitted.extend([[it.calls for it in tasks]] if tasks else [])
         enqueue(self, tasks)
 
-    monkeypatch.setattr(Dispatcher, "_enqueue", recording)
+    monkeypatch.setattr(Dispatcher, "enqueue", recording)
     return submitted
 
 

@@ -6,7 +6,7 @@ import cmath
 import dataclasses
 import reprlib
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from ._codec._format import fields_of
@@ -14,6 +14,11 @@ from ._codec._stand_ins import class_of
 
 # The relative tolerance for floats, because math libraries round differently.
 _TOLERANCE = 1e-9
+#: A tuple, dict or object with up to this many members is a record, whose members are fields of their own.
+_MAX_FIELDS = 8
+
+#: The names that lead to a part of a result, such as its score or its run time. All members of a list are one field.
+Field = tuple[str, ...]
 
 
 @dataclasses.dataclass(frozen=True, repr=False)
@@ -34,46 +39,73 @@ class Comparison:
 
 def compared(local: Any, remote: Any) -> Comparison:
     """Compares values. The width of a numpy dtype does not count."""
-    return Comparison(local, remote, _difference(local, remote, "result", {}))
+    return Comparison(local, remote, next(_Walk().differences(local, remote, "result", ()), (None, None))[1])
 
 
-def _difference(here: Any, there: Any, path: str, seen: dict[tuple[int, int], object]) -> str | None:
-    """Describes the first difference, or returns None. `seen` holds the container pairs already visited, for cycles."""
-    if (id(here), id(there)) in seen:
-        return None
-    np = sys.modules.get("numpy")
-    if np and isinstance(here, np.generic) and isinstance(there, np.generic):
-        here, there = here.item(), there.item()
-    if class_of(here) is not class_of(there):
-        return f"{path} has the type {type(here).__name__} here and {type(there).__name__} on the device"
-    members = _members(here, there, path)
-    if members is not None:
-        seen[id(here), id(there)] = here, there
-        return next(filter(None, (_difference(*it, seen) for it in members)), None)
+def differences(local: Any, remote: Any) -> dict[Field, str]:
+    """Like `compared`, but describes the first difference in each field."""
+    return dict(_Walk().differences(local, remote, "result", ()))
+
+
+class _Walk:
+    def __init__(self) -> None:
+        #: The pairs of containers that were visited, for cycles.
+        self._seen: dict[tuple[int, int], object] = {}
+        self._differing: set[Field] = set()
+
+    def differences(self, here: Any, there: Any, path: str, field: Field) -> Iterator[tuple[Field, str]]:
+        if (id(here), id(there)) in self._seen or field in self._differing:
+            return
+        np = sys.modules.get("numpy")
+        if np and isinstance(here, np.generic) and isinstance(there, np.generic):
+            here, there = here.item(), there.item()
+        if class_of(here) is not class_of(there):
+            text = f"{path} has the type {type(here).__name__} here and {type(there).__name__} on the device"
+        elif (members := _members(here, there, path)) is not None:
+            self._seen[id(here), id(there)] = here, there
+            has_fields = isinstance(here, Mapping | tuple) and len(here) <= _MAX_FIELDS
+            for first, second, inner, name in members:
+                yield from self.differences(first, second, inner, (*field, name) if has_fields and name else field)
+                if field in self._differing:
+                    break
+            return
+        elif _is_close(here, there):
+            return
+        else:
+            text = f"{path} is {reprlib.repr(here)} here and {reprlib.repr(there)} on the device"
+        self._differing.add(field)
+        yield field, text
+
+
+def _is_close(here: Any, there: Any) -> bool:
     if here is there or here == there or (here != here and there != there):
-        return None
-    if isinstance(here, float | complex) and cmath.isclose(here, there, rel_tol=_TOLERANCE):
-        return None
-    return f"{path} is {reprlib.repr(here)} here and {reprlib.repr(there)} on the device"
+        return True
+    return isinstance(here, float | complex) and cmath.isclose(here, there, rel_tol=_TOLERANCE)
 
 
-def _members(here: Any, there: Any, path: str) -> Iterable[tuple[Any, Any, str]] | None:
-    """The parts to compare, the most general first; None for a value without parts."""
+def _members(here: Any, there: Any, path: str) -> Iterable[tuple[Any, Any, str, str | None]] | None:
+    """The parts to compare, the most general first, each with its path and its name. None for a value without parts."""
     if isinstance(here, Mapping):
         if here.keys() != there.keys():
-            return [(set(here), set(there), f"{path}.keys()")]
-        return ((here[key], there[key], f"{path}[{key!r}]") for key in here)
+            return [(set(here), set(there), f"{path}.keys()", None)]
+        return ((here[key], there[key], f"{path}[{key!r}]", repr(key)) for key in here)
     if isinstance(here, list | tuple):
         if len(here) != len(there):
-            return [(len(here), len(there), f"len({path})")]
-        return ((*pair, f"{path}[{index}]") for index, pair in enumerate(zip(here, there)))
+            return [(len(here), len(there), f"len({path})", None)]
+        return ((*pair, f"{path}[{index}]", str(index)) for index, pair in enumerate(zip(here, there)))
     if hasattr(here, "axes") and hasattr(here, "to_numpy"):
-        return [(here.axes, there.axes, f"{path}.axes"), (here.to_numpy(), there.to_numpy(), f"{path}.values")]
+        values = here.to_numpy(), there.to_numpy(), f"{path}.values", None
+        return [(here.axes, there.axes, f"{path}.axes", None), values]
     if hasattr(here, "toarray"):
-        return [(here.toarray(), there.toarray(), path)]
+        return [(here.toarray(), there.toarray(), path, None)]
+    if type(here).__name__ == "ndarray" and here.shape == there.shape and {here.dtype.kind, there.dtype.kind} == {"f"}:
+        # Large arrays would take long, and much memory, as lists.
+        np = sys.modules["numpy"]
+        positions = np.argwhere(~np.isclose(here, there, rtol=_TOLERANCE, atol=0, equal_nan=True))[:1].tolist()
+        return [(here.item(*at), there.item(*at), path + "".join(f"[{n}]" for n in at), None) for at in positions]
     if hasattr(here, "tolist"):
-        return [(here.tolist(), there.tolist(), path)]
+        return [(here.tolist(), there.tolist(), path, None)]
     has_identity = not any("__eq__" in vars(base) for base in type(here).__mro__[:-1])
     if dataclasses.is_dataclass(here) or (has_identity and (fields_of(here) or hasattr(here, "__dict__"))):
-        return [(fields_of(here), fields_of(there), f"vars({path})")]
+        return [(fields_of(here), fields_of(there), f"vars({path})", None)]
     return None

@@ -26,6 +26,13 @@ def advice(text: str) -> str:
     return text
 
 
+def mention_hybrid(error: BaseException) -> None:
+    """Notes on an error that only devices have caused that hybrid execution would have avoided it."""
+    notes, text = vars(error).setdefault("__notes__", []), advice("With hybrid=True, such a call runs on this machine.")
+    if text not in notes:
+        notes.append(text)
+
+
 class ClusterError(Exception):
     """The base class of this package's errors. Exceptions of job code keep their own class where possible."""
 
@@ -78,6 +85,10 @@ class JobFailed(ClusterError):
 
 class DeviceDiffers(_WarningWithAdvice):
     """Devices may compute other results than this machine: they lack a file, or have another version of a package."""
+
+
+class RanLocally(UserWarning):
+    """Tasks ran on this machine, because they or their results cannot travel, or devices lack their packages."""
 
 
 class UntrustedOutput(_WarningWithAdvice):

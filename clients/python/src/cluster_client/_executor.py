@@ -18,12 +18,16 @@ from ._comparison import Comparison, compared
 from ._device._batches import run_batch
 from ._dispatch._exact import ExactTasks, PoolState
 from ._dispatch._futures import CallFuture, Submitted
+from ._dispatch._map import Mapped
 from ._dispatch._script import stem_of
 from ._dispatch._sending import Files, Sending
 from ._dispatch._task_limit import TaskLimit
-from ._errors import CannotTravel
+from ._errors import CannotTravel, mention_hybrid
 from ._files._paths import Paths
 from ._files._sharing import Sharing
+from ._hybrid._host import HybridRun
+from ._hybrid._options import check_counts, check_options
+from ._hybrid._route import HybridRoute, HybridTasks
 from ._options import ExecutorOptions, MapOptions
 from ._pickling._program import name_of, packed_initializer
 from ._session import Session
@@ -37,6 +41,8 @@ _T = TypeVar("_T")
 #: Set around a submission that will run on this machine if it raises `CannotTravel`.
 CAN_RUN_LOCALLY = contextvars.ContextVar("can_run_locally", default=False)
 
+#: Libraries keep this many more calls submitted to a hybrid executor, so that devices which join find some waiting.
+_SPARE_HYBRID_CALLS = 16
 #: Arguments of the standard library's other pools, with their replacements.
 _OTHER_POOL_ARGUMENTS = {
     "processes": "use max_workers",
@@ -57,6 +63,9 @@ class ClusterExecutor(Session):
     fields of every submission, such as `redundancy="quorum"` or `group="lab"`. With a group, `results="pickle"` returns
     anything that can be pickled, and lets the group's devices and the server run code on this machine. `result_types`
     names further classes that results may contain.
+
+    With `hybrid=True`, `local_workers` processes on this machine compute too, and take whatever devices cannot do.
+    Devices are first compared with them, unless `compare=False`.
     """
 
     _is_exact = True
@@ -77,6 +86,9 @@ class ClusterExecutor(Session):
         env: Env | None = None,
         progress: bool = True,
         max_tasks_per_child: int | None = None,
+        hybrid: bool = False,
+        local_workers: int | None = None,
+        compare: bool = True,
         **submission_fields: Unpack[ExecutorOptions],
     ) -> None:
         """No interpreter runs more than `max_tasks_per_child` calls or chunks. `mp_context` has no meaning here."""
@@ -91,15 +103,45 @@ class ClusterExecutor(Session):
         if max_tasks_per_child is not None and max_tasks_per_child <= 0:
             raise ValueError("max_tasks_per_child must be >= 1")
         _check_fields(submission_fields)
+        check_counts(is_hybrid=hybrid, local_workers=local_workers, compare=compare)
+        if hybrid:
+            check_options({**submission_fields, "files": files, "max_tasks_per_child": max_tasks_per_child})
         variables, initargs = variables_of(env), tuple(initargs)
-        self._pool_state = PoolState(Sharing(share, outputs, initargs))
-        prepared = None if initializer is None else packed_initializer(initializer, initargs)
+        self._is_hybrid = hybrid
+        self._pool_state = PoolState(
+            Sharing(share, outputs, initargs), is_hybrid=hybrid, is_compared=hybrid and compare
+        )
+        prepared, self._refusal = None, None
+        try:
+            prepared = None if initializer is None else packed_initializer(initializer, initargs)
+        except CannotTravel as error:
+            if not hybrid:
+                mention_hybrid(error)
+                raise
+            self._refusal = error
         stem = stem_of(submission_fields.get("session")) or uuid.uuid4().hex
         self._session_prefix = f"{stem}-{uuid.uuid4().hex[:12]}"
         fields = {**submission_fields, **({"session": self._session_prefix} if max_tasks_per_child else {})}
         super().__init__(url, key, packages or (), files or {}, progress, fields, max_workers, prepared, variables)
         self._task_limit = TaskLimit(self._session_prefix, max_tasks_per_child) if max_tasks_per_child else None
         self._chunksize = max_tasks_per_child and 1
+        if hybrid:
+            self._hybrid_run = HybridRun(self._connection, self._dispatcher, self._options.fields, compares=compare)
+            self._start_hybrid(local_workers, initializer, initargs)
+
+    def _start_hybrid(self, processes: int | None, initializer: Callable[..., object] | None, initargs: Any) -> None:
+        try:
+            self._route = route = HybridRoute(self._hybrid_run, processes, self._max_in_flight, initializer, initargs)
+        except BaseException:
+            self._hybrid_run.close()
+            raise
+        route.close_with(self)
+
+    @property
+    def _max_workers(self) -> int:
+        if isinstance(self._route, HybridRoute) and not self._max_in_flight:
+            return 2 * (self._route.processes + (self._hybrid_run.slots or 0)) + _SPARE_HYBRID_CALLS
+        return super()._max_workers
 
     def submit(self, fn: Callable[..., _T], /, *args: Any, **kwargs: Any) -> Future[_T]:
         """Calls a function on some device. If the call cannot be sent, its future raises `CannotTravel`."""
@@ -111,6 +153,7 @@ class ClusterExecutor(Session):
             tasks = self._tasks(self._submitting)
             future: CallFuture = self._submit(tasks, tasks.packer(fn), args, kwargs, Submitted(finish, calls))
         except CannotTravel as error:
+            mention_hybrid(error)
             future = CallFuture()
             future.set_exception(error)
         failures = self._failures(fn)
@@ -137,6 +180,8 @@ class ClusterExecutor(Session):
         A device gets `chunksize` calls at a time: by default one, and more where there are thousands.
         """
         _check_fields(submission_fields)
+        if self._is_hybrid:
+            check_options({**submission_fields, "files": files})
         variables = None if env is None else variables_of(env)
         mapped = self._map(
             fn, iterables, timeout, chunksize, buffersize, packages, files, progress, submission_fields, variables
@@ -150,6 +195,8 @@ class ClusterExecutor(Session):
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Takes no more calls, waits for those that were submitted, and warns of failures that nobody has read."""
         super().shutdown(wait, cancel_futures=cancel_futures)
+        if isinstance(self._route, HybridRoute):
+            self._route.end_when_idle()
         if sys.exc_info()[1] is None:  # Otherwise the program is probably about to show one of them.
             _unread.report(self._session_prefix)
 
@@ -158,12 +205,23 @@ class ClusterExecutor(Session):
 
     def compare(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Comparison:
         """Runs a call on a device and on this machine, and reports the first difference between the results."""
+        if self._is_hybrid:
+            raise ValueError("compare() needs an executor without hybrid=True, whose calls always run on a device")
         remote = self.submit(fn, *args, **kwargs)
         arguments, named = copy.deepcopy((args, kwargs))
         return compared(fn(*arguments, **named), remote.result())
 
     def _tasks(self, sending: Sending) -> ExactTasks:
+        if self._is_hybrid:
+            return HybridTasks(sending, self._pool_state, self._refusal)
         return ExactTasks(sending, self._pool_state, is_strict=CAN_RUN_LOCALLY.get())
+
+    def _map(self, *arguments: Any, **named: Any) -> Mapped:
+        try:
+            return super()._map(*arguments, **named)
+        except CannotTravel as error:
+            mention_hybrid(error)
+            raise
 
 
 def _check_fields(fields: Mapping[str, Any]) -> None:
@@ -172,7 +230,7 @@ def _check_fields(fields: Mapping[str, Any]) -> None:
         raise TypeError(f"result_types must be a list of classes, not {kinds!r}")
     for kind in (it for it in kinds if hasattr(it, "__del__")):
         raise TypeError(f"{kind.__qualname__} cannot be in result_types, because it has __del__: return its data")
-    for name in fields.keys() & {"share", "outputs"}:
+    for name in fields.keys() & {"share", "outputs", "hybrid", "local_workers", "compare"}:
         raise TypeError(f"{name} applies to all calls: pass it when you create the executor")
     for name in fields.keys() & _OTHER_POOL_ARGUMENTS.keys():
         raise TypeError(f"ClusterExecutor has no argument {name}: {_OTHER_POOL_ARGUMENTS[name]}")

@@ -34,6 +34,11 @@ def group_of(fields: Mapping[str, Any]) -> Any:
     return requires.get("group") if isinstance(requires, Mapping) else None
 
 
+def is_private(fields: Mapping[str, Any]) -> bool:
+    """Whether other keys cannot see a submission with these fields."""
+    return bool(fields.get("private") or group_of(fields))
+
+
 def restrictions_of(fields: Mapping[str, Any]) -> dict[str, Any]:
     """The keywords that restrict another executor as these fields restrict a submission."""
     return {"group": group_of(fields), "verify_on": fields.get("verifyOn"), "private": fields.get("private")}
@@ -49,10 +54,18 @@ class Guard:
 
     def check(self, fields: Mapping[str, Any]) -> None:
         """Raises unless the server can restrict the job as `fields` say, and its results are safe to read."""
+        self.check_options(fields)
+        self.check_with_server(fields)
+
+    def check_options(self, fields: Mapping[str, Any]) -> None:
+        """The part of `check` that needs no request."""
         if "resultTypes" in fields and not self._may_unpickle:
             raise TypeError("Cluster returns JSON values: use ClusterExecutor for result_types=")
         if "results" in fields:
             self._check_results(fields)
+
+    def check_with_server(self, fields: Mapping[str, Any]) -> None:
+        """The part of `check` that asks for the server's groups, unless it knows them."""
         names = [it for it in (group_of(fields), fields.get("verifyOn")) if it is not None]
         if not names and not fields.get("private"):
             return

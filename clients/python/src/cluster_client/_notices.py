@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
 from ._codec._exceptions import printable
@@ -43,6 +43,16 @@ KINDS: Mapping[str, Explain] = {
     "sandbox": lambda kind: f"tried something that a browser cannot do. {ADVICE[kind]}" if kind in ADVICE else None,
     "setting": lambda text: f"ran without your {text}. Install the devices' version here, or use initializer=",
 }
+
+
+def explained(kinds: Mapping[str, Explain], notices: object, withheld: Mapping[str, str]) -> Iterator[str]:
+    """The sentences that `Notices.read` would report."""
+    for notice in notices if isinstance(notices, list) else ():
+        match notice:
+            case (int(), "global", str(text)) if text in withheld:
+                yield f"cannot travel: {withheld[text]}"
+            case (int(), str(kind), str(text)) if kind in kinds:
+                yield from filter(None, [kinds[kind](printable(text[:MAX_CHARACTERS]))])
 
 
 class Origin(NamedTuple):

@@ -10,15 +10,29 @@ import os
 import uuid
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Executor, ProcessPoolExecutor
+from dataclasses import replace
 from typing import Any
 
 from . import _restrictions
 from ._device._import_hooks import when_imported
-from ._dispatch._exact import PoolState
+from ._dispatch._exact import ExactTasks, Warned
+from ._dispatch._futures import Task
+from ._dispatch._native import LazyPool, run_natively
+from ._dispatch._request import Request
 from ._dispatch._script import stem_of
 from ._dispatch._seeds import Seeds
+from ._dispatch._unpickling import ResultIsPickle
+from ._errors import ClusterError, RanLocally
 from ._executor import ClusterExecutor
 from ._files._paths import roots_of
+from ._files._sharing import Sharing
+from ._forking import no_fork
+from ._hybrid import _hooks
+from ._hybrid._attempts import Packing
+from ._hybrid._host import HybridRun
+from ._hybrid._options import check_options
+from ._notices import Origin
+from ._pickling._program import packed_initializer
 from ._pool import Pool
 
 
@@ -26,16 +40,69 @@ class Replacement:
     """The options of one block, and the state that its pools share."""
 
     def __init__(self, options: dict[str, Any]) -> None:
+        if options.get("hybrid"):
+            check_options(options, is_replacing=True)
         # The program may change its directory before it opens a pool.
         paths = {name: [it.given for it in roots_of(options.get(name), name)] for name in ("share", "outputs")}
         self.options: dict[str, Any] = {"progress": False, **options, **paths}
         #: Serves joblib, and rejects wrong options before the program starts.
-        self.executor = ClusterExecutor(**self.options)
+        self.executor = (_HybridBlock if options.get("hybrid") else ClusterExecutor)(**self.options)
+        self.executor._pool_state.is_replaced = True
         self.restriction = _restrictions.Restriction.of(self.executor.url, self.executor._options.fields)
         self.process = os.getpid()
         #: The sessions of pools that have shut down. Many programs open a pool for each step.
         self.warm: list[str] = []
         self.has_pools = False
+
+    def new_session(self) -> str:
+        """Returns a session that belongs to the block's script, and shares no interpreter with another."""
+        return f"{stem_of(self.executor._options.fields['session'])}-{uuid.uuid4().hex[:12]}"
+
+    # The members of `_hybrid._hooks.Block`
+
+    @property
+    def run(self) -> HybridRun:
+        return self.executor._hybrid_run
+
+    @property
+    def max_attempts(self) -> int | None:
+        return self.executor._max_in_flight
+
+    @property
+    def local_workers(self) -> int | None:
+        return self.options.get("local_workers")
+
+    def packing(self, initializer: Any, initargs: Iterable[Any], *, sends_globals: bool) -> Packing:
+        self.has_pools, executor = True, self.executor
+        try:
+            fields: Any = executor._fields_with({})
+        except ClusterError as contradiction:
+            fields = contradiction
+
+        def prepare() -> Callable[[], ExactTasks]:
+            if isinstance(fields, ClusterError):
+                raise fields
+            with no_fork():
+                packed = None if initializer is None else packed_initializer(initializer, initargs)
+            # An initializer may configure libraries, which other pools must not inherit.
+            session = {"session": self.new_session()} if packed else {}
+            sending = executor._sending(replace(executor._options, fields=fields | session, initializer=packed))
+            sharing = Sharing(self.options["share"], self.options["outputs"], initargs)
+            frozen: Any = None if sends_globals else {}
+            state = replace(executor._pool_state, sharing=sharing, generation=next(_generations), frozen=frozen)
+            return functools.partial(ExactTasks, sending, state)
+
+        return Packing(self.run, prepare)
+
+
+class _HybridBlock(ClusterExecutor):
+    """Holds the connection and the options of a hybrid block. It gets no calls, so it needs no processes."""
+
+    def _start_hybrid(self, *_: object) -> None:
+        pass
+
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:  # noqa: ARG002
+        self._hybrid_run.close()
 
 
 _active: list[Replacement] = []
@@ -48,6 +115,7 @@ def replace_pools(**options: Any) -> Iterator[None]:
 
     This covers `multiprocessing.Pool`, `ProcessPoolExecutor` and joblib's process backends. `options` are those of
     `ClusterExecutor`. The size of a pool describes this machine, so only `max_workers` here limits the cluster.
+    With `hybrid=True`, the pools keep their processes and devices help them, also the pools of loky and pathos.
     """
     replacement = begin(options)
     with replacement.executor:
@@ -63,16 +131,29 @@ def begin(options: dict[str, Any]) -> Replacement:
     """Replaces the pools from now on."""
     if (outer := _active[-1] if _active else None) and outer.restriction and "url" not in options:
         options = {name: outer.options[name] for name in ("url", "key") if name in outer.options} | options
+    if outer and outer.executor._is_hybrid:
+        options = {name: outer.options[name] for name in ("hybrid", "compare") if name in outer.options} | options
     replacement = Replacement(options)
     if replacement.restriction:
         _restrictions.begin(replacement.restriction)
     _active.append(replacement)
-    _install()
+    if replacement.executor._is_hybrid:
+        _hooks.install(_current_hybrid)
+    else:
+        _install()
     return replacement
 
 
+def _current_hybrid() -> Replacement | None:
+    """The newest block, if it is hybrid. The pools of a forked child, such as a pool's worker, stay as they are."""
+    block = _active[-1] if _active else None
+    return block if block and block.executor._is_hybrid and block.process == os.getpid() else None
+
+
 def _current() -> Replacement | None:
-    """A forked child has none of its parent's threads and connections, so it gets its own state."""
+    """The newest block, unless it is hybrid. A forked child lacks its parent's threads, so it gets its own state."""
+    if _active and _active[-1].executor._is_hybrid:
+        return None
     if _active and _active[-1].process != os.getpid():
         Replacement.__init__(_active[-1], _active[-1].options)
         _active[-1].executor._seeds = Seeds(repr(multiprocessing.current_process()._identity).encode())
@@ -83,7 +164,7 @@ class _Executor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[misc, unu
     def __init__(
         self,
         max_workers: int | None = None,
-        mp_context: object = None,  # noqa: ARG002
+        mp_context: Any = None,
         initializer: Callable[..., object] | None = None,
         initargs: Iterable[Any] = (),
         *,
@@ -101,11 +182,14 @@ class _Executor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[misc, unu
         try:
             session = self._warm.pop()
         except IndexError:
-            session = f"{stem_of(block.executor._options.fields['session'])}-{uuid.uuid4().hex[:12]}"
+            session = block.new_session()
         super().__init__(**options | {"session": options.get("session", session)})
         block.has_pools, first = True, block.executor
         self._connection.finder, self._seeds = first._connection.finder, first._seeds
-        self._pool_state = PoolState(self._pool_state.sharing, first._pool_state.warned, next(_generations), frozen={})
+        sharing = self._pool_state.sharing
+        self._pool_state = replace(first._pool_state, sharing=sharing, generation=next(_generations), frozen={})
+        self._local = LazyPool(functools.partial(_LocalExecutor, max_workers, mp_context))
+        self._dispatcher.run_locally = functools.partial(_run_locally, self._local, self._pool_state.warned)
 
     def map(self, fn: Callable[..., Any], *iterables: Iterable[Any], **options: Any) -> Iterator[Any]:
         if "submit" in vars(self):  # tqdm wraps it to count the calls of the standard `map`.
@@ -116,6 +200,7 @@ class _Executor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[misc, unu
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         super().shutdown(wait, cancel_futures=cancel_futures)
         if wait:
+            self._local.shutdown(wait=True, cancel_futures=True)
             self._warm.append(self._options.fields["session"])
             self._warm = []
 
@@ -124,6 +209,18 @@ class _Executor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[misc, unu
         self.shutdown()
 
     kill_workers = terminate_workers
+
+
+class _LocalExecutor(ProcessPoolExecutor):
+    """A standard executor, which is not replaced because it is a subclass."""
+
+
+def _run_locally(pool: LazyPool, warned: Warned, task: Task, request: Request) -> None:
+    text = f"{task.name} runs on this machine instead of the cluster. {ResultIsPickle(task.name)}"
+    if text not in warned.texts:
+        warned.texts.add(text)
+        Origin.here().issue(RanLocally(text))
+    run_natively(pool, task, request)
 
 
 class _Pool(Pool):

@@ -43,6 +43,7 @@ def _of_parent_process() -> tuple[Restriction, ...]:
 
 _lock = threading.Lock()
 _open = _of_parent_process()
+_changes = 0
 
 
 def current() -> tuple[Restriction, ...]:
@@ -50,8 +51,15 @@ def current() -> tuple[Restriction, ...]:
     return _open
 
 
+def changes() -> int:
+    """The number of blocks so far that have added a restriction."""
+    return _changes
+
+
 def begin(restriction: Restriction) -> None:
+    global _changes
     with _lock:
+        _changes += restriction not in _open
         _replace_all((*_open, restriction))
 
 

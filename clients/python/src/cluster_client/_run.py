@@ -22,8 +22,12 @@ from ._pickling._loaded import remember
 from ._state._environment import from_flags
 
 _MANY, _NUMBER, _SWITCH = {"action": "append"}, {"type": int, "metavar": "N"}, {"action": "store_true"}
+_YES_OR_NO = {"action": argparse.BooleanOptionalAction}
 #: The options of `ClusterExecutor`, with their help and their arguments for `argparse`.
 _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
+    "hybrid": ("computes on this machine too, and runs here whatever devices cannot", _SWITCH),
+    "compare": ("with --hybrid, first compares devices with this machine (default: yes)", _YES_OR_NO),
+    "local_workers": ("with --hybrid, the size of a pool that the script gives none (default: all cores)", _NUMBER),
     "share": ("a file or directory that calls read", {**_MANY, "metavar": "PATH"}),
     "outputs": ("a directory that calls write to", {**_MANY, "metavar": "DIRECTORY"}),
     "env": ("an environment variable to send, or sys.argv", {**_MANY, "metavar": "NAME[=VALUE]"}),
@@ -44,12 +48,14 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "priority": ("the scheduling weight, 1 to 100", _NUMBER),
     "timeout_ms": ("the time limit of a call", _NUMBER),
     "seed": ("the seed of the devices' random numbers", {}),
-    "speculation": ("copies slow calls to idle devices", {"action": argparse.BooleanOptionalAction}),
+    "speculation": ("copies slow calls to idle devices", _YES_OR_NO),
     "progress": ("shows a bar for each map", _SWITCH),
     "url": ("the server (default: that of ClusterExecutor())", {}),
     "key": ("its API key (default: CLIENT_API_KEY, or that of `cluster login`)", {}),
 }
-_KEYWORD = re.compile(rf"""(?<![\w/'-])({"|".join(_OPTIONS)})=(\[[^\]]*\]|"[^"]*"|'[^']*'|…|(?![^\s.,:]))""")
+_KEYWORD = re.compile(
+    rf"""(?<![\w/'-])({"|".join(_OPTIONS)})=(\[[^\]]*\]|"[^"]*"|'[^']*'|True\b|False\b|…|(?![^\s.,:]))"""
+)
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -69,6 +75,8 @@ def _as_flags(advice: str) -> str:
     """Rewrites `env=["A", "B"]` as `--env A --env B`."""
 
     def flags(found: re.Match[str]) -> str:
+        if found[2] in ("True", "False"):
+            return _flag(found[1] if found[2] == "True" else f"no_{found[1]}")
         values = (it.strip("\"' ") for it in found[2].strip("[]").split(","))
         return " ".join(f"{_flag(found[1])} {it}".strip() for it in values)
 

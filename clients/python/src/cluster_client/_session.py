@@ -24,7 +24,7 @@ from ._dispatch._route import Route, TaskFactory
 from ._dispatch._seeds import Seeds
 from ._dispatch._sending import Files, Options, Sending
 from ._dispatch._task_limit import TaskLimit
-from ._errors import ClusterError
+from ._errors import CannotTravel, ClusterError
 from ._groups import merged
 from ._pickling._program import Packed, name_of
 from ._state._environment import Variables
@@ -44,6 +44,8 @@ class Session(Executor, ABC):
     _task_limit: TaskLimit | None = None
     #: Whether `shutdown` and the end of the program wait for the calls.
     _awaits_calls = True
+    #: Whether calls also run on this machine, so that nothing may wait for the server.
+    _is_hybrid = False
     # The default `chunksize` of `map`. None lets it grow with the number of calls.
     _chunksize: int | None = None
 
@@ -60,10 +62,10 @@ class Session(Executor, ABC):
         variables: Variables | None = None,
     ) -> None:
         fields = merged({"session": uuid.uuid4().hex}, _camel(fields))
-        self._connection = Connection(url, key, fields["session"], is_exact=self._is_exact)
+        self._connection = Connection(url, key, fields["session"], is_exact=self._is_exact, is_optional=self._is_hybrid)
         self._calls = self._connection.calls
         fields = _restrictions.inherited(self.url, fields)
-        self._connection.guard.check(fields)
+        self._check_restrictions(fields)
         self._dispatcher = Dispatcher(self._connection, max_in_flight, shows_output=self._is_exact)
         self._route: Route = self._dispatcher
         self._options = Options(packages, files, fields, initializer, variables or {})
@@ -141,8 +143,13 @@ class Session(Executor, ABC):
         if "redundancy" in fields:
             common = {name: value for name, value in common.items() if name not in _REDUNDANCY_FIELDS}
         combined = _restrictions.inherited(self.url, merged(common, _camel(fields)))
-        self._connection.guard.check(combined)
+        self._check_restrictions(combined)
         return combined
+
+    def _check_restrictions(self, fields: Mapping[str, Any]) -> None:
+        self._connection.guard.check_options(fields)
+        if not self._is_hybrid:
+            self._connection.guard.check_with_server(fields)
 
     @property
     def _submitting(self) -> Sending:
@@ -166,8 +173,14 @@ class Session(Executor, ABC):
         named: Mapping[str, Any],
         submitted: Submitted,
     ) -> Task:
-        call = packer.call(arguments, named)
-        definitions = packer.definitions()
+        try:
+            call = packer.call(arguments, named)
+            definitions = packer.definitions()
+        except CannotTravel as error:
+            if (local := tasks.unsendable(arguments, named, error, submitted)) is None:
+                raise
+            self._route.submit([local])
+            return local
         tasks.check(definitions)
         streams = self._seeds.streams(self._options.fields)
         task = tasks.task(

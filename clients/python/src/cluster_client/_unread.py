@@ -58,20 +58,23 @@ class Failures:
     def add(self, error: BaseException | None) -> None:
         if error is None or isinstance(error, CancelledError):
             return
-        notes = [it for it in vars(error).get("__notes__", ()) if isinstance(it, str)]
-        differs = bool(notes) or isinstance(error, ClusterError)
+        differs = bool(_notes(error)) or isinstance(error, ClusterError)
         with _lock:
             if not self._is_read:
                 if not self.count or differs > self.differs:
-                    self.text, self.differs = "\n".join((_summary(error), *notes))[:_MAX_CHARACTERS], differs
+                    self.text, self.differs = summary_of(error), differs
                 self.count += 1
                 _unread[self] = None
 
 
-def _summary(error: BaseException) -> str:
-    """Describes an exception without running its `__str__` on a device's data."""
+def _notes(error: BaseException) -> list[str]:
+    return [note for note in vars(error).get("__notes__", ()) if isinstance(note, str)]
+
+
+def summary_of(error: BaseException) -> str:
+    """Describes an exception with its notes, without running its `__str__` on a device's data."""
     texts = (it for it in vars(BaseException)["args"].__get__(error) if type(it) is str)
-    return ": ".join((type(error).__name__, *texts))
+    return "\n".join((": ".join((type(error).__name__, *texts)), *_notes(error)))[:_MAX_CHARACTERS]
 
 
 def _settle(future: Future[Any]) -> None:

@@ -29,15 +29,14 @@ from joblib.parallel import (
     get_active_backend,
 )
 
-from ._device._batches import run_batch
 from ._dispatch._futures import Task
+from ._dispatch._joblib import check_scikit_learn, joblib_batch
 from ._dispatch._seeds import seed_of
-from ._errors import CannotTravel
+from ._errors import CannotTravel, ClusterError, RanLocally
 from ._executor import CAN_RUN_LOCALLY, ClusterExecutor
 from ._groups import restrictions_of
-from ._packages._messages import INSTALL_CAVEAT, INSTALL_COMMAND
 from ._packages._missing import missing_module_note
-from ._pickling._program import name_of
+from ._pickling._program import Packed, name_of
 from ._restrictions import current as current_restrictions
 from ._transport._settings import account
 
@@ -46,14 +45,9 @@ __all__ = ["ClusterBackend", "RanLocally"]
 if re.match(r"0\.|1\.[012]\.", _joblib_version):  # Older versions expect another kind of future from a backend.
     raise ImportError(f"This backend needs joblib 1.3 or later, not {_joblib_version}: run pip install -U joblib")
 
-#: The packages whose warning filters scikit-learn may pass on. Other filters would need their packages on devices.
-_FILTERED = ("builtins", "numpy", "scipy", "sklearn")
 #: The options of `ClusterExecutor` that joblib's own arguments can carry.
 _RESTRICTIONS = ("group", "verify_on", "private", "results", "result_types", "purpose")
-
-
-class RanLocally(UserWarning):
-    """Tasks ran on this machine, because they or their results cannot travel, or devices lack their packages."""
+_HYBRID_OPTIONS = ("hybrid", "local_workers", "compare")
 
 
 @functools.cache
@@ -66,7 +60,11 @@ def _shared_executor(**options: Any) -> ClusterExecutor:
 
     A forked child has none of its parent's threads, so it needs its own.
     """
-    return _cached_executor((account(None, None), os.getpid(), current_restrictions()), **options)
+    try:
+        server = account(None, None)
+    except ClusterError:  # The executor raises this too, unless it can do without a server.
+        server = None
+    return _cached_executor((server, os.getpid(), current_restrictions()), **options)
 
 
 class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
@@ -80,7 +78,8 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
     def __init__(self, executor: ClusterExecutor | None = None, **options: Any) -> None:
         super().__init__(nesting_level=options.get("nesting_level"))  # joblib 1.3 rejects options that it lacks.
         self._options, self._is_given = options, executor is not None
-        self._executor = executor or _shared_executor()
+        hybrid = {name: options[name] for name in _HYBRID_OPTIONS if name in options}
+        self._executor = executor or _shared_executor(**hybrid)
         # Naming the backend again inside a `parallel_config` does not lift that block's restrictions.
         outer = {} if executor else getattr(get_active_backend()[0], "_restrictions", {})
         inherited = restrictions_of(executor._options.fields) if executor else outer | {"results": None}
@@ -134,12 +133,11 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         if self._local:
             self._follow(self._local.submit(func), outcome, None)
             return outcome
-        calls = [(_portable(function), arguments, named) for function, arguments, named in func.items]
-        batch = functools.partial(run_batch, (self.nesting_level or 0) + 1)
-        batch.__qualname__ = name_of(calls[0][0]).removesuffix("()")  # type: ignore[attr-defined]
+        batch, calls = joblib_batch(func.items, (self.nesting_level or 0) + 1)
         token = CAN_RUN_LOCALLY.set(True)
         try:
-            self._check_scikit_learn(batch, calls)
+            if not self._executor._is_hybrid:
+                check_scikit_learn(self._executor._submitting, functools.partial(self._definitions, batch, calls))
             future = self._executor.submit(batch, calls)
         # Raised in a callback of joblib, the error would be lost, and `Parallel` would hang.
         except Exception as error:
@@ -173,19 +171,10 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
             self._executor.shutdown(wait=False)
         self.reset_batch_stats()
 
-    def _check_scikit_learn(self, batch: Callable[..., Any], calls: object) -> None:
-        """Rejects scikit-learn tasks if devices have another minor version, whose internals and pickles differ."""
-        versions = self._executor._connection.finder.versions(self._executor._options.packages, "scikit-learn")
-        if not versions or versions[0].split(".")[:2] == versions[1].split(".")[:2]:
-            return
+    def _definitions(self, batch: Callable[..., Any], calls: object) -> Packed:
         packer = self._executor._tasks(self._executor._submitting).packer(batch)
         packer.call((calls,), {})
-        if "sklearn" in packer.definitions().needs.modules:
-            raise CannotTravel(
-                f"scikit-learn is {versions[0]} on this machine and {versions[1]} on devices, whose tasks differ. "
-                f"To use the cluster: {INSTALL_COMMAND} scikit-learn, or pip install scikit-learn=={versions[1]}"
-                + INSTALL_CAVEAT
-            )
+        return packer.definitions()
 
     def _follow(self, future: Future[Any], outcome: Future[Any], batch: Any) -> None:
         self._futures.add(future)
@@ -198,7 +187,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
                 result = future.result()
             except Exception as error:
                 reason = error if isinstance(error, CannotTravel) else missing_module_note(error)
-                if batch is None or reason is None:
+                if batch is None or reason is None or self._executor._is_hybrid:
                     raise
                 self._follow(self._fall_back(batch, str(reason)), outcome, None)
                 return
@@ -241,24 +230,15 @@ class _DefaultBackend(ClusterBackend):
 
 
 def _restrictions(options: dict[str, Any]) -> dict[str, Any]:
-    """Extracts the group options. Misspelt ones are errors, since ignoring one would send tasks to every device."""
-    for name in options.keys() - set(_RESTRICTIONS):
-        meant = difflib.get_close_matches(name.lower(), _RESTRICTIONS, cutoff=0.75)
+    """Extracts the executor's options. Misspelt ones are errors, since ignoring a group would reach every device."""
+    known = _RESTRICTIONS + _HYBRID_OPTIONS
+    for name in options.keys() - set(known):
+        meant = difflib.get_close_matches(name.lower(), known, cutoff=0.75)
         if meant or name == "requires" or "group" in name.lower():
             raise TypeError(f"The backend 'cluster' has no option {name}: did you mean {(meant or ['group'])[0]}?")
     if isinstance(options.get("result_types"), list | set):  # The options are the key of a cache.
         options = options | {"result_types": tuple(options["result_types"])}
-    return {name: options[name] for name in _RESTRICTIONS if options.get(name) is not None}
-
-
-def _portable(function: Any) -> Any:
-    """Drops the warning filters of other packages, which scikit-learn attaches to each task, and devices may lack."""
-    filters = getattr(function, "warning_filters", None)
-    if not isinstance(filters, list):
-        return function
-    function = copy.copy(function)
-    function.warning_filters = [it for it in filters if it[2].__module__.partition(".")[0] in _FILTERED]
-    return function
+    return {name: options[name] for name in known if options.get(name) is not None}
 
 
 register_parallel_backend("cluster", ClusterBackend)

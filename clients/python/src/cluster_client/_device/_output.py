@@ -12,7 +12,7 @@ from ._files import files
 from ._filters import is_overflow
 from ._sandbox import ADVICE
 
-_MAX_OUTPUT_BYTES = 1 << 20
+MAX_OUTPUT_BYTES = 1 << 20
 _MAX_WARNINGS = 100
 
 # A warning: the instance, its text, file and line, and the module name that filters match.
@@ -73,9 +73,9 @@ class Output(Concern):
 
     def record(self, number: int, content: bytes) -> None:
         """Adds bytes of standard output (1) or error (2)."""
-        if self._size > _MAX_OUTPUT_BYTES:
+        if self._size > MAX_OUTPUT_BYTES:
             return
-        remaining = _MAX_OUTPUT_BYTES - self._size
+        remaining = MAX_OUTPUT_BYTES - self._size
         self._size += len(content)
         if len(content) > remaining:
             content = content[:remaining] + b"\n[output beyond 1 MiB is omitted]\n"

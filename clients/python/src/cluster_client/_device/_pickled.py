@@ -26,7 +26,12 @@ def packed(value: object, classes: Sequence[type], references: Sequence[object])
     try:
         return "closed", dumps(value)
     except Unsupported:
-        file = io.BytesIO()
+        return pickled(value, classes, references)
+
+
+def pickled(value: object, classes: Sequence[type], references: Sequence[object]) -> tuple[str, bytes]:
+    """Like `packed`, but never in the closed format."""
+    file = io.BytesIO()
     try:
         _Pickler(file, [*classes, *references]).dump(value)
     except MemoryError:

@@ -67,6 +67,14 @@ _BEGIN_CALL, _END_CALL = _hooks("begin_call"), _hooks("end_call")[::-1]
 _scopes: dict[str, tuple[Scope, int]] = {}
 _initialized: dict[str, tuple[Scope, list[Notice]]] = {}
 _tasks_started = 0
+_is_native = False
+
+
+def run_natively() -> None:
+    """Leaves out the concerns that stand in for the caller's machine, for a process that runs on it."""
+    global _CONCERNS, _BEGIN_CALL, _END_CALL, _is_native
+    _CONCERNS, _is_native = (_output, logs, MissingGlobals(), Settings()), True
+    _BEGIN_CALL, _END_CALL = _hooks("begin_call"), _hooks("end_call")[::-1]
 
 
 def run(packages: dict[str, Any], item: list[Any], args: dict[str, Any], job: Any = None) -> Any:
@@ -86,7 +94,7 @@ def run(packages: dict[str, Any], item: list[Any], args: dict[str, Any], job: An
     entries = filter(None, (args.get("initializer"), entry))
     exact.attached = attached
     exact.pickles = functools.cache(lambda: [*map(_payload, entries), *(it[0] for it in (callee, *calls))])
-    return _run_exact(exact, entry, callee, calls, job)
+    return run_exact(exact, entry, callee, calls, job)
 
 
 def _until_slow(calls: Sequence[Any], args: Mapping[str, Any]) -> Iterator[tuple[int, Any]]:
@@ -107,6 +115,8 @@ def _running(job: Any, classes: Sequence[type]) -> contextlib.AbstractContextMan
 
 def _payload(entry: Sequence[Any]) -> bytes:
     key, text = entry
+    if isinstance(text, bytes):
+        return text
     if text is not None:
         return binascii.a2b_base64(text)
     with open(f"{_DIRECTORY}/{key}", "rb") as file:  # noqa: PTH123
@@ -157,7 +167,7 @@ class _Call:
         self._notices += _notices.taken()
 
 
-def _run_exact(item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[Any], job: Any) -> bytes:
+def run_exact(item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[Any], job: Any) -> bytes:
     """Runs an item of a `ClusterExecutor`. The result encodes `(values, {position: (stage, error, traceback)}, output,
     warnings, sections)`.
     """
@@ -219,7 +229,8 @@ def _run_calls(
                 with _running(job, classes):
                     value = _unpickled(callee)(*arguments, **named)
             stage = "result"
-            value = _pickled.packed(value, classes, references) if item.args.get("pickles") else value
+            if item.args.get("pickles"):
+                value = (_pickled.pickled if _is_native else _pickled.packed)(value, classes, references)
             values[position] = encoder.attempt(value)
         except MemoryError:
             raise  # Another device may have more memory.

@@ -155,6 +155,8 @@ class Batch:
             **{name: it for name, it in options.fields.items() if name not in ("results", "resultTypes")},
             **({"session": self._session} if self._session else {}),
         }
+        if sending.needs_other_machine:
+            job["requires"] = {**(options.fields.get("requires") or {}), "otherMachine": True}
         text = f'{json.dumps(job, separators=(",", ":"))[:-1]},"items":[{",".join(self._items)}]}}'
         return text, [code, *wheels, *files.values(), *self.item_blobs.values()]
 

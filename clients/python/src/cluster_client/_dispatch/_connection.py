@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from .._errors import ClusterError
 from .._groups import Guard
 from .._notices import Origin
 from .._packages._finder import Finder
@@ -9,18 +10,29 @@ from .._secrets import Secrets
 from .._storage import Uploads
 from .._transport._calls import Calls
 from .._transport._http import Http
-from .._transport._settings import account, connection_check
+from .._transport._settings import DEFAULT_URL, Account, account, connection_check
 from ._script import script_of
 
 
 class Connection:
     """Creating one sends no request."""
 
-    def __init__(self, url: str | None, key: str | None, session: object, *, is_exact: bool) -> None:
-        """`is_exact` is true for a `ClusterExecutor`, and false for a `Cluster`."""
-        self.account = account(url, key)
+    def __init__(
+        self, url: str | None, key: str | None, session: object, *, is_exact: bool, is_optional: bool = False
+    ) -> None:
+        """`is_exact` is true for a `ClusterExecutor`. With `is_optional`, the client can do without the server."""
+        #: The reason why an optional connection has no server at all.
+        self.problem: ClusterError | None = None
+        try:
+            self.account = account(url, key)
+        except ClusterError as error:
+            if not is_optional:
+                raise
+            self.account, self.problem = Account(DEFAULT_URL, ""), error
         self.calls = Calls(Http(self.account.url, self.account.key, connection_check(self.account, key)))
+        self.calls.reports_outages = not is_optional
         self.guard = Guard(self.calls, may_unpickle=is_exact)
         self.finder = Finder(self.calls, sends_installed=is_exact)
         self.uploads = Uploads(self.calls, Secrets(self.account.key, Origin.here().issue))
         self.script = script_of(self.calls, self.account.key, session)
+        self.script.is_optional = self.is_optional = is_optional

@@ -10,7 +10,7 @@ import logging
 import sys
 import threading
 from collections import Counter, deque
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from concurrent.futures import CancelledError, Future
 from functools import partial
 from typing import Any
@@ -27,8 +27,10 @@ from ._batch import Batch
 from ._connection import Connection
 from ._futures import Task
 from ._releases import CLEANUP_SECONDS, Releases
+from ._request import Request
 from ._sending import Sending
 from ._streams import Follower, Streams
+from ._unpickling import ResultIsPickle
 from ._waiting import wait_for
 from ._watcher import Watcher
 
@@ -64,8 +66,13 @@ class Dispatcher:
         self._watcher = Watcher(calls, self._lock, self._jobs, shows_output=shows_output)
         self._notes: set[str] = set()
         self.script = script
-        script.open(self)
-        _exit.register(self)
+        #: Runs a task on this machine, because the program would unpickle its result.
+        self.run_locally: Callable[[Task, Request], None] | None = None
+        # In a hybrid run, the tasks are mere attempts. Nothing waits for them, and nothing of them is shown early.
+        self._is_watched = not connection.is_optional
+        if self._is_watched:
+            script.open(self)
+            _exit.register(self)
 
     # Methods that the caller's threads use
 
@@ -76,13 +83,15 @@ class Dispatcher:
         for task in tasks:
             task.script, task.explain_timeout = self.script, self.explain_timeout
             self.script.submitted(task.name, task.calls, is_private=task.sending.is_private)
-        self._enqueue(tasks)
+        self.enqueue(tasks)
 
     def resubmit(self, chunk: Task, error: BaseException, singles: Iterable[Task]) -> None:
         self.script.retract(chunk.name, chunk.calls, error)
         self.submit(singles)
 
-    def _enqueue(self, tasks: Iterable[Task]) -> None:
+    def enqueue(self, tasks: Iterable[Task]) -> None:
+        """Sends tasks without counting them as calls of the script."""
+        local: list[Task] = []
         with self._lock:
             for task in tasks:
                 if task.done():
@@ -92,8 +101,10 @@ class Dispatcher:
                 self._open[task] = None
                 if task.sending.is_awaited:
                     self._awaited.add(task)
-                self._queue.append(task)
+                (local if task.request and task.request.is_local else self._queue).append(task)
             self._wake()
+        for task in local:
+            self._run_locally(task, None)
 
     def wait_until_accepted(self, task: Task) -> None:
         """Waits until the server has accepted the task's job, or raises the error with which it was rejected."""
@@ -335,7 +346,8 @@ class Dispatcher:
             if not job.open:
                 self._retire(job)
             self._sent()
-            self._watcher.start()
+            if self._is_watched:
+                self._watcher.start()
         self.show_note(line.get("note"))
 
     def _result(self, job: AcceptedJob, line: Line) -> None:
@@ -373,10 +385,30 @@ class Dispatcher:
                 return
         except RunAgain as again:
             self._run_again(task, again, line["shown"])
+        except ResultIsPickle as error:
+            self._run_locally(task, error)
         except Exception as error:
             task.fail(BaseException.with_traceback(error, None))  # A device can shadow the method with an attribute.
         else:
             task.complete(value)
+
+    def _run_locally(self, task: Task, error: ResultIsPickle | None) -> None:
+        request = task.request
+        if request is None or self.run_locally is None:
+            task.fail(error or ResultIsPickle(task.name))
+            return
+        self._detach(task)
+        try:
+            self.run_locally(task, request)
+        except Exception as failure:
+            task.fail(failure)
+
+    def _detach(self, task: Task) -> None:
+        """Takes a task out of its job, while its future stays running."""
+        with self._lock:
+            if job := self._open.get(task):
+                self._open[task] = None
+                self._leave(job, task)
 
     def _split(self, chunk: Task, outcomes: list[Outcome], singles: dict[int, Task]) -> None:
         """Submits the postponed calls of a chunk one by one. The chunk's future stays running until all are done."""
@@ -390,15 +422,12 @@ class Dispatcher:
                     return
             chunk.complete(outcomes)
 
-        with self._lock:
-            if job := self._open.get(chunk):
-                self._open[chunk] = None
-                self._leave(job, chunk)
+        self._detach(chunk)
         for position, single in list(singles.items()):
             single.add_done_callback(partial(fill, position))
             if self._is_cancelling:
                 single.cancel()
-        self._enqueue(list(singles.values()))
+        self.enqueue(list(singles.values()))
         chunk.add_done_callback(lambda _: self.abandon(singles.values()))
 
     def _run_again(self, task: Task, again: RunAgain, shown: Counter[tuple[int, str]] | None) -> None:

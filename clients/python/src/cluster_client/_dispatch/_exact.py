@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -10,6 +10,7 @@ from .._adapters import UNPICKLING
 from .._codec import _registry
 from .._errors import CannotTravel, ClusterError
 from .._files._sharing import ItemFiles, Sharing, Submission
+from .._forking import no_fork
 from .._groups import group_of
 from .._notices import KINDS, Notices, Origin
 from .._packages._missing import Requests, import_kinds
@@ -22,10 +23,11 @@ from ._futures import Submitted, Task
 from ._globals import lookups_of
 from ._outcomes import SentCode
 from ._packing import ExactPacker, Packer
-from ._reading import ExactReader, Reporting
+from ._reading import ExactReader, Reporting, TentativeReader
 from ._request import Request
 from ._seeds import RandomStream
 from ._sending import Sending
+from ._unpickling import ResultIsPickle, pickles_results
 
 _MAX_FROZEN = 16
 _CHECKED_LIMIT = (
@@ -65,6 +67,11 @@ class PoolState:
     #: For a pool that packs code only once, as a process pool does not see later changes of globals either: the packed
     #: code by the ids of its definitions, which the entry keeps alive.
     frozen: dict[tuple[int, ...], tuple[list[object], Packed]] | None = None
+    #: Whether the pool was replaced, so that its user may be a library that unpickles the results.
+    is_replaced: bool = False
+    is_hybrid: bool = False
+    #: Whether a comparison with this machine makes guesses about the caller's statements unnecessary.
+    is_compared: bool = False
 
 
 class ExactTasks:
@@ -72,15 +79,19 @@ class ExactTasks:
 
     def __init__(self, sending: Sending, pool: PoolState, *, is_strict: bool = False) -> None:
         """With `is_strict`, a result that would lack methods here is refused, because the call can run locally."""
-        self.sending, self._pool, self._is_strict = sending, pool, is_strict
+        self.sending, self._pool, self._is_strict = sending, pool, is_strict or pool.is_hybrid
         self._options = options = sending.options
         self._state, self._origin = Snapshot(options.variables, pool.generation), Origin.here()
         has_data, has_group = bool(options.files), group_of(options.fields) is not None
         self._files = Submission(pool.sharing, sending.uploads, pool.warned.notices, has_data, has_group)
+        self._refuses_pickles = pool.is_replaced and not options.unpickles
+        #: Whether the function has turned out to pickle its results, so that devices must not get it.
+        self._is_local = False
         #: The tasks of a batch share their definitions, and all that follows from those.
         self._latest: tuple[Packed, SentCode, Reporting] | None = None
 
     def packer(self, function: Callable[..., Any]) -> Packer:
+        self._is_local = self._refuses_pickles and pickles_results([function])
         return ExactPacker(function, self.sending.uploads, self._pack, has_share=bool(self._pool.sharing.roots))
 
     def _pack(self, definitions: Sequence[object]) -> Packed:
@@ -94,11 +105,21 @@ class ExactTasks:
         return known[1]
 
     def _pack_now(self, definitions: Sequence[object]) -> Packed:
-        whole = packed_all(definitions)
-        absent = self.sending.finder.absent(self._options.packages, whole.needs)
-        return packed_all(definitions, absent=absent) if absent else whole
+        with no_fork():
+            whole = packed_all(definitions)
+        if self._stays_local(whole) or not (absent := self.sending.finder.absent(self._options.packages, whole.needs)):
+            return whole
+        with no_fork():
+            return packed_all(definitions, absent=absent)
+
+    def _stays_local(self, definitions: Packed) -> bool:
+        if self._refuses_pickles and not self._is_local:
+            self._is_local = bool(UNPICKLING & definitions.needs.imports) or pickles_results(definitions.references)
+        return self._is_local
 
     def check(self, definitions: Packed) -> None:
+        if self._stays_local(definitions):
+            return
         for module in () if self._options.unpickles else UNPICKLING & definitions.needs.imports:
             raise CannotTravel(
                 f"{module} unpickles what its pool returns, which would let a device run code on this machine. "
@@ -119,7 +140,7 @@ class ExactTasks:
         submitted: Submitted | None = None,
         single: Callable[[int], Task] | None = None,
     ) -> Task:
-        if self._latest is None or self._latest[0] is not definitions:
+        if not self._is_local and (self._latest is None or self._latest[0] is not definitions):
             self._warn_of_differences(definitions)
         reader, files = self._reader(name, definitions, parts)
         try:
@@ -131,6 +152,26 @@ class ExactTasks:
             task.add_done_callback(files.release)
         return task
 
+    def attempt(self, name: str, definitions: Packed, parts: Sequence[Part]) -> Task:
+        """Like `task`, for a hybrid run. Its result is a `TentativeResult`. Raises if devices lack a setting."""
+        if self._is_local:
+            raise ResultIsPickle(name)
+        for problem in self._unsent_settings(definitions):
+            raise CannotTravel(problem)
+        self._warn_of_differences(definitions)
+        reader, files = self._reader(name, definitions, parts)
+        request = self._request(name, definitions, parts, files)._replace(sending=self.sending.unsplit)
+        return Task(request, TentativeReader(reader), Submitted())
+
+    def unsendable(
+        self,
+        arguments: tuple[Any, ...],  # noqa: ARG002
+        named: Mapping[str, Any],  # noqa: ARG002
+        error: CannotTravel,  # noqa: ARG002
+        submitted: Submitted | None,  # noqa: ARG002
+    ) -> Task | None:
+        return None
+
     def _request(
         self,
         name: str,
@@ -140,8 +181,22 @@ class ExactTasks:
         stream: RandomStream | None = None,
     ) -> Request:
         attachment, limit = files.attachment(), self.sending.task_limit
-        session, may_run_again = limit.next_session() if limit else None, bool(limit or self._pool.sharing.roots)
-        return Request(self.sending, name, definitions, parts, self._state, session, attachment, may_run_again, stream)
+        session, may_run_again = (
+            limit.next_session() if limit else None,
+            bool(limit or self._pool.sharing.roots or self._refuses_pickles),
+        )
+        return Request(
+            self.sending,
+            name,
+            definitions,
+            parts,
+            self._state,
+            session,
+            attachment,
+            may_run_again,
+            self._is_local,
+            stream,
+        )
 
     def _reader(self, name: str, definitions: Packed, parts: Sequence[Part]) -> tuple[ExactReader, ItemFiles]:
         if self._latest is None or self._latest[0] is not definitions:
@@ -157,10 +212,12 @@ class ExactTasks:
     def _sent_code(self, name: str, definitions: Packed) -> SentCode:
         codes = [code for code in (definitions, self._options.initializer) if code]
         references = [reference for code in codes for reference in code.references]
-        policy = _registry.Policy(self._options.result_types, _packages_of(codes), self._is_strict, references)
+        # A hybrid run refuses every stand-in, because the same call would return the real object here.
+        packages = frozenset() if self._pool.is_hybrid else _packages_of(codes)
+        policy = _registry.Policy(self._options.result_types, packages, self._is_strict, references)
         source_paths = {file: path for code in reversed(codes) for file, path in code.source_paths.items()}
         classes = [kind for code in codes for kind in code.classes]
-        return SentCode(name, source_paths, classes, policy, self._options.unpickles)
+        return SentCode(name, source_paths, classes, policy, self._options.unpickles, self._refuses_pickles)
 
     def _reporting(self, name: str, definitions: Packed) -> Reporting:
         initializer, environment, warned = self._options.initializer, self._state.environment, self._pool.warned
@@ -183,7 +240,7 @@ class ExactTasks:
             warned.warn_once(_CHECKED_LOGS)
         if self.sending.task_limit and not self._options.is_captured:
             warned.warn_once(_CHECKED_LIMIT)
-        if text := warned.statements.warning(definitions, self._options.initializer):
+        if not self._pool.is_compared and (text := warned.statements.warning(definitions, self._options.initializer)):
             warned.warn_once(text)
 
     def _unsent_settings(self, definitions: Packed) -> list[str]:

@@ -8,6 +8,7 @@ import os
 import sys
 import threading
 import weakref
+from collections.abc import Callable
 from typing import Protocol
 
 from . import _script
@@ -26,6 +27,13 @@ _is_exiting = threading.Event()
 def register(client: _Client) -> None:
     """Makes the exit handlers cover a dispatcher, for as long as it lives."""
     _clients.add(client)
+
+
+def run_first(hook: Callable[[], None]) -> None:
+    """Waits for the calls and then runs `hook`, before the exit hooks that process pools have added so far."""
+    for function in (hook, _wait):
+        with contextlib.suppress(RuntimeError):  # The interpreter is exiting already.
+            threading._register_atexit(function)  # type: ignore[attr-defined]
 
 
 def check_running() -> None:

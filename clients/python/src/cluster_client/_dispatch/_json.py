@@ -41,6 +41,9 @@ class JsonTasks:
         reader = _JsonReader(len(parts) - 1, definitions.source_paths, name, self._warned)
         return Task(Request(self.sending, name, definitions, parts, stream=stream), reader, submitted, single)
 
+    def unsendable(self, *_: object, **__: object) -> None:
+        return None
+
     def shared_bytes(self, call: Part) -> int:  # noqa: ARG002
         return 0
 

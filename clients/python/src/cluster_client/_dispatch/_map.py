@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple
 
-from .._errors import CannotTravel, ClusterError, JobFailed, OutOfTime, Refused, Unreachable
+from .._errors import CannotTravel, ClusterError, JobFailed, OutOfTime, Refused, Unreachable, mention_hybrid
 from .._pickling._program import Packed
 from .._task import Outcome, Part
 from .._transport._http import TOO_LATE
@@ -36,6 +36,9 @@ _USUAL_ITEMS = 1_000
 _HEAD_FACTOR, _MIN_SHARES = 4, 64
 #: Errors that concern a whole job, so that repeating single calls would not help.
 _JOB_ERRORS = (JobFailed, Refused, Unreachable, futures.CancelledError)
+
+#: The place of a call that cannot be packed: its error, or a task that runs it on this machine.
+_Unsent = CannotTravel | Task
 
 
 @dataclass(frozen=True)
@@ -172,9 +175,9 @@ class Mapped:
         self._route.submit(it.task for it in chunks if isinstance(it.task, Task))
         return len(chunks)
 
-    def _gathered(self, size: int, step: int) -> list[tuple[tuple[Any, ...], Part | CannotTravel]]:
+    def _gathered(self, size: int, step: int) -> list[tuple[tuple[Any, ...], Part | _Unsent]]:
         """Packs up to `size` calls. If the input is slow, it stops early at a multiple of `step`."""
-        calls: list[tuple[tuple[Any, ...], Part | CannotTravel]] = []
+        calls: list[tuple[tuple[Any, ...], Part | _Unsent]] = []
         remaining, seconds_left = _MAX_BYTES, _GATHER_SECONDS
         counted: set[str] = set()
         while self._arguments and len(calls) < size and remaining > 0 and (seconds_left > 0 or len(calls) % step):
@@ -187,7 +190,7 @@ class Mapped:
             try:
                 part = self._packer.call(arguments, {})
             except CannotTravel as error:
-                calls.append((arguments, self._numbered(error, self._packed)))
+                calls.append((arguments, self._unsent(arguments, error, self._packed)))
             else:
                 calls.append((arguments, part))
                 remaining -= len(part.text)
@@ -200,10 +203,13 @@ class Mapped:
             self._packed += 1
         return calls
 
-    def _numbered(self, error: CannotTravel, number: int) -> CannotTravel:
+    def _unsent(self, arguments: tuple[Any, ...], error: CannotTravel, number: int) -> _Unsent:
+        if task := self._tasks.unsendable(arguments, {}, error, None):
+            return task
         numbered = CannotTravel(f"{error}. This is in call {number}, counted from 0")
         if not self._fails_alone:
             raise numbered from None
+        mention_hybrid(numbered)
         return numbered
 
     def _alone(self, arguments: tuple[Any, ...], number: int) -> _Chunk:
@@ -211,20 +217,20 @@ class Mapped:
             packer = self._tasks.packer(self._plan.function)
             return self._chunked(packer, [packer.call(arguments, {})], 1)[0]
         except CannotTravel as error:
-            return _Chunk(self._numbered(error, number), 1)
+            return _Chunk(self._unsent(arguments, error, number), 1)
 
-    def _chunked(self, packer: Packer, calls: Sequence[Part | CannotTravel], length: int) -> list[_Chunk]:
+    def _chunked(self, packer: Packer, calls: Sequence[Part | _Unsent], length: int) -> list[_Chunk]:
         definitions = packer.definitions()
         self._tasks.check(definitions)
         if definitions.needs.uses_job:  # Progress and checkpoints belong to a shard.
             length = 1
-        groups: list[list[Part] | CannotTravel] = []
+        groups: list[list[Part] | _Unsent] = []
         group: list[Part] = []
         size = 0
         shares = max(self._plan.parallelism(), _MIN_SHARES) if self._sending.may_split and length > 1 else 0
         longest = min(_HEAD_FACTOR * length, _MAX_CALLS // _USUAL_ITEMS)
         for position, call in enumerate(calls):
-            if isinstance(call, CannotTravel):
+            if not isinstance(call, Part):
                 groups.append(call)
                 group = []
                 continue
@@ -238,7 +244,7 @@ class Mapped:
                     length = min(longest, -(-(len(calls) - position) // shares)) if position >= shares else 1
             group.append(call)
             size += weight
-        return [_Chunk(it, 1) if isinstance(it, CannotTravel) else self._chunk(definitions, it) for it in groups]
+        return [self._chunk(definitions, it) if isinstance(it, list) else _Chunk(it, 1) for it in groups]
 
     def _chunk(self, definitions: Packed, parts: Sequence[Part]) -> _Chunk:
         calls = len(parts) - 1

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import errno
 import warnings
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures.process import BrokenProcessPool
 from typing import Any, NamedTuple
 
@@ -14,6 +14,7 @@ from .._codec._registry import Policy
 from .._codec._stand_ins import class_of, stand_in
 from .._device import _filters
 from .._errors import CannotTravel, ClusterError, advice, raised, reported, with_traceback
+from .._forking import no_fork
 from .._task import MISSING_FILE, Outcome, Postponed
 from .._transport._results import Line
 from .._values import warn_once
@@ -67,6 +68,8 @@ class SentCode(NamedTuple):
     policy: Policy = Policy()
     #: Whether the values are pickles. This must come from the options of the submission, never from a response.
     unpickles: bool = False
+    #: Whether a pickle among the values is refused, because an unknown library may unpickle it.
+    refuses_pickles: bool = False
 
 
 class Message(NamedTuple):
@@ -82,7 +85,9 @@ class Message(NamedTuple):
 def decoded(line: Line, count: int, code: SentCode, checks: Mapping[str, Callable[[object], None]] = {}) -> Message:
     """Like `json_outcomes`, for a `ClusterExecutor`. `checks` get their sections first, and may raise `RunAgain`."""
     message = _value_of(line)
-    match _decoder.loads(message, code.classes, code.policy) if isinstance(message, bytes) else None:
+    with no_fork():  # Decoding imports the libraries of the values.
+        fields = _decoder.loads(message, code.classes, code.policy) if isinstance(message, bytes) else None
+    match fields:
         case (list(values), dict(failures), list(output), list(warned), *rest) if len(values) == count:
             outcomes: list[Outcome] = [(it, None) for it in values]
         case _:
@@ -99,6 +104,14 @@ def decoded(line: Line, count: int, code: SentCode, checks: Mapping[str, Callabl
             raise _malformed()
         outcomes[position] = None, _failure(failure, code.source_paths, code.name)
     return Message(outcomes, [*filter(_is_piece, output)], warned[:_MAX_WARNINGS], sections)
+
+
+def warning_texts(warned: Sequence[object]) -> Iterator[str]:
+    """The texts of a message's warnings."""
+    for warning in warned:
+        match warning:
+            case (Exception(), str(text), *_):
+                yield printable(text)
 
 
 def issue_warnings(warned: Sequence[object], source_paths: Mapping[str, str], shown: dict[Any, Any]) -> None:

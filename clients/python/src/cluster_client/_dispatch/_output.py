@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping
 
 from .._codec._exceptions import printable
 from .._errors import ClusterError
+from .._forking import no_fork
 from .._transport._calls import Calls
 from ._futures import Task
 from ._progress import erase_bar
@@ -70,10 +71,11 @@ def show(pieces: Iterable[Piece], shown: Counter[Piece] | None = None) -> None:
         if shown and shown[number, text]:
             shown[number, text] -= 1
         elif stream := sys.stdout if number == 1 else sys.stderr:
-            erase_bar()
             encoding = getattr(stream, "encoding", None) or "utf-8"
-            stream.write(printable(text).encode(encoding, "backslashreplace").decode(encoding))
-            stream.flush()
+            with no_fork():
+                erase_bar()
+                stream.write(printable(text).encode(encoding, "backslashreplace").decode(encoding))
+                stream.flush()
 
 
 def _lines(pieces: Iterable[Piece]) -> Iterator[Piece]:

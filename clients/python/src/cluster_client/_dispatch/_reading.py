@@ -2,16 +2,24 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Mapping
+from itertools import chain
 from typing import Any, NamedTuple
 
+from .._device._filters import is_overflow
+from .._device._output import MAX_OUTPUT_BYTES
+from .._errors import CannotTravel, mention_hybrid
 from .._files._sharing import ItemFiles
-from .._notices import Explain, Notices, Origin
+from .._forking import no_fork
+from .._notices import Explain, Notices, Origin, explained
 from .._state._logs import Logs
 from .._task import Outcome
 from .._transport._results import Line
+from .._unread import summary_of
 from . import _output
-from ._outcomes import Message, SentCode, decoded, issue_warnings
+from ._outcomes import Message, SentCode, decoded, issue_warnings, warning_texts
+from ._unpickling import ResultIsPickle, holds_pickle
 
 
 class Reporting(NamedTuple):
@@ -42,16 +50,41 @@ class ExactReader:
         self._code, self._calls, self._reporting, self._files, self._checks = code, calls, reporting, files, checks
 
     def read(self, line: Line) -> list[Outcome]:
-        message = self._decode(line)
-        self._show(message, line.get("shown"))
-        self._write_files(message)  # This comes last, because only a call that has succeeded has outputs.
+        message = self.decode(line)
+        self.show(message, line.get("shown"))
+        self.write_files(message)  # This comes last, because only a call that has succeeded has outputs.
+        for _, error in message.outcomes:
+            if error is not None and _is_fault_of_device(error):
+                mention_hybrid(error)
         return message.outcomes
 
-    def _decode(self, line: Line) -> Message:
-        with self._files.explaining_size():
-            return decoded(line, self._calls, self._code, self._checks)
+    def read_native(self, content: bytes, *, has_shown_output: bool) -> list[Outcome]:
+        """Like `read`, for the result of a process on this machine, whose values are pickles."""
+        message = decoded({"value": content}, self._calls, self._code._replace(unpickles=True))
+        self.show(message._replace(output=[]) if has_shown_output else message)
+        return message.outcomes
 
-    def _show(self, message: Message, shown: Any = None) -> None:
+    def decode(self, line: Line) -> Message:
+        """Decodes a device's result, without any effect on the program."""
+        with self._files.explaining_size():
+            message = decoded(line, self._calls, self._code, self._checks)
+        if self._code.refuses_pickles and holds_pickle(value for value, _ in message.outcomes):
+            raise ResultIsPickle(self._code.name)
+        return message
+
+    def objection(self, message: Message) -> str | None:
+        """Describes the first sign that the calls would have gone differently on this machine."""
+        name, reporting = self._code.name, self._reporting
+        notices = explained(reporting.kinds, message.sections.get("notices"), reporting.withheld)
+        files = self._files.differences(message.sections["files"], self._calls) if "files" in message.sections else ()
+        sentences = (f"{name} {sentence}" for sentence in chain(notices, files))
+        errors = (f"A device raised {summary_of(error)}" for _, error in message.outcomes if error is not None)
+        overflows = (f"A device warned of an {text}" for text in warning_texts(message.warnings) if is_overflow(text))
+        is_cut = sum(len(text) for _, text in message.output) > MAX_OUTPUT_BYTES
+        return next(chain(sentences, errors, overflows), "It prints more than a device may return" if is_cut else None)
+
+    def show(self, message: Message, shown: Any = None) -> None:
+        """Shows the output, warnings and log records. A warning that a filter makes an error fails its call."""
         origin, notices, kinds, withheld, logs, registry = self._reporting
         _output.show(message.output, shown)
         issue_warnings(message.warnings, self._code.source_paths, registry)
@@ -59,6 +92,40 @@ class ExactReader:
             notices.warn(origin, "level", f"logged to {logger!r} below its level here. Lower that to see it")
         notices.read(origin, kinds, message.sections.get("notices"), message.outcomes, withheld)
 
-    def _write_files(self, message: Message) -> None:
+    def write_files(self, message: Message) -> None:
+        """Writes the outputs of the calls that have succeeded. A call whose outputs are refused fails."""
         if "files" in message.sections:
             self._files.read(message.sections["files"], message.outcomes)
+
+
+def _is_fault_of_device(error: Exception) -> bool:
+    """Whether an error comes from the limits of devices. The notes of a call's own exception explain such a limit."""
+    return isinstance(error, CannotTravel) or bool(vars(error).get("__notes__"))
+
+
+class TentativeResult:
+    """A device's result that has had no effect yet, so that a hybrid run can still discard it."""
+
+    def __init__(self, reader: ExactReader, line: Line) -> None:
+        began = time.thread_time()
+        self._reader, self._message = reader, reader.decode(line)
+        self.values = [value for value, _ in self._message.outcomes]
+        self.objection = reader.objection(self._message)
+        self.cpu_seconds = time.thread_time() - began
+
+    def accept(self) -> list[Outcome]:
+        with no_fork():
+            # The files come first: if they are refused, the calls run again on this machine, and print there.
+            self._reader.write_files(self._message)
+            if self.objection or all(error is None for _, error in self._message.outcomes):
+                self._reader.show(self._message)
+        return self._message.outcomes
+
+
+class TentativeReader(NamedTuple):
+    """The `ResultReader` of an attempt. Its only outcome is a `TentativeResult`."""
+
+    reader: ExactReader
+
+    def read(self, line: Line) -> list[Outcome]:
+        return [(TentativeResult(self.reader, line), None)]

@@ -28,6 +28,8 @@ class Request(NamedTuple):
     attachment: Part | None = None
     #: Whether the result may ask for another run, so that the input must be kept until the task is done.
     may_run_again: bool = False
+    #: Whether no device may get the request, because the program would unpickle its result.
+    is_local: bool = False
     #: The calls' random numbers, if the client has a seed.
     stream: RandomStream | None = None
 

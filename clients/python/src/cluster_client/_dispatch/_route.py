@@ -5,9 +5,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Protocol
 
+from .._errors import CannotTravel
 from .._pickling._program import Packed
 from .._task import Part
 from ._futures import Submitted, Task
@@ -37,6 +38,11 @@ class TaskFactory(Protocol):
         single: Callable[[int], Task] | None = None,
     ) -> Task:
         """Returns the task for a callable and its calls. It has already failed if its files cannot be attached."""
+
+    def unsendable(
+        self, arguments: tuple[Any, ...], named: Mapping[str, Any], error: CannotTravel, submitted: Submitted | None
+    ) -> Task | None:
+        """Returns a task for a call of the last packer that cannot be packed, if it can run without that."""
 
     def shared_bytes(self, call: Part) -> int:
         """The total size of the shared files that a call names."""

@@ -15,7 +15,7 @@ from collections import Counter
 from collections.abc import Sequence
 from concurrent.futures import CancelledError
 from pathlib import Path
-from typing import Protocol
+from typing import Any, Protocol
 
 from .._errors import ClusterError
 from .._transport._calls import Calls
@@ -51,7 +51,7 @@ def script_of(calls: Calls, key: str, session: object) -> Script:
 
 def close_all() -> None:
     for (process, *_), script in list(_scripts.items()):
-        if process == os.getpid():
+        if process == os.getpid() and not script.is_optional:
             script.close(None)
 
 
@@ -70,6 +70,8 @@ class Script:
         self._sent, self._sent_at = b"", 0.0
         self._cancelled_at: float | None = None
         self._id: str | None = None
+        #: Whether the end of the program must not wait for the last report, because the calls needed no server.
+        self.is_optional = False
 
     def open(self, client: Client) -> None:
         with self._lock:
@@ -131,10 +133,14 @@ class Script:
     def verdict(self) -> str:
         if not self._name:
             return "No call was submitted yet."
+        return str(self.timeline()["verdict"]["text"])
+
+    def timeline(self) -> Any:
+        """The server's record of the devices' work, without its spans."""
         self._send()
         if self._id is None:
             raise ClusterError("The server has no timeline of these calls: wait for a result, or upgrade the server")
-        return str(self._calls.get(f"/api/sessions/{self._id}/timeline?spans=0")["verdict"]["text"])
+        return self._calls.get(f"/api/sessions/{self._id}/timeline?spans=0")
 
     def _start(self) -> None:
         if self._is_supported and not self._is_running:

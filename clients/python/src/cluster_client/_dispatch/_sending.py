@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import copy
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 from .._files._directories import expanded
-from .._groups import group_of
+from .._groups import is_private
 from .._packages._finder import Finder
 from .._pickling._program import Packed
 from .._state._environment import Variables
@@ -50,7 +52,7 @@ class Sending:
 
     def __init__(self, finder: Finder, uploads: Uploads, options: Options, task_limit: TaskLimit | None = None) -> None:
         self.finder, self.uploads, self.options, self.task_limit = finder, uploads, options, task_limit
-        self.is_private = bool(options.fields.get("private") or group_of(options.fields))
+        self.is_private = is_private(options.fields)
         #: Whether the next job stays in the server's job list.
         self.is_kept = False
         #: Whether `shutdown` and the end of the program wait for the tasks.
@@ -59,7 +61,16 @@ class Sending:
         self.has_bar = False
         #: Whether a device returns the rest of a chunk after a slow call.
         self.may_split = False
+        #: Whether the browser on the server's machine must not get the tasks.
+        self.needs_other_machine = False
         self._fixed = {name: uploads.blob(it) for name, it in options.files.items() if not isinstance(it, str | Path)}
+
+    @cached_property
+    def unsplit(self) -> Sending:
+        """The same origin, for tasks whose chunks devices must run whole."""
+        twin = copy.copy(self)
+        twin.may_split = False
+        return twin
 
     def files(self) -> dict[str, Blob]:
         """Returns the blobs for `files=`, with their current content."""

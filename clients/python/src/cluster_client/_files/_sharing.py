@@ -288,6 +288,17 @@ class ItemFiles:
         self._late = self._state.snapshot.changed_after(submitted, snapshot)
         return True
 
+    def differences(self, section: object, calls: int) -> Iterator[str]:
+        """Describes the accesses in the section `files` that may have another effect than on this machine."""
+        report = _report.read_report(section, calls)
+        events = [event for events in report.events.values() for event in events]
+        if events:
+            yield from (
+                text for _, text in self._sharing.explainer.sentences(events, self._submission.cwd, self._anchors())
+            )
+        for output in (output for outputs in report.outputs.values() for output in outputs if output.origin != "new"):
+            yield f"changed {shown(output.path)}, which other calls may change too. Use one file for each call"
+
     def read(self, section: object, outcomes: list[Outcome]) -> None:
         """The reader of the section `files`: explains what went differently, and writes the outputs."""
         report = _report.read_report(section, len(outcomes))

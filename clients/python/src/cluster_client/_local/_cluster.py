@@ -62,10 +62,14 @@ class LocalCluster(ClusterExecutor):
         env: Env | None = None,
         progress: bool = True,
         max_tasks_per_child: int | None = None,
+        hybrid: bool = False,
+        local_workers: int | None = None,
+        compare: bool = True,
         **submission_fields: Unpack[ExecutorOptions],
     ) -> None:
         if {"url", "key"} & submission_fields.keys():
             raise TypeError("LocalCluster has its own url and key. Use ClusterExecutor for an existing server")
+        worker = worker and not hybrid  # The browser would get none of the calls, and takes seconds to start.
         values = {"--threads": threads, "--port": port, "--data-dir": data_dir}
         flags = [f"{flag}={value}" for flag, value in values.items() if value is not None]
         flags += [flag for flag, is_set in (("--no-worker", not worker), ("--local-only", local_only)) if is_set]
@@ -86,6 +90,9 @@ class LocalCluster(ClusterExecutor):
                 progress=progress,
                 mp_context=mp_context,
                 max_tasks_per_child=max_tasks_per_child,
+                hybrid=hybrid,
+                local_workers=local_workers,
+                compare=compare,
                 **submission_fields,
             )
             self._calls.check_server = self._process.check

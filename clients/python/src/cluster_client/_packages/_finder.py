@@ -73,6 +73,7 @@ class Finder:
     def __init__(self, calls: Calls, *, sends_installed: bool = False) -> None:
         """`sends_installed` takes pure-Python packages from this machine instead of the package index."""
         self._calls, self._sends_installed = calls, sends_installed
+        self.warns_of_versions = True
         self._lock = threading.RLock()
         self._found: dict[object, _Found] = {}
         #: For each list of requested packages, the modules used so far. Devices start a new interpreter for each set
@@ -142,7 +143,8 @@ class Finder:
             sources = found.resolution.sources
             if not self._sends_installed:
                 sources = {name: sources[name] for name in found.used}
-            self._messages.warn_of_differences(sources, found.used, self._environment, self._sends_installed)
+            if self.warns_of_versions:
+                self._messages.warn_of_differences(sources, found.used, self._environment, self._sends_installed)
             self._messages.announce_uploads(sources)
             self._checked = found
 

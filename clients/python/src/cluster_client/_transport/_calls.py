@@ -44,6 +44,7 @@ class Calls:
         self.check_server: Callable[[], None] = lambda: None
         #: The outages that were reported since the last success, so that several threads report one once.
         self.outages: set[int] = set()
+        self.reports_outages = True
 
     @cached_property
     def limits(self) -> Mapping[str, int]:
@@ -180,7 +181,7 @@ class Backoff:
 
     def _report(self, error: Exception) -> None:
         outage = error.status if isinstance(error, Refused) else 0
-        if outage != self._reported and outage not in self._calls.outages:
+        if self._calls.reports_outages and outage != self._reported and outage not in self._calls.outages:
             self._calls.outages.add(outage)
             _log.warning("Waiting for the server, for up to %d minutes. %s", _RETRY_SECONDS // 60, error)
         self._reported = outage

@@ -1,0 +1,50 @@
+"""Prepares a batch of joblib's tasks for devices. It does not import joblib."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any
+
+from .._device._batches import run_batch
+from .._errors import CannotTravel
+from .._packages._messages import INSTALL_CAVEAT, INSTALL_COMMAND
+from .._pickling._program import Packed, name_of
+from ._sending import Sending
+
+#: The packages whose warning filters scikit-learn may pass on. Other filters would need their packages on devices.
+_FILTERED = ("builtins", "numpy", "scipy", "sklearn")
+
+
+def joblib_batch(items: Sequence[Any], nesting_level: int) -> tuple[Callable[..., list[Any]], list[Any]]:
+    """Returns the callable for a batch, which has the name of its first task, and the callable's argument."""
+    calls = [(_portable(function), arguments, named) for function, arguments, named in items]
+    batch = partial(run_batch, nesting_level)
+    batch.__qualname__ = name_of(calls[0][0]).removesuffix("()")  # type: ignore[attr-defined]
+    return batch, calls
+
+
+def _portable(function: Any) -> Any:
+    """Drops the warning filters of other packages, which scikit-learn attaches to each task, and devices may lack."""
+    filters = getattr(function, "warning_filters", None)
+    if not isinstance(filters, list):
+        return function
+    function = copy.copy(function)
+    function.warning_filters = [it for it in filters if it[2].__module__.partition(".")[0] in _FILTERED]
+    return function
+
+
+def check_scikit_learn(sending: Sending, definitions: Callable[[], Packed]) -> None:
+    """Rejects scikit-learn tasks if devices have another minor version, whose internals and pickles differ."""
+    versions = sending.finder.versions(sending.options.packages, "scikit-learn")
+    if (
+        versions
+        and versions[0].split(".")[:2] != versions[1].split(".")[:2]
+        and "sklearn" in definitions().needs.modules
+    ):
+        raise CannotTravel(
+            f"scikit-learn is {versions[0]} on this machine and {versions[1]} on devices, whose tasks differ. "
+            f"To use the cluster: {INSTALL_COMMAND} scikit-learn, or pip install scikit-learn=={versions[1]}"
+            + INSTALL_CAVEAT
+        )

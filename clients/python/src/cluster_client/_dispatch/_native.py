@@ -1,0 +1,123 @@
+"""Runs requests in a pool of processes on this machine instead of on a device."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import sys
+import threading
+from collections.abc import Callable
+from concurrent.futures import CancelledError, Executor, Future
+from functools import partial
+from typing import Any
+
+from .._pickling._program import Packed
+from .._task import Outcome
+from ._futures import Task
+from ._reading import ExactReader
+from ._request import Request
+
+#: Larger definitions are only sent to a process that turns out to lack them.
+_INLINE_PAYLOAD_BYTES = 256 << 10
+
+#: Gets the outcomes of a task's calls, or else the error of the whole task.
+OnEnd = Callable[[list[Outcome], BaseException | None], None]
+
+
+def _run_item(*args: Any, **kwargs: Any) -> bytes | None:
+    from .._in_process import run_item
+
+    return run_item(*args, **kwargs)
+
+
+class LazyPool:
+    """A process pool that starts at its first use, and again after it has broken or was stopped. Thread-safe."""
+
+    def __init__(self, new_executor: Callable[[], Executor]) -> None:
+        self._new_executor = new_executor
+        self._executor: Executor | None = None
+        self._lock = threading.RLock()
+
+    def submit(self, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Future[Any]:
+        with self._lock:
+            if self._executor is None:
+                self._executor = self._new_executor()
+            executor = self._executor
+        try:
+            return executor.submit(function, *args, **kwargs)
+        except RuntimeError:  # A process has died, or the interpreter is exiting, which the next executor reports too.
+            with self._lock:
+                if self._executor in (executor, None):
+                    self._executor = self._new_executor()
+                return self._executor.submit(function, *args, **kwargs)
+
+    def shutdown(self, **options: bool) -> None:
+        with self._lock:
+            executor, self._executor = self._executor, None
+        if executor:
+            executor.shutdown(**options)
+
+
+class NativeRun:
+    """One run of a `ClusterExecutor`'s task in a process of `pool`. It starts at once."""
+
+    def __init__(self, pool: LazyPool, task: Task, request: Request, directory: str, on_end: OnEnd) -> None:
+        self._pool, self._task, self._request, self._directory, self._on_end = pool, task, request, directory, on_end
+        # A process writes to this one's standard output, unless a notebook or a test has replaced the stream.
+        self._shows_output = sys.stdout is sys.__stdout__ and sys.stderr is sys.__stderr__
+        self._submit(_INLINE_PAYLOAD_BYTES)
+
+    def _submit(self, max_payload_bytes: float) -> None:
+        def entry(code: Packed | None) -> tuple[str, bytes | None] | None:
+            return (code.key, code.payload if len(code.payload) <= max_payload_bytes else None) if code else None
+
+        request, options = self._request, self._request.sending.options
+        assert request.state
+        args = {
+            "definitions": entry(request.definitions),
+            "initializer": entry(options.initializer),
+            "state": request.state.payload,
+            "isCaptured": True,
+            "pickles": True,
+        }
+        text = f"[{','.join(part.text for part in request.parts)}]"
+        files = {blob.hash: blob.read() for part in request.parts for blob in part.blobs}
+        try:
+            future = self._pool.submit(_run_item, text, files, args, self._directory, shows_output=self._shows_output)
+        except Exception as error:
+            self._on_end([], error)
+        else:
+            future.add_done_callback(lambda done: self._task.context.copy().run(self._read, done))
+
+    def _read(self, future: Future[bytes | None]) -> None:
+        assert isinstance(self._task.reader, ExactReader)
+        try:
+            if self._task.done():
+                raise CancelledError
+            if (message := future.result()) is None:
+                self._submit(float("inf"))
+                return
+            outcomes = self._task.reader.read_native(message, has_shown_output=self._shows_output)
+        except (Exception, CancelledError) as error:
+            self._on_end([], error)
+        else:
+            self._on_end(outcomes, None)
+
+
+def working_directory() -> str:
+    with contextlib.suppress(OSError):  # It was deleted.
+        return os.getcwd()  # noqa: PTH109
+    return os.curdir
+
+
+def run_natively(pool: LazyPool, task: Task, request: Request) -> None:
+    """Completes a task that devices must not run."""
+    if task.start():
+        NativeRun(pool, task, request, working_directory(), partial(_complete, task))
+
+
+def _complete(task: Task, outcomes: list[Outcome], error: BaseException | None) -> None:
+    if error is None:
+        task.complete(outcomes)
+    else:
+        task.fail(error)

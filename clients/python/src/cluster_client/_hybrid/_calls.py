@@ -1,0 +1,94 @@
+"""Finds the program's own calls inside a task of a standard pool, loky, pathos or joblib."""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Mapping, Sequence
+from functools import partial
+from types import FunctionType
+from typing import Any, NamedTuple
+
+from .._dispatch._joblib import joblib_batch
+from .._errors import CannotTravel
+
+Arguments = tuple[tuple[Any, ...], Mapping[str, Any]]
+
+
+class Shape(enum.Enum):
+    """The form of a task's items. Its result is the list of their values, except for `SINGLE`."""
+
+    #: One item, which is `(args, kwargs)`.
+    SINGLE = enum.auto()
+    #: Each item is the only argument of a call.
+    MAP = enum.auto()
+    #: Each item holds the arguments of a call.
+    STARMAP = enum.auto()
+    #: Each item is `(function, args, kwargs)`.
+    JOBLIB = enum.auto()
+
+
+_POOL_MAPPERS = {"mapstar": Shape.MAP, "starmapstar": Shape.STARMAP}
+_POOL_MODULES = ("multiprocessing.pool", "multiprocess.pool")
+
+
+class TaskCalls(NamedTuple):
+    function: Any
+    items: Sequence[Any]
+    shape: Shape
+
+    def for_devices(self) -> tuple[Any, list[Arguments]]:
+        """Returns one callable, and the arguments of each of its calls."""
+        if self.shape is Shape.JOBLIB:
+            batch, calls = joblib_batch(self.items, nesting_level=1)
+            return batch, [((calls,), {})]
+        if self.shape is Shape.SINGLE:
+            return self.function, [(tuple(args), kwargs) for args, kwargs in self.items]
+        if self.shape is Shape.MAP:
+            return self.function, [((item,), {}) for item in self.items]
+        if any(iter(item) is item for item in self.items):  # Reading one would leave nothing for a local process.
+            raise CannotTravel("Its arguments are iterators: pass tuples")
+        return self.function, [(tuple(item), {}) for item in self.items]
+
+    def values_of(self, result: Any) -> Sequence[Any]:
+        """Splits a local result into the values of the calls that `for_devices` describes."""
+        return [result] if self.shape in (Shape.SINGLE, Shape.JOBLIB) else list(result)
+
+    def result_of(self, values: list[Any]) -> Any:
+        """The inverse of `values_of`."""
+        return values[0] if self.shape in (Shape.SINGLE, Shape.JOBLIB) else values
+
+
+def calls_in(function: Any, args: Any, kwargs: Mapping[str, Any]) -> TaskCalls:
+    """Looks through the wrappers that pools put around the program's function."""
+    calls = TaskCalls(function, [(args, kwargs)], Shape.SINGLE)
+    if type(function) is FunctionType:
+        if function.__module__ in _POOL_MODULES and function.__name__ in _POOL_MAPPERS:
+            calls = TaskCalls(args[0][0], args[0][1], _POOL_MAPPERS[function.__name__])
+    elif type(function) is partial:
+        if _is_named(function.func, "_process_chunk", ("concurrent", "loky", "joblib")):
+            calls = TaskCalls(function.args[0], args[0], Shape.STARMAP)
+    elif type(function).__module__.startswith("joblib."):
+        batch = getattr(function, "func", function)  # Some backends wrap the batch to capture its traceback.
+        if type(batch).__name__ == "BatchedCalls" and batch.items:
+            return TaskCalls(batch.items[0][0], batch.items, Shape.JOBLIB)
+    return _without_pathos(calls)
+
+
+def _without_pathos(calls: TaskCalls) -> TaskCalls:
+    """Removes the lambda with which pathos spreads a tuple of arguments, so that devices need not import pathos."""
+    if not _is_named(calls.function, "starargs.<locals>.<lambda>", ("pathos",)):
+        return calls
+    function = calls.function.__closure__[0].cell_contents
+    if calls.shape is Shape.MAP:
+        return TaskCalls(function, calls.items, Shape.STARMAP)
+    if calls.shape is Shape.SINGLE and len(calls.items[0][0]) == 1:
+        return TaskCalls(function, [(calls.items[0][0][0], {})], Shape.SINGLE)
+    return calls
+
+
+def _is_named(function: Any, name: str, packages: Sequence[str]) -> bool:
+    return (
+        type(function) is FunctionType
+        and function.__qualname__ == name
+        and str(function.__module__).partition(".")[0] in packages
+    )

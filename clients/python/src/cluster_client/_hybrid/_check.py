@@ -1,0 +1,103 @@
+"""The comparison of devices with this machine, which must pass before their results for some code count."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from .._comparison import Field, differences
+from ._functions import Function
+from ._work import Sendable, Work
+
+#: Two calls, because one may be a special case such as zero. Once a function has passed, each new pool compares one.
+_FIRST_SAMPLES = 2
+#: A call whose result differs from the local one is run this often on devices before it counts as deterministic.
+#: If it has a rare outcome with probability p, that shows only here with probability p(1 - p)^101, which is below
+#: 0.4 % for every p, and so below 1 % for two samples.
+_RERUNS = 100
+
+
+class Sample:
+    """A task that runs on this machine, and on devices too. Only its local result reaches the program."""
+
+    def __init__(self, work: Work) -> None:
+        self.work = work
+        #: The task as devices get it, once it is packed.
+        self.sendable: Sendable | None = None
+        #: A copy of the local values, once the task has ended here.
+        self.local: Sequence[Any] | None = None
+        #: Whether the sample proves nothing, because it has failed on either side.
+        self.is_void = False
+        #: The devices' values that have not been compared yet.
+        self.remote: list[Sequence[Any]] = []
+        self.started_runs = 0
+        self._first: Sequence[Any] | None = None
+        self._reruns = 0
+        #: The fields in which devices differ from this machine, and have not yet differed from each other.
+        self._suspects: dict[Field, str] = {}
+
+    @property
+    def has_passed(self) -> bool:
+        return self._first is not None and not self._suspects
+
+    @property
+    def is_refuted(self) -> bool:
+        return self._reruns >= _RERUNS and bool(self._suspects)
+
+    @property
+    def difference(self) -> str | None:
+        """The first difference that has repeated itself on a device."""
+        return next(iter(self._suspects.values()), None) if self._reruns else None
+
+    def missing_runs(self) -> int:
+        """The device runs to start now. They double in each round, since most random results show at once."""
+        wanted = min(2 * self._reruns + 2, _RERUNS) if self._suspects else 0
+        return 1 + wanted - self.started_runs
+
+    def compare(self) -> None:
+        """Compares the values that have arrived. This runs the results' own `__eq__`, which may raise."""
+        while self.local is not None and self.remote:
+            values = self.remote.pop(0)
+            if self._first is None:
+                self._first, self._suspects = values, _differences(self.local, values)
+            else:
+                self._reruns += 1
+                self.work.function.random_fields.update(_differences(self._first, values))
+            varying = self.work.function.random_fields
+            self._suspects = {field: text for field, text in self._suspects.items() if not _overlaps(field, varying)}
+
+
+def _differences(one: Sequence[Any], other: Sequence[Any]) -> dict[Field, str]:
+    found: dict[Field, str] = {}
+    for first, second in zip(one, other, strict=True):
+        found = differences(first, second) | found
+    return found
+
+
+def _overlaps(field: Field, others: set[Field]) -> bool:
+    """Whether one of `others` is this field, a part of it, or the value around it."""
+    return any(field[: len(other)] == other[: len(field)] for other in others)
+
+
+class Check:
+    """The samples for one `Sendable.key`."""
+
+    def __init__(self, function: Function, *, is_required: bool) -> None:
+        self.function = function
+        self.samples: list[Sample] = []
+        self._missing_passes = (1 if function.was_checked else _FIRST_SAMPLES) if is_required else 0
+
+    @property
+    def has_passed(self) -> bool:
+        return not self._missing_passes
+
+    @property
+    def lacks_samples(self) -> bool:
+        return len(self.samples) < self._missing_passes
+
+    def conclude(self) -> None:
+        """Counts the samples that have passed, and forgets them and the void ones."""
+        passed = sum(sample.has_passed and not sample.is_void for sample in self.samples)
+        self.samples = [sample for sample in self.samples if not (sample.has_passed or sample.is_void)]
+        self._missing_passes = max(self._missing_passes - passed, 0)
+        self.function.was_checked |= self.has_passed

@@ -1,0 +1,352 @@
+"""Offers a lane's tasks to devices, compares devices with this machine, and accepts their results."""
+
+from __future__ import annotations
+
+import time
+from collections import deque
+from collections.abc import Callable, Hashable, Sequence
+from concurrent.futures import Future
+from functools import partial
+
+from .._errors import CannotTravel, Unreachable
+from .._unread import summary_of
+from ._check import Check, Sample
+from ._functions import Function
+from ._lane import DEVICES, Attempt, Entry, Lane
+from ._work import DeviceResult, Sendable, Work
+
+#: Results are read after at most this many offers, each of which takes a millisecond or two to pack.
+_MAX_OFFERS = 64
+#: Each slot gets a second task, which it starts while the result of the first travels.
+_TASKS_PER_SLOT = 2
+#: A pool that submits on demand is asked for this many tasks for each local process, besides those of the devices.
+_REQUESTED_PER_PROCESS = 10
+_MAX_CHECKS = 256
+
+
+class DeviceSide:
+    """Only one thread calls `step`. It may wait for the network, but never with the lane's lock held."""
+
+    def __init__(
+        self,
+        lane: Lane,
+        send: Callable[[Sequence[Future[DeviceResult]]], None],
+        *,
+        compares: bool,
+        max_attempts: int | None = None,
+    ) -> None:
+        """`send` submits attempts. `max_attempts` limits those in flight."""
+        self._lane, self._host, self._send = lane, lane.host, send
+        self._compares, self._max_attempts = compares, max_attempts
+        self._checks: dict[Hashable, Check] = {}
+        #: The attempts whose futures are done, with the time for which each has run. Other threads add to this.
+        self._ended: deque[tuple[Attempt, float]] = deque()
+        #: The attempts with a result that waits for its check.
+        self._held: list[Attempt] = []
+        self._unsent: list[Future[DeviceResult]] = []
+
+    @property
+    def is_idle(self) -> bool:
+        return not (self._lane.entries or self._lane.forecast.remote or self._ended)
+
+    def step(self) -> None:
+        """Does all that is possible now."""
+        lane = self._lane
+        lane.forecast.remote.capacity = self._host.slots or 0
+        while self._ended:
+            self._read(*self._ended.popleft())
+        self._compare()
+        self._accept_held()
+        self._send_unpicklable()
+        if self._host.slots:
+            self._run_samples()
+            self._offer()
+            self._request_more()
+        unsent, self._unsent = self._unsent, []
+        if unsent:
+            self._send(unsent)
+
+    def close(self) -> None:
+        """Stops all attempts, and reports the differences that were still being confirmed."""
+        with self._lane.lock:
+            attempts = list(self._lane.forecast.remote)
+            for attempt in attempts:
+                self._lane.forecast.remote.remove(attempt, self._host.now())
+        self._host.abandon([attempt.future for attempt in attempts if attempt.future])
+        self._ended.clear()
+        for work in (*self._lane.for_devices, *(attempt.work for attempt in attempts)):
+            if error := self._pickling_error(work):
+                self._lane.drop(work)
+                work.fail(error)
+        checks, self._checks = self._checks, {}
+        for sample in (sample for check in checks.values() for sample in check.samples if sample.difference):
+            self._note_difference(sample)
+
+    # Sending
+
+    def _has_capacity(self) -> bool:
+        remote = self._lane.forecast.remote
+        limit = _TASKS_PER_SLOT * remote.capacity
+        return len(remote) < (limit if self._max_attempts is None else min(limit, self._max_attempts))
+
+    def _offer(self) -> None:
+        lane, forecast = self._lane, self._lane.forecast
+        offers: list[Attempt] = []
+        with lane.lock:
+            now = self._host.now()
+            waiting = self._worth_sending(lane.unassigned(), now) if self._has_capacity() else []
+            while self._has_capacity() and (position := forecast.next_offer(waiting, now)) is not None:
+                work = waiting.pop(position)
+                attempt = lane.queue[work].attempt = Attempt(work)
+                forecast.remote.add(attempt, now)
+                work.function.offered_at = now
+                offers.append(attempt)
+                if len(offers) == _MAX_OFFERS:
+                    self._host.wake()
+                    break
+        for attempt in offers:
+            self._pack_and_start(attempt)
+
+    def _worth_sending(self, works: list[Work], now: float) -> list[Work]:
+        examples = {(work.function, work.calls): work for work in works}
+        kinds = {kind for kind, work in examples.items() if self._lane.forecast.is_worth_sending(work, now)}
+        return [work for work in works if (work.function, work.calls) in kinds] if kinds else []
+
+    def _pack_and_start(self, attempt: Attempt) -> None:
+        work = attempt.work
+        if work.is_cancelled():
+            work.claim()  # A future tells its waiters of the cancellation only now.
+            self._lane.drop(work)
+        elif work.function.stays_local and not self._pickling_error(work):
+            self._give_up(attempt, None)
+        elif self._is_wanted(attempt):
+            try:
+                began = time.thread_time()
+                sendable = work.pack()
+                attempt.cpu_seconds = time.thread_time() - began
+            except Exception as error:
+                self._give_up(attempt, error)
+                return
+            attempt.check = self._check_for(work, sendable)
+            self._add_samples(attempt.check)  # They go first, because all other results wait for theirs.
+            self._start(attempt, sendable)
+
+    def _start(self, attempt: Attempt, sendable: Sendable) -> None:
+        try:
+            future = sendable.new_attempt()
+        except Exception as error:
+            self._give_up(attempt, error)
+            return
+        with self._lane.lock:
+            if attempt not in self._lane.forecast.remote:  # A local process has taken the task meanwhile.
+                return
+            attempt.future = future
+        future.add_done_callback(partial(self._on_done, attempt))
+        self._unsent.append(future)
+
+    def _on_done(self, attempt: Attempt, _: object) -> None:
+        self._ended.append((attempt, self._host.now()))
+        self._host.wake()
+
+    def _send_unpicklable(self) -> None:
+        lane = self._lane
+        while lane.for_devices:
+            with lane.lock:
+                attempt = Attempt(lane.for_devices.pop(0))
+                if (entry := lane.entries.get(attempt.work)) is None:
+                    continue
+                entry.attempt = attempt
+                lane.forecast.remote.add(attempt, self._host.now())
+            self._pack_and_start(attempt)
+
+    def _request_more(self) -> None:
+        lane = self._lane
+        with lane.lock:
+            latest = next(reversed(lane.entries), None)
+            is_useful = latest is not None and lane.forecast.is_worth_sending(latest, self._host.now())
+            wanted = _TASKS_PER_SLOT * lane.forecast.remote.capacity + _REQUESTED_PER_PROCESS * lane.processes
+            missing = wanted - len(lane.entries) if is_useful else 0
+        for _ in range(min(missing, _MAX_OFFERS)):
+            if (request := lane.request_more) and not request():
+                break
+
+    # Comparing
+
+    def _check_for(self, work: Work, sendable: Sendable) -> Check:
+        if self._pickling_error(work):  # There can be no local result to compare with.
+            return Check(work.function, is_required=False)
+        if (key := (work.function, sendable.key)) not in self._checks:
+            if len(self._checks) >= _MAX_CHECKS:
+                del self._checks[next(iter(self._checks))]
+            self._checks[key] = Check(work.function, is_required=self._compares)
+        return self._checks[key]
+
+    def _add_samples(self, wanted: Check) -> None:
+        """Sends tasks that run here to devices too. Each serves the check of its own key, which packing reveals."""
+        while wanted.lacks_samples and (chosen := self._choose_sample(wanted.function)):
+            work, sample = chosen
+            try:
+                sample.sendable = work.pack()
+            except Exception as error:
+                self._give_up(Attempt(work, sample), error)
+                continue
+            check = self._check_for(work, sample.sendable)
+            # After the local end, the program may have changed the arguments while they were being packed.
+            if work in self._lane.entries and check.lacks_samples:
+                check.samples.append(sample)
+                self._run_sample(work, sample)
+
+    def _choose_sample(self, function: Function) -> tuple[Work, Sample] | None:
+        with self._lane.lock:
+            for work in self._lane.forecast.local:
+                entry = self._lane.entries[work]
+                if work.function is function and not (entry.sample or entry.objection or function.stays_local):
+                    entry.sample = Sample(work)
+                    return work, entry.sample
+        return None
+
+    def _run_sample(self, work: Work, sample: Sample) -> None:
+        assert sample.sendable
+        attempt = Attempt(work, sample)
+        sample.started_runs += 1
+        with self._lane.lock:
+            self._lane.forecast.remote.add(attempt, self._host.now())
+        self._start(attempt, sample.sendable)
+
+    def _run_samples(self) -> None:
+        with self._lane.lock:
+            waiting = {attempt.check for attempt in (*self._lane.forecast.remote, *self._held)}
+        for check in list(self._checks.values()):
+            if check in waiting:
+                self._add_samples(check)
+            for sample in check.samples:
+                while not sample.is_void and sample.missing_runs() > 0 and self._has_capacity():
+                    self._run_sample(sample.work, sample)
+
+    def _compare(self) -> None:
+        for check in self._checks.values():
+            for sample in check.samples:
+                try:
+                    sample.compare()
+                except Exception as error:
+                    check.function.is_banned = True
+                    self._host.note(check.function, "failure", f"Its results cannot be compared: {error!r}")
+                if sample.is_refuted:
+                    check.function.is_banned = True
+                    self._note_difference(sample)
+                sample.is_void |= check.function.is_banned
+            check.conclude()
+
+    def _note_difference(self, sample: Sample) -> None:
+        text = f"A device computed another result: {sample.difference}. If that is expected, pass compare=False"
+        self._host.note(sample.work.function, "difference", text)
+
+    # Receiving
+
+    def _read(self, attempt: Attempt, ended_at: float) -> None:
+        work, function = attempt.work, attempt.work.function
+        assert attempt.future
+        with self._lane.lock:
+            if attempt not in self._lane.forecast.remote:
+                return
+        try:
+            result = attempt.future.result()
+        except BaseException as error:
+            self._give_up(attempt, error)
+            return
+        if result.objection and not self._pickling_error(work):
+            self._give_up(attempt, result.objection)
+            return
+        with self._lane.lock:
+            function.failures = 0
+            if (seconds := self._lane.forecast.remote.remove(attempt, ended_at)) is not None:
+                function.remote.add(max(seconds, 0) / work.calls)
+        if attempt.sample:
+            attempt.sample.remote.append(result.values)
+        else:
+            function.overhead.add((attempt.cpu_seconds + result.cpu_seconds) / work.calls)
+            attempt.result = result
+            self._held.append(attempt)
+
+    def _accept_held(self) -> None:
+        held, self._held = self._held, []
+        for attempt in held:
+            if attempt.work.function.is_banned and not self._pickling_error(attempt.work):
+                self._give_up(attempt, None)
+            elif attempt.check and attempt.check.has_passed:
+                self._accept(attempt)
+            elif self._is_wanted(attempt):
+                self._held.append(attempt)
+
+    def _accept(self, attempt: Attempt) -> None:
+        lane, work = self._lane, attempt.work
+        assert attempt.result
+        with lane.lock:
+            if (entry := self._entry_of(attempt)) is None:
+                return
+            lane.dequeue(work)
+        if not work.claim():
+            lane.drop(work)
+            return
+        try:
+            outcomes = attempt.result.accept()
+        except Exception as problem:
+            outcomes = [(None, problem)] * work.calls
+        error = next((error for _, error in outcomes if error is not None), None)
+        if error is not None and not entry.pickling_error:  # Its files could not be written.
+            self._give_up(attempt, error)
+            return
+        with lane.lock:
+            if lane.entries.pop(work, None) is None:
+                return
+            work.function.saved_seconds += lane.forecast.local_seconds(work, self._host.now()) / lane.processes
+        self._host.count_ended(work.function, work.calls, DEVICES, error)
+        work.deliver(outcomes)
+        lane.wake_pool()
+
+    def _give_up(self, attempt: Attempt, cause: BaseException | str | None) -> None:
+        """Leaves a task to the local processes. `cause` is None if the task itself is not the reason."""
+        lane, work, sample = self._lane, attempt.work, attempt.sample
+        reason = _reason_of(cause)
+        with lane.lock:
+            lane.forecast.remote.remove(attempt, self._host.now())
+            entry = lane.entries.get(work) if sample else self._entry_of(attempt)
+            if sample:
+                sample.is_void = True
+            elif entry:
+                entry.attempt = None
+                if work not in lane.queue and not entry.pickling_error:
+                    lane.enqueue(work, is_first=True)
+            has_succeeded_here = sample is not None and sample.local is not None
+            if reason and (entry or has_succeeded_here):
+                work.function.failures += 1
+            if reason and entry:
+                entry.objection = reason
+        if reason and has_succeeded_here:
+            self._host.note(work.function, "failure", reason)
+        if entry and entry.pickling_error and not sample:
+            lane.drop(work)
+            # A task that neither side can take fails as it does in the plain pool.
+            work.fail(cause if attempt.future and isinstance(cause, BaseException) else entry.pickling_error)
+        lane.wake_pool()
+
+    def _entry_of(self, attempt: Attempt) -> Entry | None:
+        """The task's entry, unless the task has ended or a local process has taken it over."""
+        entry = self._lane.entries.get(attempt.work)
+        return entry if entry and entry.attempt is attempt else None
+
+    def _is_wanted(self, attempt: Attempt) -> bool:
+        return self._entry_of(attempt) is not None
+
+    def _pickling_error(self, work: Work) -> BaseException | None:
+        entry = self._lane.entries.get(work)
+        return entry.pickling_error if entry else None
+
+
+def _reason_of(cause: BaseException | str | None) -> str | None:
+    """Describes a failure for the user. An outage gives None, because it says nothing about the function."""
+    if isinstance(cause, Unreachable):
+        return None
+    if isinstance(cause, BaseException):
+        return summary_of(cause).removeprefix(f"{type(cause).__name__}: " if isinstance(cause, CannotTravel) else "")
+    return cause

@@ -1,0 +1,105 @@
+"""The number of devices that could help, which a thread asks the server for while calls are open."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import socket
+import threading
+from collections.abc import Callable, Mapping
+from typing import Any
+from urllib.parse import urlsplit
+
+from .._dispatch._connection import Connection
+from .._errors import ClusterError
+from .._groups import group_of
+from .._transport._calls import error_of
+
+#: The group of the browser that `cluster up` and `LocalCluster` start on the server's machine.
+_LOCAL_GROUP = "local"
+_REQUEST_SECONDS = 5.0
+#: The pause between requests grows with the list of workers, to spare the server.
+_POLL_SECONDS, _SECONDS_PER_WORKER = 1.0, 0.01
+
+
+class Fleet:
+    """The devices that may run jobs with `fields`. Nothing here ever waits for the server, unless it says so."""
+
+    def __init__(
+        self, connection: Connection, fields: Mapping[str, Any], on_update: Callable[[str | None], None]
+    ) -> None:
+        """`on_update` runs after each request, with the reason why no device can help, if there is one."""
+        self._connection, self._fields, self._on_update = connection, fields, on_update
+        #: The tasks that devices can run at a time. None until the first request has ended.
+        self.slots: int | None = None
+        #: The most devices that were connected at once.
+        self.most_devices = 0
+        self.is_reachable = False
+        #: Whether the server runs on this machine, so that its own browser would compete with the local processes.
+        self.shares_machine = False
+        self._is_known, self._is_needed, self._is_closed = threading.Event(), threading.Event(), threading.Event()
+
+    def run(self) -> None:
+        """The body of the thread."""
+        self.shares_machine = _is_this_machine(urlsplit(self._connection.calls.http.url).hostname or "")
+        while not self._is_closed.is_set():
+            self._is_needed.clear()
+            workers = self._poll()
+            self._is_closed.wait(_POLL_SECONDS + workers * _SECONDS_PER_WORKER)
+            self._is_needed.wait()
+
+    def keep_polling(self) -> None:
+        """Asks for one more request, after the usual pause."""
+        self._is_needed.set()
+
+    def wait_until_known(self, seconds: float = _REQUEST_SECONDS) -> None:
+        self._is_known.wait(seconds)
+
+    def close(self) -> None:
+        self._is_closed.set()
+        self._is_needed.set()
+
+    def _poll(self) -> int:
+        """Returns the number of workers in the server's list."""
+        problem = None
+        try:
+            workers = self._workers()
+            usable = [worker for worker in workers if self._is_usable(worker)]
+            slots = sum(int(worker["maxSlots"]) for worker in usable)
+        except (ClusterError, LookupError, TypeError, ValueError) as error:
+            workers, usable, slots, problem = [], [], 0, str(error)
+        self.is_reachable = problem is None
+        self.slots, self.most_devices = slots, max(self.most_devices, len(usable))
+        if not (slots or problem):
+            group = group_of(self._fields)
+            problem = (
+                f"No other device{f' of the group {group}' if group else ''} is connected. `cluster invite` adds one"
+            )
+        self._on_update(problem)
+        self._is_known.set()
+        return len(workers)
+
+    def _workers(self) -> Any:
+        if self._connection.problem:
+            raise self._connection.problem
+        http = self._connection.calls.http
+        response = http.request("GET", "/api/workers", seconds=_REQUEST_SECONDS)
+        if response.status != 200:
+            raise error_of(http.url, response.status, response.body)
+        self._connection.guard.check_with_server(self._fields)
+        return json.loads(response.body)["workers"]
+
+    def _is_usable(self, worker: Mapping[str, Any]) -> bool:
+        is_resting = worker.get("draining") or worker.get("silent") or worker.get("dataLimitReached")
+        is_own_browser = self.shares_machine and worker.get("group") == _LOCAL_GROUP
+        return not (is_resting or is_own_browser) and group_of(self._fields) in (None, worker.get("group"))
+
+
+def _is_this_machine(host: str) -> bool:
+    """Whether a socket can be bound to an address of the host. This sends nothing to it."""
+    with contextlib.suppress(OSError, UnicodeError):
+        for family, kind, _, _, address in socket.getaddrinfo(host, 0, type=socket.SOCK_DGRAM):
+            with contextlib.suppress(OSError), socket.socket(family, kind) as probe:
+                probe.bind(address)
+                return True
+    return False

@@ -1,0 +1,122 @@
+"""Decides which waiting tasks to offer to devices, and when a local process should wait for a device.
+
+An offer cannot delay the program, because a local process that reaches the task takes it over. So offers assume the
+best time that devices have recently achieved. Waiting can delay it, so waits assume the usual time, and together they
+risk no more than devices have already saved.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Hashable, Iterator
+from typing import Generic, TypeVar
+
+from ._functions import CHEAP_SECONDS
+from ._work import Work
+
+_K = TypeVar("_K", bound=Hashable)
+
+#: Until a task has ended, its time may be only the start of a process, so it must run this long to count as slow.
+_UNMEASURED_SECONDS = 0.5
+#: Devices load Python and packages first, so they get a new function only if it has this much work in all.
+_WORTH_LOADING_SECONDS = 1.0
+#: A task must take this many times the CPU time that sending it costs.
+_MIN_GAIN = 4
+#: The assumed CPU time of sending one call, until there are this many measurements. The first ones include imports.
+_ASSUMED_OVERHEAD_SECONDS, _MIN_OVERHEADS = 50e-6, 5
+#: Devices get tasks that local processes would reach after this many times the devices' own time. Taking them from
+#: the very end would be as fast, but ordered results would then arrive at the pace of this machine alone.
+_HEAD_START = 3
+#: Devices that have seemed too slow get one task after this long, to find out whether they still are.
+_RETRY_SECONDS = 2.0
+#: A device is overdue when it is late by this fraction of the task's local time.
+_GRACE = 0.5
+
+
+class Slots(Generic[_K]):
+    """The tasks that one side has. Neither side says when it starts one, so each end is taken to start the next."""
+
+    def __init__(self, capacity: int) -> None:
+        self.capacity = capacity
+        #: The start time of each running task, oldest first.
+        self.running: dict[_K, float] = {}
+        self.waiting: dict[_K, None] = {}
+
+    def __len__(self) -> int:
+        return len(self.running) + len(self.waiting)
+
+    def __iter__(self) -> Iterator[_K]:
+        return iter((*self.running, *self.waiting))
+
+    def __contains__(self, key: _K) -> bool:
+        return key in self.running or key in self.waiting
+
+    def add(self, key: _K, now: float) -> None:
+        self.waiting[key] = None
+        self._start_waiting(now)
+
+    def remove(self, key: _K, now: float) -> float | None:
+        """Returns the time for which the task has run, or None if it has not started."""
+        self.waiting.pop(key, None)
+        began = self.running.pop(key, None)
+        self._start_waiting(now)
+        return None if began is None else now - began
+
+    def _start_waiting(self, now: float) -> None:
+        while self.waiting and len(self.running) < self.capacity:
+            key = next(iter(self.waiting))
+            del self.waiting[key]
+            self.running[key] = now
+
+    def seconds_until_free(self, position: int, seconds: float, now: float) -> float:
+        """The time until a slot is free for a task with `position` others before it, if each takes `seconds`."""
+        idle = [0.0] * (self.capacity - len(self.running))
+        remaining = idle + [max(began + seconds - now, 0.0) for began in self.running.values()]
+        rounds, slot = divmod(position + len(self.waiting), len(remaining))
+        return remaining[slot] + rounds * seconds
+
+
+class Forecast(Generic[_K]):
+    """The load of both sides of one lane. `_K` identifies a device's attempt."""
+
+    def __init__(self, processes: int) -> None:
+        self.local: Slots[Work] = Slots(processes)
+        self.remote: Slots[_K] = Slots(0)
+
+    def local_seconds(self, work: Work, now: float) -> float:
+        """The time that a task would take here: the recent mean, or longer if a running task already shows that."""
+        function = work.function
+        oldest = next((other for other in self.local.running if other.function is function), None)
+        at_least = 0.0 if oldest is None else (now - self.local.running[oldest]) / oldest.calls
+        return max(function.local.mean or 0.0, at_least) * work.calls
+
+    def is_worth_sending(self, work: Work, now: float) -> bool:
+        function, seconds = work.function, self.local_seconds(work, now)
+        is_measured = len(function.overhead.latest) >= _MIN_OVERHEADS
+        overhead = (is_measured and function.overhead.median()) or _ASSUMED_OVERHEAD_SECONDS
+        shortest = _UNMEASURED_SECONDS if function.local.mean is None else CHEAP_SECONDS
+        return not function.stays_local and seconds >= max(shortest, _MIN_GAIN * overhead * work.calls)
+
+    def next_offer(self, waiting: list[Work], now: float) -> int | None:
+        """Chooses among tasks that are worth sending, in the order in which local processes would take them."""
+        processes, last = self.local.capacity, len(waiting) - 1
+        if last < max(processes - len(self.local), 0):
+            return None
+        work, seconds = waiting[last], self.local_seconds(waiting[last], now)
+        function, local_end = work.function, self.local.seconds_until_free(last, seconds, now) + seconds
+        if not function.remote.latest:
+            return last if function.local_seconds + local_end >= _WORTH_LOADING_SECONDS else None
+        remote_seconds = min(function.remote.latest) * work.calls
+        remote_end = self.remote.seconds_until_free(0, remote_seconds, now) + remote_seconds
+        if remote_end < local_end:
+            return min(last, math.ceil(_HEAD_START * remote_end / seconds) * processes)
+        return last if not self.remote and now >= function.offered_at + _RETRY_SECONDS else None
+
+    def wait_until(self, work: Work, attempt: _K, now: float) -> float | None:
+        """The time until which local processes should leave a task to its device, or None to take it over now."""
+        usual, began = work.function.remote.median(), self.remote.running.get(attempt)
+        if usual is None or began is None:
+            return None
+        seconds, expected = self.local_seconds(work, now), began + usual * work.calls
+        deadline = expected + _GRACE * seconds
+        return deadline if expected < now + seconds and 0 < deadline - now <= work.function.saved_seconds else None

@@ -1,0 +1,97 @@
+"""What a run has learnt about each function: the duration of its calls, and whether devices can compute them."""
+
+from __future__ import annotations
+
+import statistics
+from collections import deque
+from functools import partial
+from types import BuiltinFunctionType, FunctionType, MethodType
+from typing import Any
+
+from .._comparison import Field
+
+#: A task that takes less than this on this machine is not worth a round trip to a device.
+CHEAP_SECONDS = 0.02
+#: A function stays local after this many failures of devices in a row, not counting calls that raise here too.
+_MAX_FAILURES = 8
+#: Cheap tasks bypass the lane for as long as they keep their pace, give or take this many seconds.
+_BYPASS_SLACK_SECONDS = 0.25
+_MAX_WRAPPERS = 8
+
+
+class Durations:
+    """The latest measurements of one quantity, in seconds for each call."""
+
+    def __init__(self) -> None:
+        self.latest: deque[float] = deque(maxlen=12)
+        self.mean: float | None = None
+
+    def add(self, seconds: float) -> None:
+        self.latest.append(seconds)
+        self.mean = sum(self.latest) / len(self.latest)
+
+    def clear(self) -> None:
+        self.latest.clear()
+        self.mean = None
+
+    def median(self) -> float | None:
+        return statistics.median(self.latest) if self.latest else None
+
+
+class Function:
+    """The record of one function. All pools of a run share it, so a pool for each step does not start from nothing."""
+
+    def __init__(self, name: str) -> None:
+        self.name = name
+        #: The time from start to result on this machine, and the same on a device, with the round trip.
+        self.local, self.remote = Durations(), Durations()
+        #: The CPU time that this machine spends on packing a call and decoding its result.
+        self.overhead = Durations()
+        #: The wall-clock time that the local processes have spent on the function.
+        self.local_seconds = 0.0
+        #: The wall-clock time that devices have saved. Local processes may risk no more than that by waiting for them.
+        self.saved_seconds = 0.0
+        #: When a task was last sent to a device.
+        self.offered_at = -float("inf")
+        #: The failures of devices since their last success.
+        self.failures = 0
+        #: Whether devices must not get the function, whatever their later results would be.
+        self.is_banned = False
+        #: Whether a comparison with this machine has passed before, and the parts of the result that proved random.
+        self.was_checked = False
+        self.random_fields: set[Field] = set()
+        self._bypass_until: float | None = None
+
+    @property
+    def stays_local(self) -> bool:
+        return self.is_banned or self.failures >= _MAX_FAILURES
+
+    def is_cheap(self, calls: int) -> bool:
+        return self.local.mean is not None and self.local.mean * calls < CHEAP_SECONDS
+
+    def take_bypass(self, now: float, processes: int) -> bool:
+        """Whether one more cheap task may go to the pool unmeasured. If their pace drops, measuring resumes."""
+        latest = now + _BYPASS_SLACK_SECONDS
+        until = latest if self._bypass_until is None else self._bypass_until
+        if now > until:
+            self._bypass_until = None
+            self.local.clear()
+            return False
+        self._bypass_until = min(until + CHEAP_SECONDS / processes, latest)
+        return True
+
+
+def identity_of(function: Any) -> object:
+    """Returns a key that is equal for all closures, bound methods and wrappers of one piece of code."""
+    for _ in range(_MAX_WRAPPERS):
+        if isinstance(function, partial):
+            function = function.func
+        elif isinstance(function, MethodType):
+            function = function.__func__
+        elif "__wrapped__" in getattr(function, "__dict__", ()):
+            function = function.__wrapped__
+        else:
+            break
+    if isinstance(function, FunctionType):
+        return function.__code__
+    return function if isinstance(function, type | BuiltinFunctionType) else type(function)

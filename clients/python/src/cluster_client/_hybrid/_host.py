@@ -1,0 +1,258 @@
+"""The state that all pools of one hybrid run share: its threads, its counts, and its messages to the user."""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import logging
+import os
+import sys
+import threading
+import time
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import CancelledError, Future
+from typing import Any, cast
+
+from .._codec._exceptions import printable
+from .._dispatch._connection import Connection
+from .._dispatch._dispatcher import Dispatcher
+from .._dispatch._futures import Task
+from .._dispatch._progress import erase_bar
+from .._dispatch._sending import Sending
+from .._errors import ClusterError, advice
+from .._forking import no_fork
+from .._groups import is_private
+from .._pickling._program import name_of
+from ._device_side import DeviceSide
+from ._fleet import Fleet
+from ._functions import Function, identity_of
+from ._lane import DEVICES, LOCAL, Lane
+from ._work import DeviceResult
+
+_log = logging.getLogger("cluster_client")
+
+#: The time between steps while calls are open, the least time between any two, and the time between idle ones.
+_STEP_SECONDS, _MIN_STEP_SECONDS, _IDLE_STEP_SECONDS = 0.1, 0.002, 1.0
+#: A run that uses no device appears in the dashboard once it has lasted this long.
+_REPORT_AFTER_SECONDS = 2.0
+#: At its end, a run waits this long for its first answer from the server, and this long for its last requests.
+_FIRST_ANSWER_SECONDS, _CLOSING_SECONDS = 0.2, 1.0
+_MAX_FUNCTIONS, _MAX_NOTES, _MAX_NOTE_CHARACTERS = 1_000, 10, 1_000
+
+
+class HybridRun:
+    """The `Host` of the lanes of one executor, or of all pools of a `replace_pools` block. Thread-safe."""
+
+    def __init__(
+        self, connection: Connection, dispatcher: Dispatcher, fields: Mapping[str, Any], *, compares: bool
+    ) -> None:
+        """`dispatcher` sends the attempts. `fields` are those of their submissions."""
+        self.connection, self._dispatcher, self._compares = connection, dispatcher, compares
+        self.fleet = Fleet(connection, fields, self._on_fleet_update)
+        self._is_private, self._process = is_private(fields), os.getpid()
+        self._lock = threading.RLock()
+        self._sides: dict[Lane, DeviceSide] = {}
+        self._functions: dict[object, Function] = {}
+        self._calls = Counter[str]()
+        self._noted: set[object] = set()
+        self._has_news, self._has_closed = threading.Event(), threading.Event()
+        self._began_at: float | None = None
+        self._is_resting = self._is_closing = self._is_finished = False
+        #: The number of devices that have computed, if the server could tell at the end.
+        self._devices: int | None = None
+        connection.finder.warns_of_versions = not compares  # A comparison shows whether they matter.
+        connection.script.open(self)
+        atexit.register(self.close)
+
+    def new_lane(
+        self, processes: int, wake_pool: Callable[[], None], has_ended: Callable[[], bool], max_attempts: int | None
+    ) -> Lane:
+        lane = Lane(self, processes, wake_pool, has_ended)
+        with self._lock:
+            self._sides[lane] = DeviceSide(lane, self._send, compares=self._compares, max_attempts=max_attempts)
+        return lane
+
+    def function(self, callee: object, name: str | None = None) -> Function:
+        """Returns the record of a callable. `name` tells apart the functions that one wrapper calls."""
+        identity = identity_of(callee), name
+        if (known := self._functions.get(identity)) is None:
+            if len(self._functions) >= _MAX_FUNCTIONS:
+                self._functions.clear()
+            known = self._functions.setdefault(identity, Function(name or name_of(callee)))
+        return known
+
+    def has_devices(self) -> bool:
+        """Whether devices are connected. Unlike `slots`, this waits for the server's first answer."""
+        self.fleet.wait_until_known()
+        return bool(self.slots)
+
+    def prepare(self, sending: Sending) -> None:
+        """Makes the checks of a submission that need the server, and keeps it from the browser on this machine."""
+        self.connection.guard.check_with_server(sending.options.fields)
+        sending.needs_other_machine = self.fleet.shares_machine
+
+    # The methods of `Host`
+
+    now = staticmethod(time.monotonic)
+
+    @property
+    def slots(self) -> int | None:
+        return 0 if self._is_closing else self.fleet.slots
+
+    def call_later(self, seconds: float, callback: Callable[[], None]) -> None:
+        timer = threading.Timer(seconds, callback)
+        timer.name, timer.daemon = "cluster-timer", True
+        with contextlib.suppress(RuntimeError):  # The interpreter is exiting. Each step wakes the pools too.
+            timer.start()
+
+    def wake(self) -> None:
+        if self._began_at is None:
+            self._start()
+        elif self.fleet.slots or self._is_resting:
+            self._has_news.set()
+
+    def abandon(self, attempts: Sequence[Future[DeviceResult]] | None = None) -> None:
+        """Stops these attempts. Without any, the script was cancelled in the dashboard, which the next step handles."""
+        if attempts is None:
+            self._has_news.set()
+        elif attempts:
+            self._dispatcher.abandon(cast("Sequence[Task]", attempts))
+
+    def note(self, function: Function, kind: str, text: str) -> None:
+        self._note((function.name, kind), f"{function.name} runs on this machine where devices cannot. {text}")
+
+    def count_submitted(self, function: Function, calls: int) -> None:
+        self.connection.script.submitted(function.name, calls, is_private=self._is_private)
+
+    def count_ended(self, function: Function, calls: int, side: str | None, error: BaseException | None) -> None:
+        errors = [] if error is None else [(error, 1)]
+        done = calls - len(errors) if side else 0
+        self.connection.script.ended(function.name, None, done, errors, 0 if side else calls)
+        if side:
+            with self._lock:
+                self._calls[side] += calls
+
+    def running(self) -> Counter[str]:
+        """The calls that run on either side, for the script's reports."""
+        return sum((lane.running() for lane in self._lanes()), Counter[str]())
+
+    # The threads
+
+    def _start(self) -> None:
+        with self._lock:
+            if self._began_at is not None:
+                return
+            self._began_at = self.now()
+        try:
+            threading.Thread(target=self._run, name="cluster-hybrid", daemon=True).start()
+            threading.Thread(target=self.fleet.run, name="cluster-fleet", daemon=True).start()
+        except RuntimeError:  # The interpreter is exiting.
+            self.fleet.slots = 0
+
+    def _lanes(self) -> dict[Lane, DeviceSide]:
+        with self._lock:
+            return dict(self._sides)
+
+    def _run(self) -> None:
+        while not self._is_closing:
+            self._has_news.clear()
+            self._is_resting = True  # It is set first, so that a task that arrives during the step is not missed.
+            if self._step():
+                self._is_resting = False
+                self.fleet.keep_polling()
+                time.sleep(_MIN_STEP_SECONDS)
+            self._has_news.wait(_IDLE_STEP_SECONDS if self._is_resting else _STEP_SECONDS)
+        try:
+            self._close_connection()
+        finally:
+            self._has_closed.set()
+
+    def _step(self) -> bool:
+        """Returns whether any lane has open tasks."""
+        is_busy = False
+        for lane, side in self._lanes().items():
+            try:
+                self.connection.script.check_not_cancelled()
+            except CancelledError as cancellation:
+                lane.fail_all(cancellation)
+            try:
+                if lane.has_ended():
+                    self._end(lane)
+                    continue
+                side.step()
+            except Exception:  # The local processes must go on, whatever is wrong on this side.
+                _log.exception("Devices no longer help this pool, because of an error in cluster_client")
+                self._end_side(lane)
+            if not side.is_idle:
+                is_busy = True
+                lane.wake_pool()
+        return is_busy
+
+    def _end(self, lane: Lane) -> None:
+        with lane.lock:
+            works = list(lane.entries)
+        lane.drop(*works)
+        self._end_side(lane)
+
+    def _end_side(self, lane: Lane) -> None:
+        with self._lock:
+            side = self._sides.pop(lane, None)
+        if side:
+            side.close()
+            lane.wake_pool()
+
+    def _send(self, attempts: Sequence[Future[DeviceResult]]) -> None:
+        self._dispatcher.enqueue(cast("Sequence[Task]", attempts))
+
+    def _on_fleet_update(self, problem: str | None) -> None:
+        if problem and not self._is_finished:
+            self._note("fleet", f"calls run on this machine only. {problem}")
+        if self.fleet.is_reachable and self.now() >= (self._began_at or 0) + _REPORT_AFTER_SECONDS:
+            self.connection.script.accepted()
+        self._has_news.set()
+
+    # The end
+
+    def close(self) -> None:
+        """Stops using devices, and prints how many calls each side has computed. Open pools go on by themselves."""
+        with self._lock:
+            if self._is_closing or self._process != os.getpid():
+                return
+            self._is_closing = True
+        atexit.unregister(self.close)
+        self._has_news.set()
+        if self._began_at is not None:
+            self.fleet.wait_until_known(_FIRST_ANSWER_SECONDS)
+            self._has_closed.wait(_CLOSING_SECONDS if self.fleet.is_reachable else 0)
+        self.fleet.close()
+        self._is_finished = True
+        if total := self._calls.total():
+            here, there, devices = self._calls[LOCAL], self._calls[DEVICES], self._devices or self.fleet.most_devices
+            where = f"{devices:,} device{'s' * (devices > 1)}" if there else "devices"
+            _write(f"{total:,} call{'s' * (total > 1)}: {here:,} on this machine, {there:,} on {where}")
+
+    def _close_connection(self) -> None:
+        for lane in self._lanes():
+            (self._end if lane.has_ended() else self._end_side)(lane)
+        self._dispatcher.abandon()
+        self._dispatcher.clean_up()
+        self.connection.script.close(self)
+        with contextlib.suppress(ClusterError, LookupError):
+            if self._calls[DEVICES] and self.fleet.most_devices > 1:
+                self._devices = sum(device["attempts"] > 0 for device in self.connection.script.timeline()["devices"])
+        self.connection.calls.http.close()
+
+    def _note(self, key: object, text: str) -> None:
+        with self._lock:
+            if key in self._noted or len(self._noted) >= _MAX_NOTES:
+                return
+            self._noted.add(key)
+        _write("note: " + " ".join(advice(printable(text[:_MAX_NOTE_CHARACTERS])).splitlines()))
+
+
+def _write(line: str) -> None:
+    with no_fork(), contextlib.suppress(AttributeError, OSError, ValueError):  # Standard error is closed or absent.
+        erase_bar()
+        sys.stderr.write(f"{line}\n")
+        sys.stderr.flush()

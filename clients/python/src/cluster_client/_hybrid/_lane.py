@@ -1,0 +1,282 @@
+"""The waiting tasks of one pool, and the rule that each of them takes effect once.
+
+A task leaves the queue exactly once, under the lock: to a local process, or because a device's result is accepted.
+Devices work on tasks that are still in the queue, so their attempts can always be dropped.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections import Counter, OrderedDict
+from collections.abc import Callable, Sequence
+from concurrent.futures import Future
+from dataclasses import dataclass
+from itertools import islice
+from typing import Any, Protocol
+
+from ._check import Check, Sample
+from ._forecast import Forecast
+from ._functions import Function
+from ._work import DeviceResult, Work
+
+#: A pool's input is read this far ahead, which is about what the pipe of a standard pool holds.
+_AHEAD_TASKS, _AHEAD_BYTES = 1_000, 32 << 20
+
+
+class Host(Protocol):
+    """The run to which a lane belongs."""
+
+    @property
+    def slots(self) -> int | None:
+        """The number of tasks that devices can run at a time, or None until the server has been asked."""
+
+    def now(self) -> float:
+        """Reads a monotonic clock, in seconds."""
+
+    def call_later(self, seconds: float, callback: Callable[[], None]) -> None: ...
+
+    def wake(self) -> None:
+        """Has the device side take a step soon."""
+
+    def abandon(self, attempts: Sequence[Future[DeviceResult]]) -> None: ...
+
+    def note(self, function: Function, kind: str, text: str) -> None:
+        """Tells the user why a function runs on this machine, once for each kind of reason."""
+
+    def count_submitted(self, function: Function, calls: int) -> None: ...
+
+    def count_ended(self, function: Function, calls: int, side: str | None, error: BaseException | None) -> None:
+        """`side` is `LOCAL` or `DEVICES`, or None for calls that were cancelled."""
+
+
+LOCAL, DEVICES = "local", "devices"
+
+
+@dataclass(eq=False)
+class Attempt:
+    """One run of a task on a device."""
+
+    work: Work
+    #: Set if the run only serves a comparison.
+    sample: Sample | None = None
+    #: These are set once the task is packed.
+    future: Future[DeviceResult] | None = None
+    check: Check | None = None
+    cpu_seconds: float = 0.0
+    #: The result, while it waits for `check` to pass.
+    result: DeviceResult | None = None
+    #: When a local process began to wait for this attempt, and when it will stop.
+    wait: tuple[float, float] | None = None
+
+
+@dataclass(eq=False)
+class Entry:
+    """The state of a task that has not ended."""
+
+    attempt: Attempt | None = None
+    #: The reason why devices have failed at the task. It then runs here.
+    objection: str | None = None
+    #: The error of a pool that cannot pickle the task. It then runs on a device.
+    pickling_error: BaseException | None = None
+    sample: Sample | None = None
+
+
+class Lane:
+    """Thread-safe. Pools call the public methods, and `DeviceSide` works on the fields while it holds `lock`."""
+
+    def __init__(
+        self, host: Host, processes: int, wake_pool: Callable[[], None], has_ended: Callable[[], bool]
+    ) -> None:
+        """`wake_pool` makes the pool call `take`, and is never called with the lock held.
+
+        `has_ended` tells whether the pool has been shut down or terminated.
+        """
+        self.host, self.wake_pool, self.has_ended = host, wake_pool, has_ended
+        self.lock = threading.Lock()
+        self.forecast: Forecast[Attempt] = Forecast(processes)
+        self.entries: dict[Work, Entry] = {}
+        self.queue: OrderedDict[Work, Entry] = OrderedDict()
+        #: The tasks that only devices can take, and that have not been sent yet.
+        self.for_devices: list[Work] = []
+        #: Asks the pool for one more task than it would submit by itself.
+        self.request_more: Callable[[], object] | None = None
+        self._queued_bytes = 0
+        self._alarm = -float("inf")
+
+    @property
+    def processes(self) -> int:
+        return self.forecast.local.capacity
+
+    @property
+    def capacity(self) -> int:
+        """The number of waiting tasks that the pool should provide, and that devices choose from."""
+        return max(_AHEAD_TASKS, 4 * (self.host.slots or 0))
+
+    def is_full(self) -> bool:
+        is_large = self._queued_bytes >= _AHEAD_BYTES and len(self.queue) > self.processes
+        return is_large or len(self.queue) >= self.capacity
+
+    def bypass(self, function: Function, calls: int) -> bool:
+        """Whether a cheap task should go straight to the pool, which saves the lane's own overhead. It is counted."""
+        if self.queue or not function.is_cheap(calls) or not function.take_bypass(self.host.now(), self.processes):
+            return False
+        self.host.count_submitted(function, calls)
+        self.host.count_ended(function, calls, LOCAL, None)
+        return True
+
+    def add(self, work: Work) -> None:
+        """Queues a task. The pool calls `take` next."""
+        self.host.count_submitted(work.function, work.calls)
+        with self.lock:
+            self.entries[work] = Entry()
+            self.enqueue(work)
+        self.host.wake()
+
+    def take(self) -> Work | None:
+        """Returns the next task for the local processes, which must run it, or None if they should get none now."""
+        while True:
+            with self.lock:
+                now = self.host.now()
+                work, alarm = self._next_local(now)
+                attempts = self._take_over(work, now) if work else []
+            self.host.abandon(attempts)
+            if alarm is not None:
+                self.host.call_later(alarm - now, self._ring)
+            if work is None or work.claim():
+                return work
+            self.drop(work)
+
+    def _next_local(self, now: float) -> tuple[Work | None, float | None]:
+        """Returns the first task that is not better left to a device, and a new time at which to ask again."""
+        local, slots, deadlines = self.forecast.local, self.host.slots, []
+        # A spare task for each process avoids gaps, but near the end it could be the one that a device finishes first.
+        is_near_end = slots != 0 and len(self.queue) <= 2 * (local.capacity + (slots or 0)) + len(self.forecast.remote)
+        if len(local) >= local.capacity * (1 if is_near_end else 2):
+            return None, None
+        chosen = None
+        for work, entry in self.queue.items():
+            if (deadline := self._deadline(entry.attempt, now) if entry.attempt else None) is None:
+                chosen = work
+                break
+            deadlines.append(deadline)
+        if not deadlines or now < self._alarm <= min(deadlines):
+            return chosen, None
+        self._alarm = min(deadlines)
+        return chosen, self._alarm
+
+    def _ring(self) -> None:
+        self._alarm = -float("inf")
+        self.wake_pool()
+
+    def _deadline(self, attempt: Attempt, now: float) -> float | None:
+        if attempt.wait is None and attempt.check and attempt.check.has_passed:
+            until = self.forecast.wait_until(attempt.work, attempt, now)
+            attempt.wait = None if until is None else (now, until)
+        return attempt.wait[1] if attempt.wait and now < attempt.wait[1] else None
+
+    def _take_over(self, work: Work, now: float) -> list[Future[DeviceResult]]:
+        function, attempt = work.function, self.queue[work].attempt
+        self.dequeue(work)
+        self.forecast.local.add(work, now)
+        if attempt is None:
+            return []
+        function.saved_seconds -= now - attempt.wait[0] if attempt.wait else 0
+        # The attempt would have taken even longer, so its time so far only counts if that is already above the usual.
+        seconds, usual = self.forecast.remote.remove(attempt, now), function.remote.median()
+        if seconds is not None and usual is not None and seconds > usual * work.calls:
+            function.remote.add(seconds / work.calls)
+        self.entries[work].attempt = None
+        return [attempt.future] if attempt.future else []
+
+    def end_local(self, work: Work, values: Callable[[], Sequence[Any]], error: BaseException | None) -> bool:
+        """Records the end of a local run, before the program sees it. Returns whether the program still wants it.
+
+        `values` returns a copy of the calls' values, and is only called for a sample.
+        """
+        function = work.function
+        with self.lock:
+            entry = self.entries.get(work)
+            if entry is None or work not in self.forecast.local:
+                return False
+            del self.entries[work]
+            if (seconds := self.forecast.local.remove(work, self.host.now())) is not None:
+                function.local.add(seconds / work.calls)
+                function.local_seconds += seconds / self.processes
+            if entry.objection and error is not None:  # The device was right to fail.
+                function.failures = max(function.failures - 1, 0)
+        if entry.objection and error is None:
+            self.host.note(function, "failure", entry.objection)
+        if sample := entry.sample:
+            try:
+                sample.local = values() if error is None else None
+            except Exception as problem:
+                function.is_banned = True
+                self.host.note(function, "failure", f"Its result cannot be copied for a comparison: {problem!r}")
+            sample.is_void |= sample.local is None
+        self.host.count_ended(function, work.calls, LOCAL, error)
+        self.host.wake()
+        return True
+
+    def leave_to_devices(self, work: Work, error: BaseException) -> None:
+        """Takes back a task that the pool has failed to pickle with `error`, and so has never started."""
+        with self.lock:
+            if entry := self.entries.get(work):
+                self.forecast.local.remove(work, self.host.now())
+                if entry.sample:
+                    entry.sample.is_void = True
+                self.entries[work] = Entry(pickling_error=error)
+                self.for_devices.append(work)
+        self.host.wake()
+
+    def drop(self, *works: Work) -> None:
+        """Forgets tasks that were cancelled, or that the pool itself has failed."""
+        dropped, attempts = [], []
+        with self.lock:
+            now = self.host.now()
+            for work in works:
+                if (entry := self.entries.pop(work, None)) is None:
+                    continue
+                dropped.append(work)
+                self.dequeue(work)
+                self.forecast.local.remove(work, now)
+                if entry.sample:
+                    entry.sample.is_void = True
+                if entry.attempt:
+                    self.forecast.remote.remove(entry.attempt, now)
+                    attempts += [entry.attempt.future] if entry.attempt.future else []
+        self.host.abandon(attempts)
+        for work in dropped:
+            self.host.count_ended(work.function, work.calls, None, None)
+
+    def fail_all(self, error: BaseException) -> None:
+        """Ends every open task with an error. Those that run here go on, and their results are discarded."""
+        with self.lock:
+            works = list(self.entries)
+        self.drop(*works)
+        for work in works:
+            work.fail(error)
+
+    def running(self) -> Counter[str]:
+        """The calls that run on either side, by function."""
+        counts = Counter[str]()
+        with self.lock:
+            remote = (attempt.work for attempt in self.forecast.remote.running if not attempt.sample)
+            for work in (*self.forecast.local.running, *remote):
+                counts[work.function.name] += work.calls
+        return counts
+
+    # The caller of the methods below holds the lock.
+
+    def enqueue(self, work: Work, *, is_first: bool = False) -> None:
+        self.queue[work] = self.entries[work]
+        self.queue.move_to_end(work, last=not is_first)
+        self._queued_bytes += work.size
+
+    def dequeue(self, work: Work) -> None:
+        if self.queue.pop(work, None):
+            self._queued_bytes -= work.size
+
+    def unassigned(self) -> list[Work]:
+        """The tasks near the front of the queue that devices have neither got nor failed at."""
+        front = islice(self.queue.items(), self.capacity)
+        return [work for work, entry in front if not (entry.attempt or entry.objection)]

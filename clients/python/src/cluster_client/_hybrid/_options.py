@@ -1,0 +1,38 @@
+"""The options of hybrid execution, and those that it excludes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+#: The options that local processes cannot honour, each with the alternative.
+_EXCLUDED = {
+    "seed": "Seed each call from its arguments",
+    "deterministic": "Local processes have real clocks",
+    "timeout_ms": "A local call is never killed. Pass a timeout where you wait for the result",
+    "files": "Local processes have no /data. Use share=",
+    "max_tasks_per_child": "Reset the state that a call depends on at its start",
+}
+#: The further ones for replaced pools, whose processes are exactly those that the program asks for.
+_EXCLUDED_FOR_REPLACED = {
+    "initializer": "Give the initializer to the pool",
+}
+
+
+def check_options(options: Mapping[str, Any], *, is_replacing: bool = False) -> None:
+    """Raises `ValueError` for an option that cannot be used with `hybrid=True`."""
+    for name, remedy in (_EXCLUDED | (_EXCLUDED_FOR_REPLACED if is_replacing else {})).items():
+        value = options.get(name)
+        if value or (name == "seed" and value is not None):
+            raise ValueError(f"{name}= cannot be used together with hybrid=True. {remedy}")
+    env = options.get("env")
+    if is_replacing and isinstance(env, Mapping) and any(value is not None for value in env.values()):
+        raise ValueError("env= cannot set values together with hybrid=True. Set them here, and give only their names")
+
+
+def check_counts(*, is_hybrid: object, local_workers: object, compare: object) -> None:
+    """Raises for invalid values of the options of hybrid execution themselves."""
+    if not is_hybrid and (local_workers is not None or not compare):
+        raise ValueError(f"{'compare=False' if local_workers is None else 'local_workers='} needs hybrid=True")
+    if local_workers is not None and (type(local_workers) is not int or local_workers < 1):
+        raise ValueError(f"local_workers= must be an integer of at least 1, not {local_workers!r}")

@@ -1,0 +1,258 @@
+"""Puts a lane in front of a real `multiprocessing.Pool`, or one of `multiprocess`.
+
+The pool's methods put their tasks into `_taskqueue`, and its result thread passes each result to `_cache[job]._set`.
+Only that queue is replaced. The pool keeps its processes, its threads, its result objects and its way of shutting down.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import itertools
+import queue
+import sys
+import threading
+import weakref
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any
+
+from .._errors import CannotTravel
+from ._attempts import PICKLING_ERRORS, Packing, PoolWork
+from ._calls import TaskCalls, calls_in
+from ._host import HybridRun
+from ._lane import Lane
+from ._work import Sendable
+
+#: `(job, index, function, args, kwargs)`
+_Task = tuple[int, int, Any, Any, Any]
+#: The attributes that the lane relies on. A pool of a Python that lacks one is left alone.
+_INTERNALS = ("_taskqueue", "_cache", "_outqueue", "_task_handler", "_result_handler", "_processes", "_map_async")
+_POLL_SECONDS = 0.25
+#: Without `chunksize`, a map is cut into this many chunks, or this many for each process and slot if that is more.
+_MIN_CHUNKS, _CHUNKS_PER_SLOT = 256, 16
+#: Chunks are no shorter than this, and repeat no more bytes than this in all. Each one holds the function.
+_MIN_CHUNK_SECONDS, _MAX_REPEATED_BYTES = 0.25, 32 << 20
+
+
+def attach_to_pool(pool: Any, run: HybridRun, packing: Packing, max_attempts: int | None) -> Lane | None:
+    """Returns the pool's new lane."""
+    if not all(hasattr(pool, name) for name in _INTERNALS):
+        return None
+    pool._taskqueue = gate = _Gate(pool, run, packing, max_attempts)
+    # The pool must not refer to itself, because it is terminated when its last reference goes.
+    pool._map_async = _FinerChunks(weakref.ref(pool), gate)
+    return gate.lane
+
+
+class _Pickled(tuple[Any, ...]):
+    """A task that is pickled already. A worker that unpickles it gets the original."""
+
+    content: bytes
+    loads: Callable[[bytes], Any]
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return self.loads, (self.content,)
+
+
+class _Gate:
+    """Stands for a pool's `_taskqueue`. A thread reads the sequences of tasks, as the pool's own would."""
+
+    def __init__(self, pool: Any, run: HybridRun, packing: Packing, max_attempts: int | None) -> None:
+        self.run, self.packing = run, packing
+        self.cache, self.results, self.task_thread = pool._cache, pool._outqueue, pool._task_handler
+        self._tasks, self._result_thread = pool._taskqueue, pool._result_handler
+        # A subclass may pickle in its own way, such as joblib's, which maps arrays to files.
+        reduction = sys.modules.get(f"{type(pool).__module__.removesuffix('.pool')}.reduction")
+        self.pickler: Any = getattr(reduction, "ForkingPickler", None)
+        self.lane = run.new_lane(pool._processes, self.feed, self.has_ended, max_attempts)
+        self._sequences: queue.SimpleQueue[tuple[Iterable[_Task], Any]] = queue.SimpleQueue()
+        self._feeding, self._has_space = threading.RLock(), threading.Event()
+        #: The keys under which the lane's own tasks are in the cache. The pool's jobs count from zero.
+        self.keys = itertools.count(-1, -1)
+        threading.Thread(target=self._read_sequences, name="cluster-pool-input", daemon=True).start()
+
+    def has_ended(self) -> bool:
+        return self.task_thread._state != "RUN" or not self._result_thread.is_alive()
+
+    def put(self, sequence: tuple[Iterable[_Task], Any]) -> None:
+        self._sequences.put(sequence)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._sequences, name)  # Some programs read `qsize`.
+
+    def feed(self) -> None:
+        """Gives the pool the tasks that its processes should start."""
+        with self._feeding:
+            while work := self.lane.take():
+                assert isinstance(work, _Work)
+                self.cache[work.key] = work
+                self._tasks.put(([work.local_task], None))
+        if not self._has_space.is_set() and not self.lane.is_full():
+            self._has_space.set()
+
+    def _read_sequences(self) -> None:
+        while not self.has_ended():
+            with contextlib.suppress(queue.Empty):
+                self._read(*self._sequences.get(timeout=_POLL_SECONDS))
+
+    def _read(self, sequence: Iterable[_Task], set_length: Callable[[int], None] | None) -> None:
+        # The input of `imap` and the arguments of `apply_async` may change once the pool has read them.
+        is_volatile = set_length is not None or isinstance(sequence, list)
+        tasks = _Input(sequence)
+        for task in tasks:
+            if self.has_ended():
+                return
+            if not self._bypasses(task):
+                self._add(task, is_volatile=is_volatile)
+            elif isinstance(sequence, list):
+                self._tasks.put(([task], None))
+            else:
+                self._lend(task, tasks)
+        if set_length:
+            set_length(tasks.count)
+
+    def _bypasses(self, task: _Task) -> bool:
+        calls = calls_in(*task[2:])
+        return self.lane.bypass(self.run.function(calls.function), len(calls.items))
+
+    def _add(self, task: _Task, *, is_volatile: bool) -> None:
+        self.lane.add(_Work(self, task, calls_in(*task[2:]), is_volatile=is_volatile))
+        self.feed()
+        while self.lane.is_full() and not self.has_ended():
+            self._has_space.clear()
+            self._has_space.wait(_POLL_SECONDS)
+
+    def _lend(self, first: _Task, tasks: _Input) -> None:
+        """Lets the pool's own thread read the input for as long as its tasks are cheap."""
+
+        def cheap_tasks() -> Iterator[_Task]:
+            yield first
+            for task in tasks:
+                if not self._bypasses(task):
+                    tasks.put_back(task)
+                    return
+                yield task
+
+        is_returned = threading.Event()
+        self._tasks.put((cheap_tasks(), lambda _: is_returned.set()))
+        while not (is_returned.wait(_POLL_SECONDS) or self.has_ended()):
+            pass
+
+
+class _Input:
+    """An iterator that counts its tasks, and can take back the last one."""
+
+    def __init__(self, tasks: Iterable[_Task]) -> None:
+        self._tasks, self.count = iter(tasks), 0
+        self._returned: list[_Task] = []
+
+    def __iter__(self) -> _Input:
+        return self
+
+    def __next__(self) -> _Task:
+        if self._returned:
+            return self._returned.pop()
+        task = next(self._tasks)
+        self.count += 1
+        return task
+
+    def put_back(self, task: _Task) -> None:
+        self._returned.append(task)
+
+
+class _Work(PoolWork):
+    """A task of the pool. While it is in the pool's cache, the result thread calls `_set` with its outcome."""
+
+    def __init__(self, gate: _Gate, task: _Task, calls: TaskCalls, *, is_volatile: bool) -> None:
+        self._gate, self._job, self._index, self.key = gate, task[0], task[1], next(gate.keys)
+        self.local_task: tuple[Any, ...] = (self.key, 0, *task[2:])
+        content = self._pickled() if is_volatile else None
+        if content is not None:
+            self.local_task = frozen = _Pickled(self.local_task)
+            frozen.content, frozen.loads = content, gate.pickler.loads
+        super().__init__(gate.lane, gate.packing, gate.run.function(calls.function), calls, len(content or b""))
+
+    def _pickled(self) -> bytes | None:
+        try:
+            return bytes(self._gate.pickler.dumps(tuple(self.local_task)))
+        except Exception:  # The pool meets the same error, and reports it.
+            return None
+
+    def is_cancelled(self) -> bool:
+        return self._gate.has_ended()
+
+    def claim(self) -> bool:
+        return not self.is_cancelled()
+
+    def pack(self) -> Sendable:
+        sendable = super().pack()
+        if isinstance(self.local_task, _Pickled) and self._pickled() != self.local_task.content:
+            raise CannotTravel("Its arguments have changed since it was submitted: pass a copy")
+        return sendable
+
+    def _set(self, _: int, outcome: tuple[bool, Any]) -> None:
+        gate, (is_success, result) = self._gate, outcome
+        del gate.cache[self.key]
+        is_unpicklable = threading.current_thread() is gate.task_thread and isinstance(result, PICKLING_ERRORS)
+        if is_unpicklable and gate.run.has_devices():
+            self.lane.leave_to_devices(self, result)
+            is_wanted = False
+        else:
+            is_wanted = self.end_local(result, None if is_success else result)
+        gate.feed()
+        if is_wanted:
+            self._finish(outcome)
+
+    def _finish(self, outcome: tuple[bool, Any]) -> None:
+        if (result := self._gate.cache.get(self._job)) is not None:
+            result._set(self._index, outcome)
+
+    def succeed(self, result: Any) -> None:
+        _Delivery(self._gate, lambda: self._finish((True, result)))
+
+    def fail(self, error: BaseException) -> None:
+        _Delivery(self._gate, lambda: self._finish((False, error)))
+
+
+class _Delivery:
+    """Runs a function in the pool's result thread, where the program's callbacks run one at a time."""
+
+    def __init__(self, gate: _Gate, deliver: Callable[[], None]) -> None:
+        self._cache, self._key, self._deliver = gate.cache, next(gate.keys), deliver
+        if not gate.has_ended():
+            self._cache[self._key] = self
+            gate.results.put((self._key, 0, None))
+
+    def _set(self, *_: object) -> None:
+        del self._cache[self._key]
+        self._deliver()
+
+
+class _FinerChunks:
+    """Stands for a pool's `_map_async`. The standard four chunks for each process would leave little for devices."""
+
+    def __init__(self, pool: weakref.ref[Any], gate: _Gate) -> None:
+        self._pool, self._gate = pool, gate
+
+    def __call__(self, func: Any, iterable: Any, mapper: Any, chunksize: int | None = None, *rest: Any) -> Any:
+        pool: Any = self._pool()
+        if chunksize is None and pool._maxtasksperchild is None:  # That limit counts chunks.
+            iterable = iterable if hasattr(iterable, "__len__") else list(iterable)
+            chunksize = self._chunksize(func, iterable)
+        return type(pool)._map_async(pool, func, iterable, mapper, chunksize, *rest)
+
+    def _chunksize(self, func: Any, items: Any) -> int | None:
+        """Returns None for the standard size."""
+        run, processes, count = self._gate.run, self._gate.lane.processes, len(items)
+        function, standard = run.function(calls_in(func, ((),), {}).function), -(-count // (4 * processes))
+        size = -(-count // max(_MIN_CHUNKS, _CHUNKS_PER_SLOT * (processes + (run.slots or 0))))
+        if function.local.mean:
+            size = max(size, int(_MIN_CHUNK_SECONDS / function.local.mean))
+        if size >= standard or function.stays_local:
+            return None
+        try:
+            # Items often share a large object, which a chunk holds only once.
+            repeated = len(self._gate.pickler.dumps((func, items[0] if isinstance(items, list | tuple) else None)))
+        except Exception:
+            return None
+        size = max(size, -(-count * repeated // _MAX_REPEATED_BYTES))
+        return size if size < standard else None

@@ -1,0 +1,308 @@
+"""Hybrid execution for a `ClusterExecutor`, whose local processes are loky's.
+
+Calls are packed as they are for devices, and the local processes run that same input. Only a call that cannot be
+packed goes to loky as it is.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import copy
+import importlib
+import threading
+import weakref
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from concurrent.futures import CancelledError, Executor, Future
+from functools import cache, partial
+from types import ModuleType
+from typing import Any
+
+from .._dispatch import _exit
+from .._dispatch._exact import ExactTasks, PoolState
+from .._dispatch._futures import Submitted, Task
+from .._dispatch._native import LazyPool, NativeRun, working_directory
+from .._dispatch._packing import Packer
+from .._dispatch._request import Request
+from .._dispatch._seeds import RandomStream
+from .._dispatch._sending import Sending
+from .._dispatch._waiting import wait_for
+from .._errors import CannotTravel, ClusterError
+from .._pickling._program import Packed, check_callable, name_of, packed_all
+from .._task import Outcome, Part
+from ._functions import identity_of
+from ._host import HybridRun
+from ._work import Sendable, Work
+
+
+@cache
+def loky() -> ModuleType:
+    """Imports loky, or the copy that joblib contains."""
+    for name in ("loky", "joblib.externals.loky"):
+        with contextlib.suppress(ImportError):
+            return importlib.import_module(name)
+    raise ClusterError("hybrid=True needs the package loky for its local processes: pip install loky")
+
+
+class HybridTasks(ExactTasks):
+    """A `TaskFactory` that never waits for the server. The checks that need it are left to `_Work.pack`."""
+
+    def __init__(self, sending: Sending, pool: PoolState, refusal: CannotTravel | None) -> None:
+        """`refusal` is the reason why no call can be packed, if the initializer cannot."""
+        super().__init__(sending, pool)
+        self._refusal, self.directory = refusal, working_directory()
+        self.function: Callable[..., Any] | None = None
+
+    def packer(self, function: Callable[..., Any]) -> Packer:
+        check_callable(function)
+        self.function = function
+        try:
+            if self._refusal:
+                raise self._refusal
+            packer = super().packer(function)
+            packer.definitions()
+        except CannotTravel as error:
+            return _RefusingPacker(name_of(function), error)
+        return packer
+
+    def _pack_now(self, definitions: Sequence[object]) -> Packed:
+        return packed_all(definitions)
+
+    def check(self, definitions: Packed) -> None:
+        pass
+
+    def task(
+        self,
+        name: str,
+        definitions: Packed,
+        parts: Sequence[Part],
+        stream: RandomStream | None = None,  # noqa: ARG002
+        submitted: Submitted | None = None,
+        single: Callable[[int], Task] | None = None,  # noqa: ARG002
+    ) -> _Task:
+        request = Request(self.sending, name, definitions, parts, self._state)
+        task = _Task(request, self._reader(name, definitions, parts)[0], submitted)
+        task.factory = self
+        return task
+
+    def unsendable(
+        self, arguments: tuple[Any, ...], named: Mapping[str, Any], error: CannotTravel, submitted: Submitted | None
+    ) -> Task | None:
+        if self.function is None:
+            return None
+        task = self.task(name_of(self.function), _NO_DEFINITIONS(), (Part(""), Part("")), None, submitted)
+        task.unpacked = partial(self.function, *arguments, **named), error
+        return task
+
+    def sendable(self, request: Request) -> Sendable:
+        super().check(request.definitions)
+        # Both sides get the same globals, so only other code needs another comparison.
+        key = tuple(map(identity_of, request.definitions.references))
+        return Sendable(key, partial(self.attempt, request.name, request.definitions, request.parts))
+
+
+_NO_DEFINITIONS = cache(partial(packed_all, ()))
+
+
+class _RefusingPacker:
+    """The `Packer` of a function that devices cannot get."""
+
+    def __init__(self, name: str, error: CannotTravel) -> None:
+        self.name, self.callee, self._error = name, Part(""), error
+
+    def call(self, arguments: tuple[Any, ...], named: Mapping[str, Any]) -> Part:  # noqa: ARG002
+        raise CannotTravel(*self._error.args)
+
+    def definitions(self) -> Packed:
+        return _NO_DEFINITIONS()
+
+
+class _Task(Task):
+    factory: HybridTasks | None = None
+    #: For a call that could not be packed: the call itself, and the reason.
+    unpacked: tuple[Callable[[], Any], CannotTravel] | None = None
+
+
+class _Work(Work):
+    def __init__(self, run: HybridRun, task: _Task) -> None:
+        assert task.request and task.factory
+        super().__init__(run.function(task.factory.function, task.name), task.calls)
+        self._run, self.task, self.request, self.factory, self.unpacked = (
+            run,
+            task,
+            task.request,
+            task.factory,
+            task.unpacked,
+        )
+        task.request = task.factory = task.unpacked = None  # The program may keep the future for long.
+
+    def is_cancelled(self) -> bool:
+        return self.task.done()
+
+    def claim(self) -> bool:
+        return self.task.start()
+
+    def pack(self) -> Sendable:
+        if self.unpacked:
+            raise self.unpacked[1]
+        self._run.prepare(self.request.sending)
+        return self.factory.sendable(self.request)
+
+    def deliver(self, outcomes: list[Outcome]) -> None:
+        self.task.complete(outcomes)
+
+    def fail(self, error: BaseException) -> None:
+        self.task.fail(error)
+
+
+class HybridRoute:
+    """The `Route` of a `ClusterExecutor` with `hybrid=True`."""
+
+    def __init__(
+        self,
+        run: HybridRun,
+        processes: int | None,
+        max_in_flight: int | None,
+        initializer: Callable[..., object] | None,
+        initargs: tuple[Any, ...],
+    ) -> None:
+        self._run = run
+        self.processes: int = min(processes or loky().cpu_count(), max_in_flight or 1 << 30)
+        self._for_packed = LazyPool(self._new_executor)
+        self._for_unpacked = LazyPool(partial(self._new_executor, initializer=initializer, initargs=initargs))
+        self._changed = threading.Condition()
+        self._open: dict[Task, _Work] = {}
+        self._awaited = 0
+        self._feeding, self._has_ended, self._is_unused = threading.RLock(), False, False
+        self._is_feeding = self._has_hooked_exit = False
+        max_attempts = max_in_flight and max_in_flight - self.processes
+        self._lane = run.new_lane(self.processes, self._feed, self._check_ended, max_attempts)
+        _exit.register(self)
+
+    def close_with(self, executor: object) -> None:
+        """Stops the processes after the last call, once the executor has been garbage collected."""
+        weakref.finalize(executor, self.end_when_idle).atexit = False
+
+    def end_when_idle(self) -> None:
+        self._is_unused = True  # The run's thread does the rest, because this may run inside any lock.
+
+    def _check_ended(self) -> bool:
+        if self._is_unused and not (self._open or self._has_ended):
+            threading.Thread(target=self.clean_up, name="cluster-hybrid-end", daemon=True).start()
+            self._is_unused = False
+        return self._has_ended
+
+    def _new_executor(self, **options: Any) -> Executor:
+        executor: Executor = loky().ProcessPoolExecutor(self.processes, **options)
+        return executor
+
+    def submit(self, tasks: Iterable[Task]) -> None:
+        _exit.check_running()
+        self._run.connection.script.check_not_cancelled()
+        for task in tasks:
+            assert isinstance(task, _Task)
+            work = _Work(self._run, task)
+            with self._changed:
+                self._open[task] = work
+                self._awaited += task.sending.is_awaited
+            self._lane.add(work)
+            task.add_done_callback(partial(self._settled, is_awaited=task.sending.is_awaited))
+        self._feed()
+        if self._open and not self._has_hooked_exit:
+            self._has_hooked_exit = True
+            _exit.run_first(partial(_stop_unawaited, weakref.ref(self)))  # loky has just added its own hook.
+
+    def resubmit(self, chunk: Task, error: BaseException, singles: Iterable[Task]) -> None:  # noqa: ARG002
+        """Fails the calls, because those that ran in a local process may have had effects."""
+        for task in singles:
+            task.fail(error)
+
+    def _settled(self, task: Future[Any], *, is_awaited: bool) -> None:
+        assert isinstance(task, Task)
+        with self._changed:
+            work = self._open.pop(task)
+        if work not in self._lane.forecast.local:  # A running call keeps its process until it ends.
+            self._lane.drop(work)
+        with self._changed:
+            self._awaited -= is_awaited
+            self._changed.notify_all()
+
+    def _feed(self) -> None:
+        with self._feeding:
+            if self._is_feeding:  # A call that fails at once gets here again, and must not recurse.
+                return
+            self._is_feeding = True
+            try:
+                while work := self._lane.take():
+                    assert isinstance(work, _Work)
+                    self._start(work)
+            finally:
+                self._is_feeding = False
+
+    def _start(self, work: _Work) -> None:
+        if not work.unpacked:
+            NativeRun(self._for_packed, work.task, work.request, work.factory.directory, partial(self._end, work))
+            return
+        try:
+            self._for_unpacked.submit(work.unpacked[0]).add_done_callback(partial(self._end_unpacked, work))
+        except Exception as error:
+            self._end(work, [], error)
+
+    def _end_unpacked(self, work: _Work, future: Future[Any]) -> None:
+        error: Any = CancelledError() if future.cancelled() else future.exception()
+        self._end(work, [(None, error) if error else (future.result(), None)], None)
+
+    def _end(self, work: _Work, outcomes: list[Outcome], error: BaseException | None) -> None:
+        if work.task.done():
+            self._lane.drop(work)
+        raised = error or next((error for _, error in outcomes if error is not None), None)
+        is_wanted = self._lane.end_local(work, lambda: copy.deepcopy([value for value, _ in outcomes]), raised)
+        self._feed()
+        if is_wanted and error:
+            work.fail(error)
+        elif is_wanted:
+            work.deliver(outcomes)
+
+    def wait(self) -> None:
+        wait_for(self._changed, lambda: not self._awaited)
+
+    def cancel_waiting(self) -> None:
+        for task in reversed(self._tasks()):
+            task.cancel()
+
+    def abandon(self, tasks: Iterable[Task] | None = None) -> None:
+        """Without `tasks`, this also kills the local processes that still run a call."""
+        for task in reversed(self._tasks() if tasks is None else list(tasks)):
+            if not task.cancel():
+                task.fail(CancelledError("The call was cancelled"))
+        if tasks is None and self._lane.forecast.local:
+            self._stop_processes(kill_workers=True)
+
+    def _tasks(self) -> list[Task]:
+        with self._changed:
+            return list(self._open)
+
+    def clean_up(self) -> None:
+        self._has_ended = True
+        try:
+            self._stop_processes(kill_workers=False)
+        except KeyboardInterrupt:
+            self._stop_processes(kill_workers=True)
+            raise
+        finally:
+            self._run.close()
+
+    def _stop_processes(self, *, kill_workers: bool) -> None:
+        for pool in (self._for_packed, self._for_unpacked):
+            pool.shutdown(wait=True, kill_workers=kill_workers)
+
+    def explain_timeout(self) -> str | None:
+        return None
+
+    def activity(self, sending: Sending) -> tuple[float, str | None]:  # noqa: ARG002
+        return 0.0, None
+
+
+def _stop_unawaited(reference: weakref.ref[HybridRoute]) -> None:
+    """Kills the calls that the program does not wait for at its end, since loky would wait for them."""
+    if (route := reference()) and not any(task.sending.is_awaited for task in route._tasks()):
+        route.abandon()

@@ -1,0 +1,299 @@
+"""Hybrid execution in whole programs, with real local processes and the test server's device.
+
+Local calls are slow and the device's are instant, so a program ends soon after the device has begun to help.
+"""
+
+import os
+import re
+import signal
+import subprocess
+import sys
+import textwrap
+
+import psutil
+import pytest
+import server
+
+from cluster_client import ClusterExecutor, replace_pools
+
+PRELUDE = """
+import multiprocessing, os, sys, time
+from concurrent.futures import ProcessPoolExecutor
+
+def is_device():
+    return bool(sys.flags.isolated)
+
+def pause():
+    time.sleep(0 if is_device() else 0.2)
+
+def square(number):
+    pause()
+    print(f"call {number}\\n", end="", flush=True)
+    return number * number
+"""
+CALLS = 250
+SQUARES = [number * number for number in range(CALLS)]
+
+
+def start(directory, body, *options, definitions="", guard='if __name__ == "__main__":'):
+    script = f"{PRELUDE}\n{textwrap.dedent(definitions)}\n{guard}\n{textwrap.indent(textwrap.dedent(body), '    ')}"
+    (directory / "script.py").write_text(script)
+    command = [sys.executable, *(("-m", "cluster_client", "run", *options) if options else ()), "script.py"]
+    pipe = subprocess.PIPE
+    return subprocess.Popen(command, cwd=directory, text=True, stdout=pipe, stderr=pipe, start_new_session=True)
+
+
+def run(directory, body, *options, **parts):
+    """Returns the lines of a script's output, and its messages."""
+    with start(directory, body, *options, **parts) as process:
+        try:
+            output, messages = process.communicate(timeout=240)
+        finally:
+            process.kill()
+    assert process.returncode == 0, messages
+    return output.splitlines(), messages
+
+
+def sides(messages):
+    """The numbers of calls on this machine and on devices, from the last line."""
+    found = re.fullmatch(r"(\d+) calls?: (\d+) on this machine, (\d+) on .*devices?", messages.splitlines()[-1])
+    assert found and int(found[1]) == int(found[2]) + int(found[3]), messages
+    return int(found[2]), int(found[3])
+
+
+@pytest.fixture
+def directory(tmp_path_factory):
+    return tmp_path_factory.mktemp("script")
+
+
+MAPS = {
+    "fork": "multiprocessing.get_context('fork').Pool(2).map(square, range(CALLS))",
+    "spawn": "list((pool := multiprocessing.get_context('spawn').Pool(2)).imap(square, range(CALLS)))",
+    "forkserver": "list(ProcessPoolExecutor(2, multiprocessing.get_context('forkserver')).map(square, range(CALLS)))",
+    "joblib": "(joblib := __import__('joblib')).Parallel(2)(map(joblib.delayed(square), range(CALLS)))",
+    "loky": "list(__import__('loky').get_reusable_executor(2).map(square, range(CALLS)))",
+    "pathos": "__import__('pathos').pools.ProcessPool(2).map(lambda n, _: square(n), range(CALLS), range(CALLS))",
+}
+
+
+@pytest.mark.parametrize(
+    "kind", [name if name in ("fork", "joblib") else pytest.param(name, marks=pytest.mark.slow) for name in MAPS]
+)
+def test_both_sides_compute_and_each_call_prints_once(state, directory, kind):
+    output, messages = run(directory, f"CALLS = {CALLS}\nprint({MAPS[kind]})", "--hybrid")
+    assert output[-1] == str(SQUARES)
+    assert sorted(output[:-1]) == sorted(f"call {number}" for number in range(CALLS))
+    assert min(sides(messages)) > 0 and len(messages.splitlines()) == 1
+    assert all(job.fields["requires"] == {"otherMachine": True} for job in state.jobs)
+
+
+@pytest.mark.parametrize("problem", ["no devices", "rejected key", "no key", "unreachable"])
+def test_script_runs_here_with_one_note_and_uploads_nothing(state, directory, monkeypatch, problem):
+    state.workers = [{"maxSlots": 4, "group": "local"}] if problem == "no devices" else state.workers
+    if problem == "rejected key":
+        monkeypatch.setenv("CLIENT_API_KEY", "another key")
+    if problem == "no key":
+        monkeypatch.delenv("CLIENT_API_KEY")
+    if problem == "unreachable":
+        state.faults = [("", None)] * 100
+    body = """
+        with multiprocessing.Pool(1) as pool:
+            while not any(name == "fleet" for name in sys.modules["cluster_client._replace"]._active[0].run._noted):
+                pool.apply(pause)
+            print(pool.map(square, range(4)))
+    """
+    output, messages = run(directory, body, "--hybrid")
+    assert output[-1] == "[0, 1, 4, 9]" and sides(messages)[1] == 0
+    assert messages.count("note: calls run on this machine only") == 1 and len(messages.splitlines()) == 2
+    assert not (state.jobs or state.files)
+
+
+def test_calls_that_fail_on_devices_run_here_with_one_note(state, directory):
+    definitions = """
+        def scaled(number):
+            pause()
+            if is_device() and number % 2:
+                raise MemoryError if number % 4 == 1 else OSError("only on devices")
+            print(number)
+            return 1 // (number - 5)
+    """
+    body = """
+        with ProcessPoolExecutor(4) as pool:
+            futures = [pool.submit(scaled, number) for number in range(100)]
+        print([type(future.exception()).__name__ for future in futures if future.exception()])
+    """
+    output, messages = run(directory, body, "--hybrid", definitions=definitions)
+    assert output[-1] == "['ZeroDivisionError']" and sorted(map(int, output[:-1])) == list(range(100))
+    assert messages.count("note: scaled() runs on this machine") == bool(state.jobs)
+
+
+@pytest.mark.slow
+def test_function_whose_devices_differ_stays_here_unless_that_is_expected(state, directory):
+    definitions = """
+        def where(_):
+            pause()
+            return {"is_device": is_device(), "seconds": time.perf_counter()}
+    """
+    body = """
+        with multiprocessing.Pool(1) as pool:
+            noted = sys.modules["cluster_client._replace"]._active[0].run._noted
+            for result in pool.imap(where, range(1000)):
+                if result["is_device"] or noted:
+                    break
+            print(result["is_device"])
+    """
+    output, messages = run(directory, body, "--hybrid", definitions=definitions)
+    assert output == ["False"] and sides(messages)[1] == 0
+    assert "result['is_device'] is False here and True on the device" in messages and "pass --no-compare" in messages
+    assert run(directory, body, "--hybrid", "--no-compare", definitions=definitions)[0] == ["True"]
+
+
+def test_local_process_takes_over_from_a_silent_device(state, directory):
+    state.is_finishing = False
+    body = "print(multiprocessing.Pool(4).map(square, range(60)))"
+    output, messages = run(directory, body, "--hybrid", "--no-compare")
+    assert output[-1] == str(SQUARES[:60]) and sides(messages) == (60, 0)
+
+
+@pytest.mark.parametrize("pool", ["multiprocessing.Pool(1)", "ProcessPoolExecutor(1)"])
+def test_lambda_that_the_pool_cannot_pickle_runs_on_a_device(state, directory, pool):
+    body = f"with {pool} as pool: print(list(pool.map(lambda number: -number, [1, 2])))"
+    output, messages = run(directory, body, "--hybrid")
+    assert output == ["[-1, -2]"] and sides(messages) == (0, 2)
+
+
+def test_standard_behaviour_of_pools_stays(state, directory):
+    state.workers = []
+    definitions = """
+        def reused():
+            buffer = [0]
+            for buffer[0] in range(3000):
+                yield buffer
+    """
+    body = """
+        import pickle
+        from concurrent.futures.process import BrokenProcessPool
+        with multiprocessing.Pool(2, maxtasksperchild=1000) as pool:
+            assert list(pool.imap(sum, reused())) == list(range(3000)) and len(pool._pool) == 2
+            assert isinstance(pool.apply_async(lambda: 1), multiprocessing.pool.ApplyResult)
+            for function, kind in (lambda _: 1, (pickle.PicklingError, AttributeError)), (int, ValueError):
+                try:
+                    pool.map(function, ["x"])
+                except kind:
+                    print("raised")
+            results = [pool.apply_async(abs, [-number], callback=print) for number in (7, 7)]
+            pool.close()
+            pool.join()
+        with ProcessPoolExecutor(1) as executor:
+            assert sum(future.result() for future in [executor.submit(abs, 1) for _ in range(3000)]) == 3000
+            futures = [executor.submit(time.sleep, 0.1) for _ in range(2000)]
+            executor.shutdown(cancel_futures=True)
+            assert all(future.done() for future in futures) and futures[-1].cancelled()
+        with ProcessPoolExecutor(1) as executor:
+            futures = [executor.submit(time.sleep, 1), executor.submit(os._exit, 1), executor.submit(pause)]
+            assert isinstance(futures[-1].exception(), BrokenProcessPool)
+    """
+    assert run(directory, body, "--hybrid", definitions=definitions)[0] == ["raised", "raised", "7", "7"]
+
+
+@pytest.mark.slow
+def test_script_forks_pools_while_devices_print(state, directory):
+    body = """
+        context = multiprocessing.get_context("fork")
+        with context.Pool(1) as first:
+            result = first.map_async(square, range(250), 1)
+            while not result.ready():
+                with context.Pool(1) as pool:
+                    pool.apply(print, ["forked"], {"end": "", "file": None})
+            print(sum(result.get()))
+    """
+    assert run(directory, body, "--hybrid")[0][-1].replace("forked", "") == str(sum(SQUARES))
+
+
+@pytest.mark.parametrize("options", [("--hybrid",), ()])
+def test_ctrl_c_leaves_no_process_behind(state, directory, options):
+    state.workers = []
+    pool = "multiprocessing.Pool(2)" if options else "__import__('cluster_client').Pool(hybrid=True, local_workers=2)"
+    body = f"with {pool} as pool: pool.map(endless, range(9))"
+    with start(
+        directory, body, *options, definitions="def endless(_): os.write(1, b'.\\n'); time.sleep(600)"
+    ) as script:
+        try:
+            assert [script.stdout.readline() for _ in range(2)] == [".\n"] * 2
+            children = psutil.Process(script.pid).children(recursive=True)
+            script.send_signal(signal.SIGINT)
+            script.communicate(timeout=120)  # The pipes stay open while any child lives.
+        finally:
+            if script.returncode is None:
+                os.killpg(script.pid, signal.SIGKILL)
+    assert script.returncode != 0 and children
+
+
+def test_executor_needs_no_main_guard_and_sees_current_globals_on_both_sides(state, directory):
+    body = """
+        import decimal, threading
+        from cluster_client import ClusterExecutor
+        multiprocessing.set_start_method("spawn")
+        print("started")
+        decimal.getcontext().prec = 3
+        with ClusterExecutor(hybrid=True, local_workers=1, compare=False, initializer=prepare) as pool:
+            for factor in (2, 3):
+                third = lambda n: pause() or (n * factor + offset, str(decimal.Decimal(1) / 3), is_device())
+                values, thirds, places = zip(*pool.map(third, range(150)))
+                print(values == tuple(n * factor + 1 for n in range(150)), set(thirds), len(set(places)))
+            print(pool.submit(lambda: Point(1)).result() == Point(1))
+            print(repr(pool.submit(lambda: 1 / 0).exception())[:17])
+    """
+    definitions = """
+        import dataclasses
+        offset = None
+
+        @dataclasses.dataclass
+        class Point:
+            x: int
+
+        def prepare():
+            global offset
+            offset = 1
+    """
+    output, messages = run(directory, body, definitions=definitions, guard="if True:")
+    assert output == ["started", "True {'0.333'} 2", "True {'0.333'} 2", "True", "ZeroDivisionError"]
+    assert sum(sides(messages)) == 302
+
+
+@pytest.mark.slow
+def test_call_that_cannot_be_packed_runs_in_a_local_process(state, directory):
+    body = """
+        import joblib, cluster_client.joblib
+        with multiprocessing.Manager() as manager, joblib.parallel_config(backend="cluster", hybrid=True):
+            queue = manager.Queue()
+            with cluster_client.Pool(hybrid=True, local_workers=1) as pool:
+                pool.starmap(type(queue).put, [(queue, 1)])
+            joblib.Parallel()([joblib.delayed(queue.put)(2)])
+            print(queue.get(), queue.get())
+    """
+    assert run(directory, body)[0] == ["1 2"]
+
+
+@pytest.mark.parametrize(
+    ("name", "value"), [("seed", 0), ("timeout_ms", 5), ("files", {"a": b""}), ("max_tasks_per_child", 1)]
+)
+def test_option_that_local_processes_cannot_honour_is_rejected_by_name(state, name, value):
+    for client in (ClusterExecutor, lambda **options: replace_pools(**options).__enter__()):
+        with pytest.raises(ValueError, match=f"{name}= cannot be used together with hybrid=True"):
+            client(hybrid=True, **{name: value})
+
+
+def test_pool_from_before_a_restricted_block_sends_nothing(state, directory):
+    body = """
+        from cluster_client import replace_pools
+        with multiprocessing.Pool(4) as pool, replace_pools(group="local"):
+            print(pool.map(square, range(40)))
+    """
+    output, _ = run(directory, body, "--hybrid")
+    assert output[-1] == str(SQUARES[:40]) and not (state.jobs or state.files)
+
+
+def test_error_that_hybrid_would_avoid_mentions_it(state, directory):
+    with start(directory, "multiprocessing.Pool().map(len, [open(__file__)])", "--key", server.KEY) as script:
+        assert "With --hybrid, such a call runs on this machine" in script.communicate(timeout=120)[1]

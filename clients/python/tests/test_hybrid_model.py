@@ -1,0 +1,245 @@
+"""A seeded model of one lane: under any order of events on both sides, each task takes effect once.
+
+The model plays the pool, the devices and the clock. HYBRID_SCHEDULES sets the number of schedules.
+"""
+
+import os
+import random
+from collections import Counter
+from concurrent.futures import CancelledError, Future
+
+import pytest
+
+from cluster_client import CannotTravel, Unreachable
+from cluster_client._hybrid._check import Check, Sample
+from cluster_client._hybrid._device_side import DeviceSide
+from cluster_client._hybrid._functions import Function
+from cluster_client._hybrid._lane import Lane
+from cluster_client._hybrid._work import Sendable, Work
+
+SCHEDULES = int(os.environ.get("HYBRID_SCHEDULES", 300))
+
+
+class Result:
+    """A device's result. Accepting it is the task's effect, unless its files are refused."""
+
+    cpu_seconds = 0.0
+
+    def __init__(self, work, value, objection=None, is_refused=False):
+        self.work, self.values, self.objection, self.is_refused = work, [value], objection, is_refused
+
+    def accept(self):
+        self.work.world.interleave()
+        if self.is_refused:
+            return [(None, CannotTravel("its output is refused"))]
+        self.work.effects.append("device")
+        return [(self.values[0], None)]
+
+
+class Task(Work):
+    def __init__(self, world, function, number):
+        super().__init__(function, 1)
+        self.world, self.number = world, number
+        self.effects, self.outcomes = [], []
+        self.has_been_cancelled = self.is_claimed = self.is_unpicklable = False
+
+    def is_cancelled(self):
+        return self.has_been_cancelled
+
+    def claim(self):
+        self.is_claimed = not self.has_been_cancelled
+        return self.is_claimed
+
+    def pack(self):
+        self.world.interleave()
+        if self.world.happens(0.03):
+            raise self.world.random.choice([CannotTravel("an argument cannot be sent"), Unreachable("no network")])
+        return Sendable("the code", self.new_attempt)
+
+    def new_attempt(self):
+        future = Future()
+        future.task = self
+        return future
+
+    def deliver(self, outcomes):
+        self.outcomes += outcomes
+
+    def fail(self, error):
+        self.outcomes.append((None, error))
+
+
+class World:
+    """The `Host` of the lane, and everything around it."""
+
+    def __init__(self, seed, has_faults=True):
+        self.random, self.has_faults = random.Random(seed), has_faults
+        self.time, self.slots = 0.0, self.random.choice([None, 1, 6])
+        self.lane = Lane(self, self.random.randint(1, 3), lambda: None, lambda: False)
+        self.side = DeviceSide(self.lane, self.send, compares=True)
+        self.right, self.wrong = Function("right()"), Function("wrong()")
+        self.tasks, self.local, self.remote, self.notes = [], [], [], []
+        self.counts, self.is_interleaving = Counter(), False
+
+    def now(self):
+        return self.time
+
+    def call_later(self, seconds, _callback):
+        assert seconds > 0
+
+    def wake(self):
+        pass
+
+    def send(self, attempts):
+        self.remote += attempts
+
+    def abandon(self, attempts):
+        for attempt in attempts:
+            if self.random.random() < 0.5:  # Otherwise its result is already on the way.
+                attempt.cancel()
+
+    def note(self, function, kind, _text):
+        self.notes.append((function, kind))
+
+    def count_submitted(self, _function, calls):
+        self.counts["submitted"] += calls
+
+    def count_ended(self, _function, calls, side, _error):
+        self.counts[side] += calls
+
+    def happens(self, probability):
+        return self.has_faults and self.random.random() < probability
+
+    def interleave(self):
+        """Lets other threads act while the device side does not hold the lock."""
+        if not self.is_interleaving:
+            self.is_interleaving = True
+            for _ in range(self.random.randint(0, 2)):
+                self.random.choice([self.take, self.end_local, self.cancel, self.end_remote])()
+            self.is_interleaving = False
+
+    def submit(self):
+        for _ in range(self.random.randint(1, 10) if len(self.tasks) < 60 else 0):
+            self.tasks.append(Task(self, self.wrong if self.happens(0.2) else self.right, len(self.tasks)))
+            self.lane.add(self.tasks[-1])
+
+    def take(self):
+        while task := self.lane.take():
+            if self.happens(0.02):
+                task.is_unpicklable = True
+                self.lane.leave_to_devices(task, TypeError("cannot pickle"))
+            else:
+                task.effects.append("local")
+                self.local.append(task)
+
+    def end_local(self):
+        if self.local:
+            task = self.local.pop(self.random.randrange(len(self.local)))
+            error = ValueError() if self.happens(0.05) else None
+            if self.lane.end_local(task, lambda: [task.number], error):
+                task.outcomes.append((None, error) if error else (task.number, None))
+
+    def end_remote(self):
+        attempt = self.remote.pop(self.random.randrange(len(self.remote))) if self.remote else None
+        if attempt is None or attempt.cancelled():
+            return
+        task = attempt.task
+        if self.happens(0.1):
+            attempt.set_exception(self.random.choice([Unreachable("lost"), CancelledError(), MemoryError()]))
+        else:
+            value = task.number if task.function is self.right else -1
+            objection = "it overflowed" if self.happens(0.1) else None
+            attempt.set_result(Result(task, value, objection, is_refused=self.happens(0.05)))
+
+    def cancel(self):
+        if self.happens(0.3) and self.tasks and not (task := self.random.choice(self.tasks)).is_claimed:
+            task.has_been_cancelled = True
+
+    def change_fleet(self):
+        if self.happens(0.3) or not self.slots:
+            self.slots = self.random.choice([0, 1, 6])
+
+    def tick(self):
+        self.time += self.random.expovariate(2)
+
+    def run(self):
+        events = [self.submit, self.take, self.end_local, self.end_remote, self.side.step, self.cancel, self.tick]
+        events.append(self.change_fleet)
+        weights = [self.random.uniform(0.2, 3) for _ in events]
+        for event in self.random.choices(events, weights, k=300):
+            event()
+
+    def drain_without_devices(self):
+        """All devices fall silent for ever. Only a task that the pool cannot pickle may wait for them."""
+        for _ in range(len(self.tasks) + 2):
+            self.time += 100
+            self.take()
+            self.end_local()
+        assert all(task.is_unpicklable for task in self.lane.entries)
+        self.side.close()
+
+
+def test_each_task_takes_effect_once_in_any_order_of_events():
+    seen = Counter()
+    for seed in range(SCHEDULES):
+        world = World(seed)
+        world.run()
+        world.drain_without_devices()
+        for task in world.tasks:
+            assert len(task.effects) <= 1, seed
+            assert len(task.outcomes) == (not task.has_been_cancelled), seed
+            for value, error in task.outcomes:
+                assert task.is_unpicklable or task.effects, seed
+                # A wrong device never counts, unless there was no local result to compare with.
+                assert error or value == task.number or task.is_unpicklable, seed
+            assert not (task.has_been_cancelled and task.effects), seed
+            seen.update(task.effects or ["no effect"])
+        assert not world.lane.entries and not world.lane.queue, seed
+        assert world.counts.pop("submitted", 0) == world.counts.total(), seed
+        assert (world.right, "difference") not in world.notes, seed
+        seen.update(kind for _, kind in world.notes)
+    assert seen.keys() == {"local", "device", "no effect", "failure", "difference"}
+
+
+def test_no_device_result_counts_before_a_comparison_has_passed():
+    for seed in range(SCHEDULES // 3):
+        world = World(seed, has_faults=False)
+        world.end_local = lambda: None
+        world.run()
+        assert not any("device" in task.effects for task in world.tasks), seed
+
+
+def verdict(draw_local, draw_remote):
+    """Runs a check to its end. Returns the difference for which it keeps the function local, or None."""
+    function = Function("f()")
+    check = Check(function, is_required=True)
+    while not check.has_passed:
+        sample = Sample(Task(None, function, 0))
+        check.samples.append(sample)
+        sample.local = [draw_local()]
+        while not sample.has_passed:
+            if sample.is_refuted:
+                return sample.difference
+            sample.started_runs += 1
+            sample.remote.append([draw_remote()])
+            sample.compare()
+        check.conclude()
+    return None
+
+
+@pytest.mark.parametrize("probability", [0.005, 0.01, 0.3])
+def test_fewer_than_one_in_a_hundred_random_functions_stay_local(probability):
+    generator = random.Random(0)
+
+    def draw():
+        return generator.random() < probability
+
+    assert sum(verdict(draw, draw) is not None for _ in range(10_000)) < 100
+
+
+def test_run_time_in_a_result_hides_no_difference_beside_it():
+    assert (
+        verdict(lambda: {"score": 1.0, "seconds": random.random()}, lambda: {"score": 1.0, "seconds": random.random()})
+        is None
+    )
+    found = verdict(lambda: (0.5, random.random()), lambda: (0.25, random.random()))
+    assert found == "result[0] is 0.5 here and 0.25 on the device"
