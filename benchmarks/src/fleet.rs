@@ -2,10 +2,12 @@
 //! are in `clients/python/benchmarks/fleet.py`.
 
 use std::io::{BufRead, BufReader};
+use std::path::Path;
 use std::process::Stdio;
 
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use testkit::artifacts::{dask_directory, target_dir};
 use testkit::{Browser, BrowserKind, WorkerTab};
 
@@ -39,6 +41,16 @@ struct Measured {
 }
 
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
+    let venv = dask_directory(&target_dir()?);
+    Ok(figures(&run_with_tabs(setting, &venv, "fleet.py").await?))
+}
+
+/// Runs a script that prints the ports through which one tab each must join, and then its figures.
+pub(crate) async fn run_with_tabs<T: DeserializeOwned>(
+    setting: &Setting,
+    venv: &Path,
+    name: &str,
+) -> Result<T> {
     let directory = setting.directory()?;
     let server = setting.server(directory.path(), 64)?.start()?;
     let invite = server.api().invite()?;
@@ -50,14 +62,14 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         Browser::launch_with(BrowserKind::Chromium, &flags, &[("TZ", "Etc/GMT-1")]).await?;
     let phones =
         Browser::launch_with(BrowserKind::Chromium, &flags, &[("TZ", "Etc/GMT-3")]).await?;
-    let venv = dask_directory(&target_dir()?);
-    let mut command = python_script::command(setting, &server, &venv, "fleet.py");
+    let mut command = python_script::command(setting, &server, venv, name);
     let mut script = command
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()?;
     let mut lines = BufReader::new(script.stdout.take().context("a pipe")?).lines();
-    let mut next_line = || tokio::task::block_in_place(|| lines.next()).context("fleet.py failed");
+    let mut next_line =
+        || tokio::task::block_in_place(|| lines.next()).context("the script failed");
     let ports: Vec<u16> = serde_json::from_str(&next_line()??)?;
     let path = invite.splitn(4, '/').last().context("a path")?;
     let mut tabs = Vec::new();
@@ -69,10 +81,10 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     }
     drop(script.stdin.take());
     let output = serde_json::from_str(&next_line()??)?;
-    ensure!(script.wait()?.success(), "fleet.py failed");
+    ensure!(script.wait()?.success(), "{name} failed");
     laptops.close().await?;
     phones.close().await?;
-    Ok(figures(&output))
+    Ok(output)
 }
 
 async fn join(browser: &Browser, url: &str) -> Result<WorkerTab> {

@@ -13,6 +13,7 @@ mod data;
 mod echo;
 mod executors;
 mod fleet;
+mod hybrid;
 mod job;
 mod languages;
 mod latency;
@@ -143,6 +144,8 @@ enum Part {
     Calls,
     /// Twelve uneven and unreliable tabs, against Dask and the ideal schedule.
     Fleet,
+    /// Unchanged scripts under `run --hybrid`, against plain Python and the ideal schedule.
+    Hybrid,
     /// NumPy, scikit-learn and pandas on one tab, against one native thread.
     Native,
     /// The first scikit-learn job of a device, and its second.
@@ -183,6 +186,7 @@ impl Part {
             Self::Languages => languages::run(setting).await,
             Self::Calls => calls::run(setting).await,
             Self::Fleet => fleet::run(setting).await,
+            Self::Hybrid => hybrid::run(setting).await,
             Self::Native => native::run(setting).await,
             Self::Cold => cold_start::run(setting).await,
             Self::Sharing => sharing::run(setting).await,

@@ -45,7 +45,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     }
     let names_parts = args.harness.first().is_some_and(|it| !it.starts_with('-'));
     let measures = |part| (has(part) || !names_parts) && !has("--smoke") && !has("--help");
-    if measures("native") || measures("cold") {
+    if measures("native") || measures("cold") || measures("hybrid") {
         clients::ensure()?;
         python_wheels::ensure()?;
     }

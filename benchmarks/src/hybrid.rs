@@ -1,0 +1,39 @@
+//! Unchanged scripts under `run --hybrid`, against plain Python and the ideal schedule. The scenarios are in
+//! `clients/python/benchmarks/hybrid.py`.
+
+use anyhow::Result;
+use serde::Deserialize;
+use testkit::artifacts::{python_client_directory, target_dir};
+
+use crate::fleet;
+use crate::report::Figure;
+use crate::setting::Setting;
+
+#[derive(Deserialize)]
+struct Output {
+    /// Times as multiples of plain Python's.
+    times: Vec<Measured>,
+    /// Ideal times divided by the measured ones.
+    shares: Vec<Measured>,
+}
+
+#[derive(Deserialize)]
+struct Measured {
+    title: String,
+    samples: Vec<f64>,
+    goal: f64,
+}
+
+pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
+    let venv = python_client_directory(&target_dir()?);
+    let output: Output = fleet::run_with_tabs(setting, &venv, "hybrid.py").await?;
+    let times = output
+        .times
+        .into_iter()
+        .map(|row| Figure::low(row.title, "of plain Python", row.samples).goal(row.goal));
+    let shares = output
+        .shares
+        .into_iter()
+        .map(|row| Figure::high(row.title, "of ideal", row.samples).goal(row.goal));
+    Ok(times.chain(shares).collect())
+}

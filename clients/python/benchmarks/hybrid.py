@@ -1,0 +1,111 @@
+"""The time of unchanged scripts under `run --hybrid`, beside plain Python and beside an ideal schedule.
+
+`cargo xtask bench hybrid` runs this, with the protocol of `fleet.py`. Whole processes are timed, so starting the
+client and loading on devices count. HYBRID_ONLY selects scenarios, by parts of their titles between commas.
+"""
+
+from __future__ import annotations
+
+import heapq
+import json
+import os
+import statistics
+import subprocess
+import sys
+import threading
+import time
+import urllib.parse
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from fleet_links import Links
+from hybrid_scripts import DEVICE_SLOWNESS, PROCESSES
+
+IS_BRIEF = "--brief" in sys.argv
+DEVICES, ROUND_TRIP = 1 if IS_BRIEF else 6, 0.04
+SLOTS = 2 * DEVICES
+PAIRS = 1 if IS_BRIEF else 3
+VANISH_AFTER_SECONDS = 10
+SCRIPTS = Path(__file__).with_name("hybrid_scripts.py")
+#: The functions of `hybrid_scripts.py` that run without devices. The first needs only the standard library.
+OWN_MACHINE = ["tiny_calls"] if IS_BRIEF else ["tiny_calls", "counting", "resampling", "grid_search", "quick_try"]
+
+
+class Scenario(NamedTuple):
+    """Rounds of equal calls that sleep, so that one machine can stand for all slots."""
+
+    title: str
+    rounds: int
+    calls: int
+    seconds: float
+    goal: float
+    loses_devices: bool = False
+
+    def ideal_seconds(self) -> float:
+        """The time if each call goes to the process or slot that finishes it first."""
+        durations = [self.seconds] * PROCESSES + [self.seconds * DEVICE_SLOWNESS] * SLOTS * (not self.loses_devices)
+        ends = (duration * count for duration in durations for count in range(1, self.calls + 1))
+        return self.rounds * heapq.nsmallest(self.calls, ends)[-1]
+
+
+SCENARIOS = [
+    Scenario("a long map", 1, 600, 1, 0.85),
+    Scenario("generations", 30, 40, 0.5, 0.75),
+    Scenario("few calls", 10, 4, 1.5, 0.92),
+    Scenario("one call at a time", 100, 1, 0.1, 0.9),
+    Scenario("all devices vanish", 1, 120, 1, 0.92, loses_devices=True),
+]
+
+
+def is_wanted(title: str) -> bool:
+    return any(part in title for part in os.environ.get("HYBRID_ONLY", "").split(","))
+
+
+def timed(*arguments: object, url: str | None = None) -> tuple[float, str]:
+    """Runs a function of `hybrid_scripts.py`, under `run --hybrid` if there is a `url`. Returns its time and output."""
+    prefix = ["-m", "cluster_client", "run", "--hybrid", "--url", url] if url else []
+    command, begin = [sys.executable, *prefix, str(SCRIPTS), *map(str, arguments)], time.monotonic()
+    output = subprocess.check_output(command, text=True, env=os.environ | {"OMP_NUM_THREADS": "1"}, timeout=600)
+    return time.monotonic() - begin, output
+
+
+def beside_plain_python(title: str, url: str, *arguments: object) -> dict[str, Any]:
+    """Runs both in turn, after one pair that fills the caches. The goal allows 5 % and half a second."""
+    pairs = [(timed(*arguments), timed(*arguments, url=url)) for _ in range(PAIRS + 1)][1:]
+    assert all(plain[1] == hybrid[1] for plain, hybrid in pairs), pairs
+    goal = 1.05 + 0.5 / statistics.median(plain[0] for plain, _ in pairs)
+    return {"title": title, "samples": [hybrid[0] / plain[0] for plain, hybrid in pairs], "goal": goal}
+
+
+def with_sleeping_calls(links: Links, url: str) -> Iterator[dict[str, Any]]:
+    for scenario in [Scenario("a short map", 1, 8, 0.1, 0)] if IS_BRIEF else SCENARIOS:
+        if not is_wanted(scenario.title):
+            continue
+        links.silent_links.value = DEVICES * scenario.loses_devices
+        silence = (links.silent_until, "value", time.monotonic() + 600)
+        vanishing = threading.Timer(VANISH_AFTER_SECONDS, setattr, silence)
+        vanishing.start()
+        seconds, _ = timed("sleeping", scenario.rounds, scenario.calls, scenario.seconds, url=url)
+        vanishing.cancel()
+        links.silent_until.value = 0
+        yield {"title": scenario.title, "samples": [scenario.ideal_seconds() / seconds], "goal": scenario.goal}
+
+
+def main() -> None:
+    links = Links(urllib.parse.urlsplit(os.environ["CLUSTER_HOST"]).port or 80, DEVICES, ROUND_TRIP)
+    url = f"http://127.0.0.1:{links.client_port}"
+    titles = {name: f"{name.replace('_', ' ')}, no devices" for name in OWN_MACHINE}
+    times = [beside_plain_python(title, url, name) for name, title in titles.items() if is_wanted(title)]
+    print(json.dumps(links.device_ports), flush=True)
+    sys.stdin.read()
+    if not IS_BRIEF:
+        timed("sleeping", 1, 100, 1, url=url)  # Devices download Python.
+        # The script leaves one core to the tabs, which share this machine.
+        if is_wanted(title := "counting in one process, with devices that really compute"):
+            times.append(beside_plain_python(title, url, "counting", 1, 300))
+    print(json.dumps({"times": times, "shares": list(with_sleeping_calls(links, url))}))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,71 @@
+"""Ordinary parallel scripts for `hybrid.py`, which know nothing of the cluster. The first argument names one."""
+
+from __future__ import annotations
+
+import importlib
+import json
+import math
+import multiprocessing
+import sys
+import time
+from concurrent.futures import ProcessPoolExecutor
+
+PROCESSES, DEVICE_SLOWNESS = 4, 2
+
+
+def count_primes(block: int) -> int:
+    numbers = range(10**6 + 12_000 * block, 10**6 + 12_000 * (block + 1))
+    return sum(all(number % divisor for divisor in range(2, math.isqrt(number) + 1)) for number in numbers)
+
+
+def counting(processes: int | None = None, blocks: int = 100) -> object:
+    with multiprocessing.Pool(processes) as pool:
+        return sum(pool.map(count_primes, range(blocks)))
+
+
+def median_of_resamples(seed: int, resamples: int = 300) -> float:
+    import numpy as np
+
+    generator = np.random.default_rng(seed)
+    return float(np.median(generator.choice(generator.exponential(size=5_000), (resamples, 5_000)), axis=1).mean())
+
+
+def resampling() -> object:
+    with ProcessPoolExecutor() as executor:
+        return round(sum(executor.map(median_of_resamples, range(200))), 6)
+
+
+def quick_try() -> object:
+    with multiprocessing.Pool() as pool:
+        return round(sum(pool.starmap(median_of_resamples, [(seed, 2) for seed in range(20)])), 6)
+
+
+def grid_search() -> object:
+    from sklearn import datasets, model_selection, svm
+
+    search = model_selection.GridSearchCV(svm.SVC(), {"C": [0.3, 3, 30], "gamma": [1e-4, 1e-3, 1e-2]}, n_jobs=-1)
+    return search.fit(*datasets.load_digits(return_X_y=True)).best_params_
+
+
+def tiny_calls() -> object:
+    with ProcessPoolExecutor() as executor:
+        futures = [executor.submit(math.isqrt, number) for number in range(20_000)]
+        return sum(future.result() for future in futures)
+
+
+def sleep(seconds: float) -> None:
+    if str(sys.platform) != "emscripten":
+        time.sleep(seconds)
+        return
+    js = importlib.import_module("".join("js"))  # The name is hidden from the package search.
+    js.Atomics.wait(js.Int32Array.new(js.SharedArrayBuffer.new(4)), 0, 0, 1000 * DEVICE_SLOWNESS * seconds)
+
+
+def sleeping(rounds: int, calls: int, seconds: float) -> None:
+    with multiprocessing.Pool(PROCESSES) as pool:
+        for _ in range(rounds):
+            pool.map(sleep, [seconds] * calls, 1)
+
+
+if __name__ == "__main__":
+    sys.stdout.write(f"{globals()[sys.argv[1]](*map(json.loads, sys.argv[2:]))}\n")
