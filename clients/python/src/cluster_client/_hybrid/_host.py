@@ -228,6 +228,8 @@ class HybridRun:
         self.fleet.close()
         self._is_finished = True
         if total := self._calls.total():
+            with contextlib.suppress(AttributeError, OSError, ValueError):
+                sys.stdout.flush()  # In a log of both streams, the program's output comes first.
             here, there, devices = self._calls[LOCAL], self._calls[DEVICES], self._devices or self.fleet.most_devices
             where = f"{devices:,} device{'s' * (devices > 1)}" if there else "devices"
             _write(f"{total:,} call{'s' * (total > 1)}: {here:,} on this machine, {there:,} on {where}")
