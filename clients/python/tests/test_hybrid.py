@@ -3,12 +3,15 @@
 Local calls are slow and the device's are instant, so a program ends soon after the device has begun to help.
 """
 
+import multiprocessing
 import os
 import re
 import signal
 import subprocess
 import sys
 import textwrap
+import threading
+from types import SimpleNamespace
 
 import psutil
 import pytest
@@ -297,3 +300,32 @@ def test_pool_from_before_a_restricted_block_sends_nothing(state, directory):
 def test_error_that_hybrid_would_avoid_mentions_it(state, directory):
     with start(directory, "multiprocessing.Pool().map(len, [open(__file__)])", "--key", server.KEY) as script:
         assert "With --hybrid, such a call runs on this machine" in script.communicate(timeout=120)[1]
+
+
+def test_bar_of_a_block_counts_local_calls(state, monkeypatch):
+    state.workers, drawn = [], threading.Event()
+    texts = []
+    bar = SimpleNamespace(draw=lambda text, _: (texts.append(text), drawn.set()), end=lambda: None)
+    monkeypatch.setattr("cluster_client._dispatch._progress._bar", lambda: bar)
+    monkeypatch.setattr("cluster_client._dispatch._progress._FIRST_DRAW_SECONDS", 0)
+    context = multiprocessing.get_context("spawn")
+    with replace_pools(hybrid=True, progress=True), context.Pool(1) as pool:
+        assert pool.map(abs, [-1, -2, -3], 3) == [1, 2, 3] and drawn.wait(60)
+    assert texts[-1].startswith("abs() 3 of 3")
+
+
+def test_result_with_a_temporary_path_of_the_device_is_not_accepted(state, directory):
+    definitions = """
+        def scratch(number):
+            pause()
+            return "/tmp/device/part" if is_device() else number
+    """
+    body = """
+        with multiprocessing.Pool(1) as pool:
+            for number, result in enumerate(pool.imap(scratch, range(1000))):
+                assert result == number
+                if sys.modules["cluster_client._replace"]._active[0].run._noted:
+                    break
+    """
+    _, messages = run(directory, body, "--hybrid", "--no-compare", definitions=definitions)
+    assert "path of a temporary file" in messages

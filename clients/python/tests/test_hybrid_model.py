@@ -54,7 +54,7 @@ class Task(Work):
         self.world.interleave()
         if self.world.happens(0.03):
             raise self.world.random.choice([CannotTravel("an argument cannot be sent"), Unreachable("no network")])
-        return Sendable("the code", self.new_attempt)
+        return Sendable("the code", None, self.new_attempt)
 
     def new_attempt(self):
         future = Future()
@@ -211,7 +211,7 @@ def test_no_device_result_counts_before_a_comparison_has_passed():
 def verdict(draw_local, draw_remote):
     """Runs a check to its end. Returns the difference for which it keeps the function local, or None."""
     function = Function("f()")
-    check = Check(function, is_required=True)
+    check = Check(function, "the code", is_required=True)
     while not check.has_passed:
         sample = Sample(Task(None, function, 0))
         check.samples.append(sample)
@@ -221,7 +221,7 @@ def verdict(draw_local, draw_remote):
                 return sample.difference
             sample.started_runs += 1
             sample.remote.append([draw_remote()])
-            sample.compare()
+            sample.compare(check.random_fields)
         check.conclude()
     return None
 

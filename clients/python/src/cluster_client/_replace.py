@@ -29,6 +29,7 @@ from ._files._sharing import Sharing
 from ._forking import no_fork
 from ._hybrid import _hooks
 from ._hybrid._attempts import Packing
+from ._hybrid._bar import RunBar
 from ._hybrid._host import HybridRun
 from ._hybrid._options import check_options
 from ._notices import Origin
@@ -99,7 +100,7 @@ class _HybridBlock(ClusterExecutor):
     """Holds the connection and the options of a hybrid block. It gets no calls, so it needs no processes."""
 
     def _start_hybrid(self, *_: object) -> None:
-        pass
+        self._hybrid_run.bar = RunBar() if self._progress else None
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:  # noqa: ARG002
         self._hybrid_run.close()

@@ -25,7 +25,7 @@ from ._variables import Variables
 #: The working directory and home of a device without `share` and `outputs`.
 DEVICE_HOME = "/home/pyodide"
 # These two paths must match the constants in `_overlay.js`.
-_MODULE_DIRECTORY, _TEMPORARY = "/home//pyodide", "/tmp/device"
+_MODULE_DIRECTORY, DEVICE_TEMPORARY = "/home//pyodide", "/tmp/device"
 _SOURCE_ENDINGS = (".py", ".pyc", ".pyi", ".pyw", ".so", ">")
 _MAX_EVENTS = 1_000
 
@@ -46,7 +46,7 @@ def install(source: str) -> None:
     _begin, _end_if_idle = _overlay.begin, _overlay.endIfIdle
     sys.path[:] = [it or _MODULE_DIRECTORY for it in sys.path]
     # Not /tmp itself, where the caller's files may be.
-    os.environ["TMPDIR"] = _TEMPORARY
+    os.environ["TMPDIR"] = DEVICE_TEMPORARY
     if "tempfile" in sys.modules:
         vars(sys.modules["tempfile"])["tempdir"] = None
     _count_imports()

@@ -25,6 +25,8 @@ class State(NamedTuple):
     reported: float = 0.0
     # The reason why no call is running, such as "waiting for a device to connect".
     waiting: str | None = None
+    #: The number of all calls, if it was not known at the start.
+    total: int | None = None
 
 
 class Progress:
@@ -46,20 +48,25 @@ class Progress:
         """Stops the thread, and draws the final state if the bar was ever shown."""
         self._closed.set()
         if self._bar and self._is_drawn:
-            done = self._state().done
+            done = self._current().done
             self._bar.draw(self._text(State(done)), 1.0 if done == self._total else None)
             self._bar.end()
+
+    def _current(self) -> State:
+        state = self._state()
+        self._total = state.total or self._total
+        return state
 
     def _redraw(self) -> None:
         pause = _FIRST_DRAW_SECONDS
         while not self._closed.wait(pause):
             pause = _REDRAW_SECONDS
-            state = self._state()
+            state = self._current()
             self._is_drawn = True
             self._bar.draw(self._text(state), (state.done + state.reported) / self._total if self._total else None)
 
     def _text(self, state: State) -> str:
-        done, reported, waiting = state
+        done, reported, waiting, _ = state
         seconds = time.monotonic() - self._begin
         text = f"{self._name} {done:,}" + (f" of {self._total:,}" if self._total else "")
         if waiting:

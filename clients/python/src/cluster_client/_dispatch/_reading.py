@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from itertools import chain
 from typing import Any, NamedTuple
 
+from .._device._files import DEVICE_TEMPORARY
 from .._device._filters import is_overflow
 from .._device._output import MAX_OUTPUT_BYTES
 from .._errors import CannotTravel, mention_hybrid
@@ -111,6 +112,8 @@ class TentativeResult:
         self._reader, self._message = reader, reader.decode(line)
         self.values = [value for value, _ in self._message.outcomes]
         self.objection = reader.objection(self._message)
+        if not self.objection and f"{DEVICE_TEMPORARY}/".encode() in line["value"]:
+            self.objection = "It returns or prints the path of a temporary file, which would exist only on the device"
         self.cpu_seconds = time.thread_time() - began
 
     def accept(self) -> list[Outcome]:

@@ -90,7 +90,7 @@ def holds_pickle(values: Iterable[object]) -> bool:
         if isinstance(value, bytes | bytearray):
             if _is_pickle(memoryview(value).tobytes() if type(value) is not bytes else value):
                 return True
-        elif not callable(value):
+        elif not (callable(value) or isinstance(value, ModuleType)):
             # This reads the members without running a method of the value.
             pending += [member for member in gc.get_referents(value) if type(member) not in _PLAIN]
     return False

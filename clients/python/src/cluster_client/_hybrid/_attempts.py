@@ -17,7 +17,7 @@ from .._forking import no_fork
 from .._restrictions import changes as restriction_changes
 from .._task import Outcome
 from ._calls import Shape, TaskCalls
-from ._functions import Function
+from ._functions import Function, identities_of
 from ._host import HybridRun
 from ._lane import Lane
 from ._work import Sendable, Work
@@ -61,8 +61,8 @@ class Packing:
         tasks.check(definitions)
         if calls.shape is Shape.JOBLIB:
             check_scikit_learn(tasks.sending, packer.definitions)
-        # Local processes may see other globals than devices, so a change of these needs a new comparison.
-        return Sendable(definitions.key, partial(tasks.attempt, packer.name, definitions, parts))
+        new_attempt = partial(tasks.attempt, packer.name, definitions, parts)
+        return Sendable(identities_of(definitions), definitions.key, new_attempt)
 
 
 class PoolWork(Work):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from typing import Any
 
 from .._comparison import Field, differences
@@ -54,17 +54,18 @@ class Sample:
         wanted = min(2 * self._reruns + 2, _RERUNS) if self._suspects else 0
         return 1 + wanted - self.started_runs
 
-    def compare(self) -> None:
-        """Compares the values that have arrived. This runs the results' own `__eq__`, which may raise."""
+    def compare(self, random_fields: set[Field]) -> None:
+        """Compares the values that have arrived, and adds to `random_fields`. The values' own `__eq__` may raise."""
         while self.local is not None and self.remote:
             values = self.remote.pop(0)
             if self._first is None:
                 self._first, self._suspects = values, _differences(self.local, values)
             else:
                 self._reruns += 1
-                self.work.function.random_fields.update(_differences(self._first, values))
-            varying = self.work.function.random_fields
-            self._suspects = {field: text for field, text in self._suspects.items() if not _overlaps(field, varying)}
+                random_fields.update(_differences(self._first, values))
+            self._suspects = {
+                field: text for field, text in self._suspects.items() if not _overlaps(field, random_fields)
+            }
 
 
 def _differences(one: Sequence[Any], other: Sequence[Any]) -> dict[Field, str]:
@@ -80,12 +81,13 @@ def _overlaps(field: Field, others: set[Field]) -> bool:
 
 
 class Check:
-    """The samples for one `Sendable.key`."""
+    """The samples for some code with some globals."""
 
-    def __init__(self, function: Function, *, is_required: bool) -> None:
-        self.function = function
+    def __init__(self, function: Function, code: Hashable, *, is_required: bool) -> None:
+        self.function, self._code = function, code
+        self.random_fields = function.compared.get(code, set())
         self.samples: list[Sample] = []
-        self._missing_passes = (1 if function.was_checked else _FIRST_SAMPLES) if is_required else 0
+        self._missing_passes = (1 if code in function.compared else _FIRST_SAMPLES) if is_required else 0
 
     @property
     def has_passed(self) -> bool:
@@ -100,4 +102,5 @@ class Check:
         passed = sum(sample.has_passed and not sample.is_void for sample in self.samples)
         self.samples = [sample for sample in self.samples if not (sample.has_passed or sample.is_void)]
         self._missing_passes = max(self._missing_passes - passed, 0)
-        self.function.was_checked |= self.has_passed
+        if passed and self.has_passed:
+            self.function.compared[self._code] = self.random_fields

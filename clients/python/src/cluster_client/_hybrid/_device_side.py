@@ -174,15 +174,15 @@ class DeviceSide:
 
     def _check_for(self, work: Work, sendable: Sendable) -> Check:
         if self._pickling_error(work):  # There can be no local result to compare with.
-            return Check(work.function, is_required=False)
-        if (key := (work.function, sendable.key)) not in self._checks:
+            return Check(work.function, sendable.code, is_required=False)
+        if (key := (work.function, sendable.code, sendable.variables)) not in self._checks:
             if len(self._checks) >= _MAX_CHECKS:
                 del self._checks[next(iter(self._checks))]
-            self._checks[key] = Check(work.function, is_required=self._compares)
+            self._checks[key] = Check(work.function, sendable.code, is_required=self._compares)
         return self._checks[key]
 
     def _add_samples(self, wanted: Check) -> None:
-        """Sends tasks that run here to devices too. Each serves the check of its own key, which packing reveals."""
+        """Sends tasks that run here to devices too. Each serves the check of its own code, which packing reveals."""
         while wanted.lacks_samples and (chosen := self._choose_sample(wanted.function)):
             work, sample = chosen
             try:
@@ -227,7 +227,7 @@ class DeviceSide:
         for check in self._checks.values():
             for sample in check.samples:
                 try:
-                    sample.compare()
+                    sample.compare(check.random_fields)
                 except Exception as error:
                     check.function.is_banned = True
                     self._host.note(check.function, "failure", f"Its results cannot be compared: {error!r}")

@@ -93,7 +93,9 @@ class _Gate:
         """Moves submitted tasks to the lane. Returns the id of one that bypasses it."""
         while self._ids.queue and not self.lane.is_full():
             work_id: int = self._ids.queue[0]
-            item = self._manager.pending_work_items[work_id]
+            if (item := self._manager.pending_work_items.get(work_id)) is None:  # loky has killed its workers.
+                self._ids.queue.popleft()
+                continue
             calls = calls_in(item.fn, item.args, item.kwargs)
             function = self.run.function(calls.function)
             if self.lane.queue and function.is_cheap(len(calls.items)):  # It can bypass once the lane is empty.

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import statistics
 from collections import deque
+from collections.abc import Hashable
 from functools import partial
 from types import BuiltinFunctionType, FunctionType, MethodType
 from typing import Any
 
 from .._comparison import Field
+from .._pickling._program import Packed
 
 #: A task that takes less than this on this machine is not worth a round trip to a device.
 CHEAP_SECONDS = 0.02
@@ -57,9 +59,8 @@ class Function:
         self.failures = 0
         #: Whether devices must not get the function, whatever their later results would be.
         self.is_banned = False
-        #: Whether a comparison with this machine has passed before, and the parts of the result that proved random.
-        self.was_checked = False
-        self.random_fields: set[Field] = set()
+        #: For each `Sendable.code` that has passed a comparison, the parts of its results that have proved random.
+        self.compared: dict[Hashable, set[Field]] = {}
         self._bypass_until: float | None = None
 
     @property
@@ -95,3 +96,8 @@ def identity_of(function: Any) -> object:
     if isinstance(function, FunctionType):
         return function.__code__
     return function if isinstance(function, type | BuiltinFunctionType) else type(function)
+
+
+def identities_of(definitions: Packed) -> tuple[object, ...]:
+    """Returns a key for all the code that a task sends. One wrapper of a library may call different functions."""
+    return tuple(map(identity_of, definitions.references))

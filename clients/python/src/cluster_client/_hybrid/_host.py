@@ -24,6 +24,7 @@ from .._errors import ClusterError, advice
 from .._forking import no_fork
 from .._groups import is_private
 from .._pickling._program import name_of
+from ._bar import RunBar
 from ._device_side import DeviceSide
 from ._fleet import Fleet
 from ._functions import Function, identity_of
@@ -50,6 +51,8 @@ class HybridRun:
         """`dispatcher` sends the attempts. `fields` are those of their submissions."""
         self.connection, self._dispatcher, self._compares = connection, dispatcher, compares
         self.fleet = Fleet(connection, fields, self._on_fleet_update)
+        #: Set for a block with `progress=True`. An executor draws the bars of its maps itself.
+        self.bar: RunBar | None = None
         self._is_private, self._process = is_private(fields), os.getpid()
         self._lock = threading.RLock()
         self._sides: dict[Lane, DeviceSide] = {}
@@ -124,11 +127,15 @@ class HybridRun:
 
     def count_submitted(self, function: Function, calls: int) -> None:
         self.connection.script.submitted(function.name, calls, is_private=self._is_private)
+        if bar := self.bar:
+            bar.add(function.name, calls)
 
     def count_ended(self, function: Function, calls: int, side: str | None, error: BaseException | None) -> None:
         errors = [] if error is None else [(error, 1)]
         done = calls - len(errors) if side else 0
         self.connection.script.ended(function.name, None, done, errors, 0 if side else calls)
+        if bar := self.bar:
+            bar.advance(calls)
         if side:
             with self._lock:
                 self._calls[side] += calls
@@ -162,6 +169,8 @@ class HybridRun:
                 self._is_resting = False
                 self.fleet.keep_polling()
                 time.sleep(_MIN_STEP_SECONDS)
+            elif bar := self.bar:
+                bar.close()
             self._has_news.wait(_IDLE_STEP_SECONDS if self._is_resting else _STEP_SECONDS)
         try:
             self._close_connection()
@@ -227,6 +236,9 @@ class HybridRun:
             self._has_closed.wait(_CLOSING_SECONDS if self.fleet.is_reachable else 0)
         self.fleet.close()
         self._is_finished = True
+        if bar := self.bar:
+            self.bar = None
+            bar.close()
         if total := self._calls.total():
             with contextlib.suppress(AttributeError, OSError, ValueError):
                 sys.stdout.flush()  # In a log of both streams, the program's output comes first.

@@ -233,12 +233,14 @@ class _FinerChunks:
     def __init__(self, pool: weakref.ref[Any], gate: _Gate) -> None:
         self._pool, self._gate = pool, gate
 
-    def __call__(self, func: Any, iterable: Any, mapper: Any, chunksize: int | None = None, *rest: Any) -> Any:
+    def __call__(
+        self, func: Any, iterable: Any, mapper: Any, chunksize: int | None = None, *rest: Any, **named: Any
+    ) -> Any:
         pool: Any = self._pool()
         if chunksize is None and pool._maxtasksperchild is None:  # That limit counts chunks.
             iterable = iterable if hasattr(iterable, "__len__") else list(iterable)
             chunksize = self._chunksize(func, iterable)
-        return type(pool)._map_async(pool, func, iterable, mapper, chunksize, *rest)
+        return type(pool)._map_async(pool, func, iterable, mapper, chunksize, *rest, **named)
 
     def _chunksize(self, func: Any, items: Any) -> int | None:
         """Returns None for the standard size."""

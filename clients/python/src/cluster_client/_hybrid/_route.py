@@ -9,6 +9,7 @@ from __future__ import annotations
 import contextlib
 import copy
 import importlib
+import os
 import threading
 import weakref
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -29,7 +30,7 @@ from .._dispatch._waiting import wait_for
 from .._errors import CannotTravel, ClusterError
 from .._pickling._program import Packed, check_callable, name_of, packed_all
 from .._task import Outcome, Part
-from ._functions import identity_of
+from ._functions import identities_of
 from ._host import HybridRun
 from ._work import Sendable, Work
 
@@ -95,9 +96,8 @@ class HybridTasks(ExactTasks):
 
     def sendable(self, request: Request) -> Sendable:
         super().check(request.definitions)
-        # Both sides get the same globals, so only other code needs another comparison.
-        key = tuple(map(identity_of, request.definitions.references))
-        return Sendable(key, partial(self.attempt, request.name, request.definitions, request.parts))
+        new_attempt = partial(self.attempt, request.name, request.definitions, request.parts)
+        return Sendable(identities_of(request.definitions), None, new_attempt)
 
 
 _NO_DEFINITIONS = cache(partial(packed_all, ()))
@@ -207,9 +207,9 @@ class HybridRoute:
             self._lane.add(work)
             task.add_done_callback(partial(self._settled, is_awaited=task.sending.is_awaited))
         self._feed()
-        if self._open and not self._has_hooked_exit:
+        if self._open and not self._has_hooked_exit:  # loky has just added its own exit hook.
             self._has_hooked_exit = True
-            _exit.run_first(partial(_stop_unawaited, weakref.ref(self)))  # loky has just added its own hook.
+            _exit.run_first(partial(_stop_unawaited, weakref.ref(self), os.getpid()))
 
     def resubmit(self, chunk: Task, error: BaseException, singles: Iterable[Task]) -> None:  # noqa: ARG002
         """Fails the calls, because those that ran in a local process may have had effects."""
@@ -302,7 +302,8 @@ class HybridRoute:
         return 0.0, None
 
 
-def _stop_unawaited(reference: weakref.ref[HybridRoute]) -> None:
+def _stop_unawaited(reference: weakref.ref[HybridRoute], process: int) -> None:
     """Kills the calls that the program does not wait for at its end, since loky would wait for them."""
-    if (route := reference()) and not any(task.sending.is_awaited for task in route._tasks()):
+    route = reference() if process == os.getpid() else None
+    if route and not any(task.sending.is_awaited for task in route._tasks()):
         route.abandon()

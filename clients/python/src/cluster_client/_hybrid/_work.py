@@ -33,8 +33,10 @@ class DeviceResult(Protocol):
 class Sendable(NamedTuple):
     """A task that is packed for devices."""
 
-    #: Tasks with equal keys run the same code, so one comparison with this machine covers them all.
-    key: Hashable
+    #: Identifies the functions and classes that the task runs.
+    code: Hashable
+    #: Identifies their globals, if local processes may have others. One comparison covers all tasks with both equal.
+    variables: Hashable
     #: Creates an attempt that is not submitted yet. Each one has the same input.
     new_attempt: Callable[[], Future[DeviceResult]]
 
