@@ -24,6 +24,7 @@ from hostile import COLLIDING, MANY, Bytes, empty, exception, graph, integers, l
 from cluster_client import ClusterError, ClusterExecutor
 from cluster_client._codec._decoder import loads
 from cluster_client._codec._encoder import dumps
+from cluster_client._codec._registry import Policy
 from cluster_client._dispatch import _outcomes
 from cluster_client._dispatch._outcomes import SentCode, issue_warnings
 
@@ -55,7 +56,7 @@ def decoded(head):
     message = hostile.message(head)
     with hostile.measured(max_calls=100_000 + 100 * len(message)) as work:
         try:
-            value = loads(message, values.CLASSES)
+            value = loads(message, values.CLASSES, Policy(references=[abs, *values.CLASSES]))
         except ClusterError as error:
             value = error
     assert work.peak < (10 << 20) + 100 * len(message), head
