@@ -11,6 +11,7 @@ import subprocess
 import sys
 import textwrap
 import threading
+import uuid
 from types import SimpleNamespace
 
 import psutil
@@ -38,10 +39,10 @@ CALLS = 250
 SQUARES = [number * number for number in range(CALLS)]
 
 
-def start(directory, body, *options, definitions="", guard='if __name__ == "__main__":'):
+def start(directory, body, *options, definitions="", guard='if __name__ == "__main__":', name="script.py"):
     script = f"{PRELUDE}\n{textwrap.dedent(definitions)}\n{guard}\n{textwrap.indent(textwrap.dedent(body), '    ')}"
-    (directory / "script.py").write_text(script)
-    command = [sys.executable, *(("-m", "cluster_client", "run", *options) if options else ()), "script.py"]
+    (directory / name).write_text(script)
+    command = [sys.executable, *(("-m", "cluster_client", "run", *options) if options else ()), name]
     pipe = subprocess.PIPE
     return subprocess.Popen(command, cwd=directory, text=True, stdout=pipe, stderr=pipe, start_new_session=True)
 
@@ -83,6 +84,7 @@ MAPS = {
     "kind", [name if name in ("fork", "joblib") else pytest.param(name, marks=pytest.mark.slow) for name in MAPS]
 )
 def test_both_sides_compute_and_each_call_prints_once(state, directory, kind):
+    state.workers.append({"maxSlots": 1, "group": "local"})
     output, messages = run(directory, f"CALLS = {CALLS}\nprint({MAPS[kind]})", "--hybrid")
     assert output[-1] == str(SQUARES)
     assert sorted(output[:-1]) == sorted(f"call {number}" for number in range(CALLS))
@@ -329,3 +331,23 @@ def test_result_with_a_temporary_path_of_the_device_is_not_accepted(state, direc
     """
     _, messages = run(directory, body, "--hybrid", "--no-compare", definitions=definitions)
     assert "path of a temporary file" in messages
+
+
+@pytest.mark.slow
+def test_real_devices_help_except_the_browser_on_this_machine(real_pool, directory):
+    definitions = """
+        def cube(number):
+            time.sleep(0 if sys.platform == "emscripten" else 0.2)
+            return number**3
+    """
+    name = f"hybrid_{uuid.uuid4().hex}.py"
+    body = "with multiprocessing.Pool(1) as pool: print(sum(pool.map(cube, range(900))))"
+    output, messages = run(directory, body, "--hybrid", definitions=definitions, name=name)
+    assert output == [str(sum(number**3 for number in range(900)))] and min(sides(messages)) > 0
+    get = real_pool._calls.get
+    [script] = get(f"/api/sessions?q={name}")["sessions"]
+    used = {
+        device["workerId"] for device in get(f"/api/sessions/{script['id']}/timeline")["devices"] if device["attempts"]
+    }
+    others = {worker["workerId"] for worker in get("/api/workers")["workers"] if worker.get("group") != "local"}
+    assert used and used <= others and script["calls"]["submitted"] == 900

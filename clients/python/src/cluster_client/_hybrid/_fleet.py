@@ -35,13 +35,14 @@ class Fleet:
         #: The most devices that were connected at once.
         self.most_devices = 0
         self.is_reachable = False
-        #: Whether the server runs on this machine, so that its own browser would compete with the local processes.
-        self.shares_machine = False
+        #: Whether the server has had a browser of its own on this machine, which would compete with local processes.
+        self.has_own_browser = False
+        self._shares_machine = False
         self._is_known, self._is_needed, self._is_closed = threading.Event(), threading.Event(), threading.Event()
 
     def run(self) -> None:
         """The body of the thread."""
-        self.shares_machine = _is_this_machine(urlsplit(self._connection.calls.http.url).hostname or "")
+        self._shares_machine = _is_this_machine(urlsplit(self._connection.calls.http.url).hostname or "")
         while not self._is_closed.is_set():
             self._is_needed.clear()
             workers = self._poll()
@@ -64,6 +65,7 @@ class Fleet:
         problem = None
         try:
             workers = self._workers()
+            self.has_own_browser |= any(map(self._is_own_browser, workers))
             usable = [worker for worker in workers if self._is_usable(worker)]
             slots = sum(int(worker["maxSlots"]) for worker in usable)
         except (ClusterError, LookupError, TypeError, ValueError) as error:
@@ -91,8 +93,11 @@ class Fleet:
 
     def _is_usable(self, worker: Mapping[str, Any]) -> bool:
         is_resting = worker.get("draining") or worker.get("silent") or worker.get("dataLimitReached")
-        is_own_browser = self.shares_machine and worker.get("group") == _LOCAL_GROUP
-        return not (is_resting or is_own_browser) and group_of(self._fields) in (None, worker.get("group"))
+        is_in_group = group_of(self._fields) in (None, worker.get("group"))
+        return is_in_group and not (is_resting or self._is_own_browser(worker))
+
+    def _is_own_browser(self, worker: Mapping[str, Any]) -> bool:
+        return self._shares_machine and worker.get("group") == _LOCAL_GROUP
 
 
 def _is_this_machine(host: str) -> bool:

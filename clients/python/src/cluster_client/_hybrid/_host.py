@@ -93,7 +93,7 @@ class HybridRun:
     def prepare(self, sending: Sending) -> None:
         """Makes the checks of a submission that need the server, and keeps it from the browser on this machine."""
         self.connection.guard.check_with_server(sending.options.fields)
-        sending.needs_other_machine = self.fleet.shares_machine
+        sending.needs_other_machine = self.fleet.has_own_browser
 
     # The methods of `Host`
 
