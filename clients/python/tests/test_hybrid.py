@@ -301,7 +301,7 @@ def test_pool_from_before_a_restricted_block_sends_nothing(state, directory):
 
 def test_error_that_hybrid_would_avoid_mentions_it(state, directory):
     with start(directory, "multiprocessing.Pool().map(len, [open(__file__)])", "--key", server.KEY) as script:
-        assert "With --hybrid, such a call runs on this machine" in script.communicate(timeout=120)[1]
+        assert "With --hybrid, calls that devices cannot run" in script.communicate(timeout=120)[1]
 
 
 def test_bar_of_a_block_counts_local_calls(state, monkeypatch):

@@ -82,7 +82,7 @@ def test_a_pickled_result_refers_to_the_callers_functions(state):
 def test_a_function_that_was_not_sent_is_refused_and_pickling_is_advised_only_if_it_works(pool):
     with pytest.raises(CannotTravel, match=r'has the type builtin_function.*results="pickle"'):
         pool.submit(lambda: math.sqrt).result()
-    with pytest.raises(CannotTravel, match=r"has the type function.*your own classes$"):
+    with pytest.raises(CannotTravel, match=r"(?m)has the type function.*your own classes$"):
         pool.submit(lambda: lambda: 1).result()
 
 

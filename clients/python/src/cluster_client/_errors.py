@@ -28,7 +28,10 @@ def advice(text: str) -> str:
 
 def mention_hybrid(error: BaseException) -> None:
     """Notes on an error that only devices have caused that hybrid execution would have avoided it."""
-    notes, text = vars(error).setdefault("__notes__", []), advice("With hybrid=True, such a call runs on this machine.")
+    notes, text = (
+        vars(error).setdefault("__notes__", []),
+        advice("With hybrid=True, calls that devices cannot run are left to this machine."),
+    )
     if text not in notes:
         notes.append(text)
 

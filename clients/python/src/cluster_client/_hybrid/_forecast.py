@@ -17,7 +17,7 @@ from ._work import Work
 _K = TypeVar("_K", bound=Hashable)
 
 #: Until a task has ended, its time may be only the start of a process, so it must run this long to count as slow.
-_UNMEASURED_SECONDS = 0.5
+_UNMEASURED_SECONDS = 1.0
 #: Devices load Python and packages first, so they get a new function only if it has this much work in all.
 _WORTH_LOADING_SECONDS = 1.0
 #: A task must take this many times the CPU time that sending it costs.

@@ -27,14 +27,21 @@ class Durations:
     def __init__(self) -> None:
         self.latest: deque[float] = deque(maxlen=12)
         self.mean: float | None = None
+        self._is_rough = True
 
-    def add(self, seconds: float) -> None:
+    def add(self, seconds: float, *, is_rough: bool = False) -> None:
+        """Rough measurements count only as long as there are no others."""
+        if is_rough and not self._is_rough:
+            return
+        if self._is_rough and not is_rough:
+            self.latest.clear()
+        self._is_rough = is_rough
         self.latest.append(seconds)
         self.mean = sum(self.latest) / len(self.latest)
 
     def clear(self) -> None:
         self.latest.clear()
-        self.mean = None
+        self.mean, self._is_rough = None, True
 
     def median(self) -> float | None:
         return statistics.median(self.latest) if self.latest else None

@@ -181,6 +181,7 @@ class HybridRun:
         """Returns whether any lane has open tasks."""
         is_busy = False
         for lane, side in self._lanes().items():
+            lane.count_bypassed()
             try:
                 self.connection.script.check_not_cancelled()
             except CancelledError as cancellation:
@@ -207,6 +208,7 @@ class HybridRun:
     def _end_side(self, lane: Lane) -> None:
         with self._lock:
             side = self._sides.pop(lane, None)
+            lane.count_bypassed()
         if side:
             side.close()
             lane.wake_pool()
@@ -228,6 +230,8 @@ class HybridRun:
         with self._lock:
             if self._is_closing or self._process != os.getpid():
                 return
+            for lane in self._sides:
+                lane.count_bypassed()
             self._is_closing = True
         atexit.unregister(self.close)
         self._has_news.set()

@@ -100,7 +100,8 @@ class Lane:
         self.for_devices: list[Work] = []
         #: Asks the pool for one more task than it would submit by itself.
         self.request_more: Callable[[], object] | None = None
-        self._queued_bytes = 0
+        self._queued_bytes = self._local_ends = 0
+        self._bypassed = Counter[Function]()
         self._alarm = -float("inf")
 
     @property
@@ -117,12 +118,20 @@ class Lane:
         return is_large or len(self.queue) >= self.capacity
 
     def bypass(self, function: Function, calls: int) -> bool:
-        """Whether a cheap task should go straight to the pool, which saves the lane's own overhead. It is counted."""
+        """Whether a cheap task should go straight to the pool, which saves the lane's own overhead."""
         if self.queue or not function.is_cheap(calls) or not function.take_bypass(self.host.now(), self.processes):
             return False
-        self.host.count_submitted(function, calls)
-        self.host.count_ended(function, calls, LOCAL, None)
+        with self.lock:
+            self._bypassed[function] += calls
         return True
+
+    def count_bypassed(self) -> None:
+        """Reports the calls that have bypassed the lane. Doing so for each would take as long as such a call."""
+        with self.lock:
+            bypassed, self._bypassed = self._bypassed, Counter()
+        for function, calls in bypassed.items():
+            self.host.count_submitted(function, calls)
+            self.host.count_ended(function, calls, LOCAL, None)
 
     def add(self, work: Work) -> None:
         """Queues a task. The pool calls `take` next."""
@@ -200,7 +209,9 @@ class Lane:
                 return False
             del self.entries[work]
             if (seconds := self.forecast.local.remove(work, self.host.now())) is not None:
-                function.local.add(seconds / work.calls)
+                # The time of a pool's first tasks includes the start of its processes.
+                function.local.add(seconds / work.calls, is_rough=self._local_ends < self.processes)
+                self._local_ends += 1
                 function.local_seconds += seconds / self.processes
             if entry.objection and error is not None:  # The device was right to fail.
                 function.failures = max(function.failures - 1, 0)

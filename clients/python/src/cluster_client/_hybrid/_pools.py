@@ -6,12 +6,11 @@ Only that queue is replaced. The pool keeps its processes, its threads, its resu
 
 from __future__ import annotations
 
-import contextlib
 import itertools
-import queue
 import sys
 import threading
 import weakref
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
@@ -54,7 +53,7 @@ class _Pickled(tuple[Any, ...]):
 
 
 class _Gate:
-    """Stands for a pool's `_taskqueue`. A thread reads the sequences of tasks, as the pool's own would."""
+    """Stands for a pool's `_taskqueue`. A thread reads the tasks into the lane, unless they are cheap."""
 
     def __init__(self, pool: Any, run: HybridRun, packing: Packing, max_attempts: int | None) -> None:
         self.run, self.packing = run, packing
@@ -64,20 +63,23 @@ class _Gate:
         reduction = sys.modules.get(f"{type(pool).__module__.removesuffix('.pool')}.reduction")
         self.pickler: Any = getattr(reduction, "ForkingPickler", None)
         self.lane = run.new_lane(pool._processes, self.feed, self.has_ended, max_attempts)
-        self._sequences: queue.SimpleQueue[tuple[Iterable[_Task], Any]] = queue.SimpleQueue()
-        self._feeding, self._has_space = threading.RLock(), threading.Event()
+        #: The inputs that the gate's thread has not finished reading.
+        self._inputs: deque[_Input] = deque()
+        self._feeding, self._has_input, self._may_read = threading.RLock(), threading.Event(), threading.Event()
+        #: The condition for which that thread waits before it reads on.
+        self._awaited: Callable[[], bool] | None = None
         #: The keys under which the lane's own tasks are in the cache. The pool's jobs count from zero.
         self.keys = itertools.count(-1, -1)
-        threading.Thread(target=self._read_sequences, name="cluster-pool-input", daemon=True).start()
+        threading.Thread(target=self._read_inputs, name="cluster-pool-input", daemon=True).start()
 
     def has_ended(self) -> bool:
         return self.task_thread._state != "RUN" or not self._result_thread.is_alive()
 
-    def put(self, sequence: tuple[Iterable[_Task], Any]) -> None:
-        self._sequences.put(sequence)
+    def put(self, sequence: tuple[Iterable[_Task], Callable[[int], None] | None]) -> None:
+        self._tasks.put((self._cheap_tasks(_Input(*sequence)), None))
 
     def __getattr__(self, name: str) -> Any:
-        return getattr(self._sequences, name)  # Some programs read `qsize`.
+        return getattr(self._tasks, name)  # Some programs read `qsize`.
 
     def feed(self) -> None:
         """Gives the pool the tasks that its processes should start."""
@@ -86,63 +88,70 @@ class _Gate:
                 assert isinstance(work, _Work)
                 self.cache[work.key] = work
                 self._tasks.put(([work.local_task], None))
-        if not self._has_space.is_set() and not self.lane.is_full():
-            self._has_space.set()
+        if (is_ready := self._awaited) and is_ready():
+            self._may_read.set()
 
-    def _read_sequences(self) -> None:
+    def _cheap_tasks(self, tasks: _Input, is_returned: threading.Event | None = None) -> Iterator[_Task]:
+        """Runs in the pool's own thread, and yields tasks as long as they bypass the lane. The gate reads the rest.
+
+        The gate's thread waits for `is_returned`, if it has lent the input.
+        """
+        # The input may wait for earlier results, so this thread must not be needed for those.
+        if is_returned or not (self._inputs or self.lane.queue):
+            for task in tasks:
+                calls = calls_in(*task[2:])
+                if not self.lane.bypass(self.run.function(calls.function), len(calls.items)):
+                    tasks.put_back(task)
+                    break
+                yield task
+        if is_returned:
+            is_returned.set()
+        elif not tasks.has_ended:
+            self._inputs.append(tasks)
+            self._has_input.set()
+
+    def _read_inputs(self) -> None:
         while not self.has_ended():
-            with contextlib.suppress(queue.Empty):
-                self._read(*self._sequences.get(timeout=_POLL_SECONDS))
+            self._has_input.wait(_POLL_SECONDS)
+            self._has_input.clear()
+            while self._inputs:
+                self._read(self._inputs[0])
+                self._inputs.popleft()
 
-    def _read(self, sequence: Iterable[_Task], set_length: Callable[[int], None] | None) -> None:
-        # The input of `imap` and the arguments of `apply_async` may change once the pool has read them.
-        is_volatile = set_length is not None or isinstance(sequence, list)
-        tasks = _Input(sequence)
+    def _read(self, tasks: _Input) -> None:
         for task in tasks:
             if self.has_ended():
                 return
-            if not self._bypasses(task):
-                self._add(task, is_volatile=is_volatile)
-            elif isinstance(sequence, list):
-                self._tasks.put(([task], None))
+            calls = calls_in(*task[2:])
+            function = self.run.function(calls.function)
+            if function.is_cheap(len(calls.items)):
+                tasks.put_back(task)
+                self._wait_until(lambda: not self.lane.queue)
+                self._tasks.put((self._cheap_tasks(tasks, is_returned := threading.Event()), None))
+                while not (is_returned.wait(_POLL_SECONDS) or self.has_ended()):
+                    pass
             else:
-                self._lend(task, tasks)
-        if set_length:
-            set_length(tasks.count)
+                self.lane.add(_Work(self, task, calls, is_volatile=tasks.is_volatile))
+                self.feed()
+                self._wait_until(lambda: not self.lane.is_full())
 
-    def _bypasses(self, task: _Task) -> bool:
-        calls = calls_in(*task[2:])
-        return self.lane.bypass(self.run.function(calls.function), len(calls.items))
-
-    def _add(self, task: _Task, *, is_volatile: bool) -> None:
-        self.lane.add(_Work(self, task, calls_in(*task[2:]), is_volatile=is_volatile))
-        self.feed()
-        while self.lane.is_full() and not self.has_ended():
-            self._has_space.clear()
-            self._has_space.wait(_POLL_SECONDS)
-
-    def _lend(self, first: _Task, tasks: _Input) -> None:
-        """Lets the pool's own thread read the input for as long as its tasks are cheap."""
-
-        def cheap_tasks() -> Iterator[_Task]:
-            yield first
-            for task in tasks:
-                if not self._bypasses(task):
-                    tasks.put_back(task)
-                    return
-                yield task
-
-        is_returned = threading.Event()
-        self._tasks.put((cheap_tasks(), lambda _: is_returned.set()))
-        while not (is_returned.wait(_POLL_SECONDS) or self.has_ended()):
-            pass
+    def _wait_until(self, is_ready: Callable[[], bool]) -> None:
+        self._awaited = is_ready
+        while not (is_ready() or self.has_ended()):
+            self._may_read.wait(_POLL_SECONDS)
+            self._may_read.clear()
+        self._awaited = None
 
 
 class _Input:
-    """An iterator that counts its tasks, and can take back the last one."""
+    """The tasks of one call of a pool's method. The last one that was read can be put back."""
 
-    def __init__(self, tasks: Iterable[_Task]) -> None:
-        self._tasks, self.count = iter(tasks), 0
+    def __init__(self, tasks: Iterable[_Task], set_length: Callable[[int], None] | None) -> None:
+        """`set_length` tells the iterator of `imap` how many tasks there were."""
+        self._tasks, self._set_length = iter(tasks), set_length
+        #: The input of `imap` and the arguments of `apply_async` may change once the pool has read them.
+        self.is_volatile = set_length is not None or isinstance(tasks, list)
+        self.has_ended, self._count = False, 0
         self._returned: list[_Task] = []
 
     def __iter__(self) -> _Input:
@@ -151,8 +160,12 @@ class _Input:
     def __next__(self) -> _Task:
         if self._returned:
             return self._returned.pop()
-        task = next(self._tasks)
-        self.count += 1
+        if (task := next(self._tasks, None)) is None:
+            if self._set_length and not self.has_ended:
+                self._set_length(self._count)
+            self.has_ended = True
+            raise StopIteration
+        self._count += 1
         return task
 
     def put_back(self, task: _Task) -> None:
