@@ -91,14 +91,15 @@ class _Gate:
 
     def _read_submissions(self) -> int | None:
         """Moves submitted tasks to the lane. Returns the id of one that bypasses it."""
-        while self._ids.queue and not self.lane.is_full():
+        while self._ids.queue:
             work_id: int = self._ids.queue[0]
             if (item := self._manager.pending_work_items.get(work_id)) is None:  # loky has killed its workers.
                 self._ids.queue.popleft()
                 continue
             calls = calls_in(item.fn, item.args, item.kwargs)
             function = self.run.function(calls.function)
-            if self.lane.queue and function.is_cheap(len(calls.items)):  # It can bypass once the lane is empty.
+            # A cheap task can bypass the lane once that is empty.
+            if self.lane.queue and (function.is_cheap(len(calls.items)) or self.lane.is_full(function)):
                 break
             self._ids.queue.popleft()
             if self.lane.bypass(function, len(calls.items)):

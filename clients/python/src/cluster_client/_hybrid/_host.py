@@ -61,7 +61,7 @@ class HybridRun:
         self._noted: set[object] = set()
         self._has_news, self._has_closed = threading.Event(), threading.Event()
         self._began_at: float | None = None
-        self._is_resting = self._is_closing = self._is_finished = False
+        self._is_resting = self._is_closing = self._is_finished = self._has_sent = False
         #: The number of devices that have computed, if the server could tell at the end.
         self._devices: int | None = None
         connection.finder.warns_of_versions = not compares  # A comparison shows whether they matter.
@@ -214,6 +214,7 @@ class HybridRun:
             lane.wake_pool()
 
     def _send(self, attempts: Sequence[Future[DeviceResult]]) -> None:
+        self._has_sent = True
         self._dispatcher.enqueue(cast("Sequence[Task]", attempts))
 
     def _on_fleet_update(self, problem: str | None) -> None:
@@ -248,6 +249,8 @@ class HybridRun:
                 sys.stdout.flush()  # In a log of both streams, the program's output comes first.
             here, there, devices = self._calls[LOCAL], self._calls[DEVICES], self._devices or self.fleet.most_devices
             where = f"{devices:,} device{'s' * (devices > 1)}" if there else "devices"
+            if not there and self.fleet.most_devices and not self._noted:
+                where += " (they were still loading, or too slow)" if self._has_sent else " (too little work to send)"
             _write(f"{total:,} call{'s' * (total > 1)}: {here:,} on this machine, {there:,} on {where}")
 
     def _close_connection(self) -> None:

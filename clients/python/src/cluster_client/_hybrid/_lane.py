@@ -21,6 +21,8 @@ from ._work import DeviceResult, Work
 
 #: A pool's input is read this far ahead, which is about what the pipe of a standard pool holds.
 _AHEAD_TASKS, _AHEAD_BYTES = 1_000, 32 << 20
+#: A short queue has this many tasks for each process and slot.
+_SHORT_QUEUE = 4
 
 
 class Host(Protocol):
@@ -111,11 +113,20 @@ class Lane:
     @property
     def capacity(self) -> int:
         """The number of waiting tasks that the pool should provide, and that devices choose from."""
-        return max(_AHEAD_TASKS, 4 * (self.host.slots or 0))
+        return max(_AHEAD_TASKS, _SHORT_QUEUE * (self.processes + (self.host.slots or 0)))
 
-    def is_full(self) -> bool:
+    def is_full(self, function: Function, *, is_eager: bool = False) -> bool:
+        """Whether the pool should wait before it adds a task of `function`.
+
+        A long queue only serves devices, and would keep tasks that turn out to be cheap from bypassing the lane. So it
+        stays short until both are settled, unless `is_eager` says that the arguments should be read early.
+        """
+        slots = self.host.slots or 0
+        reads_ahead = is_eager or (slots and function.local.mean is not None)
         is_large = self._queued_bytes >= _AHEAD_BYTES and len(self.queue) > self.processes
-        return is_large or len(self.queue) >= self.capacity
+        return is_large or len(self.queue) >= (
+            self.capacity if reads_ahead else _SHORT_QUEUE * (self.processes + slots)
+        )
 
     def bypass(self, function: Function, calls: int) -> bool:
         """Whether a cheap task should go straight to the pool, which saves the lane's own overhead."""

@@ -12,11 +12,13 @@ import threading
 import weakref
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
+from functools import partial
 from typing import Any
 
 from .._errors import CannotTravel
 from ._attempts import PICKLING_ERRORS, Packing, PoolWork
 from ._calls import TaskCalls, calls_in
+from ._functions import Function
 from ._host import HybridRun
 from ._lane import Lane
 from ._work import Sendable
@@ -133,7 +135,10 @@ class _Gate:
             else:
                 self.lane.add(_Work(self, task, calls, is_volatile=tasks.is_volatile))
                 self.feed()
-                self._wait_until(lambda: not self.lane.is_full())
+                self._wait_until(partial(self._has_space, function, tasks))
+
+    def _has_space(self, function: Function, tasks: _Input) -> bool:
+        return not self.lane.is_full(function, is_eager=tasks.is_single)
 
     def _wait_until(self, is_ready: Callable[[], bool]) -> None:
         self._awaited = is_ready
@@ -149,8 +154,10 @@ class _Input:
     def __init__(self, tasks: Iterable[_Task], set_length: Callable[[int], None] | None) -> None:
         """`set_length` tells the iterator of `imap` how many tasks there were."""
         self._tasks, self._set_length = iter(tasks), set_length
+        #: Whether this is the task of `apply` or `apply_async`.
+        self.is_single = isinstance(tasks, list)
         #: The input of `imap` and the arguments of `apply_async` may change once the pool has read them.
-        self.is_volatile = set_length is not None or isinstance(tasks, list)
+        self.is_volatile = set_length is not None or self.is_single
         self.has_ended, self._count = False, 0
         self._returned: list[_Task] = []
 
