@@ -116,6 +116,8 @@ def run(given: argparse.Namespace) -> int:
         below = error.__traceback__ and error.__traceback__.tb_next
         sys.last_value = BaseException.with_traceback(error, below)
         sys.excepthook(type(error), error, below)
+        if sys.version_info < (3, 11):  # Later versions print the notes, which hold the advice, themselves.
+            sys.stderr.writelines(f"{note}\n" for note in vars(error).get("__notes__", ()))
         return 1
     return 0
 
