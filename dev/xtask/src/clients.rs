@@ -76,7 +76,10 @@ fn ensure_environment(python: &Path, environment: &Path) -> Result<()> {
         install(&["--no-deps", "--editable", "."])?;
         fs::write(&clone_marker, &clone)?;
     }
-    Ok(())
+    // With PYTHONDONTWRITEBYTECODE, every process that a test starts would compile the client again.
+    let mut compile = Command::new(venv_program(environment, "python"));
+    compile.args(["-m", "compileall", "-q", "src"]);
+    tools::run(compile.current_dir(&client))
 }
 
 /// Runs the linters and type checkers of all Python and JavaScript.
