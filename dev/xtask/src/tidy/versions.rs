@@ -51,7 +51,7 @@ pub(super) fn check(files: &[File], root: &Path) -> Result<Vec<String>> {
 fn is_manual(path: &str) -> bool {
     let is_record = ["benchmarks/", "dev/", "CHANGELOG", "docs/dev/TESTING"]
         .iter()
-        .any(|it| path.contains(it));
+        .any(|it| path.starts_with(it));
     path.ends_with(".md") && !is_record
 }
 
