@@ -12,7 +12,7 @@ pub(crate) struct KeysArgs {
     action: Option<String>,
     /// Name of the key, such as room-3
     name: Option<String>,
-    /// Role of a new key: read (view everything), submit (also run its own jobs) or admin [default: submit]
+    /// Role of a new key: read (view jobs and workers), submit (also run its own jobs) or admin [default: submit]
     #[arg(long)]
     role: Option<String>,
     #[command(flatten)]
