@@ -93,6 +93,7 @@ const LONG_VARIATIONS: &[&str] = &[
 /// Long tests whose subject has other tests in `.ci/run`.
 const RARE_VARIATIONS: &[&str] = &[
     "client::lines::buffered_results_stream_falls_back_to_polling",
+    "e2e::abuse::stalled_readers_are_disconnected",
     "e2e::battery::firefox::no_other_attack_escapes_the_sandbox",
     "e2e::dashboard::device_table_shows_job_reputation_and_round_trip",
     "e2e::dashboard::links_history_and_reload_work_under_a_base_path",
