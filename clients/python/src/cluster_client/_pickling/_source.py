@@ -352,8 +352,11 @@ def _compiled(node: ast.Lambda, free: Sequence[str]) -> CodeType:
 def _normalized(code: CodeType) -> list[object]:
     """Normalizes bytecode for comparison, without the instructions that depend on the surrounding module."""
     found: list[object] = [code.co_argcount, code.co_kwonlyargcount, code.co_varnames]
-    for it in dis.get_instructions(code):
-        if it.opname not in _IGNORED_INSTRUCTIONS:
+    instructions = list(dis.get_instructions(code))
+    for it, following in zip(instructions, [*instructions[1:], instructions[-1]]):
+        # Python 3.10 loads the qualified name of a nested function as a constant.
+        is_qualified_name = following.opname == "MAKE_FUNCTION" and isinstance(it.argval, str)
+        if it.opname not in _IGNORED_INSTRUCTIONS and not is_qualified_name:
             value = None if it.opcode in dis.hasjrel or it.opcode in dis.hasjabs else it.argval
             name = "LOAD_ATTR" if it.opname == "LOAD_METHOD" else it.opname
             shown = sorted(map(repr, value)) if isinstance(value, frozenset) else repr(value)
