@@ -214,6 +214,7 @@ def test_files_and_packages(cluster: Cluster) -> None:
     assert list(cluster.map(found, ["c"], files=roads)) == [["a", "b", "c"]]
 
 
+@pytest.mark.slow
 def test_closed_or_timed_out_map_leaves_no_threads(cluster: Cluster) -> None:
     def slow(_: int) -> None:
         time.sleep(0.2)
@@ -229,6 +230,7 @@ def test_closed_or_timed_out_map_leaves_no_threads(cluster: Cluster) -> None:
 # Long shards
 
 
+@pytest.mark.slow
 def test_job_object_is_injected_unless_the_program_uses_the_name(cluster: Cluster, tmp_path: Path) -> None:
     saves = "job.progress(0.5), job.checkpoint({1: 2**70}), job.restored"
     for code, args, expected in [

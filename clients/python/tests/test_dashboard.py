@@ -4,6 +4,8 @@ import subprocess
 import sys
 import uuid
 
+import pytest
+
 SCRIPT = """
 from cluster_client import ClusterExecutor
 
@@ -49,6 +51,7 @@ def test_script_is_one_row_that_names_its_exceptions_and_can_be_cancelled(real_p
     assert real_pool._calls.get(f"/api/sessions/{row['id']}")["status"] == "cancelled"
 
 
+@pytest.mark.slow
 def test_interrupted_script_counts_as_cancelled(real_pool, tmp_path):
     path = tmp_path / f"{uuid.uuid4().hex}.py"
     path.write_text(

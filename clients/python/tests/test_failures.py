@@ -103,6 +103,7 @@ def test_server_that_never_responded_is_soon_unreachable(monkeypatch: pytest.Mon
     assert 0 < sum(pauses) < 10
 
 
+@pytest.mark.slow
 def test_endless_arguments_are_sent_in_growing_jobs_and_the_rest_is_cancelled(
     state: server.State, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -113,6 +113,7 @@ def test_outputs_that_contradict_each_other_change_nothing(state, root, names):
 @pytest.mark.parametrize(
     "name", ["m.pkl", "M.Pickle.gz", "a.so.1", "HEAD", "tox.ini", "a.csv.new", "package.json", "node_modules/a.json"]
 )
+@pytest.mark.slow
 def test_output_that_runs_code_warns_once_without_a_group(state, root, name):
     def write(pool, path, **options):
         state.forged = writing(f"{on_device(root)}/out/{path}")
@@ -139,6 +140,7 @@ def test_too_large_result_mentions_the_outputs(state, root):
         pool.submit(int).result()
 
 
+@pytest.mark.slow
 def test_file_above_the_upload_limit_is_named_and_not_loaded(state, root, monkeypatch):
     with (root / "data/survey").open("wb") as file:
         file.truncate((256 << 20) + 1)
@@ -305,6 +307,7 @@ def test_unchanged_files_are_uploaded_once_and_only_if_needed(state, root):
     assert len(state.responses) == len(state.jobs)  # The server keeps no response for an upload.
 
 
+@pytest.mark.slow
 def test_work_of_a_submission_does_not_grow_with_the_shared_files(state, root, monkeypatch):
     monkeypatch.setattr(_sharing, "_SCAN_PAUSE", 10**6)
     state.forged, work = forged(), []

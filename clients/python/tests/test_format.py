@@ -157,6 +157,7 @@ def mutated(rng, node, donors):
 
 
 @pytest.mark.filterwarnings("ignore")
+@pytest.mark.slow
 def test_fuzzed_messages_give_a_value_or_a_cluster_error():
     """A value is also shown and encoded again, which reads all of its memory."""
     errors = [OSError(2, "a", "b"), SyntaxError("a", ("f", 1, 1, "t")), UnicodeDecodeError("a", b"b", 0, 1, "c")]

@@ -70,6 +70,7 @@ def is_rejected(head):
     return "malformed" in str(decoded(head))
 
 
+@pytest.mark.slow
 def test_fuzzed_hostile_messages_take_bounded_work():
     def subclasses(kind):
         return [kind, *itertools.chain.from_iterable(map(subclasses, kind.__subclasses__()))]
@@ -255,6 +256,7 @@ def test_long_decimal_integer_is_rejected_without_pythons_limit():
         sys.set_int_max_str_digits(limit)
 
 
+@pytest.mark.slow
 def test_keys_on_one_probe_sequence_are_rejected():
     keys = hostile.probe_chain(1 << 14, 10_000)
     heads = [["set", *keys], ["dict", *(it for key in keys for it in (key, 0))], ["set", *range(9000), 1]]
@@ -265,6 +267,7 @@ def test_keys_on_one_probe_sequence_are_rejected():
             loads(hostile.message(head))
 
 
+@pytest.mark.slow
 def test_regular_keys_are_accepted():
     count = 12_000
     grid = itertools.product(range(-2, 3), repeat=6)

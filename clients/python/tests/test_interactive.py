@@ -52,6 +52,7 @@ def test_functions_from_notebook_cells_are_sent(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(importlib.util.find_spec("IPython") is None, reason="IPython is not installed")
+@pytest.mark.slow
 def test_functions_from_magics_and_edited_cells_are_sent(state: object) -> None:
     cells = [
         "import dataclasses, math\nfrom cluster_client import ClusterExecutor\npool = ClusterExecutor()",

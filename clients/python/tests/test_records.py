@@ -280,6 +280,7 @@ def test_parameters_of_lmfit_come_back_unless_they_have_a_formula():
         dumps(fit.params, ())
 
 
+@pytest.mark.slow
 def test_unit_registry_keeps_its_options_and_definitions(state):
     pint = pytest.importorskip("pint")
     units, before = pint.UnitRegistry(system="cgs"), pint.get_application_registry().get()

@@ -44,6 +44,7 @@ def test_automatic_chunks_shrink_and_are_split_after_a_slow_call(state, chunks, 
 
 
 @pytest.mark.parametrize("options", [{"chunksize": 2}, {"seed": 7}, {"redundancy": "quorum"}])
+@pytest.mark.slow
 def test_explicit_seeded_and_checked_chunks_stay_whole(state, chunks, options):
     with ClusterExecutor() as pool:
         assert list(pool.map(slow_once, range(CALLS), **options)) == list(range(CALLS))

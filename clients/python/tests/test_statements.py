@@ -113,6 +113,7 @@ def test_statements_of_scripts_and_modules_are_named_in_one_warning(state, tmp_p
 
 
 @pytest.mark.skipif(importlib.util.find_spec("IPython") is None, reason="IPython is not installed")
+@pytest.mark.slow
 def test_statements_of_earlier_cells_are_reported_where_they_matter(state):
     cells = [
         "import random, csv, warnings\nfrom cluster_client import ClusterExecutor\npool = ClusterExecutor()",
