@@ -351,3 +351,11 @@ def test_real_devices_help_except_the_browser_on_this_machine(real_pool, directo
     }
     others = {worker["workerId"] for worker in get("/api/workers")["workers"] if worker.get("group") != "local"}
     assert used and used <= others and script["calls"]["submitted"] == 900
+
+
+def test_spawned_process_returns_an_instance_of_a_class_of_the_script(state, directory):
+    body = """
+        with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
+            print(type(pool.submit(Point).result()) is Point)
+    """
+    assert run(directory, body, "--hybrid", definitions="class Point: pass")[0] == ["True"]

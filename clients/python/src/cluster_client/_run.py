@@ -95,7 +95,8 @@ def run(given: argparse.Namespace) -> int:
     has_cwd = not getattr(sys.flags, "safe_path", sys.flags.isolated)
     if not given.is_module:
         sys.path[:has_cwd] = [str(path.resolve().parent)] * has_cwd if is_file else [str(path)]
-    main = sys.modules["__main__"] = types.ModuleType("__main__")
+    # Processes that `spawn` and `forkserver` start name the script's classes by the second name in their results.
+    main = sys.modules["__main__"] = sys.modules["__mp_main__"] = types.ModuleType("__main__")
     vars(main)["__builtins__"] = builtins
     _errors.ADVICE_FILTERS.append(_as_flags)
     try:
