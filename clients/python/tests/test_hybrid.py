@@ -3,6 +3,7 @@
 Local calls are slow and the device's are instant, so a program ends soon after the device has begun to help.
 """
 
+import json
 import multiprocessing
 import os
 import re
@@ -359,3 +360,16 @@ def test_spawned_process_returns_an_instance_of_a_class_of_the_script(state, dir
             print(type(pool.submit(Point).result()) is Point)
     """
     assert run(directory, body, "--hybrid", definitions="class Point: pass")[0] == ["True"]
+
+
+@pytest.mark.slow
+def test_chunk_sends_an_argument_that_its_calls_share_only_once(state, directory):
+    body = """
+        table = [float(number) for number in range(1500)]
+        with multiprocessing.Pool(1) as pool:
+            print(sum(pool.starmap(look_up, [(table, number % 1500) for number in range(15_000)], 150)))
+    """
+    definitions = "def look_up(table, index): return time.sleep(0 if is_device() else 0.003) or table[index]"
+    output, messages = run(directory, body, "--hybrid", definitions=definitions)
+    assert output == [str(10 * sum(map(float, range(1500))))] and sides(messages)[1] > 0
+    assert max(len(json.dumps(item)) for job in state.jobs for item in job.items) < 50_000

@@ -53,9 +53,9 @@ class Packing:
     def _pack(self, calls: TaskCalls) -> Sendable:
         with no_fork():
             tasks = self._new_tasks()
-            function, arguments = calls.for_devices()
+            function, args, kwargs = calls.for_devices()
             packer = tasks.packer(function)
-            parts = [packer.callee, *(packer.call(args, kwargs) for args, kwargs in arguments)]
+            parts = packer.callee, packer.call(args, kwargs)
         self._run.prepare(tasks.sending)
         definitions = packer.definitions()
         tasks.check(definitions)
@@ -75,11 +75,15 @@ class PoolWork(Work):
     def pack(self) -> Sendable:
         return self._packing.pack(self._calls)
 
+    def check(self, values: Sequence[Any]) -> None:
+        self._calls.result_of(values[0])
+
     def deliver(self, outcomes: list[Outcome]) -> None:
-        if (error := next((error for _, error in outcomes if error is not None), None)) is not None:
-            self.fail(error)
+        value, error = outcomes[0]
+        if error is None:
+            self.succeed(self._calls.result_of(value))
         else:
-            self.succeed(self._calls.result_of([value for value, _ in outcomes]))
+            self.fail(error)
 
     @abstractmethod
     def succeed(self, result: Any) -> None:
@@ -90,4 +94,4 @@ class PoolWork(Work):
         return self.lane.end_local(self, partial(self._copied_values, result), error)
 
     def _copied_values(self, result: Any) -> Sequence[Any]:
-        return copy.deepcopy(self._calls.values_of(result))
+        return [copy.deepcopy(self._calls.value_of(result))]

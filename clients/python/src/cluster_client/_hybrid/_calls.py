@@ -8,10 +8,10 @@ from functools import partial
 from types import FunctionType
 from typing import Any, NamedTuple
 
+from .._device._remote import call_each
 from .._dispatch._joblib import joblib_batch
-from .._errors import CannotTravel
-
-Arguments = tuple[tuple[Any, ...], Mapping[str, Any]]
+from .._errors import CannotTravel, ClusterError
+from .._pickling._program import name_of
 
 
 class Shape(enum.Enum):
@@ -36,26 +36,38 @@ class TaskCalls(NamedTuple):
     items: Sequence[Any]
     shape: Shape
 
-    def for_devices(self) -> tuple[Any, list[Arguments]]:
-        """Returns one callable, and the arguments of each of its calls."""
+    def for_devices(self) -> tuple[Any, tuple[Any, ...], Mapping[str, Any]]:
+        """Returns the task as one call, so that a chunk holds an object that its calls share only once."""
         if self.shape is Shape.JOBLIB:
             batch, calls = joblib_batch(self.items, nesting_level=1)
-            return batch, [((calls,), {})]
+            return batch, (calls,), {}
         if self.shape is Shape.SINGLE:
-            return self.function, [(tuple(args), kwargs) for args, kwargs in self.items]
-        if self.shape is Shape.MAP:
-            return self.function, [((item,), {}) for item in self.items]
-        if any(iter(item) is item for item in self.items):  # Reading one would leave nothing for a local process.
-            raise CannotTravel("Its arguments are iterators: pass tuples")
-        return self.function, [(tuple(item), {}) for item in self.items]
+            return self.function, tuple(self.items[0][0]), self.items[0][1]
+        if self.shape is Shape.STARMAP and any(iter(item) is item for item in self.items):
+            raise CannotTravel("its arguments are iterators, which can be read only once. Pass tuples")
+        arguments = [(item,) if self.shape is Shape.MAP else tuple(item) for item in self.items]
+        if self._is_unwrapped:
+            return self.function, arguments[0], {}
+        chunk = partial(call_each)
+        chunk.__qualname__ = name_of(self.function).removesuffix("()")  # type: ignore[attr-defined]
+        return chunk, ([(self.function, args, {}) for args in arguments],), {}
 
-    def values_of(self, result: Any) -> Sequence[Any]:
-        """Splits a local result into the values of the calls that `for_devices` describes."""
-        return [result] if self.shape in (Shape.SINGLE, Shape.JOBLIB) else list(result)
+    @property
+    def _is_unwrapped(self) -> bool:
+        """Whether devices get the only call of a chunk by itself, which gives clearer messages."""
+        return self.shape in (Shape.MAP, Shape.STARMAP) and len(self.items) == 1
 
-    def result_of(self, values: list[Any]) -> Any:
-        """The inverse of `values_of`."""
-        return values[0] if self.shape in (Shape.SINGLE, Shape.JOBLIB) else values
+    def value_of(self, result: Any) -> Any:
+        """Converts the task's result to the value of the call that `for_devices` returns."""
+        return result[0] if self._is_unwrapped else result
+
+    def result_of(self, value: Any) -> Any:
+        """The inverse of `value_of`. Raises if a device's value is not a list with one value for each call."""
+        if self._is_unwrapped:
+            return [value]
+        if self.shape is not Shape.SINGLE and (type(value) is not list or len(value) != len(self.items)):
+            raise ClusterError("A device returned a malformed result")
+        return value
 
 
 def calls_in(function: Any, args: Any, kwargs: Mapping[str, Any]) -> TaskCalls:

@@ -251,6 +251,8 @@ class DeviceSide:
                 return
         try:
             result = attempt.future.result()
+            if not result.objection:
+                work.check(result.values)
         except BaseException as error:
             self._give_up(attempt, error)
             return

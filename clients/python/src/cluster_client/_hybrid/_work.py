@@ -60,6 +60,9 @@ class Work(ABC):
     def pack(self) -> Sendable:
         """Packs the task for devices, or raises the reason why they cannot run it. It may wait for the network."""
 
+    def check(self, values: Sequence[Any]) -> None:  # noqa: B027
+        """Raises if a device's values do not have the form that the pool expects."""
+
     @abstractmethod
     def deliver(self, outcomes: list[Outcome]) -> None:
         """Gives the program the outcomes that a device has computed."""
