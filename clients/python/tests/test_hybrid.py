@@ -130,7 +130,7 @@ def test_calls_that_fail_on_devices_run_here_with_one_note(state, directory):
     """
     output, messages = run(directory, body, "--hybrid", definitions=definitions)
     assert output[-1] == "['ZeroDivisionError']" and sorted(map(int, output[:-1])) == list(range(100))
-    assert messages.count("note: scaled() runs on this machine") == bool(state.jobs)
+    assert messages.count("note: calls of scaled() run on this machine") == bool(state.jobs)
 
 
 @pytest.mark.slow

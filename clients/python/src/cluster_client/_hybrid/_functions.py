@@ -19,6 +19,8 @@ _MAX_FAILURES = 8
 #: Cheap tasks bypass the lane for as long as they keep their pace, give or take this many seconds.
 _BYPASS_SLACK_SECONDS = 0.25
 _MAX_WRAPPERS = 8
+#: The attributes in which wrappers keep their function.
+_WRAPPED = ("__wrapped__", "f", "func")
 
 
 class Durations:
@@ -89,17 +91,24 @@ class Function:
         return True
 
 
-def identity_of(function: Any) -> object:
-    """Returns a key that is equal for all closures, bound methods and wrappers of one piece of code."""
+def unwrapped(function: Any) -> Any:
+    """Looks through partials, decorators, and objects that hold a function, as those of SciPy and emcee do."""
     for _ in range(_MAX_WRAPPERS):
+        attributes = getattr(function, "__dict__", {})
         if isinstance(function, partial):
             function = function.func
         elif isinstance(function, MethodType):
             function = function.__func__
-        elif "__wrapped__" in getattr(function, "__dict__", ()):
-            function = function.__wrapped__
+        elif name := attributes and next((name for name in _WRAPPED if callable(attributes.get(name))), None):
+            function = attributes[name]
         else:
             break
+    return function
+
+
+def identity_of(function: Any) -> object:
+    """Returns a key that is equal for all closures, bound methods and wrappers of one piece of code."""
+    function = unwrapped(function)
     if isinstance(function, FunctionType):
         return function.__code__
     return function if isinstance(function, type | BuiltinFunctionType) else type(function)
@@ -107,4 +116,4 @@ def identity_of(function: Any) -> object:
 
 def identities_of(definitions: Packed) -> tuple[object, ...]:
     """Returns a key for all the code that a task sends. One wrapper of a library may call different functions."""
-    return tuple(map(identity_of, definitions.references))
+    return tuple(getattr(code, "__code__", None) or identity_of(code) for code in definitions.references)

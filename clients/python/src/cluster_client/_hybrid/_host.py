@@ -27,7 +27,7 @@ from .._pickling._program import name_of
 from ._bar import RunBar
 from ._device_side import DeviceSide
 from ._fleet import Fleet
-from ._functions import Function, identity_of
+from ._functions import Function, identity_of, unwrapped
 from ._lane import DEVICES, LOCAL, Lane
 from ._work import DeviceResult
 
@@ -82,7 +82,7 @@ class HybridRun:
         if (known := self._functions.get(identity)) is None:
             if len(self._functions) >= _MAX_FUNCTIONS:
                 self._functions.clear()
-            known = self._functions.setdefault(identity, Function(name or name_of(callee)))
+            known = self._functions.setdefault(identity, Function(name or name_of(unwrapped(callee))))
         return known
 
     def has_devices(self) -> bool:
@@ -123,7 +123,7 @@ class HybridRun:
             self._dispatcher.abandon(cast("Sequence[Task]", attempts))
 
     def note(self, function: Function, kind: str, text: str) -> None:
-        self._note((function.name, kind), f"{function.name} runs on this machine where devices cannot. {text}")
+        self._note((function.name, kind), f"calls of {function.name} run on this machine. Reason: {text}")
 
     def count_submitted(self, function: Function, calls: int) -> None:
         self.connection.script.submitted(function.name, calls, is_private=self._is_private)

@@ -27,7 +27,9 @@ def check_options(options: Mapping[str, Any], *, is_replacing: bool = False) -> 
             raise ValueError(f"{name}= cannot be used together with hybrid=True. {remedy}")
     env = options.get("env")
     if is_replacing and isinstance(env, Mapping) and any(value is not None for value in env.values()):
-        raise ValueError("env= cannot set values together with hybrid=True. Set them here, and give only their names")
+        raise ValueError(
+            "env= cannot set values together with hybrid=True. Set them in your shell, and give only their names"
+        )
 
 
 def check_counts(*, is_hybrid: object, local_workers: object, compare: object) -> None:
