@@ -7,6 +7,7 @@ import locale
 import multiprocessing
 import os
 import platform
+import shutil
 import sys
 import tempfile
 import time
@@ -33,6 +34,7 @@ def test_process_looks_like_a_worker_of_this_one(pool, monkeypatch):
     for read in lambda: len(sys.argv), lambda: sys.argv[1:], lambda: "-v" in sys.argv, lambda: " ".join(sys.argv):
         assert 'env=["sys.argv"]' in str(pool.submit(read).exception())
     assert "name of the machine" in str(pool.submit(lambda: platform.node()).exception())
+    assert "looked for a program" in str(pool.submit(lambda: shutil.which("ls")).exception())
     monkeypatch.setattr(sys, "argv", ["script.py"])
     assert pool.submit(lambda: sys.argv).result() == ["script.py"]
 

@@ -24,6 +24,7 @@ REPORTS = {
     "process": "read its process id or name, which is the same on all devices with redundancy. Pass an id instead",
     "number": "read the number of its worker process, which is 1 on all devices. Use os.getpid(), or pass a number",
     "machine": "read the name of the machine or user, which devices do not have. Pass it as an argument",
+    "program": "looked for a program, but devices have none. Look for it here, and pass the answer as an argument",
     "locale": "used a locale, but devices have only C. Return plain values, and format or sort them here",
     **_word_size.REPORTS,
 }
@@ -170,6 +171,7 @@ _FACTS: dict[str, list[tuple[str, str, Install]]] = {
         ("multiprocessing", "cpu_count", _function(lambda _: sent["cores"])),
         ("multiprocessing", "current_process", _function(functools.cache(lambda original: _Worker(original())))),
         ("os posix platform socket _socket getpass", "uname node gethostname getlogin getuser", _reported("machine")),
+        ("shutil", "which", _reported("program")),
         ("locale", "setlocale", _reported("locale", _sets_locale)),
     ],
     "locale": [
