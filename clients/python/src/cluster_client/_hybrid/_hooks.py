@@ -5,7 +5,6 @@ from __future__ import annotations
 import functools
 import inspect
 import multiprocessing.pool
-import weakref
 from collections.abc import Callable, Iterable
 from concurrent.futures import ProcessPoolExecutor
 from typing import Any, Protocol
@@ -13,6 +12,7 @@ from typing import Any, Protocol
 from .._device._import_hooks import when_imported
 from ._attempts import Packing
 from ._executors import attach_to_executor
+from ._extra_batches import ExtraBatches
 from ._host import HybridRun
 from ._lane import Lane
 from ._pools import attach_to_pool
@@ -110,20 +110,8 @@ def _hook_joblib(current: CurrentBlock, joblib: Any) -> None:
         executor = getattr(backend, "_workers", None)
         lane = _attach_executor(block, executor, sends_globals=True) if executor else _attach_pool(block, backend._pool)
         if lane:
-            lane.request_more = functools.partial(_dispatch_batch, weakref.ref(backend.parallel))
+            lane.request_more = ExtraBatches(backend).dispatch
 
     for name in joblib.parallel.BACKENDS.keys() & {"loky", "multiprocessing"}:
         _after(current, joblib.parallel.BACKENDS[name], "configure", attach)
     when_imported("joblib.externals.loky", functools.partial(_hook_loky, current))
-
-
-def _dispatch_batch(reference: weakref.ref[Any]) -> bool:
-    """Has a `Parallel` submit one more batch than `pre_dispatch` allows, unless the program has chosen that limit."""
-    parallel: Any = reference()
-    if parallel is None or str(parallel.pre_dispatch).replace(" ", "") != "2*n_jobs":
-        return False
-    with parallel._lock:
-        is_reading = getattr(parallel, "_iterating", False) and parallel._original_iterator is not None
-        if is_reading:
-            parallel.dispatch_next()
-    return is_reading

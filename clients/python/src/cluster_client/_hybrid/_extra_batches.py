@@ -1,0 +1,33 @@
+"""Has a joblib `Parallel` keep more batches submitted than its own processes need, so that devices find some."""
+
+from __future__ import annotations
+
+import weakref
+from typing import Any
+
+
+class ExtraBatches:
+    """The extra batches of the `Parallel` that has just configured `backend`. It keeps neither of them alive."""
+
+    def __init__(self, backend: Any) -> None:
+        self._parallel, self._backend = weakref.ref(backend.parallel), weakref.ref(backend)
+        self._count = 0
+        backend.batch_completed = self._batch_completed
+
+    def dispatch(self) -> bool:
+        """Submits one more batch, unless the program has chosen its own `pre_dispatch` or the input has ended."""
+        parallel: Any = self._parallel()
+        if parallel is None or str(parallel.pre_dispatch).replace(" ", "") != "2*n_jobs":
+            return False
+        with parallel._lock:
+            is_reading = getattr(parallel, "_iterating", False) and parallel._original_iterator is not None
+            if is_reading:
+                self._count += 1
+                parallel.dispatch_next()
+        return is_reading
+
+    def _batch_completed(self, size: int, seconds: float) -> None:
+        """joblib sizes batches by their time since submission, which must not grow with the longer queue."""
+        parallel, backend = self._parallel(), self._backend()
+        usual = 2 * getattr(parallel, "_cached_effective_n_jobs", 1)
+        type(backend).batch_completed(backend, size, seconds * usual / (usual + self._count))
