@@ -61,9 +61,11 @@ def run(directory, body, *options, **parts):
 
 def sides(messages):
     """The numbers of calls on this machine and on devices, from the last line."""
-    found = re.fullmatch(r"(\d+) calls?: (\d+) on this machine, (\d+) on .*device.*", messages.splitlines()[-1])
-    assert found and int(found[1]) == int(found[2]) + int(found[3]), messages
-    return int(found[2]), int(found[3])
+    found = re.fullmatch(r"(\S+) calls?: (\S+) on this machine, (\S+) on .*device.*", messages.splitlines()[-1])
+    assert found, messages
+    total, here, there = (int(number.replace(",", "")) for number in found.groups())
+    assert total == here + there, messages
+    return here, there
 
 
 @pytest.fixture

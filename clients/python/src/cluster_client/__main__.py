@@ -35,7 +35,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="python -m cluster_client", allow_abbrev=False)
     parser.add_argument("--version", action="version", version=_version.version())
     commands = parser.add_subparsers(required=True, dest="command")
-    about = "Runs an unchanged script, with its process pools and joblib's default backend on the cluster."
+    about = "Runs an unchanged script, with its process pools on the cluster. With --hybrid, this machine computes too."
     _run.add_arguments(commands.add_parser("run", help=about, description=about, allow_abbrev=False))
     about = "Installs the versions of packages that devices have into this Python environment, with pip or uv."
     install = commands.add_parser("install", help=about, description=about)
