@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// The schema of each dump, and the commit of the server that wrote it.
-const DUMPS: &[(u32, &str)] = &[(6, "7f26087"), (8, "6d065a5")];
+const DUMPS: &[(u32, &str)] = &[(4, "16d254f"), (6, "7f26087"), (8, "6d065a5")];
 /// The number of completed shards of the sum. Each shard's result is its index.
 const COMPLETED: u64 = 4;
 
