@@ -28,6 +28,6 @@ class ExtraBatches:
 
     def _batch_completed(self, size: int, seconds: float) -> None:
         """joblib sizes batches by their time since submission, which must not grow with the longer queue."""
-        parallel, backend = self._parallel(), self._backend()
-        usual = 2 * getattr(parallel, "_cached_effective_n_jobs", 1)
+        backend: Any = self._backend()
+        usual = 2 * getattr(self._parallel(), "_cached_effective_n_jobs", 1)
         type(backend).batch_completed(backend, size, seconds * usual / (usual + self._count))
