@@ -98,7 +98,9 @@ impl Gateway {
         let generation = match allowed.by {
             // A token passes its generation on, so that a revocation during this admission covers the new token too.
             CredentialKind::Token { generation, .. } if named.worker == hello.worker => generation,
-            _ => self.admin_actions.token_generation(&named.worker),
+            CredentialKind::Invite | CredentialKind::Token { .. } => {
+                self.admin_actions.token_generation(&named.worker)
+            }
         };
         let claims = SessionClaims {
             generation,
