@@ -4,8 +4,9 @@ use std::ffi::{OsStr, OsString};
 use std::process::ExitCode;
 
 use clap::error::{ContextKind, ErrorKind};
-use clap::{CommandFactory, Parser};
+use clap::{CommandFactory, FromArgMatches, Parser};
 
+use crate::command_groups::with_grouped_help;
 use crate::commands::Command;
 use crate::terminal::exit_code::{self, ExitStyle};
 use crate::terminal::failure::Failure;
@@ -51,12 +52,15 @@ pub(crate) fn run(args: &[OsString]) -> ExitCode {
 }
 
 fn parse(args: &[OsString]) -> Result<Command, Failure> {
-    let cli = Cli::try_parse_from(attach_values(args)).map_err(|error| parse_failure(&error))?;
+    let cli = with_grouped_help(Cli::command())
+        .try_get_matches_from(attach_values(args))
+        .and_then(|matches| Cli::from_arg_matches(&matches))
+        .map_err(|error| parse_failure(&error))?;
     cli.command.ok_or_else(|| Failure::Usage(usage()))
 }
 
 fn usage() -> String {
-    Cli::command().render_help().to_string()
+    with_grouped_help(Cli::command()).render_help().to_string()
 }
 
 /// Rewrites `--name -value` as `--name=-value`, so that a value may start with one hyphen. clap's

@@ -8,6 +8,7 @@
     reason = "doc comments are help texts, with `[default: …]`"
 )]
 
+mod command_groups;
 mod command_line;
 mod commands;
 mod connection;
