@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use criterion::{BatchSize, Criterion};
 use serde::Deserialize;
 use shared::envelope::{AssignLeaf, Envelope, KeyRing, Leaf, LeafJob, RunJsTask, Task, seal};
-use shared::ids::{Digest32, JobId, Nonce, SessionId, ShardIndex};
+use shared::ids::{Digest32, JobId, Nonce, ShardIndex, WorkerSessionId};
 use shared::limits::MAX_ATTEMPTS_PER_LEAF;
 use shared::merkle::{Hash, Tree, leaf_hash, root_from_path};
 use shared::plan::{Plan, RandomMode, Sharding};
@@ -102,7 +102,7 @@ fn leaf(number: u8) -> Leaf {
     Leaf::Assign(AssignLeaf {
         version: ProtocolVersion::CURRENT,
         worker: "worker-1".parse().expect("a valid name"),
-        session: SessionId::from_bytes([1; 16]),
+        session: WorkerSessionId::from_bytes([1; 16]),
         nonce: Nonce::from_bytes([number; 16]),
         issued_at: UnixMillis(1_800_000_000_000),
         expires_at: UnixMillis(1_800_000_120_000),

@@ -9,7 +9,7 @@ use scheduler::{
     DeviceIdentity, Effect, Event, JobKind, JobOutline, Profile, Scheduler, SchedulerConfig,
 };
 use shared::api::Language;
-use shared::ids::{JobId, SessionId};
+use shared::ids::{JobId, WorkerSessionId};
 use shared::job::{CheckRule, Redundancy};
 use shared::plan::{Plan, Sharding};
 use shared::reduce::{Reducer, ReducerState, Sum};
@@ -81,7 +81,7 @@ fn join(number: u16) -> Event {
     session[..2].copy_from_slice(&number.to_le_bytes());
     let is_idle = number >= u16::from(WORKERS);
     Event::WorkerJoined {
-        session: SessionId::from_bytes(session),
+        session: WorkerSessionId::from_bytes(session),
         worker: format!("worker-{number}").parse().expect("a valid name"),
         device: DeviceIdentity {
             profile: Profile(number.into()),

@@ -39,7 +39,7 @@ use store::{ListedCheckpoint, NewLines, TimelineKey};
 
 use scheduler::{CheckpointAccess, Command, JobView, Reputation, Scheduler, SchedulerConfig};
 use shared::group::GroupName;
-use shared::ids::{ClientSessionId, Digest32, JobId, SessionId, WorkerId};
+use shared::ids::{ClientSessionId, Digest32, JobId, WorkerId, WorkerSessionId};
 use shared::job::{Capacity, JobSpec, SharedText};
 use shared::time::Millis;
 use shared::wire::DeviceRecord;
@@ -256,7 +256,7 @@ impl Dispatch {
     pub(crate) async fn session_of(
         &self,
         worker: WorkerId,
-    ) -> Result<Option<SessionId>, Overloaded> {
+    ) -> Result<Option<WorkerSessionId>, Overloaded> {
         self.ask(|reply| Message::SessionOf(worker, reply)).await
     }
 
@@ -267,7 +267,7 @@ impl Dispatch {
     }
 
     /// Assigns no more shards to a session, and ends it once it is idle. The admin action must already be recorded.
-    pub(crate) async fn drain(&self, session: SessionId) -> Result<(), Overloaded> {
+    pub(crate) async fn drain(&self, session: WorkerSessionId) -> Result<(), Overloaded> {
         self.ask(|reply| Message::Drain(session, reply)).await
     }
 
@@ -278,7 +278,7 @@ impl Dispatch {
 
     /// Reports that a session resumed at another node this long ago. It ends here if it has no connection; a connection
     /// that has been silent since is closed.
-    pub(crate) async fn release_session(&self, session: SessionId, since: Duration) {
+    pub(crate) async fn release_session(&self, session: WorkerSessionId, since: Duration) {
         let _ = self
             .mailbox
             .send(Message::ReleaseSession(session, since))
@@ -313,7 +313,7 @@ impl Dispatch {
     pub(crate) async fn content(
         &self,
         hash: Digest32,
-        session: SessionId,
+        session: WorkerSessionId,
     ) -> Result<Option<SharedText>, Overloaded> {
         self.ask(|reply| Message::Content(hash, session, reply))
             .await
@@ -322,7 +322,7 @@ impl Dispatch {
     /// Returns whether the session was given shards of any of these jobs that is still unfinished.
     pub(crate) async fn works_on(
         &self,
-        session: SessionId,
+        session: WorkerSessionId,
         jobs: Vec<JobId>,
     ) -> Result<bool, Overloaded> {
         self.ask(|reply| Message::WorksOn(session, jobs, reply))
@@ -332,7 +332,7 @@ impl Dispatch {
     /// Whether the session is being prepared with a program that has this file.
     pub(crate) async fn prepares_with(
         &self,
-        session: SessionId,
+        session: WorkerSessionId,
         file: Digest32,
     ) -> Result<bool, Overloaded> {
         self.ask(|reply| Message::PreparesWith(session, file, reply))
@@ -340,7 +340,11 @@ impl Dispatch {
     }
 
     /// Whether the session holds an attempt of the job.
-    pub(crate) async fn holds(&self, session: SessionId, job: JobId) -> Result<bool, Overloaded> {
+    pub(crate) async fn holds(
+        &self,
+        session: WorkerSessionId,
+        job: JobId,
+    ) -> Result<bool, Overloaded> {
         self.ask(|reply| Message::Holds(session, job, reply)).await
     }
 
@@ -432,7 +436,7 @@ impl Dispatch {
     }
 
     /// Reports that a worker's connection closed, perhaps after a heartbeat timeout.
-    pub(crate) async fn closed(&self, session: SessionId, connection: u64, is_silent: bool) {
+    pub(crate) async fn closed(&self, session: WorkerSessionId, connection: u64, is_silent: bool) {
         let message = Message::Closed {
             session,
             connection,
@@ -442,7 +446,7 @@ impl Dispatch {
     }
 
     /// Records a ping's round-trip time in milliseconds. It is dropped if the task is busy; the next one will do.
-    pub(crate) fn note_round_trip(&self, session: SessionId, connection: u64, ms: u32) {
+    pub(crate) fn note_round_trip(&self, session: WorkerSessionId, connection: u64, ms: u32) {
         let message = Message::RoundTrip {
             session,
             connection,
@@ -452,7 +456,7 @@ impl Dispatch {
     }
 
     /// Sends a worker its briefing, unless the mailbox is full. A busy worker asks again.
-    pub(crate) fn brief(&self, session: SessionId, device: DeviceRecord, jobs: Vec<JobId>) {
+    pub(crate) fn brief(&self, session: WorkerSessionId, device: DeviceRecord, jobs: Vec<JobId>) {
         let _ = self.mailbox.try_send(Message::Brief(session, device, jobs));
     }
 
@@ -460,7 +464,7 @@ impl Dispatch {
     /// for the database, or an outage would fill memory with the workers' results.
     pub(crate) async fn report(
         &self,
-        session: SessionId,
+        session: WorkerSessionId,
         connection: u64,
         report: Report,
         bytes: usize,

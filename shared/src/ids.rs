@@ -70,7 +70,7 @@ byte_id!(
 );
 byte_id!(
     /// A worker's logical connection, which outlives a socket.
-    SessionId, 16, "session id"
+    WorkerSessionId, 16, "session id"
 );
 byte_id!(
     /// Sixteen random bytes, used once: the ID of an assignment batch, or the challenge that ties a time
@@ -87,7 +87,7 @@ byte_id!(
 );
 hex_text!(ClientSessionId, 16, "session id");
 hex_text!(DatasetId, 16, "dataset id");
-hex_text!(SessionId, 16, "session id");
+hex_text!(WorkerSessionId, 16, "session id");
 hex_text!(Nonce, 16, "nonce");
 hex_text!(Digest32, 32, "SHA-256 digest");
 

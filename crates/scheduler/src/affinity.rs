@@ -2,23 +2,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shared::ids::SessionId;
+use shared::ids::WorkerSessionId;
 
 use crate::candidates::decrement;
 use crate::event::Environment;
 use crate::resources::IdleByResources;
 use crate::status::Status;
 
-const FIRST: SessionId = SessionId::from_bytes([0; 16]);
-const LAST: SessionId = SessionId::from_bytes([u8::MAX; 16]);
+const FIRST: WorkerSessionId = WorkerSessionId::from_bytes([0; 16]);
+const LAST: WorkerSessionId = WorkerSessionId::from_bytes([u8::MAX; 16]);
 
 /// Idle workers by environment or file list, and by their position in the queue of idle workers.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct IdleIndex(BTreeSet<(Environment, u64, SessionId)>);
+pub(crate) struct IdleIndex(BTreeSet<(Environment, u64, WorkerSessionId)>);
 
 impl IdleIndex {
     /// Returns the workers for `key`, most recently idle first, so that consecutive calls stay on one device.
-    pub(crate) fn get(&self, key: Environment) -> impl Iterator<Item = SessionId> {
+    pub(crate) fn get(&self, key: Environment) -> impl Iterator<Item = WorkerSessionId> {
         let found = self.0.range((key, 0, FIRST)..=(key, u64::MAX, LAST));
         found.rev().map(|(_, _, id)| *id)
     }
@@ -27,7 +27,7 @@ impl IdleIndex {
         self.0.is_empty()
     }
 
-    fn shift(&mut self, key: Environment, id: SessionId, old: Option<u64>, new: Option<u64>) {
+    fn shift(&mut self, key: Environment, id: WorkerSessionId, old: Option<u64>, new: Option<u64>) {
         if let Some(old) = old {
             self.0.remove(&(key, old, id));
         }
@@ -47,7 +47,7 @@ pub(crate) struct Affinity {
 
 impl Affinity {
     /// Indexes a worker's report. `idle` is its position in the queue of idle workers.
-    pub(crate) fn add_report(&mut self, id: SessionId, status: &Status, idle: Option<u64>) {
+    pub(crate) fn add_report(&mut self, id: WorkerSessionId, status: &Status, idle: Option<u64>) {
         for environment in status.loading() {
             *self.loading.entry(*environment).or_default() += 1;
         }
@@ -57,7 +57,12 @@ impl Affinity {
         self.move_idle(id, status, None, idle);
     }
 
-    pub(crate) fn remove_report(&mut self, id: SessionId, status: &Status, idle: Option<u64>) {
+    pub(crate) fn remove_report(
+        &mut self,
+        id: WorkerSessionId,
+        status: &Status,
+        idle: Option<u64>,
+    ) {
         for environment in status.loading() {
             decrement(&mut self.loading, *environment);
         }
@@ -70,7 +75,7 @@ impl Affinity {
     /// Updates the indexes after a worker moved in the queue of idle workers.
     pub(crate) fn move_idle(
         &mut self,
-        id: SessionId,
+        id: WorkerSessionId,
         status: &Status,
         old: Option<u64>,
         new: Option<u64>,

@@ -26,7 +26,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sha2::{Digest, Sha256};
 use shared::api::{Checked, Language};
-use shared::ids::{AttemptId, SessionId, WorkerId};
+use shared::ids::{AttemptId, WorkerId, WorkerSessionId};
 use shared::job::{CheckRule, KnownResult, Redundancy};
 use shared::wire::ShardResult;
 
@@ -64,7 +64,7 @@ const MAX_NAMED: usize = 16;
 /// The worker that sent a result.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ResultSource<'a> {
-    pub(crate) session: SessionId,
+    pub(crate) session: WorkerSessionId,
     pub(crate) worker: &'a WorkerId,
     pub(crate) device: DeviceIdentity,
     /// The worker can wait for the disposition: its session is not about to end.
@@ -124,7 +124,7 @@ pub(crate) struct Checks {
     shard_votes: BTreeMap<u64, Vec<Vote>>,
     /// Shards on which devices of the same numeric class disagree.
     disputed: BTreeSet<u64>,
-    queues: BTreeMap<(Profile, SessionId), UncheckedQueue>,
+    queues: BTreeMap<(Profile, WorkerSessionId), UncheckedQueue>,
     last_position: u64,
     /// Each device's sampled results by position, and whether each is confirmed. Its waiting results are
     /// accepted up to the first unconfirmed sample.
@@ -135,7 +135,7 @@ pub(crate) struct Checks {
     expelled: BTreeSet<Profile>,
     aliases: BTreeSet<WorkerId>,
     bytes: u64,
-    kept: BTreeMap<SessionId, u32>,
+    kept: BTreeMap<WorkerSessionId, u32>,
     outvoted_workers: Vec<Outvoted>,
     /// Number of outvoted entries already examined for strikes.
     judged: usize,
@@ -385,7 +385,7 @@ impl Checks {
     }
 
     /// Reduces the count of undecided results that a session keeps.
-    fn forget_kept(&mut self, session: SessionId, results: u32) {
+    fn forget_kept(&mut self, session: WorkerSessionId, results: u32) {
         if let Some(count) = self.kept.get_mut(&session).filter(|_| results > 0) {
             *count -= results;
             if *count == 0 {
@@ -408,8 +408,8 @@ impl Checks {
 
     /// Stops holding results for `session`, or for all sessions if `None`. Returns the attempts that need a
     /// disposition.
-    pub(crate) fn let_go(&mut self, session: Option<SessionId>) -> Vec<Holder> {
-        let is_meant = |it: SessionId| session.is_none_or(|session| it == session);
+    pub(crate) fn let_go(&mut self, session: Option<WorkerSessionId>) -> Vec<Holder> {
+        let is_meant = |it: WorkerSessionId| session.is_none_or(|session| it == session);
         let mut holders = Vec::new();
         for vote in self.shard_votes.values_mut().flatten() {
             holders.extend(vote.keeper.take_if(|it| is_meant(it.session)));

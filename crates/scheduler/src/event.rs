@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use range_set_blaze::RangeSetBlaze;
 use shared::api::{Checked, Language};
-use shared::ids::{JobId, Nonce, SessionId, ShardIndex, WorkerId};
+use shared::ids::{JobId, Nonce, ShardIndex, WorkerId, WorkerSessionId};
 use shared::job::{FeatureSet, KnownResult, Policy, Redundancy};
 use shared::plan::Plan;
 use shared::reduce::{Reducer, ReducerState};
@@ -21,7 +21,7 @@ pub enum Event {
     JobReady(Box<JobOutline>),
     /// A worker opened a new session. Attempts held by its previous session are requeued. Produces `Welcome`.
     WorkerJoined {
-        session: SessionId,
+        session: WorkerSessionId,
         worker: WorkerId,
         device: DeviceIdentity,
         /// Number of shards that the worker can run concurrently, at least 1.
@@ -30,20 +30,14 @@ pub enum Event {
         credit: u32,
     },
     /// The session's socket closed; the grace period begins.
-    WorkerDetached {
-        session: SessionId,
-    },
+    WorkerDetached { session: WorkerSessionId },
     /// A connected worker does not respond to pings. It gets no work, and others get what it holds.
-    WorkerSilent {
-        session: SessionId,
-    },
+    WorkerSilent { session: WorkerSessionId },
     /// A silent worker responds again. This must precede its messages.
-    WorkerResponsive {
-        session: SessionId,
-    },
+    WorkerResponsive { session: WorkerSessionId },
     /// A worker resumed its session, which may be unknown here after a restart. Produces `Welcome`.
     WorkerResumed {
-        session: SessionId,
+        session: WorkerSessionId,
         worker: WorkerId,
         device: DeviceIdentity,
         slots: u16,
@@ -53,71 +47,61 @@ pub enum Event {
     /// Sets whether the worker may vanish through no fault of its shards: its tab is hidden, so the OS may
     /// suspend or kill it, or its device is unresponsive. Initially false.
     WorkerSuspended {
-        session: SessionId,
+        session: WorkerSessionId,
         is_suspended: bool,
     },
     /// The worker reported its numeric class ([`DeviceIdentity::class`]).
     NumericClassReported {
-        session: SessionId,
+        session: WorkerSessionId,
         class: u64,
     },
     /// The worker's status changed. Workers need not send it.
     WorkerStatus {
-        session: SessionId,
+        session: WorkerSessionId,
         status: Box<WorkerStatus>,
     },
     /// The worker leaves permanently.
-    WorkerLeft {
-        session: SessionId,
-    },
+    WorkerLeft { session: WorkerSessionId },
     /// The session gets no new work, and its unstarted attempts are revoked. Produces `Drained`, now or
     /// later. After a restart this is sent again, right after the session resumes with a credit of 0.
-    WorkerDraining {
-        session: SessionId,
-    },
+    WorkerDraining { session: WorkerSessionId },
     /// A ticket whose signature, worker and session were checked: attempts from before a restart.
     TicketProved {
-        session: SessionId,
+        session: WorkerSessionId,
         nonce: Nonce,
         jobs: Vec<JobAssignment>,
     },
     Results {
-        session: SessionId,
+        session: WorkerSessionId,
         batches: Vec<ResultBatch>,
     },
     Credit {
-        session: SessionId,
+        session: WorkerSessionId,
         limit: u32,
     },
     /// The worker changed its number of slots. It keeps the attempts that it holds.
     Slots {
-        session: SessionId,
+        session: WorkerSessionId,
         slots: u16,
     },
     Beat {
-        session: SessionId,
+        session: WorkerSessionId,
         held: Vec<Held>,
     },
     /// Progress of a running attempt. Its output is not the scheduler's concern.
     Update {
-        session: SessionId,
+        session: WorkerSessionId,
         update: ShardUpdate,
     },
     Rejected {
-        session: SessionId,
+        session: WorkerSessionId,
         rejections: Vec<Rejected>,
     },
     /// The delta is durably stored.
-    Committed {
-        job: JobId,
-        seq: u64,
-    },
+    Committed { job: JobId, seq: u64 },
     /// The commit's outcome is unknown. The delta is persisted again: the store ignores a delta whose seq it
     /// already has and reports it as committed.
-    CommitFailed {
-        job: JobId,
-        seq: u64,
-    },
+    CommitFailed { job: JobId, seq: u64 },
     /// The store rejected the delta permanently: nothing more of the job can be stored, except perhaps its
     /// end without a result. A delta that follows an uncommitted one may be rejected too, and is persisted
     /// again with it. A rejecting store responds exactly once to each `Persist`, in order.
@@ -140,10 +124,7 @@ pub enum Event {
         seen: Millis,
     },
     /// Another node has idle slots for a job. Repeats while it has.
-    SpareSlots {
-        job: JobId,
-        spare: SpareSlots,
-    },
+    SpareSlots { job: JobId, spare: SpareSlots },
     /// The store ended a multi-node job: its last shard completed, or another node ended it.
     JobOver {
         job: JobId,
@@ -154,14 +135,9 @@ pub enum Event {
         failed: u64,
     },
     /// An operator pardoned a device: its strikes are cleared.
-    DevicePardoned {
-        profile: Profile,
-    },
+    DevicePardoned { profile: Profile },
     /// The owner pauses, resumes or cancels a job. It takes effect once committed.
-    Control {
-        job: JobId,
-        command: Command,
-    },
+    Control { job: JobId, command: Command },
     /// The storage quota for program results was reached, or space was freed.
     ResultsFull(QuotaExceeded),
     /// The time given by `next_deadline` has arrived.
@@ -360,13 +336,13 @@ pub enum JobKind {
 pub enum Effect {
     /// Respond to the session's hello.
     Welcome {
-        session: SessionId,
+        session: WorkerSessionId,
         /// Assignment batches whose tickets the worker must send.
         unknown: Vec<Nonce>,
     },
     /// Sign and send. Attempts are numbered through all jobs in this order.
     Assign {
-        session: SessionId,
+        session: WorkerSessionId,
         nonce: Nonce,
         jobs: Vec<JobAssignment>,
     },
@@ -376,12 +352,12 @@ pub enum Effect {
     /// Send the worker the dispositions of its results. A shard failure that will be retried changes nothing
     /// durable (a restart forgets it), so it is `Stale` at once.
     Dispose {
-        session: SessionId,
+        session: WorkerSessionId,
         disposed: Vec<Disposed>,
     },
     /// Tell the worker to stop these attempts.
     Revoke {
-        session: SessionId,
+        session: WorkerSessionId,
         ranges: Vec<AttemptRange>,
     },
     /// Per-worker contributions to a job: each committed result once, and failures that will be retried. A
@@ -407,7 +383,7 @@ pub enum Effect {
         ending: Ending,
     },
     /// The session ended: its grace period expired, the worker left, or it opened another session.
-    SessionEnded { session: SessionId },
+    SessionEnded { session: WorkerSessionId },
     /// A worker was outvoted in a job that was not itself at fault. The reputation changes
     /// ([`crate::Scheduler::take_reputation`]) should be stored soon.
     Struck {
@@ -416,7 +392,7 @@ pub enum Effect {
         strikes: u32,
     },
     /// A draining session holds no attempts, and all its results have a disposition. `WorkerLeft` follows.
-    Drained { session: SessionId },
+    Drained { session: WorkerSessionId },
 }
 
 /// Shards of one job in an assignment, each with its attempt number from 1.
@@ -653,7 +629,7 @@ pub struct JobView {
 /// The client-visible state of a worker.
 #[derive(Debug, Clone, PartialEq)]
 pub struct WorkerView {
-    pub session: SessionId,
+    pub session: WorkerSessionId,
     pub worker: WorkerId,
     pub slots: u16,
     /// Attempts assigned and without result.

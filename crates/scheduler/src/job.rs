@@ -16,7 +16,7 @@ use std::ops::Range;
 
 use range_set_blaze::RangeSetBlaze;
 use shared::api::Checked;
-use shared::ids::{JobId, SessionId, WorkerId};
+use shared::ids::{JobId, WorkerId, WorkerSessionId};
 use shared::job::Policy;
 use shared::plan::Plan;
 use shared::reduce::{Reducer, ReducerState};
@@ -75,12 +75,12 @@ pub(crate) struct Job {
     /// Run times of completed shards.
     run_times: RunTimes,
     /// Sessions that were given attempts of this job.
-    pub(crate) members: BTreeSet<SessionId>,
+    pub(crate) members: BTreeSet<WorkerSessionId>,
     pub(crate) owner: Owner,
     /// Position among its owner's jobs that have work.
     pub(crate) queue_entry: QueuePosition,
     /// Scan cursor for workers that are free for a suspect shard.
-    pub(crate) free_round: Round<(u64, SessionId)>,
+    pub(crate) free_round: Round<(u64, WorkerSessionId)>,
     pub(crate) horizon: Option<Horizon>,
     pub(crate) exclusions: Exclusions,
     pub(crate) environment: Environment,
@@ -366,7 +366,7 @@ impl Job {
     }
 
     /// Stops holding a session's results for a vote. Returns their dispositions.
-    pub(crate) fn let_go(&mut self, session: SessionId) -> Vec<Verdict> {
+    pub(crate) fn let_go(&mut self, session: WorkerSessionId) -> Vec<Verdict> {
         let sources = self.checks.as_mut().map(|it| it.let_go(Some(session)));
         let sources = sources.unwrap_or_default().into_iter();
         sources.map(|it| Verdict::stale(&it)).collect()

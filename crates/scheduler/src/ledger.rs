@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use shared::ids::{JobId, SessionId};
+use shared::ids::{JobId, WorkerSessionId};
 use shared::limits::{MAX_UNCOMMITTED_BYTES, MAX_UNCOMMITTED_MS};
 use shared::time::Millis;
 use shared::wire::{AttemptRange, Disposition};
@@ -21,7 +21,7 @@ const RETRY_MS: (u64, u64) = (100, 5_000);
 /// A disposition that waits for a commit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Verdict {
-    pub(crate) session: SessionId,
+    pub(crate) session: WorkerSessionId,
     pub(crate) range: AttemptRange,
     pub(crate) disposition: Disposition,
 }

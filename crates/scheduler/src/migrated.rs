@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 
 use range_set_blaze::RangeSetBlaze;
-use shared::ids::SessionId;
+use shared::ids::WorkerSessionId;
 use shared::limits::LEASE_MS;
 use shared::time::Millis;
 use shared::wire::{ShardResult, Stage};
@@ -112,7 +112,7 @@ impl MigratedAttempts {
     }
 
     /// Drops a session's attempts. If the session `goes_on`, those with a buffered result are kept.
-    pub(crate) fn forget_session(&mut self, session: SessionId, goes_on: bool) {
+    pub(crate) fn forget_session(&mut self, session: WorkerSessionId, goes_on: bool) {
         self.take(|_, migrated_attempt| {
             migrated_attempt.holder.session == session
                 && !(goes_on && migrated_attempt.result.is_some())

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shared::ids::{JobId, Nonce, SessionId, WorkerId};
+use shared::ids::{JobId, Nonce, WorkerId, WorkerSessionId};
 use shared::limits::MAX_RANGES_PER_MESSAGE;
 use shared::wire::{AttemptRange, Disposed, Disposition};
 
@@ -10,37 +10,37 @@ use crate::event::{Contribution, Delta, Effect, Ending, JobAssignment, JobProgre
 
 #[derive(Debug, Default)]
 pub(crate) struct Outbox {
-    ended_sessions: Vec<SessionId>,
-    welcome: Option<(SessionId, Vec<Nonce>)>,
-    dispositions: BTreeMap<SessionId, Vec<Disposed>>,
-    revocations: BTreeMap<SessionId, Vec<AttemptRange>>,
+    ended_sessions: Vec<WorkerSessionId>,
+    welcome: Option<(WorkerSessionId, Vec<Nonce>)>,
+    dispositions: BTreeMap<WorkerSessionId, Vec<Disposed>>,
+    revocations: BTreeMap<WorkerSessionId, Vec<AttemptRange>>,
     assignments: Vec<Effect>,
     deltas: Vec<Delta>,
     /// `Contributed`, `JobSwitched` and `Struck` effects, in order.
     history: Vec<Effect>,
     changed_jobs: BTreeSet<JobId>,
     ended_jobs: Vec<(JobId, JobProgress, Ending)>,
-    drained: Vec<SessionId>,
+    drained: Vec<WorkerSessionId>,
 }
 
 impl Outbox {
-    pub(crate) fn end_session(&mut self, session: SessionId) {
+    pub(crate) fn end_session(&mut self, session: WorkerSessionId) {
         self.dispositions.remove(&session);
         self.revocations.remove(&session);
         self.ended_sessions.push(session);
     }
 
-    pub(crate) fn drained(&mut self, session: SessionId) {
+    pub(crate) fn drained(&mut self, session: WorkerSessionId) {
         self.drained.push(session);
     }
 
-    pub(crate) fn welcome(&mut self, session: SessionId, unknown: Vec<Nonce>) {
+    pub(crate) fn welcome(&mut self, session: WorkerSessionId, unknown: Vec<Nonce>) {
         self.welcome = Some((session, unknown));
     }
 
     pub(crate) fn dispose(
         &mut self,
-        session: SessionId,
+        session: WorkerSessionId,
         range: AttemptRange,
         disposition: Disposition,
     ) {
@@ -55,7 +55,7 @@ impl Outbox {
         list.push(Disposed { range, disposition });
     }
 
-    pub(crate) fn revoke(&mut self, session: SessionId, range: AttemptRange) {
+    pub(crate) fn revoke(&mut self, session: WorkerSessionId, range: AttemptRange) {
         let list = self.revocations.entry(session).or_default();
         if let Some(last) = list.last_mut()
             && continues(*last, range)
@@ -66,7 +66,12 @@ impl Outbox {
         list.push(range);
     }
 
-    pub(crate) fn assign(&mut self, session: SessionId, nonce: Nonce, jobs: Vec<JobAssignment>) {
+    pub(crate) fn assign(
+        &mut self,
+        session: WorkerSessionId,
+        nonce: Nonce,
+        jobs: Vec<JobAssignment>,
+    ) {
         self.assignments.push(Effect::Assign {
             session,
             nonce,

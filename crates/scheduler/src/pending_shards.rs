@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 
 use range_set_blaze::RangeSetBlaze;
-use shared::ids::{AttemptId, SessionId, WorkerId};
+use shared::ids::{AttemptId, WorkerId, WorkerSessionId};
 use shared::time::Millis;
 
 use crate::candidates::Candidates;
@@ -38,7 +38,7 @@ const MAX_COPY_DOUBLINGS: u32 = 6;
 /// An attempt and the session that holds it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Holder {
-    pub(crate) session: SessionId,
+    pub(crate) session: WorkerSessionId,
     pub(crate) attempt: AttemptId,
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shared::ids::SessionId;
+use shared::ids::WorkerSessionId;
 use shared::job::FeatureSet;
 
 use crate::group::Group;
@@ -41,11 +41,11 @@ impl Resources {
 
 /// Idle workers by their resources, and by their position in the queue of idle workers.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct IdleByResources(BTreeMap<Resources, BTreeSet<(u64, SessionId)>>);
+pub(crate) struct IdleByResources(BTreeMap<Resources, BTreeSet<(u64, WorkerSessionId)>>);
 
 impl IdleByResources {
     /// The suitable workers, those with the least memory first.
-    pub(crate) fn covering(&self, required: Resources) -> impl Iterator<Item = SessionId> {
+    pub(crate) fn covering(&self, required: Resources) -> impl Iterator<Item = WorkerSessionId> {
         let suitable = required.find_in(&self.0);
         suitable.flat_map(|workers| workers.iter().map(|(_, id)| *id))
     }
@@ -53,7 +53,7 @@ impl IdleByResources {
     pub(crate) fn shift(
         &mut self,
         key: Resources,
-        id: SessionId,
+        id: WorkerSessionId,
         old: Option<u64>,
         new: Option<u64>,
     ) {

@@ -30,7 +30,7 @@ mod warm_workers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shared::ids::{JobId, SessionId, ShardIndex, WorkerId};
+use shared::ids::{JobId, ShardIndex, WorkerId, WorkerSessionId};
 use shared::job::Capacity;
 use shared::limits::{BEAT_INTERVAL_MS, LEASE_MS};
 use shared::time::Millis;
@@ -76,9 +76,9 @@ pub struct Scheduler {
     /// No worker is declared lost or late before this time.
     timeouts_deferred_until: Millis,
     jobs: Watched<JobId, Job>,
-    sessions: Watched<SessionId, Session>,
+    sessions: Watched<WorkerSessionId, Session>,
     /// The session of each worker.
-    workers: BTreeMap<WorkerId, SessionId>,
+    workers: BTreeMap<WorkerId, WorkerSessionId>,
     timers: Timers,
     uncommitted: Uncommitted,
     /// Storage quota state. Affected jobs that store results wait.
@@ -87,9 +87,9 @@ pub struct Scheduler {
     /// Scan cursors for jobs with suspect shards or requirements, workers to clear, and busy and idle ones.
     suspected_round: Round<JobId>,
     demanding_round: Round<JobId>,
-    clearing_round: Round<(u64, SessionId)>,
-    busy_round: Round<SessionId>,
-    idle_round: Round<(u64, SessionId)>,
+    clearing_round: Round<(u64, WorkerSessionId)>,
+    busy_round: Round<WorkerSessionId>,
+    idle_round: Round<(u64, WorkerSessionId)>,
     model: RunModel,
     /// No worker has changed since the last scan for shards to take over, and its timer has not fired.
     is_balanced: bool,
@@ -102,7 +102,7 @@ pub struct Scheduler {
     /// Device reputation, for cross-checked jobs.
     trust: Trust,
     /// Draining sessions that may have become empty in this step.
-    draining: BTreeSet<SessionId>,
+    draining: BTreeSet<WorkerSessionId>,
     outbox: Outbox,
     /// The attempts that have ended in this step.
     slot_uses: Vec<SlotUse>,
@@ -210,24 +210,24 @@ impl Scheduler {
     }
 
     /// The session of a worker that is connected or in grace.
-    pub fn session_of(&self, worker: &WorkerId) -> Option<SessionId> {
+    pub fn session_of(&self, worker: &WorkerId) -> Option<WorkerSessionId> {
         self.workers.get(worker).copied()
     }
 
     /// Whether a session was given shards of a job that has not ended.
-    pub fn was_given(&self, session: SessionId, job: JobId) -> bool {
+    pub fn was_given(&self, session: WorkerSessionId, job: JobId) -> bool {
         let job = self.jobs.get(&job);
         job.is_some_and(|job| job.members.contains(&session))
     }
 
     /// Whether a session holds an attempt of the job.
-    pub fn holds(&self, session: SessionId, job: JobId) -> bool {
+    pub fn holds(&self, session: WorkerSessionId, job: JobId) -> bool {
         self.sessions.get(&session).is_some_and(|it| it.holds(job))
     }
 
     /// Whether a worker may spend its time on loading `environment`: it takes work, holds none, and no job of another
     /// environment has shards for it.
-    pub fn is_free_for(&self, session: SessionId, environment: Environment) -> bool {
+    pub fn is_free_for(&self, session: WorkerSessionId, environment: Environment) -> bool {
         self.sessions.get(&session).is_some_and(|session| {
             let mut others = self
                 .jobs
@@ -297,7 +297,7 @@ impl Scheduler {
     }
 
     /// Up to `most` shards that a session holds without a result, oldest assignment first.
-    pub fn held_shards(&self, session: SessionId, most: usize) -> Vec<HeldShard> {
+    pub fn held_shards(&self, session: WorkerSessionId, most: usize) -> Vec<HeldShard> {
         let Some(session) = self.sessions.get(&session) else {
             return Vec::new();
         };

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shared::ids::{JobId, SessionId};
+use shared::ids::{JobId, WorkerSessionId};
 use shared::time::Millis;
 
 /// The purpose of a deadline.
@@ -21,13 +21,13 @@ pub(crate) enum Timer {
     /// Check whether any device is left that might compile a job that others could not.
     CompileError(JobId),
     /// A disconnected worker has not reconnected at once.
-    Silence(SessionId),
+    Silence(WorkerSessionId),
     /// A disconnected session's grace period ends.
-    Grace(SessionId),
+    Grace(WorkerSessionId),
     /// A lease may have run out.
-    Lease(SessionId),
+    Lease(WorkerSessionId),
     /// The backoff of a worker that refused everything ends.
-    Pause(SessionId),
+    Pause(WorkerSessionId),
     /// Idle workers look again for shards to take over.
     Balance,
     /// Resting workers are offered work again.
@@ -103,7 +103,7 @@ mod tests {
     #[test]
     fn setting_a_timer_again_moves_its_deadline() {
         let mut timers = Timers::default();
-        let session = SessionId::from_bytes([1; 16]);
+        let session = WorkerSessionId::from_bytes([1; 16]);
         timers.set(Timer::Grace(session), Millis(5));
         timers.set(Timer::Balance, Millis(7));
         timers.set(Timer::Grace(session), Millis(9));

@@ -1,6 +1,6 @@
 //! Admin actions on invites and workers: revoke, drain, end and ban.
 
-use shared::ids::{Digest32, SessionId, WorkerId};
+use shared::ids::{Digest32, WorkerId, WorkerSessionId};
 use shared::time::UnixMillis;
 
 use crate::error::StoreFuture;
@@ -24,7 +24,7 @@ pub trait AdminActionStore {
     /// Stores an admin action on a session, with the same limit as revocations. A later `Drain` never replaces `End`.
     fn set_session_action(
         &self,
-        session: SessionId,
+        session: WorkerSessionId,
         action: SessionAction,
         until: UnixMillis,
     ) -> StoreFuture<()>;
@@ -82,7 +82,7 @@ pub struct StoredAdminActions {
     /// The ids of revoked invites, each with the expiry of its revocation.
     pub revoked: Vec<(String, UnixMillis)>,
     /// Session actions, each with its expiry.
-    pub sessions: Vec<(SessionId, SessionAction, UnixMillis)>,
+    pub sessions: Vec<(WorkerSessionId, SessionAction, UnixMillis)>,
     /// Workers with revoked session tokens, each with its first valid generation.
     pub token_generations: Vec<(WorkerId, UnixMillis)>,
     /// Banned workers, each with the digest of its secret.

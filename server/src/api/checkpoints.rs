@@ -13,7 +13,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use scheduler::Profile;
 use serde::{Deserialize, Serialize};
-use shared::ids::SessionId;
+use shared::ids::WorkerSessionId;
 use shared::limits::MAX_CHECKPOINT_BYTES;
 use store::CheckpointKey;
 use tokio::sync::OwnedSemaphorePermit;
@@ -108,7 +108,7 @@ fn reserve(app: &App, bytes: usize) -> Result<OwnedSemaphorePermit, Overloaded> 
 /// Returns the checkpoint that the session may use, and whether it may resume from it.
 async fn authorise(
     app: &App,
-    session: SessionId,
+    session: WorkerSessionId,
     path: ShardPath,
     is_upload: bool,
 ) -> Result<(CheckpointKey, bool), ApiError> {

@@ -10,7 +10,7 @@ use axum::extract::{Path, Request, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
-use shared::ids::{DatasetId, Digest32, SessionId, ShardIndex};
+use shared::ids::{DatasetId, Digest32, ShardIndex, WorkerSessionId};
 use shared::job::SharedText;
 use store::Stored;
 use store::blobs::slices::Slice;
@@ -100,7 +100,7 @@ pub(crate) enum Content {
 /// Returns the content if this node's assignments allow the session to fetch it.
 pub(crate) async fn here(
     app: &App,
-    session: SessionId,
+    session: WorkerSessionId,
     hash: Digest32,
 ) -> Result<Option<Content>, ApiError> {
     if let Some(text) = app.dispatch.content(hash, session).await? {
@@ -124,7 +124,7 @@ pub(crate) async fn here(
 }
 
 /// Sends a response that has a `Content-Length` in the session's turn.
-fn queued(app: &App, session: SessionId, response: Response) -> Response {
+fn queued(app: &App, session: WorkerSessionId, response: Response) -> Response {
     let bytes = announced(response.headers()).unwrap_or(0);
     response.map(|body| app.downloads.enqueue(session, bytes, body))
 }

@@ -9,7 +9,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
 use quota::QuotaError;
 use shared::api::KeyRole;
-use shared::ids::{SessionId, WorkerId};
+use shared::ids::{WorkerId, WorkerSessionId};
 use shared::mnemonic;
 use store::Viewer;
 use store::blobs::{Account, BlobError, Reader};
@@ -168,7 +168,7 @@ impl FromRequestParts<App> for Admin {
 #[derive(Debug, Clone)]
 pub(crate) struct SessionWorker {
     pub worker: WorkerId,
-    pub session: SessionId,
+    pub session: WorkerSessionId,
 }
 
 impl FromRequestParts<App> for SessionWorker {

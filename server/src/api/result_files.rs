@@ -7,7 +7,7 @@ use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, Request, State};
 use shared::api::FileStored;
-use shared::ids::{JobId, SessionId, ShardIndex};
+use shared::ids::{JobId, ShardIndex, WorkerSessionId};
 use store::blobs::FileDraft;
 
 use super::body::announced;
@@ -44,7 +44,7 @@ pub(crate) async fn upload(
 
 async fn prepare(
     app: &App,
-    session: SessionId,
+    session: WorkerSessionId,
     job: Result<Path<String>, PathRejection>,
     bytes: u64,
 ) -> Result<(JobId, String, FileDraft), ApiError> {
@@ -68,7 +68,7 @@ async fn prepare(
 /// Whether the session holds an attempt, on this node, of a job whose results may have files.
 pub(crate) async fn may_upload(
     app: &App,
-    session: SessionId,
+    session: WorkerSessionId,
     job: JobId,
 ) -> Result<bool, ApiError> {
     let has_files = app

@@ -8,7 +8,7 @@ use shared::api::{
     BannedWorker, DeviceNaming, IsoTime, WorkerControlled, WorkerList, WorkerRow, WorkerState,
 };
 use shared::caption::DeviceName;
-use shared::ids::{SessionId, WorkerId};
+use shared::ids::{WorkerId, WorkerSessionId};
 use store::{SessionAction, Viewer};
 
 use super::body::JsonBody;
@@ -178,7 +178,7 @@ fn named(worker: WorkerPath) -> Result<WorkerId, ApiError> {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct WorkerLocation {
-    session: SessionId,
+    session: WorkerSessionId,
     /// False while the session is in its reconnect grace period.
     is_connected: bool,
 }
@@ -197,7 +197,7 @@ pub(crate) async fn locate_worker(
 }
 
 /// Finds the session of a worker that is connected or in its reconnect grace period, on any node.
-async fn session_of(app: &App, worker: &WorkerId) -> Result<SessionId, ApiError> {
+async fn session_of(app: &App, worker: &WorkerId) -> Result<WorkerSessionId, ApiError> {
     let mut found: Vec<WorkerLocation> = app
         .node_client
         .ask(&RpcRequest::Session(worker.clone()))

@@ -9,7 +9,7 @@ use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use shared::ids::{Digest32, SessionId, WorkerId};
+use shared::ids::{Digest32, WorkerId, WorkerSessionId};
 use shared::time::UnixMillis;
 use store::clock::Clock;
 use store::{MAX_ADMIN_ACTIONS, Profile, SessionAction, Store, StoreError, StoredAdminActions};
@@ -34,13 +34,13 @@ pub(crate) struct NewAdminActions {
     /// The sessions to end.
     pub(crate) dismissed: Vec<Dismissed>,
     /// The sessions to drain.
-    pub(crate) draining: Vec<SessionId>,
+    pub(crate) draining: Vec<WorkerSessionId>,
 }
 
 #[derive(Debug, Default)]
 struct Known {
     revoked: HashMap<String, UnixMillis>,
-    sessions: HashMap<SessionId, (SessionAction, UnixMillis)>,
+    sessions: HashMap<WorkerSessionId, (SessionAction, UnixMillis)>,
     /// The first valid generation of each worker that has had its session tokens revoked.
     token_generations: HashMap<WorkerId, UnixMillis>,
     banned_workers: HashSet<WorkerId>,
@@ -110,7 +110,7 @@ impl AdminActions {
     }
 
     /// Returns the admin action on a session, if any.
-    pub(crate) fn about(&self, session: SessionId) -> Option<SessionAction> {
+    pub(crate) fn about(&self, session: WorkerSessionId) -> Option<SessionAction> {
         self.known()
             .sessions
             .get(&session)
@@ -149,7 +149,7 @@ impl AdminActions {
     /// Applies an admin action to a session.
     pub(crate) async fn apply(
         &self,
-        session: SessionId,
+        session: WorkerSessionId,
         action: SessionAction,
     ) -> Result<(), StoreError> {
         let until = self.end();
@@ -165,7 +165,7 @@ impl AdminActions {
     pub(crate) async fn dismiss(
         &self,
         worker: &WorkerId,
-        session: SessionId,
+        session: WorkerSessionId,
         action: SessionAction,
     ) -> Result<(), StoreError> {
         self.apply(session, action).await?;
@@ -178,7 +178,7 @@ impl AdminActions {
     }
 
     /// Records that a draining session has ended. If this is not stored, the session is drained again when it returns.
-    pub(crate) fn drained(&self, session: SessionId) {
+    pub(crate) fn drained(&self, session: WorkerSessionId) {
         let until = self.end();
         self.known().note(session, SessionAction::End, until);
         let stored = self
@@ -273,7 +273,7 @@ impl Known {
         is_last
     }
 
-    fn note(&mut self, session: SessionId, action: SessionAction, until: UnixMillis) {
+    fn note(&mut self, session: WorkerSessionId, action: SessionAction, until: UnixMillis) {
         let known = self.sessions.entry(session).or_insert((action, until));
         *known = (known.0.max(action), known.1.max(until));
         forget_excess(&mut self.sessions, |(_, until)| *until);
@@ -303,7 +303,7 @@ impl From<StoredAdminActions> for Known {
 /// The sessions that an operator has ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Dismissed {
-    Session(SessionId),
+    Session(WorkerSessionId),
     /// All sessions that joined with this invite.
     Invite(String),
     /// All sessions of a device, identified by the hash of its secret.
@@ -314,10 +314,10 @@ pub(crate) enum Dismissed {
 mod tests {
     use super::*;
 
-    fn session(number: usize) -> SessionId {
+    fn session(number: usize) -> WorkerSessionId {
         let mut bytes = [0; 16];
         bytes[..8].copy_from_slice(&(number as u64).to_le_bytes());
-        SessionId::from_bytes(bytes)
+        WorkerSessionId::from_bytes(bytes)
     }
 
     #[test]

@@ -13,7 +13,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 use shared::group::GroupName;
-use shared::ids::{Digest32, SessionId, WorkerId};
+use shared::ids::{Digest32, WorkerId, WorkerSessionId};
 use shared::time::UnixMillis;
 
 use crate::limits::input::MAX_SESSION_TOKEN_BYTES;
@@ -31,7 +31,7 @@ const PURPOSE: &[u8] = b"cluster session token v1";
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SessionClaims {
     pub worker: WorkerId,
-    pub session: SessionId,
+    pub session: WorkerSessionId,
     /// Id of the invite with which the worker first joined.
     pub invite: String,
     /// The group of that invite.
@@ -149,7 +149,7 @@ mod tests {
     fn claims() -> SessionClaims {
         SessionClaims {
             worker: "worker-ab12cd".parse().unwrap(),
-            session: SessionId::from_bytes([7; 16]),
+            session: WorkerSessionId::from_bytes([7; 16]),
             invite: "5f0c".into(),
             group: None,
             generation: NOW,

@@ -13,7 +13,7 @@ use scheduler::SpareSlots;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
-use shared::ids::{Digest32, JobId, SessionId, WorkerId};
+use shared::ids::{Digest32, JobId, WorkerId, WorkerSessionId};
 use shared::job::Capacity;
 use store::nodes::{Node, NodeId};
 use store::{Store, TimelineSubject, Viewer};
@@ -49,9 +49,9 @@ pub(crate) enum RpcRequest {
     /// Response: none, once the node has reloaded the name of this worker's device.
     Renamed(WorkerId),
     /// Response: `Content`, if this session may fetch it.
-    Content(SessionId, Digest32),
+    Content(WorkerSessionId, Digest32),
     /// Response: `bool`, whether this session may upload result files of the job.
-    MayUpload(SessionId, JobId),
+    MayUpload(WorkerSessionId, JobId),
     /// Response: `CheckpointGrant`, if the session holds the shard on the responding node.
     Checkpoint(CheckpointRequest),
     /// Response: `Vec<JobId>`, the call jobs that no client follows on the responding node.
@@ -69,7 +69,7 @@ pub(crate) enum Message {
     #[serde(rename = "learnt")]
     ReputationUpdate(ReputationUpdate),
     /// A session has resumed at the sending node.
-    Arrived(SessionId),
+    Arrived(WorkerSessionId),
     /// Failed guesses of API keys and invite links at the sending node.
     Failed(Vec<Failed>),
     /// Files or datasets were added or removed through the sender.
@@ -213,7 +213,7 @@ impl NodeClient {
     }
 
     /// Broadcasts that a session has resumed at this node, so that no other waits for it.
-    pub(crate) fn broadcast_arrival(self: &Arc<Self>, session: SessionId) {
+    pub(crate) fn broadcast_arrival(self: &Arc<Self>, session: WorkerSessionId) {
         if self.listeners() > 0 {
             let node_client = Arc::clone(self);
             tokio::spawn(async move { node_client.send(None, &Message::Arrived(session)).await });

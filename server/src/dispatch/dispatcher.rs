@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use scheduler::{Command, Effect, Event, Scheduler};
-use shared::ids::{JobId, SessionId};
+use shared::ids::{JobId, WorkerSessionId};
 use shared::time::Millis;
 use shared::wire::{Briefing, JobNote, ToWorker};
 use store::Sharing;
@@ -119,7 +119,7 @@ impl Dispatcher {
     }
 
     /// Runs one scheduler step and its effects. Returns the sessions that finished draining.
-    async fn step_once(&mut self, event: Event) -> Vec<SessionId> {
+    async fn step_once(&mut self, event: Event) -> Vec<WorkerSessionId> {
         let mut drained = Vec::new();
         let now = self.clock.mono();
         let effects = self.scheduler.step(now, event);
@@ -471,7 +471,7 @@ impl Dispatcher {
     }
 
     /// Marks a worker as suspended, so that losing it is not blamed on its shards.
-    async fn mark_suspended(&mut self, session: SessionId) {
+    async fn mark_suspended(&mut self, session: WorkerSessionId) {
         let is_suspended = true;
         let event = Event::WorkerSuspended {
             session,

@@ -15,7 +15,7 @@ use scheduler::{
 };
 use shared::envelope::{AssignLeaf, Leaf, LeafJob, TimeLeaf};
 use shared::group::GroupName;
-use shared::ids::{Digest32, JobId, Nonce, SessionId, WorkerId};
+use shared::ids::{Digest32, JobId, Nonce, WorkerId, WorkerSessionId};
 use shared::job::{JobSpec, Runtimes, SharedText};
 use shared::limits::INLINE_CONTENT_BYTES;
 use shared::wire::{self, ByeReason, DeviceFacts, ProtocolVersion, ToWorker, Totals};
@@ -302,21 +302,21 @@ impl EffectRunner {
         Some(target.reason())
     }
 
-    pub(super) fn is_draining(&self, session: SessionId) -> bool {
+    pub(super) fn is_draining(&self, session: WorkerSessionId) -> bool {
         self.parts.admin_actions.about(session) == Some(SessionAction::Drain)
     }
 
-    pub(super) fn dismiss(&self, target: &Dismissed) -> Vec<(SessionId, bool)> {
+    pub(super) fn dismiss(&self, target: &Dismissed) -> Vec<(WorkerSessionId, bool)> {
         self.sessions.dismiss(target)
     }
 
-    pub(super) fn mark_seen(&mut self, session: SessionId, connection: u64) -> bool {
+    pub(super) fn mark_seen(&mut self, session: WorkerSessionId, connection: u64) -> bool {
         self.sessions
             .mark_seen(session, connection, self.parts.clock.mono())
     }
 
     /// Returns whether a session has a connection, and closes it if it has been silent for `silence`.
-    pub(super) fn keeps_socket(&self, session: SessionId, silence: Duration) -> bool {
+    pub(super) fn keeps_socket(&self, session: WorkerSessionId, silence: Duration) -> bool {
         let Some(outbox) = self.sessions.outbox(session) else {
             return false;
         };
@@ -331,24 +331,24 @@ impl EffectRunner {
         &self.sessions
     }
 
-    pub(super) fn note_round_trip(&mut self, session: SessionId, connection: u64, ms: u32) {
+    pub(super) fn note_round_trip(&mut self, session: WorkerSessionId, connection: u64, ms: u32) {
         self.sessions.note_round_trip(session, connection, ms);
     }
 
-    pub(super) fn note_device(&mut self, session: SessionId, device: &Arc<DeviceFacts>) {
+    pub(super) fn note_device(&mut self, session: WorkerSessionId, device: &Arc<DeviceFacts>) {
         let now = self.now();
         if let Some(worker) = self.sessions.note_device(session, device) {
             self.stats.workers.note_device(worker, device, now);
         }
     }
 
-    pub(super) fn note_slots(&mut self, session: SessionId, slots: u16) {
+    pub(super) fn note_slots(&mut self, session: WorkerSessionId, slots: u16) {
         if let Some(worker) = self.sessions.worker(session) {
             self.stats.workers.note_slots(worker, slots);
         }
     }
 
-    pub(super) fn detach(&mut self, session: SessionId, connection: u64) -> bool {
+    pub(super) fn detach(&mut self, session: WorkerSessionId, connection: u64) -> bool {
         let now = self.now();
         let is_own = self.sessions.detach(session, connection, now.mono);
         if is_own && let Some(worker) = self.sessions.worker(session) {
@@ -361,7 +361,7 @@ impl EffectRunner {
     }
 
     /// Starts draining, and returns the sessions that must move to other nodes.
-    pub(super) fn leave(&mut self) -> Vec<SessionId> {
+    pub(super) fn leave(&mut self) -> Vec<WorkerSessionId> {
         self.sessions.leave()
     }
 
@@ -536,7 +536,7 @@ impl EffectRunner {
         });
     }
 
-    async fn welcome(&mut self, session: SessionId, unknown: Vec<Nonce>) {
+    async fn welcome(&mut self, session: WorkerSessionId, unknown: Vec<Nonce>) {
         let Some((welcome, challenge)) = self.sessions.welcome(session, unknown) else {
             return;
         };
@@ -551,7 +551,7 @@ impl EffectRunner {
         self.parts.signer.time(outbox.clone(), time).await;
     }
 
-    async fn assign(&mut self, session: SessionId, nonce: Nonce, jobs: Vec<JobAssignment>) {
+    async fn assign(&mut self, session: WorkerSessionId, nonce: Nonce, jobs: Vec<JobAssignment>) {
         let Some(mut jobs) = self.jobs.leaf_jobs(jobs) else {
             tracing::error!("an assignment refers to an unknown job");
             return;
@@ -564,7 +564,7 @@ impl EffectRunner {
     /// Sends a signed assignment, with the items of its running jobs, if the worker is connected.
     async fn sign(
         &self,
-        session: SessionId,
+        session: WorkerSessionId,
         nonce: Nonce,
         jobs: Vec<LeafJob>,
         contents: Vec<String>,
@@ -595,7 +595,7 @@ impl EffectRunner {
     }
 
     /// Returns the code and args that are short enough to inline, and were not yet sent on this connection.
-    fn inline_contents(&mut self, session: SessionId, jobs: &[LeafJob]) -> Vec<String> {
+    fn inline_contents(&mut self, session: WorkerSessionId, jobs: &[LeafJob]) -> Vec<String> {
         let mut texts = Vec::new();
         for hash in jobs.iter().flat_map(|job| job.task.content_hashes()) {
             let text = self.jobs.content(hash);

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use scheduler::Scheduler;
 use shared::api::{NOTE_PREFIX, is_same_note_kind};
-use shared::ids::{AttemptId, JobId, SessionId};
+use shared::ids::{AttemptId, JobId, WorkerSessionId};
 use shared::time::Millis;
 use store::nodes::NodeId;
 use store::{ListedCheckpoint, MAX_JOB_LOG_LINES, NewLines};
@@ -46,7 +46,7 @@ impl PendingLogs {
     pub(super) fn add_report(
         &mut self,
         scheduler: &Scheduler,
-        session: SessionId,
+        session: WorkerSessionId,
         report: &Report,
         logs_notes: impl Fn(JobId) -> bool,
     ) {
@@ -136,7 +136,7 @@ impl PendingLogs {
 
 /// The shards that have a checkpoint, each with the last upload that this node has allowed.
 #[derive(Debug, Default)]
-pub(super) struct CheckpointIndex(BTreeMap<(JobId, u64), Option<(SessionId, Millis)>>);
+pub(super) struct CheckpointIndex(BTreeMap<(JobId, u64), Option<(WorkerSessionId, Millis)>>);
 
 impl CheckpointIndex {
     pub(super) fn has(&self, job: JobId, shard: u64) -> bool {
@@ -151,7 +151,7 @@ impl CheckpointIndex {
     pub(super) fn allow_upload(
         &mut self,
         shard: (JobId, u64),
-        session: SessionId,
+        session: WorkerSessionId,
         now: Millis,
     ) -> bool {
         let last = self.0.entry(shard).or_default();

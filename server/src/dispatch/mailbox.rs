@@ -11,7 +11,7 @@ use store::{ListedCheckpoint, NewLines, TimelineKey};
 
 use scheduler::{CheckpointAccess, Command, JobView, Profile, Reputation, SpareSlots};
 use shared::group::GroupName;
-use shared::ids::{ClientSessionId, Digest32, JobId, SessionId, WorkerId};
+use shared::ids::{ClientSessionId, Digest32, JobId, WorkerId, WorkerSessionId};
 use shared::job::{Capacity, JobSpec, SharedText};
 use shared::time::Millis;
 use shared::wire::DeviceRecord;
@@ -48,11 +48,15 @@ pub(super) enum Message {
     ClusterSnapshot(oneshot::Sender<Arc<ClusterSnapshot>>),
     Capacity(oneshot::Sender<Capacity>),
     Groups(oneshot::Sender<BTreeMap<GroupName, u64>>),
-    Content(Digest32, SessionId, oneshot::Sender<Option<SharedText>>),
-    WorksOn(SessionId, Vec<JobId>, oneshot::Sender<bool>),
-    PreparesWith(SessionId, Digest32, oneshot::Sender<bool>),
-    Holds(SessionId, JobId, oneshot::Sender<bool>),
-    Brief(SessionId, DeviceRecord, Vec<JobId>),
+    Content(
+        Digest32,
+        WorkerSessionId,
+        oneshot::Sender<Option<SharedText>>,
+    ),
+    WorksOn(WorkerSessionId, Vec<JobId>, oneshot::Sender<bool>),
+    PreparesWith(WorkerSessionId, Digest32, oneshot::Sender<bool>),
+    Holds(WorkerSessionId, JobId, oneshot::Sender<bool>),
+    Brief(WorkerSessionId, DeviceRecord, Vec<JobId>),
     CheckpointAccess(CheckpointRequest, oneshot::Sender<Option<CheckpointAccess>>),
     RefreshLongShards(Vec<ListedCheckpoint>, oneshot::Sender<Refreshed>),
     RemoteProgress(NodeId, Vec<(JobId, f64)>),
@@ -60,22 +64,22 @@ pub(super) enum Message {
     TakeTimelines(Due, oneshot::Sender<Vec<(TimelineKey, Part)>>),
     DataLeft(oneshot::Sender<Option<(usize, u64)>>),
     Unfollowed(Duration, oneshot::Sender<Vec<JobId>>),
-    SessionOf(WorkerId, oneshot::Sender<Option<SessionId>>),
+    SessionOf(WorkerId, oneshot::Sender<Option<WorkerSessionId>>),
     Dismiss(Dismissed, oneshot::Sender<u64>),
-    Drain(SessionId, oneshot::Sender<()>),
+    Drain(WorkerSessionId, oneshot::Sender<()>),
     Reputation(oneshot::Sender<Reputation>),
-    ReleaseSession(SessionId, Duration),
+    ReleaseSession(WorkerSessionId, Duration),
     Learn(Box<Reputation>),
     Pardon(Profile, oneshot::Sender<()>),
     Join(Box<Join>, OwnedSemaphorePermit),
     Report {
-        session: SessionId,
+        session: WorkerSessionId,
         connection: u64,
         report: Report,
         _permit: OwnedSemaphorePermit,
     },
     Closed {
-        session: SessionId,
+        session: WorkerSessionId,
         connection: u64,
         /// The device had stopped responding.
         is_silent: bool,
@@ -88,7 +92,7 @@ pub(super) enum Message {
     /// A job whose end another node has stored.
     End(JobId, SharedJobEnd),
     RoundTrip {
-        session: SessionId,
+        session: WorkerSessionId,
         connection: u64,
         ms: u32,
     },
@@ -129,7 +133,7 @@ impl LiveJob {
 /// A worker's request to read or replace a checkpoint.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct CheckpointRequest {
-    pub session: SessionId,
+    pub session: WorkerSessionId,
     pub job: JobId,
     pub shard: u64,
     pub is_upload: bool,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use scheduler::WorkerView;
 use shared::api::WorkerCondition;
 use shared::group::GroupName;
-use shared::ids::{Digest32, JobId, Nonce, SessionId, WorkerId};
+use shared::ids::{Digest32, JobId, Nonce, WorkerId, WorkerSessionId};
 use shared::time::Millis;
 use shared::wire::{ByeReason, DeviceFacts, Welcome, WorkerLimits};
 
@@ -20,7 +20,7 @@ use crate::limits::sockets::MAX_KNOWN_CONTENTS;
 
 #[derive(Debug, Default)]
 pub(super) struct Sessions {
-    known: BTreeMap<SessionId, Session>,
+    known: BTreeMap<WorkerSessionId, Session>,
     /// The server is stopping: new connections are closed at once.
     is_closing: bool,
     /// This node is draining: idle sessions move to other nodes.
@@ -104,7 +104,12 @@ impl Sessions {
     }
 
     /// Marks the session as seen. Returns false if this connection has been replaced.
-    pub(super) fn mark_seen(&mut self, session: SessionId, connection: u64, now: Millis) -> bool {
+    pub(super) fn mark_seen(
+        &mut self,
+        session: WorkerSessionId,
+        connection: u64,
+        now: Millis,
+    ) -> bool {
         let own = self.known.get_mut(&session).filter(|session| {
             session
                 .socket
@@ -117,7 +122,7 @@ impl Sessions {
     /// Records the device properties of a session, and returns its worker.
     pub(super) fn note_device(
         &mut self,
-        session: SessionId,
+        session: WorkerSessionId,
         device: &Arc<DeviceFacts>,
     ) -> Option<&WorkerId> {
         let session = self.known.get_mut(&session)?;
@@ -126,7 +131,12 @@ impl Sessions {
     }
 
     /// Detaches a closed connection from its session. Returns false if the connection had been replaced.
-    pub(super) fn detach(&mut self, session: SessionId, connection: u64, now: Millis) -> bool {
+    pub(super) fn detach(
+        &mut self,
+        session: WorkerSessionId,
+        connection: u64,
+        now: Millis,
+    ) -> bool {
         let is_own = self.mark_seen(session, connection, now);
         if is_own && let Some(session) = self.known.get_mut(&session) {
             session.socket = None;
@@ -136,15 +146,15 @@ impl Sessions {
 
     /// Ends a session and closes its connection. Returns its worker only if it was still connected: the disconnection of
     /// a detached session has been counted already.
-    pub(super) fn end(&mut self, session: SessionId) -> Option<WorkerId> {
+    pub(super) fn end(&mut self, session: WorkerSessionId) -> Option<WorkerId> {
         let ended = self.known.remove(&session)?;
         ended.socket?.outbox.dismiss(ByeReason::Replaced);
         Some(ended.worker)
     }
 
     /// Closes connections immediately. Returns the sessions, and whether each was connected.
-    pub(super) fn dismiss(&self, target: &Dismissed) -> Vec<(SessionId, bool)> {
-        let is_meant = |id: &SessionId, session: &Session| match target {
+    pub(super) fn dismiss(&self, target: &Dismissed) -> Vec<(WorkerSessionId, bool)> {
+        let is_meant = |id: &WorkerSessionId, session: &Session| match target {
             Dismissed::Session(meant) => id == meant,
             Dismissed::Invite(jti) => session.invite == *jti,
             Dismissed::Profile(secret) => session.secret == *secret,
@@ -160,12 +170,12 @@ impl Sessions {
             .collect()
     }
 
-    pub(super) fn last_seen(&self, session: SessionId) -> Option<Millis> {
+    pub(super) fn last_seen(&self, session: WorkerSessionId) -> Option<Millis> {
         self.known.get(&session).map(|session| session.last_seen)
     }
 
     /// Records a ping's round-trip time, unless the connection has been replaced.
-    pub(super) fn note_round_trip(&mut self, session: SessionId, connection: u64, ms: u32) {
+    pub(super) fn note_round_trip(&mut self, session: WorkerSessionId, connection: u64, ms: u32) {
         let session = self.known.get_mut(&session);
         let socket = session.and_then(|session| session.socket.as_mut());
         if let Some(socket) = socket.filter(|socket| socket.connection == connection) {
@@ -174,7 +184,7 @@ impl Sessions {
     }
 
     /// Returns the signs of life on a session's connection since the last call.
-    pub(super) fn take_signs(&self, session: SessionId) -> Option<Signs> {
+    pub(super) fn take_signs(&self, session: WorkerSessionId) -> Option<Signs> {
         let socket = self.known.get(&session)?.socket.as_ref()?;
         Some(Signs {
             has_received: socket.reads.take_activity(),
@@ -200,7 +210,7 @@ impl Sessions {
     }
 
     /// Turns away all later workers, and returns the current sessions.
-    pub(super) fn leave(&mut self) -> Vec<SessionId> {
+    pub(super) fn leave(&mut self) -> Vec<WorkerSessionId> {
         self.is_leaving = true;
         self.known.keys().copied().collect()
     }
@@ -234,20 +244,20 @@ impl Sessions {
         self.known.values().any(|session| session.socket.is_some())
     }
 
-    pub(super) fn outbox(&self, session: SessionId) -> Option<&Outbox> {
+    pub(super) fn outbox(&self, session: WorkerSessionId) -> Option<&Outbox> {
         let socket = self.known.get(&session)?.socket.as_ref()?;
         Some(&socket.outbox)
     }
 
-    pub(super) fn worker(&self, session: SessionId) -> Option<&WorkerId> {
+    pub(super) fn worker(&self, session: WorkerSessionId) -> Option<&WorkerId> {
         Some(&self.known.get(&session)?.worker)
     }
 
-    pub(super) fn group(&self, session: SessionId) -> Option<&GroupName> {
+    pub(super) fn group(&self, session: WorkerSessionId) -> Option<&GroupName> {
         self.known.get(&session)?.group.as_ref()
     }
 
-    pub(super) fn preparation(&mut self, session: SessionId) -> Option<&mut Preparation> {
+    pub(super) fn preparation(&mut self, session: WorkerSessionId) -> Option<&mut Preparation> {
         Some(&mut self.known.get_mut(&session)?.socket.as_mut()?.preparation)
     }
 
@@ -255,7 +265,7 @@ impl Sessions {
     /// one.
     pub(super) fn welcome(
         &mut self,
-        session: SessionId,
+        session: WorkerSessionId,
         unknown: Vec<Nonce>,
     ) -> Option<(Welcome, Nonce)> {
         let known = self.known.get_mut(&session)?;
@@ -271,7 +281,7 @@ impl Sessions {
     }
 
     /// Returns whether this content still has to be sent on the session's connection, and marks it as sent.
-    pub(super) fn needs_content(&mut self, session: SessionId, hash: Digest32) -> bool {
+    pub(super) fn needs_content(&mut self, session: WorkerSessionId, hash: Digest32) -> bool {
         let socket = self
             .known
             .get_mut(&session)
@@ -290,7 +300,7 @@ impl Sessions {
         &self,
         views: &[WorkerView],
         now: Millis,
-        is_draining: impl Fn(SessionId) -> bool,
+        is_draining: impl Fn(WorkerSessionId) -> bool,
         private_to: impl Fn(JobId) -> Option<Arc<str>>,
     ) -> Vec<LiveWorker> {
         let mut rows: Vec<LiveWorker> = views
@@ -324,7 +334,7 @@ mod tests {
     #[test]
     fn content_is_sent_once_until_the_cache_overflows() {
         let mut sessions = Sessions::default();
-        let session = SessionId::from_bytes([1; 16]);
+        let session = WorkerSessionId::from_bytes([1; 16]);
         sessions.attach(Join::of_test_worker(1, outbox().0), Millis(0));
         let hash = |number: usize| Digest32::of(&number.to_le_bytes());
         for number in 0..MAX_KNOWN_CONTENTS {

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use shared::envelope::{Leaf, Task};
-use shared::ids::{Digest32, SessionId};
+use shared::ids::{Digest32, WorkerSessionId};
 use shared::limits::MAX_LEAVES_PER_TREE;
 use shared::wire::{Assign, ByeReason, SignedLeaf, ToWorker};
 use store::blobs::slices::{Slice, Slices};
@@ -59,7 +59,7 @@ pub(crate) struct Assignment {
 
 impl Item {
     /// Returns the recipient if this is a large assignment.
-    fn of_large(&self) -> Option<SessionId> {
+    fn of_large(&self) -> Option<WorkerSessionId> {
         let Self::Assign(Assignment {
             leaf: Leaf::Assign(leaf),
             ..
@@ -76,7 +76,7 @@ impl Item {
 #[derive(Debug, Default)]
 struct BatchHeuristic {
     /// Recipients of the most recent large assignments.
-    recent: VecDeque<SessionId>,
+    recent: VecDeque<WorkerSessionId>,
 }
 
 impl BatchHeuristic {

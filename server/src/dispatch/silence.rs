@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use scheduler::Event;
-use shared::ids::SessionId;
+use shared::ids::WorkerSessionId;
 use shared::time::Millis;
 
 const SWEEP_MS: u64 = 500;
@@ -36,7 +36,7 @@ enum State {
 #[derive(Debug, Default)]
 pub(super) struct SilenceDetector {
     /// Workers that were busy and have sent nothing since, even if their shards have gone to others.
-    quiet: BTreeMap<SessionId, State>,
+    quiet: BTreeMap<WorkerSessionId, State>,
     next_sweep: Millis,
 }
 
@@ -46,7 +46,7 @@ impl SilenceDetector {
     }
 
     /// Records a message from a worker, and returns whether it was silent.
-    pub(super) fn note_message(&mut self, session: SessionId) -> bool {
+    pub(super) fn note_message(&mut self, session: WorkerSessionId) -> bool {
         self.quiet.remove(&session) == Some(State::Silent)
     }
 
@@ -54,9 +54,9 @@ impl SilenceDetector {
     pub(super) fn sweep(
         &mut self,
         now: Millis,
-        busy: impl Iterator<Item = SessionId>,
-        signs: impl Fn(SessionId) -> Option<Signs>,
-    ) -> (Vec<SessionId>, Vec<Event>) {
+        busy: impl Iterator<Item = WorkerSessionId>,
+        signs: impl Fn(WorkerSessionId) -> Option<Signs>,
+    ) -> (Vec<WorkerSessionId>, Vec<Event>) {
         for session in busy {
             self.quiet.entry(session).or_insert(State::Unknown);
         }
@@ -109,7 +109,7 @@ impl Signs {
 mod tests {
     use super::*;
 
-    const WORKER: SessionId = SessionId::from_bytes([1; 16]);
+    const WORKER: WorkerSessionId = WorkerSessionId::from_bytes([1; 16]);
 
     /// Returns the time until a worker that is busy only at first is reported, and the number of its pings.
     fn until_silent(signs: Signs) -> Option<(u64, usize)> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use scheduler::{Command, SchedulerConfig};
-use shared::ids::{JobId, SessionId};
+use shared::ids::{JobId, WorkerSessionId};
 use shared::job::{JobSpec, Runtimes, parse_add};
 use shared::time::UnixMillis;
 use shared::wire::ByeReason;
@@ -74,7 +74,12 @@ async fn full_mailbox_rejects_a_job_before_it_is_stored() {
 async fn query_waits_for_mailbox_capacity() {
     let (sender, mut mailbox) = mpsc::channel(1);
     let dispatch = Dispatch::new(sender, uncongested());
-    let report = dispatch.report(SessionId::from_bytes([1; 16]), 1, Report::Credit(1), 10);
+    let report = dispatch.report(
+        WorkerSessionId::from_bytes([1; 16]),
+        1,
+        Report::Credit(1),
+        10,
+    );
     report.await.unwrap();
     let (workers, ()) = tokio::join!(dispatch.workers(), async {
         tokio::time::sleep(MAX_MAILBOX_WAIT / 2).await;
@@ -90,7 +95,7 @@ async fn query_waits_for_mailbox_capacity() {
 async fn report_times_out_on_a_full_mailbox() {
     let (sender, _mailbox) = mpsc::channel(1);
     let dispatch = Dispatch::new(sender, uncongested());
-    let session = SessionId::from_bytes([1; 16]);
+    let session = WorkerSessionId::from_bytes([1; 16]);
     let report = |bytes| dispatch.report(session, 1, Report::Credit(1), bytes);
     report(10).await.unwrap();
     assert_eq!(report(10).await, Err(Overloaded::Mailbox));
@@ -107,7 +112,7 @@ async fn database_backlog_blocks_only_result_reports() {
     let (sender, mut mailbox) = mpsc::channel(4);
     let (congestion, backlog) = watch::channel(CONGESTED);
     let dispatch = Dispatch::new(sender, backlog);
-    let session = SessionId::from_bytes([1; 16]);
+    let session = WorkerSessionId::from_bytes([1; 16]);
     let report = |report| dispatch.report(session, 1, report, 10);
     report(Report::Credit(1)).await.unwrap();
     assert!(mailbox.recv().await.is_some());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use scheduler::{DeviceIdentity, Environment, Event, JobAssignment, Network, Profile, Resources};
 use shared::api::WorkerCondition;
 use shared::group::GroupName;
-use shared::ids::{Digest32, Nonce, SessionId, WorkerId};
+use shared::ids::{Digest32, Nonce, WorkerId, WorkerSessionId};
 use shared::wire::{
     ByeReason, DeviceFacts, Held, Rejected, ResultBatch, ShardUpdate, WorkerLimits, WorkerStatus,
 };
@@ -59,7 +59,7 @@ pub(super) fn device_of(secret: Digest32) -> Profile {
 /// An admitted worker and its connection.
 #[derive(Debug)]
 pub(crate) struct Join {
-    pub session: SessionId,
+    pub session: WorkerSessionId,
     pub worker: WorkerId,
     /// The connection's number, which distinguishes it from earlier connections of the session.
     pub connection: u64,
@@ -134,7 +134,7 @@ pub(crate) enum Report {
 }
 
 impl Report {
-    pub(super) fn into_event(self, session: SessionId) -> Event {
+    pub(super) fn into_event(self, session: WorkerSessionId) -> Event {
         match self {
             Self::Ticket { nonce, jobs } => Event::TicketProved {
                 session,
@@ -181,7 +181,7 @@ impl Join {
     /// Creates a new worker whose ids and secret are derived from `number`.
     pub(super) fn of_test_worker(number: u8, outbox: Outbox) -> Self {
         Self {
-            session: SessionId::from_bytes([number; 16]),
+            session: WorkerSessionId::from_bytes([number; 16]),
             worker: format!("worker-{number}").parse().unwrap(),
             connection: u64::from(number),
             network: Network(number.into()),

@@ -5,7 +5,7 @@
 //! is left, the token takes its id over. So no holder of a shared invite can exceed the invite's limit. Tokens are in
 //! `auth::invites` and `auth::session_token`, bans and revocations in `auth::admin_actions`.
 
-use shared::ids::{Digest32, SessionId, WorkerId};
+use shared::ids::{Digest32, WorkerId, WorkerSessionId};
 use shared::time::UnixMillis;
 use shared::wire::{ByeReason, Credential, Hello, ProtocolVersion};
 use store::invite_state::Closed;
@@ -47,13 +47,13 @@ enum CredentialKind {
     Invite,
     /// A session token, which is valid for one worker id only.
     Token {
-        resume: Option<SessionId>,
+        resume: Option<WorkerSessionId>,
         generation: UnixMillis,
     },
 }
 
 impl Allowed {
-    const fn resume(&self) -> Option<SessionId> {
+    const fn resume(&self) -> Option<WorkerSessionId> {
         match self.by {
             CredentialKind::Invite => None,
             CredentialKind::Token { resume, .. } => resume,
@@ -130,7 +130,7 @@ impl Gateway {
     }
 
     /// Extends a drain when its session gets a new token, which the drain must outlive.
-    async fn prolong_drain(&self, session: SessionId) -> Result<(), ByeReason> {
+    async fn prolong_drain(&self, session: WorkerSessionId) -> Result<(), ByeReason> {
         if self.admin_actions.about(session) != Some(SessionAction::Drain) {
             return Ok(());
         }
@@ -280,7 +280,7 @@ impl Gateway {
     async fn claim(
         &self,
         entry: Entry,
-        session: SessionId,
+        session: WorkerSessionId,
         connection: u64,
     ) -> Result<NameOutcome, ByeReason> {
         let outlook = self.store.check_entry(entry.clone()).await;
@@ -339,7 +339,7 @@ impl Gateway {
 /// A worker id claimed for a session.
 struct Named {
     worker: WorkerId,
-    session: SessionId,
+    session: WorkerSessionId,
     claim: Claim,
 }
 
@@ -391,6 +391,6 @@ fn random_worker_id() -> WorkerId {
         .expect("letters, digits and a dash are allowed")
 }
 
-fn random_session_id() -> SessionId {
-    SessionId::from_bytes(random::bytes())
+fn random_session_id() -> WorkerSessionId {
+    WorkerSessionId::from_bytes(random::bytes())
 }

@@ -10,7 +10,7 @@ use axum::extract::ws::Message;
 use scheduler::Network;
 use shared::envelope::{Leaf, TimeLeaf};
 use shared::group::LOCAL_GROUP;
-use shared::ids::{Nonce, SessionId};
+use shared::ids::{Nonce, WorkerSessionId};
 use shared::limits::MAX_TICKETS_PER_FRAME;
 use shared::wire::{
     self, BriefingRequest, ByeReason, Hello, Renewed, ResultDetails, ResultRow, SignedLeaf,
@@ -330,7 +330,7 @@ impl Connection {
 
     async fn report(
         &mut self,
-        session: SessionId,
+        session: WorkerSessionId,
         report: Report,
         bytes: usize,
     ) -> Result<(), End> {

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use shared::ids::{SessionId, WorkerId};
+use shared::ids::{WorkerId, WorkerSessionId};
 use store::IsHere;
 use tokio::sync::Notify;
 
@@ -25,7 +25,7 @@ struct Shared {
 
 #[derive(Debug, Clone, Copy)]
 struct Live {
-    session: SessionId,
+    session: WorkerSessionId,
     connection: u64,
 }
 
@@ -53,7 +53,7 @@ impl Presence {
     pub(super) async fn claim(
         &self,
         worker: &WorkerId,
-        session: SessionId,
+        session: WorkerSessionId,
         connection: u64,
     ) -> Option<Claim> {
         self.retry_on_release(|| self.try_claim(worker, session, connection))
@@ -82,7 +82,12 @@ impl Presence {
         tokio::time::timeout(RELOAD_WAIT, done).await.ok()
     }
 
-    fn try_claim(&self, worker: &WorkerId, session: SessionId, connection: u64) -> Option<Claim> {
+    fn try_claim(
+        &self,
+        worker: &WorkerId,
+        session: WorkerSessionId,
+        connection: u64,
+    ) -> Option<Claim> {
         let mut live = self.shared.lock();
         if live.get(worker).is_some_and(|live| live.session != session) {
             return None;
@@ -94,7 +99,7 @@ impl Presence {
     pub(super) fn take_over(
         &self,
         worker: &WorkerId,
-        session: SessionId,
+        session: WorkerSessionId,
         connection: u64,
     ) -> Claim {
         let mut live = self.shared.lock();
@@ -105,7 +110,7 @@ impl Presence {
         &self,
         live: &mut HashMap<WorkerId, Live>,
         worker: &WorkerId,
-        session: SessionId,
+        session: WorkerSessionId,
         connection: u64,
     ) -> Claim {
         let entry = Live {
@@ -149,8 +154,8 @@ mod tests {
         "worker-ab12cd".parse().unwrap()
     }
 
-    const FIRST: SessionId = SessionId::from_bytes([1; 16]);
-    const SECOND: SessionId = SessionId::from_bytes([2; 16]);
+    const FIRST: WorkerSessionId = WorkerSessionId::from_bytes([1; 16]);
+    const SECOND: WorkerSessionId = WorkerSessionId::from_bytes([2; 16]);
 
     #[tokio::test(start_paused = true)]
     async fn an_id_has_one_live_session() {

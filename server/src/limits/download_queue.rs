@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use axum::body::{Body, Bytes};
 use futures_util::{StreamExt, stream};
-use shared::ids::SessionId;
+use shared::ids::WorkerSessionId;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -47,7 +47,7 @@ pub(crate) struct DownloadQueue {
 #[derive(Debug, Default)]
 struct State {
     /// Sessions are numbered by their first download, so a worker that already computes is not put behind new ones.
-    ranks: HashMap<SessionId, u64>,
+    ranks: HashMap<WorkerSessionId, u64>,
     next_rank: u64,
     /// The number of open downloads, by rank.
     open: BTreeMap<u64, usize>,
@@ -67,7 +67,12 @@ impl Default for DownloadQueue {
 
 impl DownloadQueue {
     /// Wraps a response body of `bytes`, so that it is sent in the session's turn. The result has no size hint.
-    pub(crate) fn enqueue(self: &Arc<Self>, session: SessionId, bytes: u64, body: Body) -> Body {
+    pub(crate) fn enqueue(
+        self: &Arc<Self>,
+        session: WorkerSessionId,
+        bytes: u64,
+        body: Body,
+    ) -> Body {
         if bytes < MIN_BYTES {
             return body;
         }
@@ -87,7 +92,7 @@ impl DownloadQueue {
         ))
     }
 
-    fn open(self: &Arc<Self>, session: SessionId) -> Download {
+    fn open(self: &Arc<Self>, session: WorkerSessionId) -> Download {
         let rank = self.change(|state| {
             if state.ranks.len() >= MAX_RANKS {
                 state.ranks.retain(|_, rank| state.open.contains_key(rank));
@@ -224,7 +229,7 @@ mod tests {
     }
 
     fn request(queue: &Arc<DownloadQueue>, worker: u8, bytes: usize) -> Body {
-        let session = SessionId::from_bytes([worker; 16]);
+        let session = WorkerSessionId::from_bytes([worker; 16]);
         queue.enqueue(session, bytes as u64, Body::from(&CONTENT[..bytes]))
     }
 

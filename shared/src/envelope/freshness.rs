@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::EnvelopeError;
 use super::leaf::AssignLeaf;
-use crate::ids::{Nonce, SessionId, WorkerId};
+use crate::ids::{Nonce, WorkerId, WorkerSessionId};
 use crate::limits::{MAX_FUTURE_SKEW_MS, MAX_SIGNED_TTL_MS};
 use crate::time::UnixMillis;
 use crate::wire::ProtocolVersion;
@@ -13,7 +13,7 @@ use crate::wire::ProtocolVersion;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
     pub worker: WorkerId,
-    pub session: SessionId,
+    pub session: WorkerSessionId,
 }
 
 pub(super) fn check(

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{JobId, Nonce, SessionId, ShardIndex, WorkerId};
+use crate::ids::{JobId, Nonce, ShardIndex, WorkerId, WorkerSessionId};
 use crate::limits::{MAX_ATTEMPTS_PER_LEAF, MAX_JOBS_PER_LEAF, MAX_LEAF_BYTES};
 use crate::task::Task;
 use crate::time::UnixMillis;
@@ -37,7 +37,7 @@ pub enum Leaf {
 pub struct AssignLeaf {
     pub version: ProtocolVersion,
     pub worker: WorkerId,
-    pub session: SessionId,
+    pub session: WorkerSessionId,
     /// The unique ID of this batch.
     pub nonce: Nonce,
     pub issued_at: UnixMillis,

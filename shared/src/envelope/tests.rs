@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use super::test_signers;
 use super::vectors::{self, TestSigners};
 use super::*;
-use crate::ids::{Digest32, JobId, Nonce, SessionId, ShardIndex};
+use crate::ids::{Digest32, JobId, Nonce, ShardIndex, WorkerSessionId};
 use crate::time::{Millis, Reading};
 
 const NOW: UnixMillis = UnixMillis(1_800_000_000_000);
@@ -15,7 +15,7 @@ const NOW: UnixMillis = UnixMillis(1_800_000_000_000);
 fn me() -> Identity {
     Identity {
         worker: "worker-1".parse().unwrap(),
-        session: SessionId::from_bytes([1; 16]),
+        session: WorkerSessionId::from_bytes([1; 16]),
     }
 }
 

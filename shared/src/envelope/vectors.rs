@@ -9,7 +9,7 @@ use super::{
     AssignLeaf, Envelope, Identity, KeyRing, Leaf, LeafJob, NonceCache, RunJsTask, Task, TimeLeaf,
     VerifyingKey, jws, seal,
 };
-use crate::ids::{Digest32, JobId, Nonce, SessionId, ShardIndex, WorkerId};
+use crate::ids::{Digest32, JobId, Nonce, ShardIndex, WorkerId, WorkerSessionId};
 use crate::merkle::Hash;
 use crate::plan::{Plan, RandomMode, Sharding};
 use crate::time::UnixMillis;
@@ -59,7 +59,7 @@ const NOW: UnixMillis = UnixMillis(1_800_000_000_500);
 fn me() -> Identity {
     Identity {
         worker: "worker-golden".parse().expect("a valid worker id"),
-        session: SessionId::from_bytes([0x5e; 16]),
+        session: WorkerSessionId::from_bytes([0x5e; 16]),
     }
 }
 
@@ -163,7 +163,7 @@ fn rejected_leaves(signers: &TestSigners<'_>, cases: &mut Vec<Case>) {
         "another session",
         "ForeignSession",
         changed(21, |leaf| {
-            leaf.session = SessionId::from_bytes([0; 16]);
+            leaf.session = WorkerSessionId::from_bytes([0; 16]);
         }),
     );
     add(

@@ -14,7 +14,7 @@ use std::convert::Infallible;
 use super::*;
 use crate::envelope::vectors::TestSigners;
 use crate::envelope::{AssignLeaf, Leaf, LeafJob, RunJsTask, Task, TimeLeaf, seal, test_signers};
-use crate::ids::{SessionId, ShardIndex, WorkerSecret};
+use crate::ids::{ShardIndex, WorkerSecret, WorkerSessionId};
 use crate::plan::{Plan, RandomMode, Sharding};
 use crate::time::UnixMillis;
 use crate::wire::{
@@ -67,11 +67,11 @@ impl Tab {
     /// Returns a tab that has joined and synchronised its clock.
     fn joined() -> Self {
         let mut tab = Self::new();
-        tab.join(SessionId::from_bytes([1; 16]), &[]);
+        tab.join(WorkerSessionId::from_bytes([1; 16]), &[]);
         tab
     }
 
-    fn join(&mut self, session: SessionId, unknown: &[Nonce]) {
+    fn join(&mut self, session: WorkerSessionId, unknown: &[Nonce]) {
         self.input(Input::Opened);
         self.welcome(session, unknown);
         self.send_time();
@@ -118,7 +118,7 @@ impl Tab {
         self.input(Input::Frame(wire::encode(message)));
     }
 
-    fn welcome(&mut self, session: SessionId, unknown: &[Nonce]) {
+    fn welcome(&mut self, session: WorkerSessionId, unknown: &[Nonce]) {
         self.frame(&ToWorker::Welcome(Box::new(Welcome {
             session,
             worker: "worker-1".parse().unwrap(),
@@ -158,7 +158,7 @@ impl Tab {
         AssignLeaf {
             version: ProtocolVersion::CURRENT,
             worker: "worker-1".parse().unwrap(),
-            session: SessionId::from_bytes([1; 16]),
+            session: WorkerSessionId::from_bytes([1; 16]),
             nonce: Nonce::from_bytes([nonce; 16]),
             issued_at: self.server_now(),
             expires_at: self.server_now().plus(120_000),
@@ -337,7 +337,7 @@ fn result_frames_are_throttled_until_queue_runs_low() {
 fn nothing_starts_until_the_time_is_known() {
     let mut tab = Tab::new();
     tab.input(Input::Opened);
-    tab.welcome(SessionId::from_bytes([1; 16]), &[]);
+    tab.welcome(WorkerSessionId::from_bytes([1; 16]), &[]);
     let leaf = tab.leaf(50, 1);
     tab.assign(leaf);
     assert_eq!(tab.run(1), []);
@@ -459,7 +459,10 @@ fn resumed_session_sends_tickets_then_resends_results() {
             held(range(51, 0, 2), Stage::Queued),
         ]
     );
-    tab.welcome(SessionId::from_bytes([1; 16]), &[nonce(50), nonce(77)]);
+    tab.welcome(
+        WorkerSessionId::from_bytes([1; 16]),
+        &[nonce(50), nonce(77)],
+    );
     let tickets = tab
         .sent
         .iter()
@@ -489,7 +492,7 @@ fn new_session_drops_held_attempts() {
     tab.run(1);
     tab.input(Input::Closed);
     tab.wait(10_000);
-    tab.join(SessionId::from_bytes([2; 16]), &[]);
+    tab.join(WorkerSessionId::from_bytes([2; 16]), &[]);
     assert!(tab.other.contains(&Action::Stop(attempts(50, 0..1))));
     assert_eq!(tab.run(1), []);
     tab.finish(&attempts(50, 0..1));
@@ -718,7 +721,7 @@ fn visibility_changes_are_sent_to_server() {
     tab.input(Input::Closed);
     tab.wait(60_000);
     tab.sent.clear();
-    tab.join(SessionId::from_bytes([1; 16]), &[]);
+    tab.join(WorkerSessionId::from_bytes([1; 16]), &[]);
     let Some(ToServer::Hello(hello)) = tab.sent.first() else {
         panic!("hello comes first");
     };
@@ -771,7 +774,7 @@ fn pause_survives_reconnect() {
     tab.input(Input::Closed);
     tab.wait(60_000);
     tab.sent.clear();
-    tab.join(SessionId::from_bytes([1; 16]), &[]);
+    tab.join(WorkerSessionId::from_bytes([1; 16]), &[]);
     let first_message = tab.sent.first();
     let Some(ToServer::Hello(hello)) = first_message else {
         panic!("hello comes first: {first_message:?}");
@@ -814,7 +817,7 @@ fn leave_stops_attempts_and_never_reconnects() {
     tab.input(Input::Closed);
     tab.wait(60_000);
     assert_eq!(tab.other.last(), Some(&Action::Disconnect));
-    tab.welcome(SessionId::from_bytes([1; 16]), &[]);
+    tab.welcome(WorkerSessionId::from_bytes([1; 16]), &[]);
     assert_eq!(tab.status().link, LinkStatus::Stopped(StopReason::Left));
 }
 
@@ -988,7 +991,7 @@ fn malformed_frame_closes_the_socket() {
 fn time_request_is_retried_after_timeout() {
     let mut tab = Tab::new();
     tab.input(Input::Opened);
-    tab.welcome(SessionId::from_bytes([1; 16]), &[]);
+    tab.welcome(WorkerSessionId::from_bytes([1; 16]), &[]);
     tab.wait(10_001);
     assert!(matches!(tab.sent.last(), Some(ToServer::Sync { .. })));
     tab.send_time();

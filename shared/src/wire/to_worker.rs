@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::AttemptRange;
 use super::briefing::Briefing;
-use crate::ids::{Nonce, SessionId, WorkerId};
+use crate::ids::{Nonce, WorkerId, WorkerSessionId};
 use crate::merkle;
 
 /// A message from the server.
@@ -51,7 +51,7 @@ impl std::fmt::Debug for Renewed {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Welcome {
     /// The session to which leaves are addressed.
-    pub session: SessionId,
+    pub session: WorkerSessionId,
     /// The effective worker ID. It differs from the one in `Hello` if that belongs to another secret or to a
     /// connected tab.
     pub worker: WorkerId,

@@ -3,7 +3,7 @@
 
 use std::ops::RangeInclusive;
 
-use shared::ids::{SessionId, WorkerId};
+use shared::ids::{WorkerId, WorkerSessionId};
 use shared::job::CheckRule;
 
 use super::vote_set::{Vote, excerpt};
@@ -116,7 +116,7 @@ impl Checks {
     pub(crate) fn take(
         &mut self,
         waited: &Waited,
-        mut each: impl FnMut(&WorkerId, SessionId, Waiting),
+        mut each: impl FnMut(&WorkerId, WorkerSessionId, Waiting),
     ) {
         let Some(queue) = self.queues.get_mut(&waited.queue) else {
             return;
@@ -201,7 +201,7 @@ const fn samples_of(profile: Profile) -> RangeInclusive<(Profile, u64)> {
 }
 
 /// The key range of a device's queues.
-fn sessions_of(profile: Profile) -> RangeInclusive<(Profile, SessionId)> {
-    let [first, last] = [0, u8::MAX].map(|byte| SessionId::from_bytes([byte; 16]));
+fn sessions_of(profile: Profile) -> RangeInclusive<(Profile, WorkerSessionId)> {
+    let [first, last] = [0, u8::MAX].map(|byte| WorkerSessionId::from_bytes([byte; 16]));
     (profile, first)..=(profile, last)
 }

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use shared::ids::{AttemptId, SessionId, WorkerId};
+use shared::ids::{AttemptId, WorkerId, WorkerSessionId};
 use shared::job::KnownResult;
 use shared::wire::{ResultStatus, ShardResult};
 
@@ -91,7 +91,7 @@ impl Packed {
 /// copying.
 #[derive(Debug)]
 pub(crate) struct Waited {
-    pub(super) queue: (Profile, SessionId),
+    pub(super) queue: (Profile, WorkerSessionId),
     pub(super) count: usize,
 }
 

@@ -1,7 +1,7 @@
 //! Result handling for a job: fold it, retry the shard or end the job, and choose the worker's disposition.
 
 use shared::api::ItemError;
-use shared::ids::{AttemptId, SessionId, ShardIndex, WorkerId};
+use shared::ids::{AttemptId, ShardIndex, WorkerId, WorkerSessionId};
 use shared::job::OnShardError;
 use shared::limits::MAX_SHARD_ATTEMPTS;
 use shared::plan::Plan;
@@ -244,7 +244,7 @@ impl Job {
 
     /// Marks results as stale. The worker is told with the next commit, in the same message as its other
     /// dispositions.
-    pub(crate) fn dispose_stale(&mut self, session: SessionId, ranges: Vec<AttemptRange>) {
+    pub(crate) fn dispose_stale(&mut self, session: WorkerSessionId, ranges: Vec<AttemptRange>) {
         let disposition = Disposition::Stale;
         let verdicts = ranges.into_iter().map(|range| Verdict {
             session,
@@ -257,7 +257,7 @@ impl Job {
     /// Disposes of a repeated result for an attempt that is already settled or over.
     pub(crate) fn dispose_repeated(
         &mut self,
-        session: SessionId,
+        session: WorkerSessionId,
         attempt: AttemptId,
         slot: Slot,
     ) -> Reply {
@@ -278,7 +278,7 @@ impl Job {
 
     fn defer_disposition(
         &mut self,
-        session: SessionId,
+        session: WorkerSessionId,
         attempt: AttemptId,
         disposition: Disposition,
     ) -> Reply {

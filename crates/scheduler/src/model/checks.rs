@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shared::ids::{AttemptId, JobId, Nonce, SessionId, WorkerId};
+use shared::ids::{AttemptId, JobId, Nonce, WorkerId, WorkerSessionId};
 use shared::job::Redundancy;
 use shared::limits::{MAX_ATTEMPTS_PER_LEAF, MAX_JOBS_PER_LEAF, MAX_SHARD_ATTEMPTS};
 use shared::time::Millis;
@@ -15,7 +15,7 @@ use crate::{Command, Delta, Effect, Event, JobAssignment, Network, Scheduler, Sc
 /// An assignment batch that was sent.
 #[derive(Debug)]
 struct Sent {
-    session: SessionId,
+    session: WorkerSessionId,
     shards: Vec<(JobId, u64)>,
 }
 
@@ -37,17 +37,17 @@ pub(super) struct Checks {
     /// Attempts that workers validly hold, judging by events and effects alone.
     live: BTreeMap<(JobId, u64), BTreeSet<AttemptId>>,
     /// Results that wait for their disposition.
-    owed: BTreeSet<(SessionId, AttemptId)>,
+    owed: BTreeSet<(WorkerSessionId, AttemptId)>,
     /// Results whose disposition is optional: the connection was lost, so the worker resends them.
-    excused: BTreeSet<(SessionId, AttemptId)>,
+    excused: BTreeSet<(WorkerSessionId, AttemptId)>,
     /// Workers of all processes that a shard was given to.
     given_to: BTreeMap<(JobId, u64), BTreeSet<WorkerId>>,
     revoked: BTreeSet<AttemptId>,
     failing: BTreeSet<AttemptId>,
-    credits: BTreeMap<SessionId, u32>,
-    workers: BTreeMap<WorkerId, SessionId>,
+    credits: BTreeMap<WorkerSessionId, u32>,
+    workers: BTreeMap<WorkerId, WorkerSessionId>,
     networks: BTreeMap<WorkerId, Network>,
-    draining: BTreeSet<SessionId>,
+    draining: BTreeSet<WorkerSessionId>,
     /// Jobs that must get no assignments because their owners paused or cancelled them.
     paused: BTreeSet<JobId>,
     cancelled: BTreeSet<JobId>,
@@ -273,7 +273,7 @@ impl Checks {
     fn check_assignment(
         &mut self,
         now: Millis,
-        session: SessionId,
+        session: WorkerSessionId,
         nonce: Nonce,
         jobs: &[JobAssignment],
         store: &Store,
@@ -330,7 +330,7 @@ impl Checks {
         &mut self,
         key: (JobId, u64),
         number: u32,
-        session: SessionId,
+        session: WorkerSessionId,
         jobs: &[JobAssignment],
     ) {
         let live = &self.live[&key];
@@ -344,7 +344,7 @@ impl Checks {
         assert!(number >= 2 && jobs.len() == 1);
     }
 
-    fn note_given(&mut self, key: (JobId, u64), session: SessionId) {
+    fn note_given(&mut self, key: (JobId, u64), session: WorkerSessionId) {
         let owner = self.workers.iter().find(|(_, id)| **id == session);
         let worker = owner.expect("the session has a worker").0.clone();
         self.given_to.entry(key).or_default().insert(worker);
@@ -367,12 +367,12 @@ impl Checks {
         assert_eq!(found + credited, completed, "{job:?}: shards and credit");
     }
 
-    fn check_credit(&self, session: SessionId, scheduler: &Scheduler) {
+    fn check_credit(&self, session: WorkerSessionId, scheduler: &Scheduler) {
         let held = scheduler.held_by_session(session);
         assert!(held <= self.credits[&session], "I7: credit");
     }
 
-    fn check_disposition(&mut self, session: SessionId, entry: Disposed, store: &Store) {
+    fn check_disposition(&mut self, session: WorkerSessionId, entry: Disposed, store: &Store) {
         for attempt in entry.range.attempts() {
             let received = (session, attempt);
             assert!(
@@ -415,7 +415,7 @@ impl Checks {
         }
     }
 
-    fn check_revocation(&mut self, session: SessionId, ranges: &[AttemptRange]) {
+    fn check_revocation(&mut self, session: WorkerSessionId, ranges: &[AttemptRange]) {
         assert!(self.credits.contains_key(&session), "it is connected");
         for attempt in ranges.iter().flat_map(|range| range.attempts()) {
             self.revoked.insert(attempt);
@@ -423,7 +423,7 @@ impl Checks {
         }
     }
 
-    fn connected(&mut self, session: SessionId, worker: &WorkerId, credit: u32) {
+    fn connected(&mut self, session: WorkerSessionId, worker: &WorkerId, credit: u32) {
         if let Some(old) = self.workers.insert(worker.clone(), session) {
             self.credits.remove(&old);
         }
@@ -432,12 +432,12 @@ impl Checks {
         self.credits.insert(session, credit);
     }
 
-    fn forget_session(&mut self, session: SessionId) {
+    fn forget_session(&mut self, session: WorkerSessionId) {
         self.forget_live(session);
         self.owed.retain(|(owed_to, _)| *owed_to != session);
     }
 
-    fn forget_live(&mut self, session: SessionId) {
+    fn forget_live(&mut self, session: WorkerSessionId) {
         let sent = &self.sent;
         for attempts in self.live.values_mut() {
             attempts.retain(|attempt| sent[&attempt.nonce].session != session);
@@ -450,7 +450,7 @@ impl Checks {
         }
     }
 
-    fn unmark_live(&mut self, session: SessionId, attempt: AttemptId) {
+    fn unmark_live(&mut self, session: WorkerSessionId, attempt: AttemptId) {
         let is_own = self
             .sent
             .get(&attempt.nonce)

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use shared::ids::{AttemptId, JobId, Nonce, SessionId, WorkerId};
+use shared::ids::{AttemptId, JobId, Nonce, WorkerId, WorkerSessionId};
 use shared::job::Redundancy;
 use shared::time::Millis;
 use shared::wire::{
@@ -76,7 +76,7 @@ pub(super) struct Device {
     pub(super) is_hidden: bool,
     pub(super) slots: u16,
     pub(super) credit: u32,
-    pub(super) session: Option<SessionId>,
+    pub(super) session: Option<WorkerSessionId>,
     pub(super) is_connected: bool,
     /// The device was welcomed on this connection. It sends nothing before that.
     pub(super) is_joined: bool,

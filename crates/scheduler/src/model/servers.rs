@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use range_set_blaze::RangeSetBlaze;
-use shared::ids::{AttemptId, JobId, Nonce, SessionId, WorkerId};
+use shared::ids::{AttemptId, JobId, Nonce, WorkerId, WorkerSessionId};
 use shared::job::OnShardError;
 use shared::reduce::ReducerState;
 use shared::time::Millis;
@@ -66,7 +66,7 @@ struct Server {
 struct Worker {
     name: WorkerId,
     server: usize,
-    session: SessionId,
+    session: WorkerSessionId,
     /// Attempts that it has, each with its job and shard.
     held: VecDeque<(Nonce, u32, JobId, u64)>,
     /// Attempts whose results were sent and have no disposition yet.
@@ -101,7 +101,7 @@ impl Cluster {
             let worker = Worker {
                 name: format!("worker-{number}").parse().unwrap(),
                 server: 0,
-                session: SessionId::from_bytes([0; 16]),
+                session: WorkerSessionId::from_bytes([0; 16]),
                 held: VecDeque::new(),
                 sent: Vec::new(),
                 tickets: BTreeMap::new(),
@@ -416,7 +416,7 @@ impl Cluster {
 
     fn join(&mut self, worker: usize) {
         let node = self.rng.below(self.servers.len() as u64) as usize;
-        let session = SessionId::from_bytes(self.rng.bytes16());
+        let session = WorkerSessionId::from_bytes(self.rng.bytes16());
         let it = &mut self.workers[worker];
         (it.server, it.session) = (node, session);
         it.held.clear();

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sha2::{Digest, Sha256};
-use shared::ids::{AttemptId, JobId, Nonce, SessionId};
+use shared::ids::{AttemptId, JobId, Nonce, WorkerSessionId};
 use shared::job::FeatureSet;
 use shared::limits::BEAT_INTERVAL_MS;
 use shared::time::Millis;
@@ -64,7 +64,7 @@ pub(super) struct World {
     failed_once: BTreeSet<(JobId, u64)>,
     kills: BTreeMap<(JobId, u64), u32>,
     /// Sessions that an operator is draining. This survives restarts.
-    draining: BTreeSet<SessionId>,
+    draining: BTreeSet<WorkerSessionId>,
     checks: Checks,
     steps: u64,
     /// Prints events and effects.
@@ -312,7 +312,7 @@ impl World {
     }
 
     /// Ends a drained session and reloads its page.
-    fn dismiss_drained(&mut self, session: SessionId) {
+    fn dismiss_drained(&mut self, session: WorkerSessionId) {
         assert!(self.draining.remove(&session), "it was to be drained");
         let mut devices = self.devices.iter_mut();
         if let Some(device) = devices.find(|device| device.session == Some(session)) {
@@ -321,7 +321,7 @@ impl World {
         self.step(Event::WorkerLeft { session });
     }
 
-    fn send(&mut self, session: SessionId, message: Inbound) {
+    fn send(&mut self, session: WorkerSessionId, message: Inbound) {
         let device = self
             .devices
             .iter_mut()
@@ -536,7 +536,7 @@ impl World {
     }
 
     fn connect(&mut self, index: usize) {
-        let fresh = SessionId::from_bytes(self.rng.bytes16());
+        let fresh = WorkerSessionId::from_bytes(self.rng.bytes16());
         let wants_new = self.rng.percent(20);
         let device = &mut self.devices[index];
         device.is_frozen = false;
@@ -579,7 +579,7 @@ impl World {
         }
     }
 
-    fn misfortune(&mut self, index: usize, session: SessionId) {
+    fn misfortune(&mut self, index: usize, session: WorkerSessionId) {
         let device = &mut self.devices[index];
         match self.rng.below(10) {
             0 => {
@@ -610,7 +610,7 @@ impl World {
     }
 
     /// Sends results of attempts that it does not have, or has reported before.
-    fn lie(&mut self, index: usize, session: SessionId) {
+    fn lie(&mut self, index: usize, session: WorkerSessionId) {
         let other = self.rng.below(self.devices.len() as u64) as usize;
         let stolen = self.devices[other].finished().first().copied();
         let own = self.devices[index].finished();
@@ -644,7 +644,7 @@ impl World {
     }
 
     /// Refuses some waiting attempts, or a whole job.
-    fn refuse(&mut self, index: usize, session: SessionId) {
+    fn refuse(&mut self, index: usize, session: WorkerSessionId) {
         let reason = match self.rng.below(4) {
             0 => return self.devices[index].turn_against_some_job(),
             1 => RejectionReason::BadSignature,

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shared::ids::SessionId;
+use shared::ids::WorkerSessionId;
 use shared::limits::{BATCH_TARGET_MS, MAX_ATTEMPTS_PER_LEAF, MAX_BATCHED_SHARD_MS};
 
 use super::Scheduler;
@@ -28,7 +28,7 @@ const SLOTS_PER_GUESS: u64 = 32;
 
 /// An idle worker, and the shards that it takes over in this scan. They are of one job.
 struct Taker {
-    id: SessionId,
+    id: WorkerSessionId,
     free: FreeSlots,
     shards: Vec<(Holder, Outlook, Takeover)>,
 }
@@ -253,7 +253,7 @@ impl Scheduler {
 
     /// Returns how much longer than a typical worker this one needs for a shard. Takers of a cross-checked job count as
     /// typical, so its holders must too: otherwise two slow workers would pass a waiting shard back and forth.
-    fn excess_ms(&self, id: SessionId, job: &Job) -> f64 {
+    fn excess_ms(&self, id: WorkerSessionId, job: &Job) -> f64 {
         let session = &self.sessions[&id];
         let own_ms = session.latency.delay_ms() + self.run_ms(session, job);
         (own_ms - self.model.typical_ms(job.environment)).max(0.0)

@@ -1,6 +1,6 @@
 //! Commit outcomes: effects released by a commit, and handling of failed and rejected ones.
 
-use shared::ids::{JobId, SessionId};
+use shared::ids::{JobId, WorkerSessionId};
 use shared::wire::AttemptRange;
 
 use super::Scheduler;
@@ -151,7 +151,7 @@ impl Scheduler {
         self.outbox.job_ended(id, progress, ending);
     }
 
-    fn withdraw_job(&mut self, id: SessionId, job: JobId) {
+    fn withdraw_job(&mut self, id: WorkerSessionId, job: JobId) {
         let Some(session) = self.sessions.change(id) else {
             return;
         };

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
-use shared::ids::{JobId, SessionId};
+use shared::ids::{JobId, WorkerSessionId};
 use shared::limits::MAX_JOBS_PER_LEAF;
 
 use super::Scheduler;
@@ -101,7 +101,11 @@ impl Scheduler {
     }
 
     /// Serves a queue from the front, each session at most once.
-    fn serve(&mut self, queue: impl Fn(&Queues) -> &BTreeSet<(u64, SessionId)>, max_misses: usize) {
+    fn serve(
+        &mut self,
+        queue: impl Fn(&Queues) -> &BTreeSet<(u64, WorkerSessionId)>,
+        max_misses: usize,
+    ) {
         let (mut last, mut misses) = (Bound::Unbounded, 0);
         let end = self.queues.stamps;
         while self.queues.has_work() && misses < max_misses {
@@ -119,7 +123,7 @@ impl Scheduler {
     }
 
     /// Gives a worker as many batches as it should get. Returns whether it got any.
-    pub(super) fn serve_session(&mut self, id: SessionId) -> bool {
+    pub(super) fn serve_session(&mut self, id: WorkerSessionId) -> bool {
         let mut batches = 0;
         let is_refill = self.sessions.get(&id).is_some_and(|it| !it.is_idle());
         while batches < MAX_BATCHES && self.assign_batch(id, is_refill) {
@@ -131,7 +135,7 @@ impl Scheduler {
         batches > 0
     }
 
-    fn assign_batch(&mut self, id: SessionId, is_refill: bool) -> bool {
+    fn assign_batch(&mut self, id: WorkerSessionId, is_refill: bool) -> bool {
         let (_, serial) = self.nonces.peek();
         let Some(session) = self.sessions.get_mut_unmarked(id) else {
             return false;
@@ -162,7 +166,7 @@ impl Scheduler {
     }
 
     /// Sends a filled batch as an assignment.
-    pub(super) fn send(&mut self, id: SessionId, filling: Filling) {
+    pub(super) fn send(&mut self, id: WorkerSessionId, filling: Filling) {
         let (nonce, _) = self.nonces.peek();
         self.nonces.advance();
         if let Some(session) = self.sessions.change(id) {
@@ -183,7 +187,7 @@ impl Scheduler {
     }
 
     /// Records that a session was given shards of a job.
-    pub(super) fn note_assigned(&mut self, id: SessionId, job_id: JobId) {
+    pub(super) fn note_assigned(&mut self, id: WorkerSessionId, job_id: JobId) {
         if let Some(job) = self.jobs.change(job_id) {
             job.mark_started();
             job.members.insert(id);
@@ -199,7 +203,7 @@ impl Scheduler {
     /// Adds shards of a job to a batch. Returns whether there were any.
     pub(super) fn fill_from(
         &mut self,
-        id: SessionId,
+        id: WorkerSessionId,
         job_id: JobId,
         filling: &mut Filling,
     ) -> bool {

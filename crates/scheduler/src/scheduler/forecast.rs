@@ -3,7 +3,7 @@
 //! Placement and queue depth compare it with a job's *horizon*; `balance` compares it between workers. This is
 //! earliest-finish-time scheduling. All times are milliseconds from now.
 
-use shared::ids::{JobId, SessionId};
+use shared::ids::{JobId, WorkerSessionId};
 use shared::limits::BATCH_TARGET_MS;
 use shared::time::Millis;
 use shared::wire::FULL_PROGRESS;
@@ -162,7 +162,12 @@ impl Scheduler {
 
     /// Returns how many more shards a worker would finish before the others have finished all `backlog` unassigned ones.
     /// The worker's own loading does not count, or it would never get warm for the short jobs of a session.
-    pub(super) fn useful_shards(&mut self, id: SessionId, job_id: JobId, backlog: u64) -> u32 {
+    pub(super) fn useful_shards(
+        &mut self,
+        id: WorkerSessionId,
+        job_id: JobId,
+        backlog: u64,
+    ) -> u32 {
         let (session, job) = (&self.sessions[&id], &self.jobs[&job_id]);
         // Retries and checks are for particular devices, and speed must not decide who checks a result.
         let is_unlimited = job.is_checked()

@@ -4,7 +4,7 @@
 //! them to the store, which reserves them for the claimant. The rest works as after a restart.
 
 use range_set_blaze::RangeSetBlaze;
-use shared::ids::{JobId, SessionId};
+use shared::ids::{JobId, WorkerSessionId};
 use shared::wire::{ResultBatch, ResultRow, Stage};
 
 use super::Scheduler;
@@ -36,7 +36,7 @@ impl Scheduler {
 
     /// Unparks attempts: workers keep those whose shards are now local, and buffered results are processed.
     pub(super) fn unpark_migrated(&mut self, migrated: Vec<MigratedAttempt>) {
-        let mut results: Vec<(SessionId, ResultBatch)> = Vec::new();
+        let mut results: Vec<(WorkerSessionId, ResultBatch)> = Vec::new();
         for migrated_attempt in migrated {
             let Holder { session, attempt } = migrated_attempt.holder;
             if migrated_attempt.result.is_some()
@@ -89,7 +89,7 @@ impl Scheduler {
     }
 
     /// Drops a session's parked attempts. If it `goes_on`, it lists them again, except for buffered results.
-    pub(super) fn forget_migrated(&mut self, id: SessionId, goes_on: bool) {
+    pub(super) fn forget_migrated(&mut self, id: WorkerSessionId, goes_on: bool) {
         let Some(session) = self.sessions.get(&id) else {
             return;
         };
@@ -106,7 +106,7 @@ impl Scheduler {
         let Some(job) = self.jobs.get(&id).filter(|_| !wanted.is_empty()) else {
             return;
         };
-        let has_moved = |session: &SessionId| {
+        let has_moved = |session: &WorkerSessionId| {
             let away = self.sessions.get(session).filter(|it| !it.is_connected);
             let mut batches = away.into_iter().flat_map(|it| it.batches.values());
             batches.any(|batch| {
@@ -115,7 +115,7 @@ impl Scheduler {
                 slots.any(|slot| slot.is_held() && wanted.contains(slot.shard))
             })
         };
-        let moved: Vec<SessionId> = job.members.iter().copied().filter(has_moved).collect();
+        let moved: Vec<WorkerSessionId> = job.members.iter().copied().filter(has_moved).collect();
         for session in moved {
             self.end_session(session, SessionEnd::Orderly);
         }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shared::ids::{JobId, SessionId};
+use shared::ids::{JobId, WorkerSessionId};
 
 use super::Scheduler;
 use crate::affinity::Affinity;
@@ -45,7 +45,7 @@ impl Scheduler {
     }
 
     /// Returns the number of attempts that the session holds.
-    pub(crate) fn held_by_session(&self, session: SessionId) -> u32 {
+    pub(crate) fn held_by_session(&self, session: WorkerSessionId) -> u32 {
         self.sessions[&session].held()
     }
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use shared::ids::{AttemptId, JobId, SessionId, WorkerId};
+use shared::ids::{AttemptId, JobId, WorkerId, WorkerSessionId};
 use shared::limits::{LEASE_MS, MAX_ATTEMPTS_PER_LEAF};
 use shared::wire::{AttemptRange, Held, Rejected, RejectionReason, Stage};
 
@@ -21,7 +21,7 @@ use crate::timers::Timer;
 const MAX_LISTED: usize = 1 << 16;
 
 impl Scheduler {
-    pub(super) fn on_beat(&mut self, id: SessionId, held: &[Held]) {
+    pub(super) fn on_beat(&mut self, id: WorkerSessionId, held: &[Held]) {
         let Some(session) = self.sessions.change(id) else {
             return;
         };
@@ -33,7 +33,7 @@ impl Scheduler {
 
     /// Revokes attempts that are far past their job's time limit. The worker sends heartbeats but no result;
     /// the shard is not blamed, and a late result may still count.
-    fn take_late(&mut self, id: SessionId) {
+    fn take_late(&mut self, id: WorkerSessionId) {
         let Some(session) = self
             .sessions
             .get(&id)
@@ -68,7 +68,7 @@ impl Scheduler {
     }
 
     /// Renews the leases of the listed attempts. Listed attempts that were revoked are restored or revoked again.
-    pub(super) fn renew(&mut self, id: SessionId, held: &[Held]) {
+    pub(super) fn renew(&mut self, id: WorkerSessionId, held: &[Held]) {
         let lease = self.now.plus(LEASE_MS);
         let Some(session) = self.sessions.change(id) else {
             return;
@@ -113,7 +113,7 @@ impl Scheduler {
     }
 
     /// Revokes listed attempts of batches that are finished or were never given to this worker.
-    pub(super) fn revoke_unknown(&mut self, id: SessionId, held: &[Held]) {
+    pub(super) fn revoke_unknown(&mut self, id: WorkerSessionId, held: &[Held]) {
         let Some(session) = self.sessions.get(&id).filter(|it| it.is_connected) else {
             return;
         };
@@ -129,7 +129,7 @@ impl Scheduler {
     }
 
     /// Backs a worker off after too many consecutive refusals.
-    pub(super) fn count_rejection(&mut self, id: SessionId, is_behind_slow: bool) {
+    pub(super) fn count_rejection(&mut self, id: WorkerSessionId, is_behind_slow: bool) {
         if let Some(session) = self.sessions.change(id)
             && let Some(pause_ms) = session.note_rejection(is_behind_slow)
         {
@@ -138,7 +138,7 @@ impl Scheduler {
         }
     }
 
-    pub(super) fn on_refused(&mut self, id: SessionId, rejections: &[Rejected]) {
+    pub(super) fn on_refused(&mut self, id: WorkerSessionId, rejections: &[Rejected]) {
         // A job that is refused for its data is not offered again, so no backoff is needed.
         if rejections
             .iter()
@@ -160,7 +160,7 @@ impl Scheduler {
         }
     }
 
-    fn give_back(&mut self, id: SessionId, attempt: AttemptId, reason: RejectionReason) {
+    fn give_back(&mut self, id: WorkerSessionId, attempt: AttemptId, reason: RejectionReason) {
         let holder = Holder {
             session: id,
             attempt,
@@ -191,7 +191,7 @@ impl Scheduler {
     }
 
     /// Revokes attempts whose leases have expired.
-    pub(super) fn expire_leases(&mut self, id: SessionId) {
+    pub(super) fn expire_leases(&mut self, id: WorkerSessionId) {
         let Some(session) = self.sessions.get(&id) else {
             return;
         };
@@ -224,7 +224,7 @@ impl Scheduler {
     }
 
     /// Starts the lease timer of a session that holds attempts.
-    pub(super) fn watch_leases(&mut self, id: SessionId) {
+    pub(super) fn watch_leases(&mut self, id: WorkerSessionId) {
         if !self.timers.is_set(Timer::Lease(id)) {
             self.timers.set(Timer::Lease(id), self.now.plus(LEASE_MS));
         }
@@ -413,7 +413,7 @@ impl Scheduler {
 
     /// Requeues attempts that a worker does not list: it returned them, and the message was lost with the
     /// connection.
-    pub(super) fn take_back_unlisted(&mut self, id: SessionId, held: &[Held]) {
+    pub(super) fn take_back_unlisted(&mut self, id: WorkerSessionId, held: &[Held]) {
         let Some(session) = self.sessions.get(&id) else {
             return;
         };

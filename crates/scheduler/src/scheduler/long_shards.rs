@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use shared::ids::{AttemptId, JobId, SessionId};
+use shared::ids::{AttemptId, JobId, WorkerSessionId};
 use shared::wire::{AttemptRange, FULL_PROGRESS, Held, ShardUpdate, Stage};
 
 use super::Scheduler;
@@ -22,7 +22,7 @@ pub struct CheckpointAccess {
 }
 
 impl Scheduler {
-    pub(super) fn on_update(&mut self, id: SessionId, update: &ShardUpdate) {
+    pub(super) fn on_update(&mut self, id: WorkerSessionId, update: &ShardUpdate) {
         let Some(session) = self.sessions.change(id) else {
             return;
         };
@@ -61,7 +61,11 @@ impl Scheduler {
 
     /// Returns the job and shard of an attempt whose result would count, and the number of its output lines already
     /// forwarded. A copy repeats the lines of its original, unless it may have resumed from a checkpoint.
-    pub fn printed(&self, session: SessionId, attempt: AttemptId) -> Option<(JobId, u64, u32)> {
+    pub fn printed(
+        &self,
+        session: WorkerSessionId,
+        attempt: AttemptId,
+    ) -> Option<(JobId, u64, u32)> {
         let (job, slot) = self.sessions.get(&session)?.unfinished(attempt)?;
         let shards = &self.jobs.get(&job)?.pending_shards;
         if slot.is_tracked && !shards.is_open(slot.shard) {
@@ -99,7 +103,7 @@ impl Scheduler {
     /// Returns the worker's checkpoint rights; `None` unless it holds this shard of a `Program` job.
     pub fn checkpoint_access(
         &self,
-        id: SessionId,
+        id: WorkerSessionId,
         job: JobId,
         shard: u64,
     ) -> Option<CheckpointAccess> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use shared::ids::{JobId, SessionId, WorkerId};
+use shared::ids::{JobId, WorkerId, WorkerSessionId};
 use shared::limits::RESUME_GRACE_MS;
 use shared::wire::Held;
 
@@ -28,7 +28,7 @@ pub(super) enum SessionEnd {
 impl Scheduler {
     pub(super) fn on_joined(
         &mut self,
-        id: SessionId,
+        id: WorkerSessionId,
         worker: WorkerId,
         device: DeviceIdentity,
         slots: u16,
@@ -41,7 +41,7 @@ impl Scheduler {
 
     pub(super) fn on_resumed(
         &mut self,
-        id: SessionId,
+        id: WorkerSessionId,
         worker: WorkerId,
         device: DeviceIdentity,
         slots: u16,
@@ -76,7 +76,7 @@ impl Scheduler {
 
     /// Starts the grace period. If too many sessions are in it, the oldest ends; that worker can still
     /// restore its attempts with tickets.
-    pub(super) fn on_detached(&mut self, id: SessionId) {
+    pub(super) fn on_detached(&mut self, id: WorkerSessionId) {
         if let Some(session) = self.sessions.change(id)
             && session.is_connected
         {
@@ -93,20 +93,20 @@ impl Scheduler {
         }
     }
 
-    pub(super) fn on_credit(&mut self, id: SessionId, limit: u32) {
+    pub(super) fn on_credit(&mut self, id: WorkerSessionId, limit: u32) {
         if let Some(session) = self.sessions.change(id) {
             session.limit = limit;
         }
     }
 
-    pub(super) fn on_slots(&mut self, id: SessionId, slots: u16) {
+    pub(super) fn on_slots(&mut self, id: WorkerSessionId, slots: u16) {
         if let Some(session) = self.sessions.change(id) {
             session.set_slots(slots);
         }
     }
 
     /// Stops assigning to a worker, and revokes the attempts that it has not started.
-    pub(super) fn on_draining(&mut self, id: SessionId) {
+    pub(super) fn on_draining(&mut self, id: WorkerSessionId) {
         let Some(session) = self.sessions.change(id) else {
             return;
         };
@@ -125,7 +125,7 @@ impl Scheduler {
     }
 
     /// Requeues a session's attempts, removes it and emits `SessionEnded`.
-    pub(super) fn end_session(&mut self, id: SessionId, session_end: SessionEnd) {
+    pub(super) fn end_session(&mut self, id: WorkerSessionId, session_end: SessionEnd) {
         if self.discard_session(id, session_end) {
             self.outbox.end_session(id);
         }
@@ -133,7 +133,7 @@ impl Scheduler {
 
     fn open_session(
         &mut self,
-        id: SessionId,
+        id: WorkerSessionId,
         worker: WorkerId,
         device: DeviceIdentity,
         slots: u16,
@@ -148,7 +148,7 @@ impl Scheduler {
     }
 
     /// Requeues a session's attempts and removes it. Returns whether it existed.
-    fn discard_session(&mut self, id: SessionId, session_end: SessionEnd) -> bool {
+    fn discard_session(&mut self, id: WorkerSessionId, session_end: SessionEnd) -> bool {
         let running = match (session_end, self.sessions.get(&id)) {
             (SessionEnd::Vanished, Some(session)) => session.running(),
             (SessionEnd::Orderly, _) | (_, None) => BTreeSet::new(),
@@ -177,7 +177,7 @@ impl Scheduler {
         true
     }
 
-    pub(super) fn held_by(&self, id: SessionId) -> Vec<Holder> {
+    pub(super) fn held_by(&self, id: WorkerSessionId) -> Vec<Holder> {
         let Some(session) = self.sessions.get(&id) else {
             return Vec::new();
         };

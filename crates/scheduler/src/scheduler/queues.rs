@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use shared::ids::{JobId, SessionId};
+use shared::ids::{JobId, WorkerSessionId};
 
 use crate::affinity::Affinity;
 use crate::candidates::Active;
@@ -20,17 +20,17 @@ pub(crate) struct Queues {
     /// Jobs with shards to assign.
     pub(super) jobs: FairQueue,
     /// Sessions with an idle slot.
-    pub(super) idle: BTreeSet<(u64, SessionId)>,
+    pub(super) idle: BTreeSet<(u64, WorkerSessionId)>,
     /// Busy sessions that are due for a refill.
-    pub(super) wanting: BTreeSet<(u64, SessionId)>,
+    pub(super) wanting: BTreeSet<(u64, WorkerSessionId)>,
     /// Sessions that hold attempts.
-    pub(super) busy: BTreeSet<SessionId>,
+    pub(super) busy: BTreeSet<WorkerSessionId>,
     /// Sessions that are left out of `idle` and `wanting` for being too slow.
-    pub(super) resting: BTreeSet<SessionId>,
+    pub(super) resting: BTreeSet<WorkerSessionId>,
     /// Sessions that hold nothing.
-    pub(super) free: BTreeSet<(u64, SessionId)>,
+    pub(super) free: BTreeSet<(u64, WorkerSessionId)>,
     /// Sessions without a connection.
-    pub(super) away: BTreeSet<(u64, SessionId)>,
+    pub(super) away: BTreeSet<(u64, WorkerSessionId)>,
     /// Jobs with suspect shards, which must run alone.
     pub(super) suspected: BTreeSet<JobId>,
     /// Jobs with work that only some workers can run.
@@ -38,7 +38,7 @@ pub(crate) struct Queues {
     /// Jobs of which this node may claim more shards.
     pub(super) claimable: BTreeSet<JobId>,
     /// The session that gets no new work until it is free for a suspect shard.
-    pub(super) clearing: Option<SessionId>,
+    pub(super) clearing: Option<WorkerSessionId>,
     /// Number of sessions that run a suspect shard, or will next.
     pub(super) reserved: usize,
     /// Slots of all workers that may be given work.
@@ -109,7 +109,7 @@ impl Queues {
         self.usage.remove_job(job.usage_key());
     }
 
-    pub(super) fn remove_session(&mut self, id: SessionId, session: &Session) {
+    pub(super) fn remove_session(&mut self, id: WorkerSessionId, session: &Session) {
         let positions = &session.positions;
         move_entry(&mut self.idle, id, positions.idle, None);
         move_entry(&mut self.wanting, id, positions.wanting, None);
@@ -154,7 +154,7 @@ impl Queues {
     /// Repositions a session, moving it to the back if it `was_served`.
     pub(super) fn reposition_session(
         &mut self,
-        id: SessionId,
+        id: WorkerSessionId,
         session: &mut Session,
         was_served: bool,
     ) {
@@ -214,7 +214,7 @@ impl Queues {
         session.positions = new;
     }
 
-    fn note_clearing(&mut self, id: SessionId, is_clearing: bool) {
+    fn note_clearing(&mut self, id: WorkerSessionId, is_clearing: bool) {
         if is_clearing {
             self.clearing = Some(id);
         } else {

@@ -1,6 +1,6 @@
 //! Status reports of workers, and their effect on eligibility and on run times.
 
-use shared::ids::{JobId, SessionId};
+use shared::ids::{JobId, WorkerSessionId};
 
 use super::Scheduler;
 use crate::event::WorkerStatus;
@@ -15,7 +15,7 @@ const MAX_EXCUSED_MS: u64 = 15 * 60_000;
 const MAX_LOOKED_AT: usize = 100;
 
 impl Scheduler {
-    pub(super) fn on_status(&mut self, id: SessionId, report: Box<WorkerStatus>) {
+    pub(super) fn on_status(&mut self, id: WorkerSessionId, report: Box<WorkerStatus>) {
         let Some(session) = self.sessions.change(id) else {
             return;
         };
@@ -58,7 +58,7 @@ impl Scheduler {
 
     /// Makes a worker eligible again for the jobs that it refused for lack of data. Returns whether there were
     /// any.
-    pub(super) fn lift_data_limit(&mut self, id: SessionId) -> bool {
+    pub(super) fn lift_data_limit(&mut self, id: WorkerSessionId) -> bool {
         let Some(session) = self.sessions.get(&id) else {
             return false;
         };
@@ -78,7 +78,7 @@ impl Scheduler {
 
     /// Revokes unstarted attempts that need more than the worker has, such as those that were assigned
     /// before its first report.
-    fn take_back_unsuitable(&mut self, id: SessionId, resources: Resources) {
+    fn take_back_unsuitable(&mut self, id: WorkerSessionId, resources: Resources) {
         for holder in self.held_by(id) {
             let is_unsuitable = self.find(holder).is_some_and(|(job, slot)| {
                 let job = self.jobs.get(&job);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::iter::Peekable;
 
-use shared::ids::{JobId, Nonce, SessionId};
+use shared::ids::{JobId, Nonce, WorkerSessionId};
 use shared::time::Millis;
 use shared::wire::{AttemptRange, Disposition, ResultBatch, ResultRow};
 
@@ -30,7 +30,7 @@ const SHORT_BYTES: u64 = 32 * 1024;
 const ROUND_TRIP_PARTS: u64 = 4;
 
 impl Scheduler {
-    pub(super) fn on_results(&mut self, id: SessionId, result_batches: Vec<ResultBatch>) {
+    pub(super) fn on_results(&mut self, id: WorkerSessionId, result_batches: Vec<ResultBatch>) {
         let Some(session) = self.sessions.change(id) else {
             return;
         };
@@ -75,7 +75,7 @@ struct JobResults {
 
 /// State for processing one message of results.
 struct IncomingResults<'a> {
-    id: SessionId,
+    id: WorkerSessionId,
     now: Millis,
     busy_slots: u32,
     session: &'a mut Session,
@@ -352,7 +352,7 @@ fn take_spared(
     job.dispose_stale(from.session, over);
 }
 
-const fn result_source(id: SessionId, session: &Session) -> ResultSource<'_> {
+const fn result_source(id: WorkerSessionId, session: &Session) -> ResultSource<'_> {
     ResultSource {
         session: id,
         worker: &session.worker,

@@ -2,7 +2,7 @@
 //!
 //! Nothing is revoked and nobody is blamed, so a false alarm costs only duplicate work.
 
-use shared::ids::SessionId;
+use shared::ids::WorkerSessionId;
 use shared::wire::{AttemptRange, Held, Stage};
 
 use super::Scheduler;
@@ -10,17 +10,17 @@ use crate::pace::Pace;
 
 impl Scheduler {
     /// The workers that hold attempts.
-    pub fn busy_sessions(&self) -> impl ExactSizeIterator<Item = SessionId> {
+    pub fn busy_sessions(&self) -> impl ExactSizeIterator<Item = WorkerSessionId> {
         self.queues.busy.iter().copied()
     }
 
     /// Whether a worker has reported a download or an upload, behind which its responses may wait.
-    pub fn is_transferring(&self, id: SessionId) -> bool {
+    pub fn is_transferring(&self, id: WorkerSessionId) -> bool {
         let session = self.sessions.get(&id);
         session.is_some_and(|it| it.status.is_transferring())
     }
 
-    pub(super) fn on_silent(&mut self, id: SessionId) {
+    pub(super) fn on_silent(&mut self, id: WorkerSessionId) {
         let Some(session) = self.sessions.get(&id).filter(|it| it.silence.is_none()) else {
             return;
         };
@@ -45,14 +45,14 @@ impl Scheduler {
     }
 
     /// Gives a silent worker back the attempts that are still needed, and revokes the others.
-    pub(super) fn on_responsive(&mut self, id: SessionId) {
+    pub(super) fn on_responsive(&mut self, id: WorkerSessionId) {
         let taken = self.end_silence(id);
         self.renew(id, &taken);
         self.revoke_unknown(id, &taken);
     }
 
     /// Returns the attempts that were taken from the worker. Races that it lost meanwhile say nothing of its speed.
-    pub(super) fn end_silence(&mut self, id: SessionId) -> Box<[Held]> {
+    pub(super) fn end_silence(&mut self, id: WorkerSessionId) -> Box<[Held]> {
         let Some(session) = self.sessions.change(id).filter(|it| it.silence.is_some()) else {
             return Box::default();
         };

@@ -6,7 +6,7 @@
 
 use std::cmp::Reverse;
 
-use shared::ids::{JobId, SessionId};
+use shared::ids::{JobId, WorkerSessionId};
 
 use super::Scheduler;
 use super::filling::Filling;
@@ -25,7 +25,7 @@ const MAX_SPEED_RATIO: u64 = 4;
 impl Scheduler {
     /// Fills a batch from `jobs`, which are in the fair queue's order. While the worker is ready for a costly job, cold
     /// jobs are skipped, unless a switch is due or slots would stay idle.
-    pub(super) fn fill(&mut self, id: SessionId, jobs: &[JobId], filling: &mut Filling) {
+    pub(super) fn fill(&mut self, id: WorkerSessionId, jobs: &[JobId], filling: &mut Filling) {
         let ready_environments = self.choose_primary(id, jobs);
         let has_primary = !ready_environments.is_empty();
         let is_pinned =
@@ -54,7 +54,7 @@ impl Scheduler {
     /// Whether the session and the job both exist and pass `test`.
     fn session_and_job_satisfy(
         &self,
-        id: SessionId,
+        id: WorkerSessionId,
         job: JobId,
         test: impl FnOnce(&Session, &Job) -> bool,
     ) -> bool {
@@ -64,7 +64,7 @@ impl Scheduler {
 
     /// Returns the environments of the costly `jobs` that are not cold on this worker, and makes one of them its
     /// primary, preferably the current one. Empty for a worker that has not reported its status.
-    fn choose_primary(&mut self, id: SessionId, jobs: &[JobId]) -> Vec<Environment> {
+    fn choose_primary(&mut self, id: WorkerSessionId, jobs: &[JobId]) -> Vec<Environment> {
         let mut ready_environments = Vec::new();
         let Some(session) = self
             .sessions
@@ -93,7 +93,7 @@ impl Scheduler {
     /// environment. `is_mixed` means that the worker is ready for several costly environments already.
     fn switch_if_due(
         &mut self,
-        id: SessionId,
+        id: WorkerSessionId,
         jobs: &[JobId],
         is_mixed: bool,
         filling: &mut Filling,
@@ -119,7 +119,7 @@ impl Scheduler {
     /// the worker to switch to the job.
     fn evaluate_switch(
         &mut self,
-        id: SessionId,
+        id: WorkerSessionId,
         job: JobId,
         is_mixed: bool,
     ) -> Option<(i128, u64)> {
@@ -169,7 +169,12 @@ impl Scheduler {
     /// Adds shards of a job to the batch, and returns whether there were any. A costly job is skipped if the worker is
     /// still loading it while other workers are warm, or if all its slots are about to start other costly environments,
     /// which might evict the job's executors.
-    fn fill_unless_starting(&mut self, id: SessionId, job: JobId, filling: &mut Filling) -> bool {
+    fn fill_unless_starting(
+        &mut self,
+        id: WorkerSessionId,
+        job: JobId,
+        filling: &mut Filling,
+    ) -> bool {
         let is_blocked = self.session_and_job_satisfy(id, job, |session, job| {
             job.start.is_costly()
                 && (self

@@ -2,7 +2,7 @@
 
 use range_set_blaze::RangeSetBlaze;
 use shared::api::Language;
-use shared::ids::{JobId, Nonce, SessionId, ShardIndex, WorkerId};
+use shared::ids::{JobId, Nonce, ShardIndex, WorkerId, WorkerSessionId};
 use shared::job::{Policy, Redundancy};
 use shared::plan::{Plan, Sharding};
 use shared::reduce::{Collect, Reducer, Sum};
@@ -50,7 +50,7 @@ struct Bench {
     now: u64,
     effects: Vec<Effect>,
     /// Every assignment so far.
-    assigned: Vec<(SessionId, Vec<Given>)>,
+    assigned: Vec<(WorkerSessionId, Vec<Given>)>,
     /// The run time that workers report per shard, in microseconds.
     run_us: u64,
     job: Option<JobId>,
@@ -129,11 +129,11 @@ impl Bench {
         job
     }
 
-    fn join(&mut self, name: u8, slots: u16) -> SessionId {
+    fn join(&mut self, name: u8, slots: u16) -> WorkerSessionId {
         self.join_with_credit(name, slots, 4096)
     }
 
-    fn join_with_credit(&mut self, name: u8, slots: u16, credit: u32) -> SessionId {
+    fn join_with_credit(&mut self, name: u8, slots: u16, credit: u32) -> WorkerSessionId {
         let session = session(name);
         self.step(Event::WorkerJoined {
             session,
@@ -146,7 +146,7 @@ impl Bench {
     }
 
     /// Reports a status without executors or limits, except for what `change` sets.
-    fn report(&mut self, session: SessionId, change: impl FnOnce(&mut crate::WorkerStatus)) {
+    fn report(&mut self, session: WorkerSessionId, change: impl FnOnce(&mut crate::WorkerStatus)) {
         let mut status = Box::new(crate::WorkerStatus {
             warm: Vec::new(),
             loading: Vec::new(),
@@ -160,12 +160,12 @@ impl Bench {
         self.step(Event::WorkerStatus { session, status });
     }
 
-    fn results(&mut self, session: SessionId, given: &[Given]) {
+    fn results(&mut self, session: WorkerSessionId, given: &[Given]) {
         self.results_with_status(session, given, ResultStatus::Returned);
     }
 
     /// Delivers results and commits the deltas. Returns the session's new attempts.
-    fn work(&mut self, session: SessionId, given: &[Given]) -> Vec<Given> {
+    fn work(&mut self, session: WorkerSessionId, given: &[Given]) -> Vec<Given> {
         self.results(session, given);
         let mut next = self.given(session);
         for delta in self.deltas() {
@@ -175,7 +175,12 @@ impl Bench {
         next
     }
 
-    fn results_with_status(&mut self, session: SessionId, given: &[Given], status: ResultStatus) {
+    fn results_with_status(
+        &mut self,
+        session: WorkerSessionId,
+        given: &[Given],
+        status: ResultStatus,
+    ) {
         let batches = given
             .chunk_by(|a, b| a.nonce == b.nonce)
             .map(|rows| ResultBatch {
@@ -195,7 +200,7 @@ impl Bench {
         self.step(Event::Results { session, batches });
     }
 
-    fn beat(&mut self, session: SessionId, given: &[Given], stage: Stage) {
+    fn beat(&mut self, session: WorkerSessionId, given: &[Given], stage: Stage) {
         let held = self.listed(given, stage);
         self.step(Event::Beat { session, held });
     }
@@ -205,7 +210,7 @@ impl Bench {
         self.step(resumed(name, held));
     }
 
-    fn refuse(&mut self, session: SessionId, given: &[Given], reason: RejectionReason) {
+    fn refuse(&mut self, session: WorkerSessionId, given: &[Given], reason: RejectionReason) {
         let rejections = given
             .iter()
             .map(|given| Rejected {
@@ -220,7 +225,7 @@ impl Bench {
     }
 
     /// Presents the ticket of a batch with attempts of the last job.
-    fn prove(&mut self, session: SessionId, batch: &[Given]) {
+    fn prove(&mut self, session: WorkerSessionId, batch: &[Given]) {
         let jobs = self.ticket(batch);
         self.step(Event::TicketProved {
             session,
@@ -265,13 +270,13 @@ impl Bench {
     }
 
     /// Returns all attempts that the session was ever given.
-    fn given_ever(&self, session: SessionId) -> Vec<Given> {
+    fn given_ever(&self, session: WorkerSessionId) -> Vec<Given> {
         let own = self.assigned.iter().filter(|(to, _)| *to == session);
         own.flat_map(|(_, given)| given.clone()).collect()
     }
 
     /// Returns the attempts that the session still holds, oldest first.
-    fn held(&self, session: SessionId) -> Vec<Given> {
+    fn held(&self, session: WorkerSessionId) -> Vec<Given> {
         assert!(self.scheduler.sessions.contains_key(&session));
         let is_held = |it: &Given| {
             let attempt = attempt(it.nonce, it.index);
@@ -282,7 +287,7 @@ impl Bench {
     }
 
     /// Returns the attempts that the last step assigned to the session.
-    fn given(&self, session: SessionId) -> Vec<Given> {
+    fn given(&self, session: WorkerSessionId) -> Vec<Given> {
         self.effects
             .iter()
             .filter_map(|effect| {
@@ -325,7 +330,7 @@ impl Bench {
         });
     }
 
-    fn disposed(&self, session: SessionId) -> Vec<(AttemptRange, Disposition)> {
+    fn disposed(&self, session: WorkerSessionId) -> Vec<(AttemptRange, Disposition)> {
         self.effects
             .iter()
             .filter_map(|effect| {
@@ -343,7 +348,7 @@ impl Bench {
             .collect()
     }
 
-    fn revoked(&self, session: SessionId) -> Vec<AttemptRange> {
+    fn revoked(&self, session: WorkerSessionId) -> Vec<AttemptRange> {
         self.effects
             .iter()
             .filter_map(|effect| {
@@ -388,7 +393,7 @@ fn resumed(name: u8, held: Vec<Held>) -> Event {
     }
 }
 
-fn results_of(session: SessionId, given: Given, result: ShardResult) -> Event {
+fn results_of(session: WorkerSessionId, given: Given, result: ShardResult) -> Event {
     Event::Results {
         session,
         batches: vec![ResultBatch {
@@ -418,8 +423,8 @@ fn shards(given: &[Given]) -> Vec<u64> {
     given.iter().map(|given| given.shard).collect()
 }
 
-fn session(name: u8) -> SessionId {
-    SessionId::from_bytes([name; 16])
+fn session(name: u8) -> WorkerSessionId {
+    WorkerSessionId::from_bytes([name; 16])
 }
 
 fn worker(name: u8) -> WorkerId {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use shared::ids::{Nonce, SessionId};
+use shared::ids::{Nonce, WorkerSessionId};
 use shared::limits::{MAX_ATTEMPTS_PER_LEAF, MAX_RANGES_PER_MESSAGE};
 use shared::wire::{Held, Stage};
 
@@ -27,7 +27,7 @@ impl Unproved {
 
 impl Scheduler {
     /// Records the listed attempts of unknown batches, and returns those batches' nonces.
-    pub(super) fn expect_tickets(&mut self, id: SessionId, held: &[Held]) -> Vec<Nonce> {
+    pub(super) fn expect_tickets(&mut self, id: WorkerSessionId, held: &[Held]) -> Vec<Nonce> {
         let Some(session) = self.sessions.change(id) else {
             return Vec::new();
         };
@@ -54,7 +54,7 @@ impl Scheduler {
     }
 
     /// Restores a ticket's attempts that the worker holds and that are still needed, and revokes the others.
-    pub(super) fn on_ticket(&mut self, id: SessionId, nonce: Nonce, jobs: &[JobAssignment]) {
+    pub(super) fn on_ticket(&mut self, id: WorkerSessionId, nonce: Nonce, jobs: &[JobAssignment]) {
         let Some(session) = self.sessions.change(id) else {
             return;
         };

@@ -1,6 +1,6 @@
 //! Preference for idle workers that are warm for a job or have its files.
 
-use shared::ids::{JobId, SessionId};
+use shared::ids::{JobId, WorkerSessionId};
 
 use super::Scheduler;
 
@@ -25,7 +25,7 @@ impl Scheduler {
             return false;
         };
         let (affinity, looks) = (&self.queues.affinity, self.config.looks);
-        let mut workers: Vec<SessionId> = affinity
+        let mut workers: Vec<WorkerSessionId> = affinity
             .idle_warm
             .get(job.environment)
             .take(looks)

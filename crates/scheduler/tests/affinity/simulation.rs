@@ -7,7 +7,7 @@ use scheduler::{
     DeviceIdentity, Effect, Environment, Event, JobAssignment, JobKind, JobOutline, Network, Owner,
     Profile, Scheduler, SchedulerConfig, WorkerStatus,
 };
-use shared::ids::{AttemptId, JobId, Nonce, SessionId};
+use shared::ids::{AttemptId, JobId, Nonce, WorkerSessionId};
 use shared::job::{Policy, Priority};
 use shared::limits::BEAT_INTERVAL_MS;
 use shared::plan::{Plan, Sharding};
@@ -397,11 +397,11 @@ fn us(seconds: f64) -> u64 {
     (seconds * 1e6).round() as u64
 }
 
-fn session(index: usize) -> SessionId {
-    SessionId::from_bytes((index as u128).to_le_bytes())
+fn session(index: usize) -> WorkerSessionId {
+    WorkerSessionId::from_bytes((index as u128).to_le_bytes())
 }
 
-fn device_index(session: SessionId) -> usize {
+fn device_index(session: WorkerSessionId) -> usize {
     u128::from_le_bytes(*session.as_bytes()) as usize
 }
 

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use scheduler::{DeviceIdentity, Effect, Event, Network, Profile, Scheduler, SchedulerConfig};
-use shared::ids::{AttemptId, SessionId};
+use shared::ids::{AttemptId, WorkerSessionId};
 use shared::limits::BEAT_INTERVAL_MS;
 use shared::rng::ShardRandom;
 use shared::time::Millis;
@@ -27,7 +27,7 @@ const START: u64 = 5;
 const MEAN_VISIT: f64 = 420.0;
 
 struct Visit {
-    session: SessionId,
+    session: WorkerSessionId,
     leaves_at: u64,
     /// Seconds until it computes again.
     delay: u64,
@@ -88,7 +88,7 @@ impl World {
         self.joined += 1;
         let (number, session) = (
             self.joined,
-            SessionId::from_bytes(self.joined.to_le_bytes()),
+            WorkerSessionId::from_bytes(self.joined.to_le_bytes()),
         );
         let uniform = (f64::from(self.random.next_u32()) + 0.5) / 2_f64.powi(32);
         self.visits.push(Visit {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use scheduler::{DeviceIdentity, Effect, Event, JobAssignment, Scheduler, SchedulerConfig};
 use shared::envelope::{AssignLeaf, Envelope, Leaf, LeafJob, RunJsTask, Task, TimeLeaf};
-use shared::ids::{AttemptId, Digest32, JobId, SessionId, ShardIndex, WorkerId};
+use shared::ids::{AttemptId, Digest32, JobId, ShardIndex, WorkerId, WorkerSessionId};
 use shared::plan::RandomMode;
 use shared::time::{Millis, UnixMillis};
 use shared::wire::{
@@ -36,10 +36,10 @@ pub(crate) struct Server {
     scheduler: Scheduler,
     started: u64,
     /// The session of each connection that has sent its hello.
-    sessions: BTreeMap<Conn, SessionId>,
-    conns: BTreeMap<SessionId, Conn>,
-    workers: BTreeMap<SessionId, WorkerId>,
-    challenges: BTreeMap<SessionId, shared::ids::Nonce>,
+    sessions: BTreeMap<Conn, WorkerSessionId>,
+    conns: BTreeMap<WorkerSessionId, Conn>,
+    workers: BTreeMap<WorkerSessionId, WorkerId>,
+    challenges: BTreeMap<WorkerSessionId, shared::ids::Nonce>,
     pub(crate) assigned: BTreeMap<AttemptId, (JobId, ShardIndex)>,
     pub(crate) readopted: u64,
 }
@@ -134,7 +134,7 @@ impl Server {
         &self,
         now: u64,
         store: &Store,
-        session: SessionId,
+        session: WorkerSessionId,
         nonce: shared::ids::Nonce,
         jobs: &[JobAssignment],
     ) -> AssignLeaf {
@@ -167,7 +167,7 @@ impl Server {
     fn welcome(
         &mut self,
         now: u64,
-        session: SessionId,
+        session: WorkerSessionId,
         unknown: Vec<shared::ids::Nonce>,
     ) -> Vec<Output> {
         let worker = self.workers[&session].clone();
@@ -189,7 +189,7 @@ impl Server {
         outputs
     }
 
-    fn tell_time(&mut self, now: u64, session: SessionId) -> Vec<Output> {
+    fn tell_time(&mut self, now: u64, session: WorkerSessionId) -> Vec<Output> {
         let challenge = self.challenges[&session];
         let leaf = Leaf::Time(TimeLeaf {
             challenge,
@@ -199,7 +199,7 @@ impl Server {
         self.send(session, ToWorker::Time(Box::new(signed)))
     }
 
-    fn send(&self, session: SessionId, message: ToWorker) -> Vec<Output> {
+    fn send(&self, session: WorkerSessionId, message: ToWorker) -> Vec<Output> {
         self.conns
             .get(&session)
             .map(|conn| Output::Send(*conn, message))
@@ -289,7 +289,7 @@ impl Server {
                 (session.parse().unwrap(), worker.parse().unwrap(), true)
             }
             Credential::Session { resume: false, .. } | Credential::Invite(_) => {
-                let session = SessionId::from_bytes(random.bytes());
+                let session = WorkerSessionId::from_bytes(random.bytes());
                 (session, self.free_id(worker, random), false)
             }
         };
@@ -333,7 +333,7 @@ impl Server {
 
     /// A second tab of a profile gets an id of its own.
     fn free_id(&self, worker: WorkerId, random: &mut Random) -> WorkerId {
-        let is_live = |session: &SessionId| self.workers.get(session) == Some(&worker);
+        let is_live = |session: &WorkerSessionId| self.workers.get(session) == Some(&worker);
         if self.conns.keys().any(is_live) {
             return format!("worker-{:06x}", random.next() & 0xff_ffff)
                 .parse()
@@ -346,7 +346,7 @@ impl Server {
         &mut self,
         now: u64,
         store: &Store,
-        session: SessionId,
+        session: WorkerSessionId,
         tickets: Vec<shared::wire::SignedLeaf>,
     ) -> Vec<Output> {
         // Tickets may be under way while the session ends.

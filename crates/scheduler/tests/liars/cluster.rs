@@ -8,7 +8,7 @@ use scheduler::{
     Profile, Scheduler, SchedulerConfig,
 };
 use shared::api::{Language, WrongResults};
-use shared::ids::{AttemptId, JobId, Nonce, SessionId};
+use shared::ids::{AttemptId, JobId, Nonce, WorkerSessionId};
 use shared::job::{Policy, Redundancy};
 use shared::plan::{Plan, Sharding};
 use shared::reduce::{Collect, Reducer, ReducerState};
@@ -142,7 +142,7 @@ pub(crate) fn run_in(
     };
     for device in 0..DEVICES {
         cluster.step(Event::WorkerJoined {
-            session: SessionId::from_bytes([device; 16]),
+            session: WorkerSessionId::from_bytes([device; 16]),
             worker: format!("device-{device}").parse().expect("a name"),
             device: DeviceIdentity {
                 profile: Profile(device.into()),
@@ -228,7 +228,7 @@ impl Cluster {
         } = finished;
         self.now = self.now.max(at);
         self.run += 1;
-        let session = SessionId::from_bytes([device; 16]);
+        let session = WorkerSessionId::from_bytes([device; 16]);
         let mut value = self.answer(finished);
         if self.habit == Habit::ForgesCheckpoints
             && let Some(access) =
@@ -337,7 +337,7 @@ impl Cluster {
     }
 
     /// Queues an assignment. Each device runs its attempts in order, at its own speed.
-    fn begin(&mut self, session: SessionId, nonce: Nonce, jobs: &[JobAssignment]) {
+    fn begin(&mut self, session: WorkerSessionId, nonce: Nonce, jobs: &[JobAssignment]) {
         let device = session.as_bytes()[0];
         let pace_ms = RUN_MS + RUN_MS * (SPREAD - 1) * u64::from(device) / u64::from(DEVICES);
         let shards = jobs.iter().flat_map(|job| &job.shards);

@@ -7,7 +7,7 @@ use std::collections::{HashMap, VecDeque};
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use shared::ids::{Digest32, SessionId, ShardIndex};
+use shared::ids::{Digest32, ShardIndex, WorkerSessionId};
 
 use super::items::Items;
 
@@ -49,12 +49,12 @@ pub struct Slices(Mutex<Kept>);
 
 #[derive(Debug, Default)]
 struct Kept {
-    by_hash: HashMap<(SessionId, Digest32), Slice>,
-    order: VecDeque<(SessionId, Digest32)>,
+    by_hash: HashMap<(WorkerSessionId, Digest32), Slice>,
+    order: VecDeque<(WorkerSessionId, Digest32)>,
 }
 
 impl Slices {
-    pub fn keep(&self, session: SessionId, hash: Digest32, slice: Slice) {
+    pub fn keep(&self, session: WorkerSessionId, hash: Digest32, slice: Slice) {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if kept.by_hash.insert((session, hash), slice).is_none() {
             kept.order.push_back((session, hash));
@@ -66,7 +66,7 @@ impl Slices {
         }
     }
 
-    pub fn get(&self, session: SessionId, hash: Digest32) -> Option<Slice> {
+    pub fn get(&self, session: WorkerSessionId, hash: Digest32) -> Option<Slice> {
         let kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         kept.by_hash.get(&(session, hash)).cloned()
     }

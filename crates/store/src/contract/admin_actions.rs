@@ -1,4 +1,4 @@
-use shared::ids::{Digest32, SessionId};
+use shared::ids::{Digest32, WorkerSessionId};
 use shared::time::UnixMillis;
 
 use super::samples::{StoreLocation, entry, invite, named};
@@ -34,7 +34,7 @@ pub(crate) async fn revocation_lasts_at_least_until_invite_expiry(location: &dyn
 
 pub(crate) async fn drain_does_not_override_session_end(location: &dyn StoreLocation) {
     let far = UnixMillis(u64::MAX >> 1);
-    let session = |number| SessionId::from_bytes([number; 16]);
+    let session = |number| WorkerSessionId::from_bytes([number; 16]);
     {
         let store = location.open();
         for (number, action, until) in [

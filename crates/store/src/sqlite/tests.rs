@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use scheduler::Delta;
-use shared::ids::SessionId;
+use shared::ids::WorkerSessionId;
 use shared::time::UnixMillis;
 use tempfile::TempDir;
 
@@ -215,7 +215,7 @@ async fn session_action_limit_evicts_earliest_expiry() {
                INSERT INTO session_orders (session, state, until_ms) \
                SELECT randomblob(16), 2, i FROM n";
     other.execute(sql, (crate::MAX_ADMIN_ACTIONS,)).unwrap();
-    let session = SessionId::from_bytes([7; 16]);
+    let session = WorkerSessionId::from_bytes([7; 16]);
     let ordered = store.set_session_action(session, SessionAction::End, UnixMillis(3));
     ordered.await.unwrap();
     let sessions = store.admin_actions().await.unwrap().sessions;

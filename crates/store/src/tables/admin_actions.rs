@@ -1,6 +1,6 @@
 //! The tables of admin actions: revoked invites and tokens, drained or ended sessions, and bans.
 
-use shared::ids::{Digest32, SessionId, WorkerId};
+use shared::ids::{Digest32, WorkerId, WorkerSessionId};
 use shared::time::UnixMillis;
 
 use super::backend::{ADMIN_ACTIONS, SqlStore, Tx};
@@ -34,7 +34,7 @@ impl<S: SqlStore> AdminActionStore for S {
 
     fn set_session_action(
         &self,
-        session: SessionId,
+        session: WorkerSessionId,
         action: SessionAction,
         until: UnixMillis,
     ) -> StoreFuture<()> {
@@ -104,7 +104,7 @@ impl<S: SqlStore> AdminActionStore for S {
                     _ => return Err(corrupt("unknown session action").into()),
                 };
                 Ok((
-                    SessionId::from_bytes(row.get("session")?),
+                    WorkerSessionId::from_bytes(row.get("session")?),
                     action,
                     row.time("until_ms")?,
                 ))

@@ -26,7 +26,7 @@ use sha2::Sha256;
 use shared::api::Language;
 use shared::envelope::vectors::KEYS_JSON;
 use shared::envelope::{AssignLeaf, Leaf, LeafJob, RunJsTask, Task, TimeLeaf, VerifyingKey, seal};
-use shared::ids::{Digest32, JobId, Nonce, SessionId, ShardIndex};
+use shared::ids::{Digest32, JobId, Nonce, ShardIndex, WorkerSessionId};
 use shared::job::RUNTIME_FILE;
 use shared::plan::{Plan, RandomMode};
 use shared::task::ProgramTask;
@@ -164,7 +164,7 @@ impl HostileServer {
                 break *hello;
             }
         };
-        let session = SessionId::from_bytes([0x5e; 16]);
+        let session = WorkerSessionId::from_bytes([0x5e; 16]);
         let mut tab = Tab {
             server: self,
             socket,
@@ -193,7 +193,7 @@ pub(crate) struct Tab<'s> {
     server: &'s HostileServer,
     socket: WebSocket,
     pub(crate) hello: Hello,
-    session: SessionId,
+    session: WorkerSessionId,
     nonces: u32,
 }
 

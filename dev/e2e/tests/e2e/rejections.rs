@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use shared::envelope::{AssignLeaf, Leaf};
-use shared::ids::SessionId;
+use shared::ids::WorkerSessionId;
 use shared::plan::{Plan, Sharding};
 use shared::time::UnixMillis;
 use shared::wire::{RejectionReason, ResultRow, SignedLeaf, ToServer};
@@ -117,7 +117,7 @@ fn lies(tab: &mut Tab<'_>, replayed: SignedLeaf) -> Vec<Lie> {
     });
     let lasting = changed(|leaf| leaf.expires_at = UnixMillis(leaf.issued_at.0 + 901_000));
     let foreign = changed(|leaf| leaf.worker = "worker-other".parse().expect("a worker id"));
-    let other_session = changed(|leaf| leaf.session = SessionId::from_bytes([1; 16]));
+    let other_session = changed(|leaf| leaf.session = WorkerSessionId::from_bytes([1; 16]));
 
     // This code is not sent inline, so the tab fetches it and receives different content.
     let other_code = tab.honest_leaf("return 'code that was never sent'");

@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 
 use serde_json::Value;
 use shared::envelope::{Envelope, KeyRing, Leaf, VerifyingKey};
-use shared::ids::{Digest32, SessionId, WorkerSecret};
+use shared::ids::{Digest32, WorkerSecret, WorkerSessionId};
 use shared::merkle::Hash;
 use shared::session::{Input, Session, SessionConfig};
 use shared::time::{Millis, Reading, UnixMillis};
@@ -42,7 +42,7 @@ static LEAVES: LazyLock<Vec<Vec<u8>>> = LazyLock::new(|| {
     let cases = SIGNED["cases"].as_array().into_iter().flatten();
     cases.map(|case| bytes(&case["leaf"])).collect()
 });
-const SESSION: SessionId = SessionId::from_bytes([0x5e; 16]);
+const SESSION: WorkerSessionId = WorkerSessionId::from_bytes([0x5e; 16]);
 /// The fixed output of the random source, which matches the challenge in the signed time vector.
 const RANDOM_BYTES: [u8; 16] = [7; 16];
 

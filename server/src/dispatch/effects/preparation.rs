@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use scheduler::{Environment, Scheduler};
-use shared::ids::{AttemptId, Digest32, JobId, Nonce, SessionId};
+use shared::ids::{AttemptId, Digest32, JobId, Nonce, WorkerSessionId};
 use shared::wire::{AttemptRange, ToWorker, WorkerStatus};
 use store::random;
 
@@ -16,7 +16,7 @@ impl EffectRunner {
     /// get first.
     pub(in crate::dispatch) async fn prepare(
         &mut self,
-        session: SessionId,
+        session: WorkerSessionId,
         report: &mut Report,
         scheduler: &Scheduler,
     ) -> Option<Report> {
@@ -38,7 +38,7 @@ impl EffectRunner {
 
     pub(in crate::dispatch) fn prepares_with(
         &mut self,
-        session: SessionId,
+        session: WorkerSessionId,
         file: Digest32,
     ) -> bool {
         let preparation = self.sessions.preparation(session);
@@ -49,7 +49,7 @@ impl EffectRunner {
     /// arrives before it can report that itself.
     async fn start_preparation(
         &self,
-        session: SessionId,
+        session: WorkerSessionId,
         status: &mut WorkerStatus,
         scheduler: &Scheduler,
     ) -> Option<Preparation> {

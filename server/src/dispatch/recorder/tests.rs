@@ -7,7 +7,7 @@ use scheduler::{
     SchedulerConfig, WorkerStatus,
 };
 use shared::api::{Language, LossCause, Timeline};
-use shared::ids::{Nonce, SessionId};
+use shared::ids::{Nonce, WorkerSessionId};
 use shared::job::Policy;
 use shared::plan::{Plan, Sharding};
 use shared::reduce::{Reducer, Sum};
@@ -54,8 +54,8 @@ impl DeviceLookup for Lookup {
     }
 }
 
-fn session(device: usize) -> SessionId {
-    SessionId::from_bytes([device as u8; 16])
+fn session(device: usize) -> WorkerSessionId {
+    WorkerSessionId::from_bytes([device as u8; 16])
 }
 
 impl Fleet {
@@ -198,7 +198,7 @@ impl Fleet {
 
     fn change(
         &mut self,
-        session: SessionId,
+        session: WorkerSessionId,
         change: impl FnOnce(&mut VecDeque<(Nonce, u32, u64)>),
     ) {
         let device = &mut self.devices[usize::from(session.as_bytes()[0])];

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::{SinkExt, StreamExt};
 use shared::envelope::{AssignLeaf, Envelope, KeyRing, Verified, VerifyingKey};
-use shared::ids::{AttemptId, Nonce, SessionId, WorkerId, WorkerSecret};
+use shared::ids::{AttemptId, Nonce, WorkerId, WorkerSecret, WorkerSessionId};
 use shared::time::UnixMillis;
 use shared::wire::{
     self, AttemptRange, ByeReason, Credential, DeviceFacts, Disposed, Disposition, Held, Hello,
@@ -167,7 +167,7 @@ impl Worker {
         server_time.plus(u64::try_from(received_at.elapsed().as_millis()).unwrap())
     }
 
-    pub(crate) fn session(&self) -> SessionId {
+    pub(crate) fn session(&self) -> WorkerSessionId {
         self.welcome().session
     }
 

@@ -13,7 +13,7 @@ fn revoked(count: usize) -> ToWorker {
 fn without_time() -> Tab {
     let mut tab = Tab::new();
     tab.input(Input::Opened);
-    tab.welcome(SessionId::from_bytes([1; 16]), &[]);
+    tab.welcome(WorkerSessionId::from_bytes([1; 16]), &[]);
     tab
 }
 

@@ -11,7 +11,7 @@ use crate::merkle;
 use crate::wire::ResultRow;
 
 impl Tab {
-    fn welcome_with(&mut self, session: SessionId, limits: WorkerLimits) {
+    fn welcome_with(&mut self, session: WorkerSessionId, limits: WorkerLimits) {
         self.frame(&ToWorker::Welcome(Box::new(Welcome {
             session,
             worker: "worker-1".parse().unwrap(),
@@ -22,8 +22,8 @@ impl Tab {
     }
 }
 
-const FIRST: SessionId = SessionId::from_bytes([1; 16]);
-const OTHER: SessionId = SessionId::from_bytes([2; 16]);
+const FIRST: WorkerSessionId = WorkerSessionId::from_bytes([1; 16]);
+const OTHER: WorkerSessionId = WorkerSessionId::from_bytes([2; 16]);
 
 const fn limits(max_result_bytes: u32, max_frame_bytes: u32) -> WorkerLimits {
     WorkerLimits {

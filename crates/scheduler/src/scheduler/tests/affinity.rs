@@ -10,7 +10,7 @@ fn in_python(outline: &mut JobOutline) {
     outline.start_ms = 1_000;
 }
 
-fn cold_workers(bench: &mut Bench, count: u8) -> Vec<SessionId> {
+fn cold_workers(bench: &mut Bench, count: u8) -> Vec<WorkerSessionId> {
     let join = |name| {
         let session = bench.join(name, 1);
         bench.report(session, |_| {});
@@ -51,7 +51,7 @@ fn warm_executors_rank_above_cached_files() {
         in_python(it);
         it.files = Some(files);
     });
-    let order: Vec<SessionId> = bench.assigned.iter().map(|(to, _)| *to).collect();
+    let order: Vec<WorkerSessionId> = bench.assigned.iter().map(|(to, _)| *to).collect();
     assert_eq!(order, [1, 3, 2, 0].map(|index| workers[index]));
 }
 

@@ -1,7 +1,7 @@
 use super::*;
 
 /// Returns a worker with two slots, and its attempts of a job of ten shards.
-fn busy() -> (Bench, SessionId, Vec<Given>) {
+fn busy() -> (Bench, WorkerSessionId, Vec<Given>) {
     let mut bench = Bench::new();
     bench.submit(1, 10);
     let alice = bench.join(1, 2);
@@ -10,12 +10,12 @@ fn busy() -> (Bench, SessionId, Vec<Given>) {
     (bench, alice, given)
 }
 
-fn is_drained(bench: &Bench, session: SessionId) -> bool {
+fn is_drained(bench: &Bench, session: WorkerSessionId) -> bool {
     bench.effects.contains(&Effect::Drained { session })
 }
 
 /// Returns the number of attempts that the last step revoked.
-fn revoked(bench: &Bench, session: SessionId) -> usize {
+fn revoked(bench: &Bench, session: WorkerSessionId) -> usize {
     let ranges = bench.revoked(session);
     ranges.iter().map(|range| range.count as usize).sum()
 }

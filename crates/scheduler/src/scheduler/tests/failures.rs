@@ -141,7 +141,11 @@ fn broken_device_fails_no_shard_permanently() {
     assert!(broken.iter().all(|given| given.number == 1));
 }
 
-fn next_unanswered(bench: &mut Bench, session: SessionId, count: &mut usize) -> Option<Given> {
+fn next_unanswered(
+    bench: &mut Bench,
+    session: WorkerSessionId,
+    count: &mut usize,
+) -> Option<Given> {
     let given = bench.given_ever(session).get(*count).copied();
     *count += usize::from(given.is_some());
     given

@@ -11,7 +11,7 @@ fn lab() -> Option<Group> {
 }
 
 impl Bench {
-    fn join_lab(&mut self, name: u8) -> SessionId {
+    fn join_lab(&mut self, name: u8) -> WorkerSessionId {
         self.join_as(
             name,
             DeviceIdentity {
@@ -32,7 +32,11 @@ impl Bench {
     }
 
     /// Returns `value` for every attempt that the session holds. Returns the deltas, which are committed.
-    fn answer(&mut self, session: SessionId, value: impl Fn(Given) -> ShardResult) -> Vec<Delta> {
+    fn answer(
+        &mut self,
+        session: WorkerSessionId,
+        value: impl Fn(Given) -> ShardResult,
+    ) -> Vec<Delta> {
         let mut deltas = Vec::new();
         for given in self.held(session) {
             self.step(results_of(session, given, value(given)));

@@ -20,7 +20,7 @@ struct Fuzzer {
     bench: Bench,
     rng: Rng,
     /// Every assignment so far. Only these can be tickets, because workers cannot forge signatures.
-    tickets: Vec<(SessionId, Nonce, Vec<JobAssignment>)>,
+    tickets: Vec<(WorkerSessionId, Nonce, Vec<JobAssignment>)>,
     /// Uncommitted deltas, in order.
     pending: Vec<Delta>,
     ends: BTreeMap<JobId, Delta>,
@@ -243,7 +243,7 @@ impl Fuzzer {
         }
     }
 
-    fn show_ticket(&mut self, session: SessionId) {
+    fn show_ticket(&mut self, session: WorkerSessionId) {
         let own: Vec<_> = self
             .tickets
             .iter()
@@ -300,7 +300,7 @@ impl Fuzzer {
         panic!("{} of {jobs} jobs have ended", self.ends.len());
     }
 
-    fn answer_honestly(&mut self, session: SessionId, given: &[Given]) {
+    fn answer_honestly(&mut self, session: WorkerSessionId, given: &[Given]) {
         for given in given {
             let result = result(given.shard, ResultStatus::Returned);
             self.step(results_of(session, *given, result));

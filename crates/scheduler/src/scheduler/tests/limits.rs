@@ -21,7 +21,12 @@ fn unfit(devices: usize, data_limit: usize, memory: usize, refused: usize) -> Bl
 }
 
 /// Sends a heartbeat every 15 s. Returns the time until the attempts were revoked, if within `ms`.
-fn revoked_after(bench: &mut Bench, session: SessionId, given: &[Given], ms: u64) -> Option<u64> {
+fn revoked_after(
+    bench: &mut Bench,
+    session: WorkerSessionId,
+    given: &[Given],
+    ms: u64,
+) -> Option<u64> {
     (1..=ms / 15_000).map(|beats| beats * 15_000).find(|_| {
         bench.wait(15_000);
         bench.beat(session, given, Stage::Running);

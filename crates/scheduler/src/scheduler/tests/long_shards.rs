@@ -9,7 +9,7 @@ use super::*;
 
 fn update(
     bench: &mut Bench,
-    session: SessionId,
+    session: WorkerSessionId,
     given: Given,
     progress: u16,
     has_checkpoint: bool,
@@ -110,7 +110,7 @@ fn timed_out_attempt_with_new_checkpoint_may_resume() {
     }
 }
 
-fn printed(bench: &Bench, session: SessionId, given: Given) -> Option<u32> {
+fn printed(bench: &Bench, session: WorkerSessionId, given: Given) -> Option<u32> {
     let found = bench
         .scheduler
         .printed(session, attempt(given.nonce, given.index));

@@ -135,7 +135,7 @@ fn skipped_shard_stores_no_row() {
 }
 
 /// Joins with a credit of one attempt.
-pub(super) fn join_narrow(bench: &mut Bench, name: u8) -> SessionId {
+pub(super) fn join_narrow(bench: &mut Bench, name: u8) -> WorkerSessionId {
     let session = session(name);
     bench.step(Event::WorkerJoined {
         session,
@@ -148,7 +148,7 @@ pub(super) fn join_narrow(bench: &mut Bench, name: u8) -> SessionId {
 }
 
 /// Delivers and commits the held attempts. Returns the next attempt and its job.
-fn next_turn(bench: &mut Bench, session: SessionId, held: &[Given]) -> (Vec<Given>, JobId) {
+fn next_turn(bench: &mut Bench, session: WorkerSessionId, held: &[Given]) -> (Vec<Given>, JobId) {
     bench.results(session, held);
     let mut jobs = bench.assigned_jobs();
     let mut given = bench.given(session);

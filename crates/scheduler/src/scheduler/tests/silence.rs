@@ -3,7 +3,7 @@
 use super::*;
 
 /// `alice` runs shard 0 and holds shard 1, and falls silent. Copies of slow shards are off.
-fn silent() -> (Bench, SessionId, Vec<Given>) {
+fn silent() -> (Bench, WorkerSessionId, Vec<Given>) {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
     bench.submit_with(1, 4, |it| it.policy.speculation = false);

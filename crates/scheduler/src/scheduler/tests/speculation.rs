@@ -4,11 +4,11 @@ use super::checks::checked;
 use super::*;
 
 /// Twenty shards of a tenth of a second, all done but the last one, which `alice` has; `bob` is idle.
-pub(super) fn straggling() -> (Bench, SessionId, Vec<Given>, SessionId) {
+pub(super) fn straggling() -> (Bench, WorkerSessionId, Vec<Given>, WorkerSessionId) {
     straggling_with(Policy::default())
 }
 
-fn straggling_with(policy: Policy) -> (Bench, SessionId, Vec<Given>, SessionId) {
+fn straggling_with(policy: Policy) -> (Bench, WorkerSessionId, Vec<Given>, WorkerSessionId) {
     let mut bench = Bench::new();
     bench.run_us = 100_000;
     bench.submit_with(1, 20, |outline| outline.policy = policy);

@@ -3,7 +3,7 @@ use shared::limits::{LEASE_MS, RESUME_GRACE_MS};
 use super::*;
 
 /// Loses the worker's connection for good.
-pub(super) fn vanish(bench: &mut Bench, session: SessionId) {
+pub(super) fn vanish(bench: &mut Bench, session: WorkerSessionId) {
     bench.step(Event::WorkerDetached { session });
     bench.wait(RESUME_GRACE_MS);
 }

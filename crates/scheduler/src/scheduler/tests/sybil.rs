@@ -10,7 +10,7 @@ use super::*;
 const ATTACKER: u8 = 9;
 
 impl Bench {
-    pub(super) fn join_as(&mut self, name: u8, device: DeviceIdentity) -> SessionId {
+    pub(super) fn join_as(&mut self, name: u8, device: DeviceIdentity) -> WorkerSessionId {
         let session = session(name);
         self.step(Event::WorkerJoined {
             session,
@@ -35,7 +35,7 @@ impl Bench {
 
     fn submit_result(
         &mut self,
-        session: SessionId,
+        session: WorkerSessionId,
         given: Given,
         result: ShardResult,
     ) -> Vec<Delta> {
@@ -50,7 +50,12 @@ impl Bench {
     }
 
     /// Returns `result` for the worker's attempt of `shard`.
-    fn return_shard(&mut self, session: SessionId, shard: u64, result: ShardResult) -> Vec<Delta> {
+    fn return_shard(
+        &mut self,
+        session: WorkerSessionId,
+        shard: u64,
+        result: ShardResult,
+    ) -> Vec<Delta> {
         let given = self.held(session).into_iter().find(|it| it.shard == shard);
         self.submit_result(session, given.expect("it holds the shard"), result)
     }
@@ -338,7 +343,7 @@ fn reassigned_shard_forms_no_quorum_on_one_network() {
 
 /// Sets up a trusted attacker of numeric `class`, alone with an adaptive job. Shards 5 and 8 will be sampled, because
 /// their results are known. Its wrong results for shards 2 to 4 wait unchecked.
-fn with_waiting_lies(class: u64) -> (Bench, SessionId) {
+fn with_waiting_lies(class: u64) -> (Bench, WorkerSessionId) {
     let mut bench = Bench::new();
     bench.scheduler.remember(trusted(ATTACKER, class));
     bench.submit_with(1, 30, |outline: &mut JobOutline| {

@@ -1,7 +1,9 @@
 use super::*;
 
 /// A job of one shard with a time limit of a second, which `alice` has; `bob` is idle.
-fn limited(change: impl FnOnce(&mut JobOutline)) -> (Bench, SessionId, Vec<Given>, SessionId) {
+fn limited(
+    change: impl FnOnce(&mut JobOutline),
+) -> (Bench, WorkerSessionId, Vec<Given>, WorkerSessionId) {
     let mut bench = Bench::new();
     bench.submit_with(1, 1, |outline| {
         outline.timeout_ms = 1_000;
@@ -13,7 +15,7 @@ fn limited(change: impl FnOnce(&mut JobOutline)) -> (Bench, SessionId, Vec<Given
     (bench, alice, given, bob)
 }
 
-fn beat_for(bench: &mut Bench, session: SessionId, given: &[Given], ms: u64) {
+fn beat_for(bench: &mut Bench, session: WorkerSessionId, given: &[Given], ms: u64) {
     for _ in 0..ms / 1_000 {
         bench.wait(1_000);
         bench.beat(session, given, Stage::Running);
