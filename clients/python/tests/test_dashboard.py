@@ -34,7 +34,7 @@ def test_script_is_one_row_that_names_its_exceptions_and_can_be_cancelled(real_p
     path.write_text(SCRIPT)
     with subprocess.Popen([sys.executable, path], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as script:
         assert script.stdout.readline().startswith("Used ")
-        [row] = real_pool._calls.get(f"/api/sessions?q={path.name}")["sessions"]
+        [row] = real_pool._api.get(f"/api/sessions?q={path.name}")["sessions"]
         assert row["calls"] == {"submitted": 3020, "running": 0, "done": 3015, "raised": 5, "cancelled": 0}
         assert f"{row['id']} {path.name} idle 3020 0 3015 5 0" in " ".join(cluster("jobs").split())
         assert path.name in cluster("top")
@@ -48,7 +48,7 @@ def test_script_is_one_row_that_names_its_exceptions_and_can_be_cancelled(real_p
             if (line := script.stdout.readline()) != "alive\n":
                 break
         assert line == "CancelledError\n"
-    assert real_pool._calls.get(f"/api/sessions/{row['id']}")["status"] == "cancelled"
+    assert real_pool._api.get(f"/api/sessions/{row['id']}")["status"] == "cancelled"
 
 
 @pytest.mark.slow
@@ -59,4 +59,4 @@ def test_interrupted_script_counts_as_cancelled(real_pool, tmp_path):
         "calls = pool.map(lambda n: n, [1])\nraise KeyboardInterrupt"
     )
     subprocess.run([sys.executable, path], capture_output=True, check=False)
-    assert real_pool._calls.get(f"/api/sessions?q={path.name}")["sessions"][0]["status"] == "cancelled"
+    assert real_pool._api.get(f"/api/sessions?q={path.name}")["sessions"][0]["status"] == "cancelled"

@@ -20,7 +20,7 @@ import server
 
 from cluster_client import Cluster, ClusterError, ClusterExecutor, KeyRefused, Refused, Unreachable, ValueChanged
 from cluster_client._errors import reported
-from cluster_client._transport._calls import error_of
+from cluster_client._transport._api import error_of
 from cluster_client._transport._results import follow
 
 
@@ -96,7 +96,7 @@ def test_permanent_errors_are_not_retried(state: server.State) -> None:
 def test_server_that_never_responded_is_soon_unreachable(monkeypatch: pytest.MonkeyPatch) -> None:
     pauses: list[float] = []
     clock = SimpleNamespace(monotonic=lambda: sum(pauses), sleep=pauses.append)
-    monkeypatch.setattr("cluster_client._transport._calls.time", clock)
+    monkeypatch.setattr("cluster_client._transport._api.time", clock)
     with socket.socket() as unused, pytest.raises(Unreachable, match="Is the server running"):
         unused.bind(("127.0.0.1", 0))
         Cluster(f"http://127.0.0.1:{unused.getsockname()[1]}", "key").map(square, [1])
@@ -159,7 +159,7 @@ def test_remote_output_stays_out_of_standard_output(state: server.State, capsys:
 
 def test_large_dataset_is_uploaded_in_compressed_parts(state: server.State, monkeypatch: pytest.MonkeyPatch) -> None:
     cluster = Cluster()
-    monkeypatch.setattr(cluster._calls.http, "is_loopback", False)
+    monkeypatch.setattr(cluster._api.http, "is_loopback", False)
     state.faults = [("PUT /api/files", None), ("PUT /api/files", (503, {}))]
     items = [{"number": number, "text": "x" * 1000} for number in range(20_000)]
     assert cluster.dataset(items).items == 20_000
@@ -250,7 +250,7 @@ def test_rejected_upload_fails_only_the_calls_that_need_it(state: server.State, 
         with pytest.raises(Refused, match="too large"):
             next(results)
     with pytest.raises(Refused, match="too large"):
-        Cluster()._calls.send("PUT", "/api/files/0", large, "application/octet-stream")
+        Cluster()._api.send("PUT", "/api/files/0", large, "application/octet-stream")
 
 
 @pytest.mark.parametrize(

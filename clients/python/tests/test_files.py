@@ -344,7 +344,7 @@ def offset():
 def test_initializer_and_caches_read_shared_files(sharing, is_checked, monkeypatch):
     write({"data/factor": "10", "data/offset": "2", "private": "", **{f"data/{it}": str(it) for it in range(2)}})
     # A single device has nobody to agree with, but its results for equal items must be equal too.
-    has_two = len(sharing()._calls.get("/api/workers")["workers"]) > 1
+    has_two = len(sharing()._api.get("/api/workers")["workers"]) > 1
     options = {"redundancy": "quorum"} if is_checked and has_two else {}
     monkeypatch.setattr(Options, "is_captured", not is_checked)
     results, fulfil = {}, Dispatcher._fulfil

@@ -168,7 +168,7 @@ def test_shutdown_waits_for_the_thread_that_is_stopping_a_job(state, monkeypatch
     future = pool.submit(square, 1)
     until(lambda: future.job)
     dispatcher, may_request = pool._dispatcher, threading.Event()
-    request, release = pool._calls.http.request, dispatcher._releases._send
+    request, release = pool._api.http.request, dispatcher._releases._send
 
     def overtaken():
         monkeypatch.setattr(dispatcher._releases, "_send", release)
@@ -178,7 +178,7 @@ def test_shutdown_waits_for_the_thread_that_is_stopping_a_job(state, monkeypatch
         threading.Timer(0.1, may_request.set).start()
 
     monkeypatch.setattr("cluster_client._dispatch._releases.CLEANUP_SECONDS", 60)
-    monkeypatch.setattr(pool._calls.http, "request", lambda *arguments: may_request.wait(60) and request(*arguments))
+    monkeypatch.setattr(pool._api.http, "request", lambda *arguments: may_request.wait(60) and request(*arguments))
     monkeypatch.setattr(dispatcher._releases, "_send", overtaken)
     dispatcher.clean_up()
     assert state.cancelled == {0}

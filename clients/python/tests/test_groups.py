@@ -11,7 +11,7 @@ import pytest
 from cluster_client import CannotTravel, Cluster, ClusterError, ClusterExecutor, Pool
 from cluster_client._codec._encoder import dumps
 from cluster_client._groups import Guard
-from cluster_client._transport._calls import Calls
+from cluster_client._transport._api import ApiClient
 from cluster_client._transport._http import Http
 
 PICKLES = {"group": "local", "results": "pickle"}
@@ -77,7 +77,7 @@ def test_pickle_needs_a_group_and_a_protected_connection(state):
     with pytest.raises(TypeError, match="use ClusterExecutor"):
         Cluster(**PICKLES)
     # Neither the constructors nor this check connect.
-    remote = Guard(Calls(Http("http://cluster.invalid", "key")), may_unpickle=True)
+    remote = Guard(ApiClient(Http("http://cluster.invalid", "key")), may_unpickle=True)
     with pytest.raises(ValueError, match="Use HTTPS"):
         remote.check({"requires": {"group": "local"}, "results": "pickle"})
 

@@ -347,7 +347,7 @@ def test_real_devices_help_except_the_browser_on_this_machine(real_pool, directo
     body = "with multiprocessing.Pool(1) as pool: print(sum(pool.map(cube, range(900))))"
     output, messages = run(directory, body, "--hybrid", definitions=definitions, name=name)
     assert output == [str(sum(number**3 for number in range(900)))] and min(sides(messages)) > 0
-    get = real_pool._calls.get
+    get = real_pool._api.get
     [script] = get(f"/api/sessions?q={name}")["sessions"]
     used = {
         device["workerId"] for device in get(f"/api/sessions/{script['id']}/timeline")["devices"] if device["attempts"]

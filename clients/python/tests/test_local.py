@@ -94,7 +94,7 @@ def test_calls_run_in_the_browser_and_finish_before_the_cluster_stops(tmp_path, 
         assert joblib.Parallel()(joblib.delayed(divmod)(n, 2) for n in (5, 8)) == [(2, 1), (4, 0)]
     (tmp_path / "job.js").write_text("return 6 * 7")
     assert Cluster(local.url, local.key).run(tmp_path / "job.js", group="local").result() == 42
-    public, own = local._calls.get("/api/invites")["invites"]
+    public, own = local._api.get("/api/invites")["invites"]
     assert (own["group"], own["uses"], own.get("shortCode"), own.get("phraseSlug")) == ("local", 1, None, None)
     assert "group" not in public and local.local_invite_url.endswith(public["shortCode"])
     assert os.environ == before
@@ -128,9 +128,9 @@ def test_calls_of_an_earlier_cluster_are_deleted_and_programs_stay(tmp_path):
         job = client.run(tmp_path / "job.js")
         client.map(abs, [1])
         client.shutdown()
-        assert len(local._calls.get("/api/jobs")["jobs"]) == 2
+        assert len(local._api.get("/api/jobs")["jobs"]) == 2
     with LocalCluster(worker=False) as local:
-        assert [it["jobId"] for it in local._calls.get("/api/jobs")["jobs"]] == [job.id]
+        assert [it["jobId"] for it in local._api.get("/api/jobs")["jobs"]] == [job.id]
 
 
 def test_earlier_calls_are_deleted_beyond_the_first_page():
@@ -282,8 +282,8 @@ def test_a_notebook_shows_the_current_devices_and_frees_a_replaced_cluster(tmp_p
         display(local)
         """,
         """
-        name = local._calls.get("/api/workers")["workers"][0]["workerId"]
-        local._calls.post(f"/api/workers/{name}/disconnect")
+        name = local._api.get("/api/workers")["workers"][0]["workerId"]
+        local._api.post(f"/api/workers/{name}/disconnect")
         while name in local._view._shown["text/html"]:
             time.sleep(0.05)
         name

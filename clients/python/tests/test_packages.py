@@ -20,7 +20,7 @@ OFFERED = [
 ]
 
 
-class Calls:
+class ApiClient:
     def get(self, path):
         assert path == "/api/packages"
         return {"packages": OFFERED}
@@ -41,7 +41,7 @@ def find(tmp_path, monkeypatch):
     """Returns the server's names and the wheels' file names."""
     monkeypatch.setenv("PIP_NO_INDEX", "1")
     monkeypatch.setenv("PIP_FIND_LINKS", str(tmp_path))
-    finder = Finder(Calls())
+    finder = Finder(ApiClient())
 
     def find(wanted, *modules):
         needs = Needs()
@@ -128,5 +128,5 @@ def test_another_version_is_reported_once_before_anything_is_sent(state, kind, m
 @pytest.mark.slow
 def test_pip_finds_compiled_wheels_for_browsers():
     """Asks the index that pip is set up for."""
-    _, wheels = Finder(Calls()).find(["pydantic-core"])
+    _, wheels = Finder(ApiClient()).find(["pydantic-core"])
     assert any("pydantic_core" in it.name and "wasm32" in it.name for it in wheels)

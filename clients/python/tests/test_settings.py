@@ -49,7 +49,7 @@ def lock(home: Path) -> Iterator[IO[bytes]]:
 def test_key_of_a_killed_local_cluster_is_never_sent(home: Path, lock: IO[bytes]) -> None:
     with server.running(home) as state:
         keep(home, json.dumps({"host": state.url, "key": server.KEY}), "local.json")
-        http = Cluster()._calls.http
+        http = Cluster()._api.http
         assert http.request("GET", "/api/workers").status == 200
         http.close()
         lock.close()

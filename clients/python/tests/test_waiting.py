@@ -13,8 +13,8 @@ def quick_clocks(monkeypatch):
     monkeypatch.setattr("cluster_client._dispatch._watcher._WATCH_SECONDS", 0.01)
     monkeypatch.setattr("cluster_client._dispatch._accepted._REPORT_AFTER_SECONDS", 0.02)
     monkeypatch.setattr("cluster_client._transport._reasons._POLL_SECONDS", 0.01)
-    monkeypatch.setattr("cluster_client._transport._calls._REPORT_AFTER_SECONDS", 0)
-    monkeypatch.setattr("cluster_client._transport._calls._INITIAL_BACKOFF_SECONDS", 0.01)
+    monkeypatch.setattr("cluster_client._transport._api._REPORT_AFTER_SECONDS", 0)
+    monkeypatch.setattr("cluster_client._transport._api._INITIAL_BACKOFF_SECONDS", 0.01)
 
 
 @pytest.fixture
@@ -59,7 +59,7 @@ def test_each_outage_is_reported_once(state, caplog):
 
 
 def test_stream_that_always_breaks_off_is_reported_and_ends(state, idle_pool, caplog, monkeypatch):
-    monkeypatch.setattr("cluster_client._transport._calls._RETRY_SECONDS", 1)
+    monkeypatch.setattr("cluster_client._transport._api._RETRY_SECONDS", 1)
     future = idle_pool.submit(abs, 1)
     until(lambda: future.job)
     state.set(permits=None, cut_after=0)

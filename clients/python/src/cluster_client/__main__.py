@@ -19,7 +19,7 @@ from ._packages._finder import offer_of
 from ._packages._messages import MATCHING_PYTHON
 from ._packages._resolver import Offer
 from ._packages._wheels import normalized
-from ._transport._calls import Calls
+from ._transport._api import ApiClient
 from ._transport._http import Http
 from ._transport._settings import account, connection_check
 
@@ -79,7 +79,7 @@ def _read_offer(url: str | None, key: str | None) -> Offer:
 
 def _offer_from(http: Http) -> Offer:
     try:
-        return offer_of(Calls(http))
+        return offer_of(ApiClient(http))
     finally:
         http.close()
 

@@ -140,14 +140,14 @@ class Cluster(Session):
         except UploadFailed as failed:
             raise failed.error from None
         self._dispatcher.show_note(started.get("note"))
-        return Job(self._calls, started["jobId"])
+        return Job(self._api, started["jobId"])
 
     def _start_job(self, job: str) -> Any:
-        return self._calls.send("POST", "/api/jobs/run", job.encode(), "application/json")
+        return self._api.send("POST", "/api/jobs/run", job.encode(), "application/json")
 
     def job(self, id: str) -> Job:
         """Returns the job with this id, which may have been started earlier or by another client."""
-        return Job(self._calls, id)
+        return Job(self._api, id)
 
     def dataset(self, source: str | Path | Iterable[Any], **reading: str | int) -> DataSet:
         """Uploads a dataset: a file (CSV, XLSX, Parquet, JSON, NDJSON or lines of text; also .gz or .zst), or values.

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ._errors import ClusterError, Refused
-from ._transport._calls import Calls
+from ._transport._api import ApiClient
 
 #: The options, as the API spells them. Its `group` is inside `requires`.
 _RESTRICTIONS = ("group", "verifyOn", "private", "results")
@@ -47,8 +47,8 @@ def restrictions_of(fields: Mapping[str, Any]) -> dict[str, Any]:
 class Guard:
     """Checks the restrictions of a client's jobs before anything of them is uploaded."""
 
-    def __init__(self, calls: Calls, *, may_unpickle: bool) -> None:
-        self._calls, self._may_unpickle = calls, may_unpickle
+    def __init__(self, api: ApiClient, *, may_unpickle: bool) -> None:
+        self._api, self._may_unpickle = api, may_unpickle
         # The server's group names. None until they have been fetched.
         self._known: list[str] | None = None
 
@@ -80,12 +80,12 @@ class Guard:
 
     def _groups(self) -> list[str]:
         try:
-            return [it["name"] for it in self._calls.get("/api/groups")["groups"]]
+            return [it["name"] for it in self._api.get("/api/groups")["groups"]]
         except Refused as error:
             if error.status != 404:
                 raise
         raise ClusterError(
-            f"{self._calls.http.url} has no device groups or private jobs, so nothing was sent. Upgrade the server"
+            f"{self._api.http.url} has no device groups or private jobs, so nothing was sent. Upgrade the server"
         )
 
     def _check_results(self, fields: Mapping[str, Any]) -> None:
@@ -98,7 +98,7 @@ class Guard:
                 'results="pickle" lets devices run code on this machine, so it needs group= with devices that you '
                 "trust. verify_on= is not enough, because other devices then compute too"
             )
-        http = self._calls.http
+        http = self._api.http
         if not http.is_loopback and not http.url.lower().startswith("https://"):
             raise ValueError(
                 f'results="pickle" would let anyone on the network to {http.url} run code on this machine. '

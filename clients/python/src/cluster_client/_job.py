@@ -13,7 +13,7 @@ from typing import Any
 from ._codec._exceptions import printable
 from ._errors import ClusterError, JobFailed, OutOfTime, Refused, Unreachable, out_of_time, reported
 from ._options import Checks
-from ._transport._calls import Calls
+from ._transport._api import ApiClient
 from ._transport._reasons import reporting
 from ._transport._results import Restorer, follow
 
@@ -46,8 +46,8 @@ class LogLine:
 class Job:
     """A job on the server. It keeps running without this object, and `Cluster.job(id)` finds it again."""
 
-    def __init__(self, calls: Calls, job: str) -> None:
-        self._calls = calls
+    def __init__(self, api: ApiClient, job: str) -> None:
+        self._api = api
         # The job's id, as the CLI and the API show it.
         self.id = job
 
@@ -60,7 +60,7 @@ class Job:
         return self._details(None)
 
     def _details(self, until: float | None) -> dict[str, Any]:
-        response: dict[str, Any] = self._calls.get(f"/api/jobs/{self.id}?result=none", until)
+        response: dict[str, Any] = self._api.get(f"/api/jobs/{self.id}?result=none", until)
         return response
 
     @property
@@ -78,7 +78,7 @@ class Job:
         """Cancels the job. Returns False if it had already ended."""
         if self.details["status"] in _ENDED:
             return False
-        self._calls.post(f"/api/jobs/{self.id}/cancel")
+        self._api.post(f"/api/jobs/{self.id}/cancel")
         return True
 
     def result(self, timeout: float | None = None) -> Any:
@@ -88,56 +88,56 @@ class Job:
         seconds.
         """
         self.wait(timeout)
-        response = self._calls.get(f"/api/jobs/{self.id}")
+        response = self._api.get(f"/api/jobs/{self.id}")
         is_python = response.get("task", {}).get("language") == "python"
         if response["status"] == "failed":
             if _status(response) == "cancelled":
                 raise CancelledError(f"The job {self.id} was cancelled")
             raise _failure(response.get("error"), is_python=is_python)
-        return self._value(Restorer(self._calls, is_aggregate=True).value(response["result"]), is_python=is_python)
+        return self._value(Restorer(self._api, is_aggregate=True).value(response["result"]), is_python=is_python)
 
     def wait(self, timeout: float | None = None) -> None:
         """Returns when the job has ended, or raises TimeoutError."""
-        with reporting(self._calls.http, self.id):
+        with reporting(self._api.http, self.id):
             self._wait(None if timeout is None else time.monotonic() + timeout)
 
     def _wait(self, until: float | None) -> None:
-        backoff = self._calls.backoff(until)
+        backoff = self._api.backoff(until)
         while self._details(until)["status"] not in _ENDED:
             try:
                 # The status stream ends with the job.
-                if stream := self._calls.stream(f"/api/jobs/{self.id}/stream", backoff, until):
+                if stream := self._api.stream(f"/api/jobs/{self.id}/stream", backoff, until):
                     with closing(stream):
                         for _ in stream.blocks():
-                            backoff = self._calls.backoff(until)
+                            backoff = self._api.backoff(until)
                     if self._details(until)["status"] in _ENDED:
                         return
-                    backoff.wait(Unreachable(f"{self._calls.http.url} stopped sending the status of job {self.id}"))
+                    backoff.wait(Unreachable(f"{self._api.http.url} stopped sending the status of job {self.id}"))
             except OutOfTime:
                 raise OutOfTime(f"The job {self.id} has not finished: wait again, or cancel() it") from None
 
     def results(self, *, in_order: bool = True) -> Iterator[Result]:
         """Yields the outcome of each item or shard while the job runs: by index if `in_order`, else as they end."""
         is_python = self.details.get("task", {}).get("language") == "python"
-        with reporting(self._calls.http, self.id):
-            for lines in follow(self._calls, self.id, in_order=in_order):
+        with reporting(self._api.http, self.id):
+            for lines in follow(self._api, self.id, in_order=in_order):
                 yield from (self._result(line, is_python=is_python) for line in lines if "index" in line)
 
     def logs(self, follow: bool = False) -> Iterator[LogLine]:
         """The lines that running and finished shards have printed. With `follow`, continues until the job has ended."""
-        seq, backoff = 0, self._calls.backoff()
+        seq, backoff = 0, self._api.backoff()
         while follow and self.details["status"] not in _ENDED:
             backoff.extend()  # Some tunnels hold the stream back until it ends.
-            if stream := self._calls.stream(f"/api/jobs/{self.id}/logs?after={seq}&follow=1", backoff):
-                with closing(stream), reporting(self._calls.http, self.id):
+            if stream := self._api.stream(f"/api/jobs/{self.id}/logs?after={seq}&follow=1", backoff):
+                with closing(stream), reporting(self._api.http, self.id):
                     for block in stream.blocks():
-                        backoff = self._calls.backoff()
+                        backoff = self._api.backoff()
                         for line in _log_lines(block):
                             seq = line.seq
                             yield line
-                backoff.wait(Unreachable(f"{self._calls.http.url} stopped sending the log of job {self.id}"))
+                backoff.wait(Unreachable(f"{self._api.http.url} stopped sending the log of job {self.id}"))
         # A stream may have been cut off just as the job ended.
-        yield from _log_lines(self._calls.request("GET", f"/api/jobs/{self.id}/logs?after={seq}").body)
+        yield from _log_lines(self._api.request("GET", f"/api/jobs/{self.id}/logs?after={seq}").body)
 
     def _result(self, line: dict[str, Any], *, is_python: bool) -> Result:
         if error := line.get("error"):
@@ -145,7 +145,7 @@ class Job:
         if "unreadable" in line:
             return Result(line["index"], None, line["unreadable"])
         try:
-            value = Restorer(self._calls).value(line.get("rows", line.get("value")))
+            value = Restorer(self._api).value(line.get("rows", line.get("value")))
         except (Refused, Unreachable):
             raise
         except ClusterError as problem:

@@ -63,7 +63,7 @@ class Session(Executor, ABC):
     ) -> None:
         fields = merged({"session": uuid.uuid4().hex}, _camel(fields))
         self._connection = Connection(url, key, fields["session"], is_exact=self._is_exact, is_optional=self._is_hybrid)
-        self._calls = self._connection.calls
+        self._api = self._connection.api
         fields = _restrictions.inherited(self.url, fields)
         self._check_restrictions(fields)
         self._dispatcher = Dispatcher(self._connection, max_in_flight, shows_output=self._is_exact)
@@ -86,7 +86,7 @@ class Session(Executor, ABC):
     @property
     def url(self) -> str:
         """The server's address."""
-        return self._calls.http.url
+        return self._api.http.url
 
     @property
     def _max_workers(self) -> int:
@@ -95,7 +95,7 @@ class Session(Executor, ABC):
             return self._max_in_flight
         if time.monotonic() > self._slots[1] + _SLOTS_SECONDS:
             try:
-                slots = sum(int(it.get("maxSlots", 1)) for it in self._calls.get("/api/workers")["workers"])
+                slots = sum(int(it.get("maxSlots", 1)) for it in self._api.get("/api/workers")["workers"])
             except ClusterError:  # The key's role may not list workers.
                 slots = 32
             self._slots = slots, time.monotonic()
@@ -120,7 +120,7 @@ class Session(Executor, ABC):
             raise
         finally:
             self._route.clean_up()
-            self._calls.http.close()
+            self._api.http.close()
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None

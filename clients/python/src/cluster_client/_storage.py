@@ -19,7 +19,7 @@ from urllib.parse import urlencode
 
 from ._errors import ClusterError, Refused
 from ._secrets import Scan, Secrets
-from ._transport._calls import Calls
+from ._transport._api import ApiClient
 from ._values import to_json
 
 _T = TypeVar("_T")
@@ -90,8 +90,8 @@ class _Scanned(NamedTuple):
 class Uploads:
     """The jobs, files and datasets that one client sends. Thread-safe."""
 
-    def __init__(self, calls: Calls, secrets: Secrets) -> None:
-        self._calls, self._secrets = calls, secrets
+    def __init__(self, api: ApiClient, secrets: Secrets) -> None:
+        self._api, self._secrets = api, secrets
         self._scanned: dict[str, _Scanned] = {}
         self._sent: set[str] = set()
         #: Calls that wait with the same large argument share one copy of it.
@@ -131,7 +131,7 @@ class Uploads:
 
     def check_size(self, path: Path, size: int) -> None:
         """Raises what the server would for a file of this size, which then need not be loaded."""
-        if size > (limit := self._calls.limits["maxFileBytes"]):
+        if size > (limit := self._api.limits["maxFileBytes"]):
             advice = "Split it, or raise the server's UPLOAD_MAX_BYTES"
             raise Refused(f"{path} has {size:,} bytes, and the limit for a file is {limit:,}. {advice}", 413)
 
@@ -166,10 +166,10 @@ class Uploads:
         self._refresh_secrets()
         if not isinstance(source, str | Path):
             lines = (f"{to_json(item, f'item {number}')}\n".encode() for number, item in enumerate(source))
-            return _store_data(self._calls, self._screened_parts(_parts(lines)), {"format": "ndjson"})
+            return _store_data(self._api, self._screened_parts(_parts(lines)), {"format": "ndjson"})
         try:
             with Path(source).open("rb") as file:
-                return _store_data(self._calls, self._screened_parts(iter(lambda: file.read(PART_BYTES), b"")), reading)
+                return _store_data(self._api, self._screened_parts(iter(lambda: file.read(PART_BYTES), b"")), reading)
         except OSError as error:
             if isinstance(error, ClusterError):
                 raise
@@ -263,7 +263,7 @@ class Uploads:
 
     def _upload(self, blob: Blob) -> None:
         try:
-            self._sent.add(store(self._calls, self._read(blob), blob.hash))
+            self._sent.add(store(self._api, self._read(blob), blob.hash))
         except Refused as error:
             raise UploadFailed(blob, error) from None
 
@@ -288,22 +288,22 @@ def _digest(chunks: Iterable[bytes]) -> str:
     return digest.hexdigest()
 
 
-def store(calls: Calls, content: bytes, digest: str | None = None) -> str:
+def store(api: ApiClient, content: bytes, digest: str | None = None) -> str:
     """Uploads a file, and returns its hash."""
     digest = digest or _digest([content])
-    calls.send("PUT", f"/api/files/{digest}", content, "application/octet-stream")
+    api.send("PUT", f"/api/files/{digest}", content, "application/octet-stream")
     return digest
 
 
-def _store_data(calls: Calls, parts: Iterator[bytes], reading: Mapping[str, str]) -> DataSet:
+def _store_data(api: ApiClient, parts: Iterator[bytes], reading: Mapping[str, str]) -> DataSet:
     first = list(islice(parts, 2))
     path = f"/api/datasets?{urlencode(reading)}"
     if len(first) < 2:
-        response = calls.send("POST", path, b"".join(first), "application/octet-stream", _READ_SECONDS)
+        response = api.send("POST", path, b"".join(first), "application/octet-stream", _READ_SECONDS)
     else:
-        hashes = [store(calls, part) for part in chain(first, parts)]
+        hashes = [store(api, part) for part in chain(first, parts)]
         body = json.dumps({"files": hashes}).encode()
-        response = calls.send("POST", path, body, "application/vnd.cluster.files+json", _READ_SECONDS)
+        response = api.send("POST", path, body, "application/vnd.cluster.files+json", _READ_SECONDS)
     return DataSet(
         response["dataset"],
         response["items"],

@@ -8,7 +8,7 @@ from .._notices import Origin
 from .._packages._finder import Finder
 from .._secrets import Secrets
 from .._storage import Uploads
-from .._transport._calls import Calls
+from .._transport._api import ApiClient
 from .._transport._http import Http
 from .._transport._settings import DEFAULT_URL, Account, account, connection_check
 from ._script import script_of
@@ -29,10 +29,10 @@ class Connection:
             if not is_optional:
                 raise
             self.account, self.problem = Account(DEFAULT_URL, ""), error
-        self.calls = Calls(Http(self.account.url, self.account.key, connection_check(self.account, key)))
-        self.calls.reports_outages = not is_optional
-        self.guard = Guard(self.calls, may_unpickle=is_exact)
-        self.finder = Finder(self.calls, sends_installed=is_exact)
-        self.uploads = Uploads(self.calls, Secrets(self.account.key, Origin.here().issue))
-        self.script = script_of(self.calls, self.account.key, session)
+        self.api = ApiClient(Http(self.account.url, self.account.key, connection_check(self.account, key)))
+        self.api.reports_outages = not is_optional
+        self.guard = Guard(self.api, may_unpickle=is_exact)
+        self.finder = Finder(self.api, sends_installed=is_exact)
+        self.uploads = Uploads(self.api, Secrets(self.account.key, Origin.here().issue))
+        self.script = script_of(self.api, self.account.key, session)
         self.script.is_optional = self.is_optional = is_optional

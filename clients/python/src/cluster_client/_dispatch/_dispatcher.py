@@ -49,8 +49,8 @@ class Dispatcher:
     """The `Route` to devices. It gives each task one outcome, through lost connections and server restarts."""
 
     def __init__(self, connection: Connection, max_in_flight: int | None, *, shows_output: bool) -> None:
-        calls, script = connection.calls, connection.script
-        self._calls, self._uploads, self._max_in_flight = calls, connection.uploads, max_in_flight
+        api, script = connection.api, connection.script
+        self._api, self._uploads, self._max_in_flight = api, connection.uploads, max_in_flight
         self._lock = threading.RLock()
         self._has_work = threading.Condition(self._lock)
         self._changed = threading.Condition(self._lock)
@@ -61,9 +61,9 @@ class Dispatcher:
         self._in_flight = self._idle = 0
         self._is_sending = self._is_cancelling = False
         self._jobs: dict[str, AcceptedJob] = {}
-        self._releases = Releases(calls.http)
-        self._streams = Streams(calls, self._lock, self._releases)
-        self._watcher = Watcher(calls, self._lock, self._jobs, shows_output=shows_output)
+        self._releases = Releases(api.http)
+        self._streams = Streams(api, self._lock, self._releases)
+        self._watcher = Watcher(api, self._lock, self._jobs, shows_output=shows_output)
         self._notes: set[str] = set()
         self.script = script
         #: Runs a task on this machine, because the program would unpickle its result.
@@ -273,7 +273,7 @@ class Dispatcher:
 
     def _next_batch(self) -> Batch | None:
         try:
-            max_args_bytes = self._calls.limits["maxArgsBytes"]
+            max_args_bytes = self._api.limits["maxArgsBytes"]
         except Exception as error:
             with self._lock:
                 tasks, self._queue = self._queue, deque()
@@ -360,7 +360,7 @@ class Dispatcher:
         line["shown"] = job.output.take(line["index"])
         if task.replayed:
             line["shown"] = task.replayed + (line["shown"] or Counter())
-        restorer = Restorer(self._calls, line.get("buffers", ()))
+        restorer = Restorer(self._api, line.get("buffers", ()))
         try:
             if task.start() and line["hasReferences"] and "value" in line:
                 line["value"] = restorer.value(line["value"])

@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from .._codec._exceptions import printable
 from .._errors import ClusterError
 from .._forking import no_fork
-from .._transport._calls import Calls
+from .._transport._api import ApiClient
 from ._futures import Task
 from ._progress import erase_bar
 
@@ -34,12 +34,12 @@ class LiveOutput:
         self._lock = threading.Lock()
         self._shown: dict[int, Counter[Piece]] = {}
 
-    def poll(self, calls: Calls, tasks: Mapping[int, Task]) -> None:
+    def poll(self, api: ApiClient, tasks: Mapping[int, Task]) -> None:
         """Shows the new lines of the tasks that are still in `tasks`. After an error, they come later."""
         if self._has_gap:
             return
         try:
-            response = calls.http.request(
+            response = api.http.request(
                 "GET", f"/api/jobs/{self._job}/logs?after={self._seq}", seconds=_REQUEST_SECONDS
             )
             entries = [json.loads(it) for it in response.body.split(b"\n") if it and response.status == 200]

@@ -9,7 +9,7 @@ from itertools import islice
 from typing import Any
 
 from .._errors import ClusterError
-from .._transport._calls import is_transient
+from .._transport._api import is_transient
 from .._transport._http import Http
 
 # The most jobs that one request names in each field.

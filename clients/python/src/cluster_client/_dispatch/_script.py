@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from .._errors import ClusterError
-from .._transport._calls import Calls
+from .._transport._api import ApiClient
 from ._counts import Counts, clipped
 from ._releases import CLEANUP_SECONDS, JSON
 
@@ -43,10 +43,10 @@ def stem_of(session: object) -> str | None:
     return found[0] if found else None
 
 
-def script_of(calls: Calls, key: str, session: object) -> Script:
+def script_of(api: ApiClient, key: str, session: object) -> Script:
     """Returns the script that this process's executors with one key and session share."""
     name = stem_of(session) or str(session or uuid.uuid4().hex)
-    return _scripts.setdefault((os.getpid(), calls.http.url, key, name), Script(calls, name))
+    return _scripts.setdefault((os.getpid(), api.http.url, key, name), Script(api, name))
 
 
 def close_all() -> None:
@@ -58,8 +58,8 @@ def close_all() -> None:
 class Script:
     """Thread-safe. A thread reports while there are open calls or changes, and no call ever waits for it."""
 
-    def __init__(self, calls: Calls, session: str) -> None:
-        self._calls, self._session = calls, session
+    def __init__(self, api: ApiClient, session: str) -> None:
+        self._api, self._session = api, session
         self._lock, self._sending, self._is_urgent = threading.RLock(), threading.Lock(), threading.Event()
         self._clients: weakref.WeakSet[Client] = weakref.WeakSet()
         self._counts, self._client_id, self._name = Counts(), uuid.uuid4().hex, ""
@@ -140,7 +140,7 @@ class Script:
         self._send()
         if self._id is None:
             raise ClusterError("The server has no timeline of these calls: wait for a result, or upgrade the server")
-        return self._calls.get(f"/api/sessions/{self._id}/timeline?spans=0")
+        return self._api.get(f"/api/sessions/{self._id}/timeline?spans=0")
 
     def _start(self) -> None:
         if self._is_supported and not self._is_running:
@@ -177,7 +177,7 @@ class Script:
             if not self._is_supported or (body == self._sent and not is_due):
                 return True
             try:
-                response = self._calls.http.request("POST", "/api/sessions", body, JSON, CLEANUP_SECONDS)
+                response = self._api.http.request("POST", "/api/sessions", body, JSON, CLEANUP_SECONDS)
                 reported = json.loads(response.body)
                 self._id, is_cancelled = reported["id"], reported["cancelled"] and client_id == self._client_id
             except (ClusterError, KeyError, TypeError, ValueError):

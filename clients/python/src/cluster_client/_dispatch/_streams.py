@@ -13,7 +13,7 @@ import uuid
 from collections.abc import Callable
 
 from .._errors import Refused, Unreachable
-from .._transport._calls import Backoff, Calls
+from .._transport._api import ApiClient, Backoff
 from .._transport._http import Stream
 from .._transport._results import Line, call_lines
 from ._accepted import AcceptedJob
@@ -38,8 +38,8 @@ class Follower:
 class Streams:
     """The followers of one client, which `lock` guards."""
 
-    def __init__(self, calls: Calls, lock: threading.RLock, releases: Releases) -> None:
-        self._calls, self._lock, self._releases = calls, lock, releases
+    def __init__(self, api: ApiClient, lock: threading.RLock, releases: Releases) -> None:
+        self._api, self._lock, self._releases = api, lock, releases
         self._followers: list[Follower] = []
 
     def has_capacity(self) -> bool:
@@ -59,16 +59,16 @@ class Streams:
 
     def submit(self, follower: Follower, job: str, receive: Callable[[Follower, Line], None]) -> None:
         """Submits the follower's batch as the JSON `job`, and reads the response that accepts it."""
-        key, backoff = str(uuid.uuid4()), self._calls.backoff()
+        key, backoff = str(uuid.uuid4()), self._api.backoff()
         while follower.batch:
             self._request(follower, job, key, backoff, receive)
 
     def follow(self, follower: Follower, receive: Callable[[Follower, Line], None]) -> None:
         """Returns when the follower's jobs have ended, or another request has taken them over."""
-        backoff = self._calls.backoff()
+        backoff = self._api.backoff()
         while follower.jobs:
             if self._request(follower, None, "", backoff, receive):
-                backoff = self._calls.backoff()
+                backoff = self._api.backoff()
 
     def _request(
         self, follower: Follower, job: str | None, key: str, backoff: Backoff, receive: Callable[[Follower, Line], None]
@@ -91,7 +91,7 @@ class Streams:
                     self._take_over(follower, previous)
                 receive(follower, line)
         if follower.batch or (follower.jobs and not has_update):
-            backoff.wait(Unreachable(f"{self._calls.http.url} stopped sending the results of calls"))
+            backoff.wait(Unreachable(f"{self._api.http.url} stopped sending the results of calls"))
         elif follower.jobs:
             time.sleep(0.05)
         return has_update
@@ -103,10 +103,10 @@ class Streams:
         stream = None
         try:
             content = (f'{body[:-1]},"job":{job}}}' if job else body).encode()
-            stream = self._calls.stream("/api/calls?acknowledge=1", backoff, None, content, headers)
+            stream = self._api.stream("/api/calls?acknowledge=1", backoff, None, content, headers)
         except Refused as error:
             if error.status in (404, 405) and "missing" not in error.body:
-                text = f"{self._calls.http.url} has no route /api/calls: upgrade the server, or check the base path"
+                text = f"{self._api.http.url} has no route /api/calls: upgrade the server, or check the base path"
                 raise Refused(text, error.status, error.body) from None
             raise
         finally:

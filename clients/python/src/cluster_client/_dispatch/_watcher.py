@@ -7,7 +7,7 @@ import threading
 import time
 from collections.abc import Mapping, Sequence
 
-from .._transport._calls import Calls
+from .._transport._api import ApiClient
 from .._transport._reasons import PAUSED, Reporter, polled_reason
 from ._accepted import AcceptedJob
 
@@ -20,11 +20,11 @@ class Watcher:
     """A thread that runs while there are `jobs`. `lock` guards them."""
 
     def __init__(
-        self, calls: Calls, lock: threading.RLock, jobs: Mapping[str, AcceptedJob], *, shows_output: bool
+        self, api: ApiClient, lock: threading.RLock, jobs: Mapping[str, AcceptedJob], *, shows_output: bool
     ) -> None:
-        self._calls, self._lock, self._jobs, self._shows_output = calls, lock, jobs, shows_output
+        self._api, self._lock, self._jobs, self._shows_output = api, lock, jobs, shows_output
         self._is_running = False
-        self._reporter = Reporter(calls.http.url)
+        self._reporter = Reporter(api.http.url)
 
     def start(self) -> None:
         """Starts the thread, unless it is running. The caller holds the lock."""
@@ -48,12 +48,12 @@ class Watcher:
             for job in sorted(long, key=lambda it: it.polled)[:_MAX_POLLS] if self._shows_output else ():
                 job.polled = time.monotonic()
                 with contextlib.suppress(OSError, ValueError):  # The output is closed, and the reports must go on.
-                    job.output.poll(self._calls, job.tasks)
+                    job.output.poll(self._api, job.tasks)
 
     def _check_for_pause(self, jobs: Sequence[AcceptedJob]) -> None:
         """Asks the server whether an idle job is paused, for at most one job in each interval."""
         if job := min(filter(AcceptedJob.may_be_paused, jobs), key=lambda it: it.checked, default=None):
-            is_paused = polled_reason(self._calls.http, job.id) == PAUSED
+            is_paused = polled_reason(self._api.http, job.id) == PAUSED
             with self._lock:
                 if job.may_be_paused():
                     job.wait_for(PAUSED if is_paused else None)

@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 from .._dispatch._connection import Connection
 from .._errors import ClusterError
 from .._groups import group_of
-from .._transport._calls import error_of
+from .._transport._api import error_of
 
 #: The group of the browser that `cluster up` and `LocalCluster` start on the server's machine.
 _LOCAL_GROUP = "local"
@@ -42,7 +42,7 @@ class Fleet:
 
     def run(self) -> None:
         """The body of the thread."""
-        self._shares_machine = _is_this_machine(urlsplit(self._connection.calls.http.url).hostname or "")
+        self._shares_machine = _is_this_machine(urlsplit(self._connection.api.http.url).hostname or "")
         while not self._is_closed.is_set():
             self._is_needed.clear()
             workers = self._poll()
@@ -84,7 +84,7 @@ class Fleet:
     def _workers(self) -> Any:
         if self._connection.problem:
             raise self._connection.problem
-        http = self._connection.calls.http
+        http = self._connection.api.http
         response = http.request("GET", "/api/workers", seconds=_REQUEST_SECONDS)
         if response.status != 200:
             raise error_of(http.url, response.status, response.body)

@@ -262,7 +262,7 @@ class HybridRun:
         with contextlib.suppress(ClusterError, LookupError):
             if self._calls[DEVICES] and self.fleet.most_devices > 1:
                 self._devices = sum(device["attempts"] > 0 for device in self.connection.script.timeline()["devices"])
-        self.connection.calls.http.close()
+        self.connection.api.http.close()
 
     def _note(self, key: object, text: str) -> None:
         with self._lock:

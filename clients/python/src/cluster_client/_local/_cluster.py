@@ -19,7 +19,7 @@ from .._executor import ClusterExecutor
 from .._files._paths import Paths
 from .._options import ExecutorOptions
 from .._state._environment import Env
-from .._transport._calls import Calls
+from .._transport._api import ApiClient
 from .._transport._http import Http
 from ._managed import ManagedProcess
 from ._view import LocalView
@@ -95,14 +95,14 @@ class LocalCluster(ClusterExecutor):
                 compare=compare,
                 **submission_fields,
             )
-            self._calls.check_server = self._process.check
+            self._api.check_server = self._process.check
             if data_dir is None:
-                _delete_earlier_calls(self._calls)
-            self._view = LocalView(self._process, self._calls.http)
+                _delete_earlier_calls(self._api)
+            self._view = LocalView(self._process, self._api.http)
             self._view.show()
             if announced.worker_error:
                 _log.warning(_NO_WORKER, announced.worker_error, self.local_invite_url)
-            self._stopper = _Stopper(self._process, self._route, self._calls.http, self._view)
+            self._stopper = _Stopper(self._process, self._route, self._api.http, self._view)
             weakref.finalize(self, self._stopper.request).atexit = False
         except BaseException:
             self._process.stop()
@@ -149,19 +149,19 @@ class LocalCluster(ClusterExecutor):
         self._view.show()
 
 
-def _delete_earlier_calls(calls: Calls) -> None:
+def _delete_earlier_calls(api: ApiClient) -> None:
     """Deletes the call jobs that earlier programs left in a reused directory. The server ignores other jobs."""
     # All pages are read first, because the page after a deleted job may be empty.
     pages: list[list[str]] = []
     after = ""
     while True:
-        page = calls.get(f"/api/jobs?limit=500{after}")
+        page = api.get(f"/api/jobs?limit=500{after}")
         pages.append([it["jobId"] for it in page["jobs"]])
         if not page.get("next"):
             break
         after = f"&after={page['next']}"
     for jobs in filter(None, pages):
-        calls.post("/api/calls", {"release": jobs})
+        api.post("/api/calls", {"release": jobs})
 
 
 def _server_flag(name: str, value: object) -> str:

@@ -15,7 +15,7 @@ from .._device import _forks
 from .._device._imports import PROBING, TOOLS
 from .._errors import CannotTravel, Refused
 from .._pickling._modules import PACKAGE, Needs, is_own, is_own_path
-from .._transport._calls import Calls
+from .._transport._api import ApiClient
 from ._environment import Environment
 from ._index import Index, temporary_directory
 from ._installed import Installed, locations_of
@@ -48,10 +48,10 @@ class _Found(NamedTuple):
 _NOTHING = _Found(Packages([], []), Resolution({}, {}), {}, {})
 
 
-def offer_of(calls: Calls) -> Offer:
+def offer_of(api: ApiClient) -> Offer:
     """Asks the server for its packages."""
     try:
-        packages = calls.get("/api/packages")["packages"]
+        packages = api.get("/api/packages")["packages"]
     except Refused as error:
         if error.status != 404:  # Older servers lack the route.
             raise
@@ -70,9 +70,9 @@ def offer_of(calls: Calls) -> Offer:
 class Finder:
     """Finds the packages of one session. Thread-safe."""
 
-    def __init__(self, calls: Calls, *, sends_installed: bool = False) -> None:
+    def __init__(self, api: ApiClient, *, sends_installed: bool = False) -> None:
         """`sends_installed` takes pure-Python packages from this machine instead of the package index."""
-        self._calls, self._sends_installed = calls, sends_installed
+        self._api, self._sends_installed = api, sends_installed
         self.warns_of_versions = True
         self._lock = threading.RLock()
         self._found: dict[object, _Found] = {}
@@ -319,7 +319,7 @@ class Finder:
 
     @cached_property
     def _offer(self) -> Offer:
-        return offer_of(self._calls)
+        return offer_of(self._api)
 
 
 def _asked(wanted: Sequence[str | Path]) -> tuple[str, ...]:

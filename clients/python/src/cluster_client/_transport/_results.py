@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from .._errors import ClusterError, Refused, Unreachable
-from ._calls import Calls, unreadable
+from ._api import ApiClient, unreadable
 from ._http import Stream
 
 # The limit for all files of one result. A device may name any file, any number of times.
@@ -24,7 +24,7 @@ _TOKEN = re.compile(rb'"[^"\\]*(?:\\.[^"\\]*)*"|[\[\]{}]|[-\d][\d.eE+-]{30,}')
 Line = dict[str, Any]
 
 
-def follow(calls: Calls, job: str, *, in_order: bool = True) -> Iterator[list[Line]]:
+def follow(api: ApiClient, job: str, *, in_order: bool = True) -> Iterator[list[Line]]:
     """Yields batches of result lines, and reconnects through restarts. The last line has `end`.
 
     Without `in_order` they come as they are ready.
@@ -32,17 +32,17 @@ def follow(calls: Calls, job: str, *, in_order: bool = True) -> Iterator[list[Li
     cursor, position = "from" if in_order else "order=done&after", 0
 
     def blocks() -> Iterator[list[Line]]:
-        route, backoff = f"/api/jobs/{job}/results", calls.backoff()
+        route, backoff = f"/api/jobs/{job}/results", api.backoff()
         while True:
             is_silent = True
-            if stream := calls.stream(f"{route}?follow=1&{cursor}={position}", backoff):
+            if stream := api.stream(f"{route}?follow=1&{cursor}={position}", backoff):
                 with contextlib.closing(stream):
                     for block in stream.blocks():
                         yield _parsed_lines(block)
-                        is_silent, backoff = False, calls.backoff()
-                backoff.wait(Unreachable(f"{calls.http.url} stopped sending the results of job {job}"))
+                        is_silent, backoff = False, api.backoff()
+                backoff.wait(Unreachable(f"{api.http.url} stopped sending the results of job {job}"))
             while is_silent:  # Some tunnels hold a response back until it ends.
-                lines = _parsed_lines(calls.request("GET", f"{route}?limit={_POLLED_ROWS}&{cursor}={position}").body)
+                lines = _parsed_lines(api.request("GET", f"{route}?limit={_POLLED_ROWS}&{cursor}={position}").body)
                 if cursor == "from":
                     lines = [it for index, it in enumerate(lines, position) if it["index"] == index]
                 yield lines
@@ -130,9 +130,9 @@ def call_lines(stream: Stream) -> Iterator[Line]:
 class Restorer:
     """Replaces the references in one result with bytes. An invalid reference is left as it is."""
 
-    def __init__(self, calls: Calls, buffers: Sequence[bytes] = (), *, is_aggregate: bool = False) -> None:
+    def __init__(self, api: ApiClient, buffers: Sequence[bytes] = (), *, is_aggregate: bool = False) -> None:
         """With `is_aggregate`, a JSON file may be named repeatedly, because shards may have equal results."""
-        self._calls, self._buffers, self._is_aggregate = calls, buffers, is_aggregate
+        self._api, self._buffers, self._is_aggregate = api, buffers, is_aggregate
         self._remaining = _MAX_FILE_BYTES
         #: Each file is downloaded and stored once, however often it is named.
         self._files: dict[str, bytes | None] = {}
@@ -189,10 +189,10 @@ class Restorer:
         return self._files[digest]
 
     def _fetch(self, digest: str) -> bytes | None:
-        backoff = self._calls.backoff()
+        backoff = self._api.backoff()
         while True:
             try:
-                stream = self._calls.stream(f"/api/files/{digest}", backoff)
+                stream = self._api.stream(f"/api/files/{digest}", backoff)
             except Refused as error:
                 if error.status in (403, 404):
                     return None
@@ -209,4 +209,4 @@ class Restorer:
                 return content
             if size and len(content) == size:
                 raise ClusterError(f"The file {digest} of a result does not match its hash: run it again")
-            backoff.wait(Unreachable(f"{self._calls.http.url} stopped sending the file {digest}"))
+            backoff.wait(Unreachable(f"{self._api.http.url} stopped sending the file {digest}"))

@@ -33,7 +33,7 @@ _MAX_SILENCE_SECONDS = 45
 _MIN_COMPRESSED_BYTES = 4 << 10
 
 
-class Calls:
+class ApiClient:
     """A thread-safe API client for one server."""
 
     def __init__(self, http: Http) -> None:
@@ -145,8 +145,8 @@ class Calls:
 class Backoff:
     """Exponential backoff with jitter between the attempts of one request."""
 
-    def __init__(self, calls: Calls, until: float | None) -> None:
-        self._calls, self._until = calls, until
+    def __init__(self, api: ApiClient, until: float | None) -> None:
+        self._api, self._until = api, until
         self._begin = time.monotonic()
         self._next = _INITIAL_BACKOFF_SECONDS
         self._first_failure: float | None = None
@@ -157,14 +157,14 @@ class Backoff:
 
         Raises `error` if the retry period is over, or TimeoutError if the caller's deadline is.
         """
-        self._calls.check_server()
+        self._api.check_server()
         requested = float(retry_after) if retry_after and retry_after.isdigit() else 0.0
         # Jitter, so that clients that lost the same server do not all return at once.
         pause = max(requested, self._next * random.uniform(0.5, 1))
-        retry_seconds = _RETRY_SECONDS if self._calls.has_responded else _INITIAL_RETRY_SECONDS
+        retry_seconds = _RETRY_SECONDS if self._api.has_responded else _INITIAL_RETRY_SECONDS
         now = time.monotonic()
         # A wrong certificate is not retried, except after a success, when it may come from a captive portal.
-        is_misconfigured = isinstance(error.__cause__, ssl.SSLCertVerificationError) and not self._calls.has_responded
+        is_misconfigured = isinstance(error.__cause__, ssl.SSLCertVerificationError) and not self._api.has_responded
         if is_misconfigured or now + pause > self._begin + retry_seconds:
             raise error
         if self._until is not None and now + pause > self._until:
@@ -181,8 +181,8 @@ class Backoff:
 
     def _report(self, error: Exception) -> None:
         outage = error.status if isinstance(error, Refused) else 0
-        if self._calls.reports_outages and outage != self._reported and outage not in self._calls.outages:
-            self._calls.outages.add(outage)
+        if self._api.reports_outages and outage != self._reported and outage not in self._api.outages:
+            self._api.outages.add(outage)
             _log.warning("Waiting for the server, for up to %d minutes. %s", _RETRY_SECONDS // 60, error)
         self._reported = outage
 
