@@ -37,13 +37,13 @@ pub(crate) fn fetch(
         "The job goes on. `cluster results {job}{output}{server}` fetches its results; \
          `cluster cancel {job}{server}` ends it"
     );
-    let (saved, id) = (bookmark.clone(), job.to_owned());
-    let detach = move || match saved.save(&id) {
-        true => format!("{message}; the same command again resumes it"),
-        false => message.clone(),
+    let saved = bookmark.save(job);
+    let message = match saved {
+        Some(_) => format!("{message}; the same command again resumes it"),
+        None => message,
     };
-    let on_interrupt = detach.clone();
-    interrupt::on_exit(move || output::err(&format!("\n{}", on_interrupt())))?;
+    let on_interrupt = format!("\n{message}");
+    interrupt::on_exit(move || output::err(&on_interrupt))?;
     let state = client.job(job)?;
     let name = match &state.task {
         TaskView::RunJs(task) => task.name.as_deref(),
@@ -56,9 +56,10 @@ pub(crate) fn fetch(
         delivery::flag_earlier_output(&options.destination, !state.is_sharded());
     }
     let is_running = || !client.job(job).is_ok_and(|state| state.status.is_final());
-    match fetched {
-        Err(Failure::PipeClosed) if is_running() => output::err(&detach()),
-        _ => bookmark.remove(),
+    if matches!(fetched, Err(Failure::PipeClosed)) && is_running() {
+        output::err(&message);
+    } else if let Some(saved) = saved {
+        saved.remove();
     }
     fetched.map_err(|failure| advice::with(failure, name))
 }

@@ -1,8 +1,10 @@
 //! Bookmarks of interrupted jobs, so that repeating a command resumes its job instead of submitting another.
 //!
-//! A bookmark is only written on an interrupt, so identical commands that run side by side get separate jobs.
+//! A bookmark is written before the wait begins, so that it survives a crash. Its command keeps it locked, so identical
+//! commands that run side by side get separate jobs.
 
-use std::fs;
+use std::fs::{self, File, TryLockError};
+use std::io::{self, Write};
 use std::path::PathBuf;
 
 use sdk::{CallError, Client};
@@ -12,9 +14,10 @@ use shared::ids::Digest32;
 use crate::connection::settings;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
+use crate::user_dirs;
 
 /// A file in the user's cache directory that holds a job id, and is named after the hash of what defines the job.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Default)]
 pub(crate) struct Bookmark(Option<PathBuf>);
 
 impl Bookmark {
@@ -28,11 +31,7 @@ impl Bookmark {
 
     /// Returns the id of the interrupted job, unless it has since failed, been cancelled or been deleted.
     pub(crate) fn resume(&self, client: &Client) -> Result<Option<String>, Failure> {
-        let job = self
-            .0
-            .as_ref()
-            .and_then(|path| fs::read_to_string(path).ok());
-        let Some(job) = job.filter(|job| settings::is_id(job)) else {
+        let Some(job) = self.unattended_job().filter(|job| settings::is_id(job)) else {
             return Ok(None);
         };
         match client.job(&job) {
@@ -49,18 +48,50 @@ impl Bookmark {
         }
     }
 
-    /// Returns whether the bookmark could be written.
-    pub(crate) fn save(&self, job: &str) -> bool {
-        self.0.as_ref().is_some_and(|path| {
-            path.parent()
-                .is_some_and(|parent| fs::create_dir_all(parent).is_ok())
-                && fs::write(path, job).is_ok()
-        })
+    fn unattended_job(&self) -> Option<String> {
+        let file = File::open(self.0.as_ref()?).ok()?;
+        match file.try_lock_shared() {
+            Err(TryLockError::WouldBlock) => None,
+            Ok(()) | Err(TryLockError::Error(_)) => io::read_to_string(file).ok(),
+        }
     }
 
-    pub(crate) fn remove(&self) {
-        if let Some(path) = &self.0 {
-            let _ = fs::remove_file(path);
-        }
+    /// Returns `None` if the bookmark cannot be written, or if an identical command holds it.
+    pub(crate) fn save(&self, job: &str) -> Option<SavedBookmark> {
+        let path = self.0.clone()?;
+        let mut locked = user_dirs::try_lock(&path).ok()??;
+        locked.set_len(0).ok()?;
+        locked.write_all(job.as_bytes()).ok()?;
+        Some(SavedBookmark {
+            path,
+            _locked: locked,
+        })
+    }
+}
+
+/// A bookmark that this process holds. Dropping it leaves the job for the next identical command.
+#[derive(Debug)]
+pub(crate) struct SavedBookmark {
+    path: PathBuf,
+    _locked: File,
+}
+
+impl SavedBookmark {
+    pub(crate) fn remove(self) {
+        let _ = fs::remove_file(&self.path);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_identical_command_neither_takes_nor_replaces_a_held_bookmark() {
+        let directory = tempfile::tempdir().unwrap();
+        let bookmark = Bookmark(Some(directory.path().join("bookmark")));
+        let _held = bookmark.save("first").unwrap();
+        assert_eq!(bookmark.unattended_job(), None);
+        assert!(bookmark.save("second").is_none());
     }
 }

@@ -31,6 +31,15 @@ fn cluster(server: &Routes, directory: &Path, args: &[&str]) -> Output {
         .unwrap()
 }
 
+/// Counts the entries of a test's directory, except for the user's cache, since the directory is also `HOME`.
+fn count_entries(directory: &Path) -> usize {
+    let names = fs::read_dir(directory).unwrap();
+    let names = names.map(|entry| entry.unwrap().file_name());
+    names
+        .filter(|name| name != ".cache" && name != "Library")
+        .count()
+}
+
 fn stderr(output: &Output) -> String {
     String::from_utf8(output.stderr.clone()).unwrap()
 }
@@ -267,11 +276,7 @@ fn map_uploads_input_and_survives_a_broken_results_stream() {
          {\"index\":1,\"error\":{\"type\":\"TypeError\",\"message\":\"no zip\",\"line\":2}}\n\
          {\"index\":2,\"value\":3}\n"
     );
-    assert_eq!(
-        fs::read_dir(directory.path()).unwrap().count(),
-        3,
-        "no part is left"
-    );
+    assert_eq!(count_entries(directory.path()), 3, "no part is left");
     let sent = server.requests("put /api/files/");
     assert_eq!(sent[0].body, b"zip\n01\n02\n03\n");
     let read = &server.requests("post /api/datasets")[0];
@@ -827,12 +832,16 @@ fn a_table_that_cannot_be_written_names_the_command_that_works() {
         server.host
     );
     assert_eq!((output.status.code(), stderr(&output)), (Some(1), expected));
-    assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0);
+    assert_eq!(count_entries(directory.path()), 0);
 }
 
 #[test]
-fn the_same_command_resumes_its_job_after_ctrl_c_or_a_closed_pipe() {
-    for is_ctrl_c in [true, false] {
+fn the_same_command_resumes_its_job_after_a_signal_or_a_closed_pipe() {
+    for (signal, status) in [
+        (Some("-INT"), Some(130)),
+        (Some("-KILL"), None),
+        (None, Some(0)),
+    ] {
         let directory = tempfile::tempdir().unwrap();
         fs::write(directory.path().join("f.js"), "return 1").unwrap();
         fs::write(directory.path().join("in.txt"), "1").unwrap();
@@ -852,14 +861,14 @@ fn the_same_command_resumes_its_job_after_ctrl_c_or_a_closed_pipe() {
         });
         let map = ["map", "f.js", "--input", "in.txt"];
         let (reader, writer) = std::io::pipe().unwrap();
-        let _reader = is_ctrl_c.then_some(reader);
+        let _reader = signal.map(|_| reader);
         let args = [&map[..], &["--host", &server.host, "--client-token", "key"]].concat();
         let child = command(directory.path(), &args)
             .stdout(writer)
             .stderr(Stdio::piped())
             .spawn()
             .unwrap();
-        if is_ctrl_c {
+        if let Some(signal) = signal {
             while server
                 .requests(&format!("get /api/jobs/{JOB}/results"))
                 .is_empty()
@@ -868,19 +877,16 @@ fn the_same_command_resumes_its_job_after_ctrl_c_or_a_closed_pipe() {
             }
             assert!(
                 Command::new("kill")
-                    .args(["-INT", &child.id().to_string()])
+                    .args([signal, &child.id().to_string()])
                     .status()
                     .unwrap()
                     .success()
             );
         }
         let output = child.wait_with_output().unwrap();
-        assert_eq!(
-            output.status.code(),
-            Some(if is_ctrl_c { 130 } else { 0 }),
-            "{output:?}"
-        );
-        assert!(stderr(&output).contains("The job goes on."), "{output:?}");
+        assert_eq!(output.status.code(), status, "{output:?}");
+        let says_so = stderr(&output).contains("The job goes on.");
+        assert_eq!(says_so, status.is_some(), "{output:?}");
 
         has_ended.store(true, Ordering::Relaxed);
         let submits = |args: &[&str]| {
