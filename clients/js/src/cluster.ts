@@ -47,6 +47,8 @@ export interface ClusterOptions extends Abortable, AccessOptions, Pick<JobOption
   readonly key?: string;
   /** Lets several clients or processes of one key share warm executors. Random if it is left out. */
   readonly session?: string;
+  /** Limits the wait for a server that has gone away after it had responded. By default there is no limit. */
+  readonly retryMs?: number;
 }
 
 /** A job that is being submitted. Await it for the `Job`, or call that job's methods directly. */
@@ -93,9 +95,9 @@ export class Cluster {
     }
     const isAddress = typeof from === 'string' || from instanceof URL;
     const given = isAddress ? options : { ...options, ...from };
-    const { key, signal, session, purpose } = given;
+    const { key, signal, session, purpose, retryMs } = given;
     const found = account(isAddress ? String(from) : undefined, key);
-    this.#http = new Http(found.host, found.key);
+    this.#http = new Http(found.host, found.key, retryMs);
     this.#session = new Session(this.#http, session);
     this.#options = { signal, session: this.#session.id, ...(purpose !== undefined && { purpose }), ...restrictions({}, given) };
     this.#batches = new Set();

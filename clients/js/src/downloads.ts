@@ -9,7 +9,6 @@ import { Backoff, sleep, throwIfAborted } from './waiting.js';
 /** The limit for the files of one result, which a device chooses. Servers allow 256 MiB by default. */
 const MAX_RESULT_BYTES = 2 ** 30;
 const PARALLEL_FILES = 4;
-const RESUME_LIMIT_MS = 5 * 60_000;
 const HASH = /^[0-9a-f]{64}$/;
 
 /** An error of a result that refers to a missing, corrupt or oversized file. */
@@ -103,7 +102,7 @@ export class Downloads {
 
   /** Reads a file, and starts again if the connection breaks. */
   async #read(hash: string): Promise<Uint8Array<ArrayBuffer>> {
-    const backoff = new Backoff(RESUME_LIMIT_MS);
+    const backoff = new Backoff(this.#http.retryMs);
     for (;;) {
       const chunks: Uint8Array[] = [];
       let length = 0;

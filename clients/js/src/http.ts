@@ -11,8 +11,6 @@ import { Backoff, Semaphore, LinkedAbort, sleep, throwIfAborted } from './waitin
 
 /** How long to retry a server that has never responded, whose address is probably wrong. */
 const FIRST_CONTACT_MS = 5_000;
-/** How long to retry once the server has responded: it may be restarting, or the network may be down. */
-const OUTAGE_MS = 5 * 60_000;
 const RESPONSE_LIMIT_MS = 60_000;
 /** The server sends an empty line every 15 s, so a stream that is silent for this long is broken. */
 const MAX_SILENCE_MS = 45_000;
@@ -70,7 +68,15 @@ export class Http {
   /** Returns the environment variables that point the `cluster` command to the same server. */
   readonly variables: () => Record<string, string>;
 
-  constructor(address: string, key: string) {
+  /** `retryMs` is how long to retry once the server has responded. It may be restarting, or the network may be down. */
+  constructor(
+    address: string,
+    key: string,
+    readonly retryMs = Infinity,
+  ) {
+    if (typeof retryMs !== 'number' || !(retryMs >= 0)) {
+      throw new TypeError('retryMs must be a number of 0 or more. Leave it out to retry without a limit');
+    }
     this.variables = () => ({ CLUSTER_HOST: address, CLIENT_API_KEY: key });
     this.secrets = new SecretFilter(key);
     this.#base = baseOf(address);
@@ -165,7 +171,7 @@ export class Http {
 
   /** Runs `attempt`, and retries transient errors with backoff. */
   async #retry<T>(request: Request, attempt: () => Promise<T>): Promise<T> {
-    const backoff = new Backoff(this.#hasResponded ? OUTAGE_MS : FIRST_CONTACT_MS);
+    const backoff = new Backoff(this.#hasResponded ? this.retryMs : FIRST_CONTACT_MS);
     try {
       for (;;) {
         throwIfAborted(request.signal);

@@ -14,7 +14,6 @@ export interface LogLine {
   readonly line: string;
 }
 
-const MAX_BROKEN_MS = 5 * 60_000;
 const MAX_PAUSE_MS = 2_000;
 
 /** Yields each stored line once. With `hasEnded`, it also yields new lines until that is true. */
@@ -26,7 +25,7 @@ export async function* logsOf(
 ): AsyncGenerator<LogLine, void, undefined> {
   let after = 0;
   let follows = hasEnded !== undefined;
-  let backoff = new Backoff(MAX_BROKEN_MS, MAX_PAUSE_MS);
+  let backoff = new Backoff(http.retryMs, MAX_PAUSE_MS);
   for (;;) {
     const path = `/api/jobs/${job}/logs?after=${String(after)}${follows ? '&follow=1' : ''}`;
     const response = { isComplete: false };
@@ -41,7 +40,7 @@ export async function* logsOf(
     if (follows) {
       // A followed response also ends when the server restarts, so a last request fetches the rest.
       follows = (await hasEnded?.()) === false;
-      backoff = new Backoff(MAX_BROKEN_MS, MAX_PAUSE_MS);
+      backoff = new Backoff(http.retryMs, MAX_PAUSE_MS);
       if (follows) await sleep(MAX_PAUSE_MS / 2, signal);
       continue;
     }

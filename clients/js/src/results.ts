@@ -72,8 +72,6 @@ export async function outcomeOf<Value>(
   }
 }
 
-/** How long to keep reconnecting to a result stream that delivers nothing. A restarting server is back sooner. */
-const SILENT_LIMIT_MS = 5 * 60_000;
 const HEALTHY_STREAM_MS = 20_000;
 
 /**
@@ -88,7 +86,7 @@ export async function* follow(
   signal?: AbortSignal,
 ): AsyncGenerator<Row, End | undefined, undefined> {
   let cursor = `${order === 'done' ? 'order=done&after' : 'from'}=${String(skipped)}`;
-  let backoff = new Backoff(SILENT_LIMIT_MS);
+  let backoff = new Backoff(http.retryMs);
   for (;;) {
     let isMoving = false;
     const openedAt = Date.now();
@@ -102,7 +100,7 @@ export async function* follow(
       yield line;
     }
     // A proxy may cut the stream of a job that has no results for a long time.
-    if (isMoving || Date.now() - openedAt > HEALTHY_STREAM_MS) backoff = new Backoff(SILENT_LIMIT_MS);
+    if (isMoving || Date.now() - openedAt > HEALTHY_STREAM_MS) backoff = new Backoff(http.retryMs);
     const pause = backoff.next();
     if (pause === null) throw new ClusterError(`The result stream of job ${job} keeps disconnecting`);
     await sleep(pause, signal);

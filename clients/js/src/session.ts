@@ -19,7 +19,6 @@ import { Backoff, sleep, throwIfAborted, unlessAborted } from './waiting.js';
 /** Browsers allow six connections per host. More streams are opened only when all are full. */
 const MAX_STREAMS = 4;
 const MAX_JOBS_PER_STREAM = 256;
-const RECONNECT_LIMIT_MS = 5 * 60_000;
 /** Jobs that ran this long stay in the job list. */
 const LISTED_AFTER_MS = 5_000;
 const MAX_REMEMBERED = 1_000;
@@ -103,7 +102,7 @@ export class Session {
   async #submit(request: CallRequest): Promise<CallJob> {
     const job = `${JSON.stringify(request.submission.fields).slice(0, -1)},"items":[${request.items.join()}]}`;
     const key = randomId();
-    const backoff = new Backoff(RECONNECT_LIMIT_MS);
+    const backoff = new Backoff(this.#http.retryMs);
     const freed = this.#releases.take();
     try {
       for (;;) {
@@ -224,7 +223,7 @@ export class Session {
 
   /** Reads a stream, and reconnects until it has no jobs left. */
   async #follow(stream: Stream, received: Frame[], frames: AsyncIterable<Frame[]>): Promise<void> {
-    let backoff = new Backoff(RECONNECT_LIMIT_MS);
+    let backoff = new Backoff(this.#http.retryMs);
     try {
       for (const frame of received) this.#deliver(frame, stream);
       for (;;) {
@@ -232,7 +231,7 @@ export class Session {
           stream.isConnected = true;
           for (const frame of some) this.#deliver(frame, stream);
         }
-        if (stream.isConnected) backoff = new Backoff(RECONNECT_LIMIT_MS);
+        if (stream.isConnected) backoff = new Backoff(this.#http.retryMs);
         stream.isConnected = false;
         if (stream.jobs.size > 0 && !stream.connection.signal.aborted) await backOff(backoff);
         if (stream.jobs.size === 0) return;

@@ -78,6 +78,25 @@ void test('requests are retried while the server restarts', async (t) => {
   assert.equal(await answer, 2);
 });
 
+void test('an outage of a day is retried, unless retryMs sets a limit', async (t) => {
+  let now = Date.now();
+  let failures = 0;
+  t.mock.method(Date, 'now', () => now);
+  const server = await mock(t, ({ path }, response) => {
+    const isDown = path === '/later' && failures++ < 2;
+    if (isDown) now += 24 * 3_600_000;
+    json(response, isDown ? { error: 'Starting.' } : 1, isDown ? 503 : 200);
+  });
+  const afterOutage = async (http: Http): Promise<unknown> => {
+    failures = 0;
+    await http.request({ path: '/' });
+    return http.request({ path: '/later' });
+  };
+  assert.equal(await afterOutage(new Http(server.address, 'key')), 1);
+  await assert.rejects(afterOutage(new Http(server.address, 'key', 60_000)), /Starting/);
+  assert.throws(() => new Http(server.address, 'key', NaN), /retryMs must be/);
+});
+
 void test('a refused connection gives a "Cannot reach" error', async (t) => {
   const server = await mock(t, () => undefined);
   await server.stop();

@@ -1,11 +1,14 @@
 """Every wait ends, or logs its reason."""
 
 import contextlib
+import itertools
+import types
 
 import pytest
 from test_futures import until
 
-from cluster_client import Cluster, ClusterExecutor, Unreachable
+from cluster_client import Cluster, ClusterExecutor, Refused, Unreachable
+from cluster_client._transport import _api
 
 
 @pytest.fixture(autouse=True)
@@ -54,12 +57,38 @@ def test_each_outage_is_reported_once(state, caplog):
         for _ in range(2):
             state.faults = [("POST /api/calls", (status, {})) for status in (503, 503, 429)]
             assert pool.submit(abs, -1).result() == 1
-    reported = [f"Waiting for the server, for up to 10 minutes. status {it} of the tests" for it in (503, 429)]
+    reported = [f"Waiting for the server, without a time limit. status {it} of the tests" for it in (503, 429)]
     assert caplog.messages == reported * 2
 
 
-def test_stream_that_always_breaks_off_is_reported_and_ends(state, idle_pool, caplog, monkeypatch):
-    monkeypatch.setattr("cluster_client._transport._api._RETRY_SECONDS", 1)
+def test_calls_survive_an_outage_of_a_day(state, monkeypatch):
+    hours = itertools.count(step=3600)
+    monkeypatch.setattr(_api, "time", types.SimpleNamespace(monotonic=lambda: next(hours), sleep=lambda _: None))
+    with ClusterExecutor() as pool:
+        assert pool.submit(abs, -1).result() == 1
+        state.faults = [("POST /api/calls", (503, {}))] * 24
+        assert pool.submit(abs, -2).result() == 2
+    assert not state.faults
+
+
+@pytest.mark.parametrize("kind", [Cluster, ClusterExecutor])
+def test_retry_seconds_limits_the_wait_for_the_server(state, kind):
+    with kind(retry_seconds=0.3) as pool:
+        assert pool.submit(abs, -1).result() == 1
+        state.faults = [("POST /api/calls", (503, {}))] * 100
+        with pytest.raises(Refused, match="status 503"):
+            pool.submit(abs, -2).result()
+        state.faults = []
+
+
+@pytest.mark.parametrize("seconds", [-1, float("nan"), "60", True])
+def test_invalid_retry_seconds_is_rejected_by_name(state, seconds):
+    with pytest.raises((TypeError, ValueError), match="retry_seconds must be"):
+        Cluster(retry_seconds=seconds)
+
+
+def test_stream_that_always_breaks_off_is_reported_and_ends(state, idle_pool, caplog):
+    idle_pool._api.limit_retries(1)
     future = idle_pool.submit(abs, 1)
     until(lambda: future.job)
     state.set(permits=None, cut_after=0)

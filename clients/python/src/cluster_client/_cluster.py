@@ -33,7 +33,7 @@ class Cluster(Session):
     Without `url` and `key`, CLUSTER_HOST and CLIENT_API_KEY apply, then `cluster login`, then a running `cluster up`.
     `packages` and `files` are for all functions that are sent: packages by their names or as paths of wheels, files by
     the names below `/data` under which functions open them. `progress=False` shows no bars. `options` are fields of
-    every submission, such as `redundancy="quorum"`.
+    every submission, such as `redundancy="quorum"`. `retry_seconds` limits the wait for a server that has gone away.
     """
 
     def __init__(
@@ -44,9 +44,11 @@ class Cluster(Session):
         packages: Sequence[str | Path] = (),
         files: Files | None = None,
         progress: bool | None = None,
+        retry_seconds: float | None = None,
         **options: Unpack[JobOptions],
     ) -> None:
         super().__init__(url, key, packages, files or {}, progress, options)
+        self._api.limit_retries(retry_seconds)
         self._uploads, self._recent = self._connection.uploads, RecentFunction()
         #: The kinds of conversion that were reported.
         self._warned: set[str] = set()

@@ -62,7 +62,7 @@ class ClusterExecutor(Session):
     below `/data`. `env` lists the environment variables to send, or maps their names to values. Other keywords are
     fields of every submission, such as `redundancy="quorum"` or `group="lab"`. With a group, `results="pickle"` returns
     anything that can be pickled, and lets the group's devices and the server run code on this machine. `result_types`
-    names further classes that results may contain.
+    names further classes that results may contain. `retry_seconds` limits the wait for a server that has gone away.
 
     With `hybrid=True`, `local_workers` processes on this machine compute too, and take whatever devices cannot do.
     Devices are first compared with them, unless `compare=False`.
@@ -89,6 +89,7 @@ class ClusterExecutor(Session):
         hybrid: bool = False,
         local_workers: int | None = None,
         compare: bool = True,
+        retry_seconds: float | None = None,
         **submission_fields: Unpack[ExecutorOptions],
     ) -> None:
         """No interpreter runs more than `max_tasks_per_child` calls or chunks. `mp_context` has no meaning here."""
@@ -123,6 +124,7 @@ class ClusterExecutor(Session):
         self._session_prefix = f"{stem}-{uuid.uuid4().hex[:12]}"
         fields = {**submission_fields, **({"session": self._session_prefix} if max_tasks_per_child else {})}
         super().__init__(url, key, packages or (), files or {}, progress, fields, max_workers, prepared, variables)
+        self._api.limit_retries(retry_seconds)
         self._task_limit = TaskLimit(self._session_prefix, max_tasks_per_child) if max_tasks_per_child else None
         self._chunksize = max_tasks_per_child and 1
         if hybrid:

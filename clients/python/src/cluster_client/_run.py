@@ -50,6 +50,7 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "seed": ("the seed of the devices' random numbers", {}),
     "speculation": ("copies slow calls to idle devices", _YES_OR_NO),
     "progress": ("shows a bar for each map", _SWITCH),
+    "retry_seconds": ("gives up on a server that has been away this long (default: never)", {"type": float}),
     "url": ("the server (default: that of ClusterExecutor())", {}),
     "key": ("its API key (default: CLIENT_API_KEY, or that of `cluster login`)", {}),
 }

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import logging
+import math
 import random
 import ssl
 import time
@@ -20,8 +21,6 @@ _log = logging.getLogger("cluster_client")
 
 #: Shorter outages are not reported.
 _REPORT_AFTER_SECONDS = 3.0
-# How long to retry once the server has responded before: it may be restarting, or the network may be down.
-_RETRY_SECONDS = 600
 # How long to retry a server that has never responded, whose address may be wrong.
 _INITIAL_RETRY_SECONDS = 3
 _INITIAL_BACKOFF_SECONDS, _MAX_BACKOFF_SECONDS = 0.1, 10.0
@@ -38,6 +37,8 @@ class ApiClient:
 
     def __init__(self, http: Http) -> None:
         self.http = http
+        #: How long to retry once the server has responded before. It may be restarting, or the network may be down.
+        self.retry_seconds = math.inf
         # Whether the server has ever responded.
         self.has_responded = False
         #: Raises if the server is known not to come back.
@@ -45,6 +46,16 @@ class ApiClient:
         #: The outages that were reported since the last success, so that several threads report one once.
         self.outages: set[int] = set()
         self.reports_outages = True
+
+    def limit_retries(self, seconds: float | None) -> None:
+        """Applies the option `retry_seconds`."""
+        if seconds is None:
+            return
+        if isinstance(seconds, bool) or not isinstance(seconds, int | float):
+            raise TypeError(f"retry_seconds must be a number, not {seconds!r}")
+        if not seconds >= 0:
+            raise ValueError("retry_seconds must be 0 or more. Leave it out to retry without a limit")
+        self.retry_seconds = seconds
 
     @cached_property
     def limits(self) -> Mapping[str, int]:
@@ -161,7 +172,7 @@ class Backoff:
         requested = float(retry_after) if retry_after and retry_after.isdigit() else 0.0
         # Jitter, so that clients that lost the same server do not all return at once.
         pause = max(requested, self._next * random.uniform(0.5, 1))
-        retry_seconds = _RETRY_SECONDS if self._api.has_responded else _INITIAL_RETRY_SECONDS
+        retry_seconds = self._api.retry_seconds if self._api.has_responded else _INITIAL_RETRY_SECONDS
         now = time.monotonic()
         # A wrong certificate is not retried, except after a success, when it may come from a captive portal.
         is_misconfigured = isinstance(error.__cause__, ssl.SSLCertVerificationError) and not self._api.has_responded
@@ -183,7 +194,9 @@ class Backoff:
         outage = error.status if isinstance(error, Refused) else 0
         if self._api.reports_outages and outage != self._reported and outage not in self._api.outages:
             self._api.outages.add(outage)
-            _log.warning("Waiting for the server, for up to %d minutes. %s", _RETRY_SECONDS // 60, error)
+            seconds = self._api.retry_seconds
+            limit = "without a time limit" if math.isinf(seconds) else f"for up to {seconds:g} s"
+            _log.warning("Waiting for the server, %s. %s", limit, error)
         self._reported = outage
 
 
