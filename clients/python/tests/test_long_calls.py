@@ -1,9 +1,12 @@
 """`current_job()`, live output, logs, and what the progress bar and notes say."""
 
+import contextlib
 import dataclasses
 import random
+import re
 import sys
 import time
+import types
 from concurrent.futures import ProcessPoolExecutor
 from multiprocessing import get_context
 
@@ -145,6 +148,27 @@ def test_progress_bar_shows_rate_and_time_left(state, text, monkeypatch):
     progress = Progress("f()", 4, lambda: state, is_shown=False)
     monkeypatch.setattr("time.monotonic", lambda: progress._begin + 60)
     assert progress._text(state) == text
+
+
+def test_time_left_ignores_a_wait_for_devices(monkeypatch):
+    progress = Progress("f()", 4, lambda: State(0, 0, "waiting for a device to connect"), is_shown=False)
+    monkeypatch.setattr("cluster_client._dispatch._progress._FIRST_DRAW_SECONDS", 1)
+    monkeypatch.setattr(progress._closed, "wait", lambda _, ticks=iter(range(61)): next(ticks) == 60)  # noqa: B008
+    progress._bar = types.SimpleNamespace(draw=lambda *_: None)
+    progress._redraw()
+    monkeypatch.setattr("time.monotonic", lambda: progress._begin + 120)
+    assert progress._text(State(2)) == "f() 2 of 4 · 0.033/s · 1:00 left"
+
+
+def test_progress_goes_to_a_log_file_as_lines(tmp_path, monkeypatch):
+    monkeypatch.setattr("cluster_client._dispatch._progress._LOG_SECONDS", 0)
+    log = tmp_path / "nohup.out"
+    with log.open("w", encoding="utf-8") as file, contextlib.redirect_stderr(file):
+        progress = Progress("f()", 4, lambda: State(1), is_shown=None)
+        until(lambda: log.stat().st_size)
+        progress.close()
+    assert re.match(rb"\d\d:\d\d:\d\d f\(\) 1 of 4 .* left\n", log.read_bytes())
+    assert not progress.is_visible
 
 
 def test_output_does_not_continue_the_line_of_the_bar(capsys):

@@ -1,10 +1,13 @@
-"""The progress bar of a map, in terminals and notebooks."""
+"""The progress bar of a map, in terminals, notebooks and log files."""
 
 from __future__ import annotations
 
+import contextlib
 import contextvars
 import html
 import logging
+import os
+import stat
 import sys
 import threading
 import time
@@ -15,6 +18,8 @@ from typing import Any, NamedTuple
 _FIRST_DRAW_SECONDS = 0.7
 _REDRAW_SECONDS = 1.0
 _WIDTH = 24
+#: The time between two lines in a log file.
+_LOG_SECONDS = 60.0
 
 
 class State(NamedTuple):
@@ -38,8 +43,10 @@ class Progress:
         self._begin = time.monotonic()
         self._closed = threading.Event()
         self._is_drawn = False
+        #: The time during which no call could run, which says nothing about the time left.
+        self._paused_seconds = 0.0
         # Whether a bar is wanted, and there is a terminal or notebook for it.
-        self.is_visible = self._bar is not None
+        self.is_visible = self._bar is not None and not isinstance(self._bar, _LogBar)
         if self._bar:
             run = contextvars.copy_context().run
             threading.Thread(target=run, args=(self._redraw,), name="cluster-progress", daemon=True).start()
@@ -60,8 +67,9 @@ class Progress:
     def _redraw(self) -> None:
         pause = _FIRST_DRAW_SECONDS
         while not self._closed.wait(pause):
-            pause = _REDRAW_SECONDS
             state = self._current()
+            self._paused_seconds += pause if state.waiting else 0
+            pause = _REDRAW_SECONDS
             self._is_drawn = True
             self._bar.draw(self._text(state), (state.done + state.reported) / self._total if self._total else None)
 
@@ -71,7 +79,7 @@ class Progress:
         text = f"{self._name} {done:,}" + (f" of {self._total:,}" if self._total else "")
         if waiting:
             return f"{text} · {waiting}"
-        rate = (done + reported) / seconds
+        rate = (done + reported) / max(seconds - self._paused_seconds, 1e-3)
         if done:
             text += f" · {rate:,.0f}/s" if rate >= 10 else f" · {rate:.2g}/s"
         if self._closed.is_set():
@@ -96,10 +104,15 @@ def notebook() -> Any:
 
 
 def _bar() -> Any:
-    """Returns a bar for the notebook or terminal, or None if there is neither."""
+    """Returns a bar for the notebook, terminal or log file, or None if standard error is none of these."""
     if notebook():
         return _NotebookBar()
-    return _TerminalBar() if sys.stderr and sys.stderr.isatty() else None
+    with contextlib.suppress(AttributeError, OSError, ValueError):  # Standard error is closed, absent or replaced.
+        if sys.stderr.isatty():
+            return _TerminalBar()
+        if stat.S_ISREG(os.fstat(sys.stderr.fileno()).st_mode):
+            return _LogBar()
+    return None
 
 
 def erase_bar() -> None:
@@ -135,6 +148,23 @@ class _TerminalBar:
     def end(self) -> None:
         _TerminalBar.width = 0
         sys.stderr.write("\n")
+
+
+class _LogBar:
+    """Writes a line now and then, so that the log of a long run shows its progress. A short run writes nothing."""
+
+    def __init__(self) -> None:
+        self._due = time.monotonic() + _LOG_SECONDS
+
+    def draw(self, text: str, _: float | None) -> None:
+        if time.monotonic() >= self._due:
+            self._due = time.monotonic() + _LOG_SECONDS
+            with contextlib.suppress(OSError, ValueError):
+                sys.stderr.write(f"{time.strftime('%H:%M:%S')} {text}\n")
+                sys.stderr.flush()
+
+    def end(self) -> None:
+        pass
 
 
 class _NotebookBar:
