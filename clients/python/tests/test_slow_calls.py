@@ -1,9 +1,11 @@
 """No call waits behind a slow one: automatic chunks shrink and split, and idle slots take over."""
 
+import random
 import time
 
 import joblib
 import pytest
+from test_futures import until
 
 import cluster_client.joblib  # noqa: F401
 from cluster_client import Cluster, ClusterExecutor, Pool
@@ -19,6 +21,10 @@ def slow_once(number):
 
 def fails_after_slow(number):
     return 1 // (slow_once(number) - FIRST_CHUNK - 2)
+
+
+def divide_one(number):
+    return 1 / number
 
 
 @pytest.fixture
@@ -56,6 +62,36 @@ def test_postponed_call_raises_at_its_position(pool):
     assert [next(results) for _ in range(FIRST_CHUNK + 2)] == [-1] * (FIRST_CHUNK + 2)
     with pytest.raises(ZeroDivisionError):
         next(results)
+
+
+@pytest.mark.parametrize("kind", [Cluster, ClusterExecutor, Pool])
+def test_exception_of_a_map_names_its_item(state, kind):
+    with kind() as pool, pytest.raises(ZeroDivisionError) as caught:
+        list(pool.map(divide_one, [3, 2, 1, 0, -1], chunksize=2))
+    assert caught.value.__notes__ == ["The map failed at item 3, counted from 0."]
+
+
+def test_progress_counts_the_ended_calls_of_a_split_chunk(state, monkeypatch):
+    enqueue, held = Dispatcher.enqueue, []
+    with ClusterExecutor() as pool:
+        mapped = pool._map(slow_once, [range(CALLS)], None, None, None, None, None, False, {})
+        state.set(permits=0)
+        mapped.start()
+        monkeypatch.setattr(Dispatcher, "enqueue", lambda _, singles: held.extend(singles))
+        state.set(permits=None)
+        try:
+            until(lambda: held and mapped._state().done == CALLS - len(held))
+        finally:
+            monkeypatch.undo()
+            enqueue(pool._dispatcher, held)
+        until(lambda: mapped._state().done == CALLS)
+
+
+@pytest.mark.slow
+def test_time_limit_applies_to_each_call_of_a_chunk(real_pool, account):
+    with Pool(**account, timeout_ms=3000, seed=1) as pool:
+        drawn = pool.map(lambda _: time.sleep(0.4) or random.random(), range(10), chunksize=10)
+    assert len(set(drawn)) == 10
 
 
 def test_joblib_returns_the_fastest_first(real_pool):

@@ -26,6 +26,14 @@ def advice(text: str) -> str:
     return text
 
 
+POSITION_NOTE = "The map failed at item "
+
+
+def note_position(error: BaseException, position: int) -> None:
+    """Notes on a call's exception which item of a map has raised it."""
+    vars(error).setdefault("__notes__", []).append(f"{POSITION_NOTE}{position:,}, counted from 0.")
+
+
 def mention_hybrid(error: BaseException) -> None:
     """Notes on an error that only devices have caused that hybrid execution would have avoided it."""
     notes, text = (

@@ -18,7 +18,7 @@ from typing import Any, TypeVar
 
 from ._dispatch._map import Mapped, failed
 from ._dispatch._waiting import wait_for
-from ._errors import CannotTravel, ClusterError, RemoteTraceback
+from ._errors import CannotTravel, ClusterError, RemoteTraceback, note_position
 from ._executor import ClusterExecutor
 from ._task import Outcome
 
@@ -263,7 +263,7 @@ class Pool(standard.Pool):
             self._fail(result, error)
             return result, None
         result.mapped, result._chunksize = mapped, chunksize or 1
-        self._when_done(chunks, lambda: result.finish(_joined(chunks)))
+        self._when_done(chunks, lambda: result.finish(_joined(chunks, is_whole_map=True)))
         return result, mapped
 
     def _wait_with_bar(self, result: _Result, mapped: Mapped | None) -> list[Any]:
@@ -333,14 +333,16 @@ def _outcome_of(future: Future[Any]) -> Outcome:
     return (future.result(), None) if error is None else (None, _as_standard(error))
 
 
-def _joined(chunks: Iterable[Future[list[Outcome]]]) -> Outcome:
+def _joined(chunks: Iterable[Future[list[Outcome]]], *, is_whole_map: bool = False) -> Outcome:
     """The list of all values, or the first exception."""
-    values = []
+    values: list[Any] = []
     for outcomes, failure in map(_outcome_of, chunks):
         if failure is not None:
             return None, failure
         for value, error in outcomes:
             if error is not None:
+                if is_whole_map:
+                    note_position(error, len(values))
                 return None, _as_standard(error)
             values.append(value)
     return values, None

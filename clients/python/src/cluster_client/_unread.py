@@ -13,7 +13,7 @@ from concurrent.futures import CancelledError, Future
 from typing import Any, TypeVar
 
 from ._codec._exceptions import printable
-from ._errors import ClusterError, DeviceDiffers
+from ._errors import POSITION_NOTE, ClusterError, DeviceDiffers
 from ._notices import Origin
 
 _T = TypeVar("_T")
@@ -68,7 +68,11 @@ class Failures:
 
 
 def _notes(error: BaseException) -> list[str]:
-    return [note for note in vars(error).get("__notes__", ()) if isinstance(note, str)]
+    return [
+        note
+        for note in vars(error).get("__notes__", ())
+        if isinstance(note, str) and not note.startswith(POSITION_NOTE)
+    ]
 
 
 def summary_of(error: BaseException) -> str:

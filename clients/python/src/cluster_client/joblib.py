@@ -121,8 +121,13 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         return self._executor._max_workers if n_jobs is None or n_jobs < 0 else n_jobs
 
     def compute_batch_size(self) -> int:
-        """Seeded random numbers follow the batches, whose automatic sizes would differ from run to run."""
-        return 1 if seed_of(self._executor._options.fields) is not None else int(super().compute_batch_size())
+        """Seeded random numbers follow the batches, whose automatic sizes would differ from run to run.
+
+        A time limit applies to a whole batch.
+        """
+        options = self._executor._options
+        is_fixed = options.has_time_limit or seed_of(options.fields) is not None
+        return 1 if is_fixed else int(super().compute_batch_size())
 
     def submit(self, func: Any, callback: Callable[[Future[Any]], None] | None = None) -> Future[Any]:
         """Starts a batch of tasks."""

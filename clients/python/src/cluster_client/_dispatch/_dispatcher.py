@@ -380,9 +380,12 @@ class Dispatcher:
             if "unreadable" in line:
                 raise line["unreadable"]
             value = task.reader.read(line)
-            if (single := task.single) and isinstance(value[-1][1], Postponed):
-                self._split(task, value, {n: single(n) for n, it in enumerate(value) if isinstance(it[1], Postponed)})
+            if task.sending.may_split and isinstance(value[-1][1], Postponed) and self._split(task, value):
                 return
+        except TimeoutError as error:
+            # The server limits the time of a whole chunk, so its calls get a limit each by running alone.
+            if not self._split(task, [(None, Postponed())] * task.calls):
+                task.fail(BaseException.with_traceback(error, None))
         except RunAgain as again:
             self._run_again(task, again, line["shown"])
         except ResultIsPickle as error:
@@ -410,25 +413,36 @@ class Dispatcher:
                 self._open[task] = None
                 self._leave(job, task)
 
-    def _split(self, chunk: Task, outcomes: list[Outcome], singles: dict[int, Task]) -> None:
-        """Submits the postponed calls of a chunk one by one. The chunk's future stays running until all are done."""
+    def _split(self, chunk: Task, outcomes: list[Outcome]) -> bool:
+        """Submits the postponed calls of a chunk one by one. The chunk's future stays running until all are done.
+
+        Returns False if the chunk cannot be split.
+        """
+        if (new_single := chunk.single) is None:
+            return False
+        singles = {n: new_single(n) for n, (_, error) in enumerate(outcomes) if isinstance(error, Postponed)}
 
         def fill(position: int, single: Future[list[Outcome]]) -> None:
             error: Any = CancelledError() if single.cancelled() else single.exception()
             with self._lock:
                 outcomes[position] = single.result()[0] if error is None else (None, error)
                 del singles[position]
+                chunk.sending.ended_in_split_chunks += 1
                 if singles:
                     return
+                chunk.sending.ended_in_split_chunks -= len(outcomes)
             chunk.complete(outcomes)
 
         self._detach(chunk)
+        with self._lock:
+            chunk.sending.ended_in_split_chunks += len(outcomes) - len(singles)
         for position, single in list(singles.items()):
             single.add_done_callback(partial(fill, position))
             if self._is_cancelling:
                 single.cancel()
         self.enqueue(list(singles.values()))
         chunk.add_done_callback(lambda _: self.abandon(singles.values()))
+        return True
 
     def _run_again(self, task: Task, again: RunAgain, shown: Counter[tuple[int, str]] | None) -> None:
         """Requeues a task at the front, ahead of those that no device has had. Its future stays running."""

@@ -11,7 +11,16 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple
 
-from .._errors import CannotTravel, ClusterError, JobFailed, OutOfTime, Refused, Unreachable, mention_hybrid
+from .._errors import (
+    CannotTravel,
+    ClusterError,
+    JobFailed,
+    OutOfTime,
+    Refused,
+    Unreachable,
+    mention_hybrid,
+    note_position,
+)
 from .._pickling._program import Packed
 from .._task import Outcome, Part
 from .._transport._http import TOO_LATE
@@ -20,7 +29,7 @@ from ._futures import Task
 from ._packing import MAX_ITEM_CHARACTERS, Packer
 from ._progress import Progress, State
 from ._route import Route, TaskFactory
-from ._seeds import Seeds, seed_of
+from ._seeds import RandomStream, Seeds, seed_of
 
 #: Batches of an input of unknown length grow, so that the first results come soon.
 _FIRST_CALLS, _GROWTH = 1_000, 4
@@ -248,11 +257,10 @@ class Mapped:
 
     def _chunk(self, definitions: Packed, parts: Sequence[Part]) -> _Chunk:
         calls = len(parts) - 1
-        is_divisible = calls > 1 and self._sending.may_split
-        single = partial(_single, self._tasks, self._name, definitions, parts) if is_divisible else None
-        task = self._tasks.task(
-            self._name, definitions, parts, next(self._streams) if self._streams else None, None, single
-        )
+        stream = next(self._streams) if self._streams else None
+        is_divisible = calls > 1 and (self._sending.may_split or self._sending.options.has_time_limit)
+        single = partial(_single, self._tasks, self._name, definitions, parts, stream) if is_divisible else None
+        task = self._tasks.task(self._name, definitions, parts, stream, None, single)
         return _Chunk(task, calls, (definitions, parts) if calls > 1 else None)
 
     def results(self) -> Iterator[Any]:
@@ -265,6 +273,7 @@ class Mapped:
                 while outcomes:
                     self._finished += 1
                     if (error := outcomes[-1][1]) is not None:
+                        note_position(error, self._finished - 1)
                         raise error
                     yield outcomes.pop()[0]
         finally:
@@ -307,11 +316,18 @@ class Mapped:
 
     def _state(self) -> State:
         ahead = sum(it.calls for it in self._chunks.copy() if isinstance(it.task, Task) and it.task.done())
-        return State(self._finished + ahead, *self._route.activity(self._sending))
+        return State(self._finished + ahead + self._sending.ended_in_split_chunks, *self._route.activity(self._sending))
 
 
-def _single(tasks: TaskFactory, name: str, definitions: Packed, parts: Sequence[Part], position: int) -> Task:
-    return tasks.task(name, definitions, (parts[0], parts[position + 1]))
+def _single(
+    tasks: TaskFactory,
+    name: str,
+    definitions: Packed,
+    parts: Sequence[Part],
+    stream: RandomStream | None,
+    position: int,
+) -> Task:
+    return tasks.task(name, definitions, (parts[0], parts[position + 1]), stream and stream.for_call(position))
 
 
 def failed(error: BaseException) -> futures.Future[Any]:

@@ -24,6 +24,10 @@ class RandomStream(NamedTuple):
     #: Sets the streams of a forked child's pools apart from its parent's and siblings'.
     process: bytes = b""
 
+    def for_call(self, position: int) -> RandomStream:
+        """The stream of one call of this chunk, when that call is repeated alone."""
+        return self._replace(process=b"%s/%d" % (self.process, position))
+
     def state_at(self, index: int) -> tuple[int, ...]:
         """The four words of `shared/src/rng.rs` for this stream, or none if the shard at `index` has them anyway."""
         if (self.number, self.process) == (index, b""):

@@ -38,6 +38,10 @@ class Options:
         return self.fields.get("redundancy", "none") == "none" and "verifyOn" not in self.fields
 
     @property
+    def has_time_limit(self) -> bool:
+        return bool(self.fields.get("timeoutMs"))
+
+    @property
     def unpickles(self) -> bool:
         """Whether results are pickles. This field and the next stay in the client."""
         return bool(self.fields.get("results") == "pickle")
@@ -61,6 +65,8 @@ class Sending:
         self.has_bar = False
         #: Whether a device returns the rest of a chunk after a slow call.
         self.may_split = False
+        #: The calls that have ended in split chunks which are still open.
+        self.ended_in_split_chunks = 0
         #: Whether the browser on the server's machine must not get the tasks.
         self.needs_other_machine = False
         self._fixed = {name: uploads.blob(it) for name, it in options.files.items() if not isinstance(it, str | Path)}
