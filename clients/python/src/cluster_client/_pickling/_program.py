@@ -20,6 +20,7 @@ from .._errors import CannotTravel
 from . import _names, _shared
 from ._blame import blamed
 from ._definitions import FAILURES, is_own_function
+from ._fingerprint import Fingerprint, fingerprint_of
 from ._libraries import Mode
 from ._modules import DEVICE_PARTS, PACKAGE, Needs
 from ._payload import Payload
@@ -97,6 +98,8 @@ class Packed(NamedTuple):
     withheld: Mapping[str, str] = {}
     #: The functions and classes that results may refer to.
     references: Sequence[object] = ()
+    #: Set for a client that keeps results.
+    fingerprint: Fingerprint | None = None
 
 
 # Cached results that needed a search for computed names, which pickles all of a script's code.
@@ -112,10 +115,13 @@ def packed(function: object, mode: Mode = Mode.EXECUTOR) -> Packed:
     return packed_all([function], mode)
 
 
-def packed_initializer(initializer: Callable[..., object], arguments: Iterable[Any]) -> Packed:
+def packed_initializer(
+    initializer: Callable[..., object], arguments: Iterable[Any], *, has_fingerprint: bool = False
+) -> Packed:
     """Packs an initializer with its arguments, which may hold locks."""
     with _shared.accepting_locks():
-        return packed(partial(initializer, *arguments))
+        call = partial(initializer, *arguments)
+        return packed(call)._replace(fingerprint=fingerprint_of([call]) if has_fingerprint else None)
 
 
 def packed_all(definitions: Sequence[object], mode: Mode = Mode.EXECUTOR, absent: Mapping[str, str] = {}) -> Packed:
