@@ -34,6 +34,14 @@ def pytest_collection_modifyitems(items):
             item.add_marker(pytest.mark.scientific)
 
 
+@pytest.fixture(autouse=True, scope="session")
+def _resume_directory(tmp_path_factory):
+    """Keeps the results of `run` out of the user's cache directory."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("CLUSTER_RESUME_DIR", str(tmp_path_factory.mktemp("resume")))
+        yield
+
+
 @pytest.fixture
 def python(version):
     """The path of the interpreter with the test's `version`."""

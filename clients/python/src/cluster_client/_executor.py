@@ -30,6 +30,8 @@ from ._hybrid._options import check_counts, check_options
 from ._hybrid._route import HybridRoute, HybridTasks
 from ._options import ExecutorOptions, MapOptions
 from ._pickling._program import name_of, packed_initializer
+from ._resume._keeper import Resume, keeper_for
+from ._resume._tasks import KeptTasks
 from ._session import Session
 from ._state._environment import Env, variables_of
 
@@ -66,9 +68,13 @@ class ClusterExecutor(Session):
 
     With `hybrid=True`, `local_workers` processes on this machine compute too, and take whatever devices cannot do.
     Devices are first compared with them, unless `compare=False`.
+
+    `resume=True`, or a directory, keeps the results on this machine, and reuses those of earlier runs.
     """
 
     _is_exact = True
+    #: False for a replaced pool, because its block reports for all of them.
+    _reports_reuse = True
 
     def __init__(
         self,
@@ -89,6 +95,7 @@ class ClusterExecutor(Session):
         hybrid: bool = False,
         local_workers: int | None = None,
         compare: bool = True,
+        resume: Resume = False,
         retry_seconds: float | None = None,
         **submission_fields: Unpack[ExecutorOptions],
     ) -> None:
@@ -112,9 +119,11 @@ class ClusterExecutor(Session):
         self._pool_state = PoolState(
             Sharing(share, outputs, initargs), is_hybrid=hybrid, is_compared=hybrid and compare
         )
+        self._keeper = keeper_for(resume, is_hybrid=hybrid)
         prepared, self._refusal = None, None
         try:
-            prepared = None if initializer is None else packed_initializer(initializer, initargs)
+            if initializer is not None:
+                prepared = packed_initializer(initializer, initargs, has_fingerprint=self._keeper is not None)
         except CannotTravel as error:
             if not hybrid:
                 mention_hybrid(error)
@@ -199,6 +208,8 @@ class ClusterExecutor(Session):
         super().shutdown(wait, cancel_futures=cancel_futures)
         if isinstance(self._route, HybridRoute):
             self._route.end_when_idle()
+        if self._keeper and self._reports_reuse:
+            self._keeper.report()
         if sys.exc_info()[1] is None:  # Otherwise the program is probably about to show one of them.
             _unread.report(self._session_prefix)
 
@@ -216,6 +227,8 @@ class ClusterExecutor(Session):
     def _tasks(self, sending: Sending) -> ExactTasks:
         if self._is_hybrid:
             return HybridTasks(sending, self._pool_state, self._refusal)
+        if self._keeper:
+            return KeptTasks(sending, self._pool_state, self._keeper, self._api, is_strict=CAN_RUN_LOCALLY.get())
         return ExactTasks(sending, self._pool_state, is_strict=CAN_RUN_LOCALLY.get())
 
     def _map(self, *arguments: Any, **named: Any) -> Mapped:
@@ -232,7 +245,7 @@ def _check_fields(fields: Mapping[str, Any]) -> None:
         raise TypeError(f"result_types must be a list of classes, not {kinds!r}")
     for kind in (it for it in kinds if hasattr(it, "__del__")):
         raise TypeError(f"{kind.__qualname__} cannot be in result_types, because it has __del__: return its data")
-    for name in fields.keys() & {"share", "outputs", "hybrid", "local_workers", "compare"}:
+    for name in fields.keys() & {"share", "outputs", "hybrid", "local_workers", "compare", "resume", "retry_seconds"}:
         raise TypeError(f"{name} applies to all calls: pass it when you create the executor")
     for name in fields.keys() & _OTHER_POOL_ARGUMENTS.keys():
         raise TypeError(f"ClusterExecutor has no argument {name}: {_OTHER_POOL_ARGUMENTS[name]}")

@@ -11,6 +11,7 @@ import uuid
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Executor, ProcessPoolExecutor
 from dataclasses import replace
+from pathlib import Path
 from typing import Any
 
 from . import _restrictions
@@ -45,6 +46,8 @@ class Replacement:
             check_options(options, is_replacing=True)
         # The program may change its directory before it opens a pool.
         paths = {name: [it.given for it in roots_of(options.get(name), name)] for name in ("share", "outputs")}
+        if isinstance(options.get("resume"), str | os.PathLike) and options["resume"]:
+            options = options | {"resume": Path(options["resume"]).expanduser().absolute()}
         self.options: dict[str, Any] = {"progress": False, **options, **paths}
         #: Serves joblib, and rejects wrong options before the program starts.
         self.executor = (_HybridBlock if options.get("hybrid") else ClusterExecutor)(**self.options)
@@ -187,6 +190,7 @@ class _Executor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[misc, unu
         super().__init__(**options | {"session": options.get("session", session)})
         block.has_pools, first = True, block.executor
         self._connection.finder, self._seeds = first._connection.finder, first._seeds
+        self._keeper, self._reports_reuse = first._keeper, False
         sharing = self._pool_state.sharing
         self._pool_state = replace(first._pool_state, sharing=sharing, generation=next(_generations), frozen={})
         self._local = LazyPool(functools.partial(_LocalExecutor, max_workers, mp_context))

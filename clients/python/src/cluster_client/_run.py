@@ -17,8 +17,10 @@ from pathlib import Path
 from typing import Any
 
 from . import _errors, _replace
+from ._dispatch._progress import write_line
 from ._errors import ClusterError
 from ._pickling._loaded import remember
+from ._resume._keeper import Keeping
 from ._state._environment import from_flags
 
 _MANY, _NUMBER, _SWITCH = {"action": "append"}, {"type": int, "metavar": "N"}, {"action": "store_true"}
@@ -28,6 +30,8 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "hybrid": ("computes on this machine too, and runs here whatever devices cannot", _SWITCH),
     "compare": ("with --hybrid, first compares devices with this machine (default: yes)", _YES_OR_NO),
     "local_workers": ("with --hybrid, the size of a pool that the script gives none (default: all cores)", _NUMBER),
+    "resume": ("reuses the results of earlier runs whose inputs are unchanged", _SWITCH),
+    "keep": ("keeps results on this machine for --resume (default: yes)", _YES_OR_NO),
     "share": ("a file or directory that calls read", {**_MANY, "metavar": "PATH"}),
     "outputs": ("a directory that calls write to", {**_MANY, "metavar": "DIRECTORY"}),
     "env": ("an environment variable to send, or sys.argv", {**_MANY, "metavar": "NAME[=VALUE]"}),
@@ -114,7 +118,11 @@ def run(given: argparse.Namespace) -> int:
             exec(compile(path.read_bytes(), path, "exec", dont_inherit=True), vars(main))
         else:  # Unlike the public functions, this leaves the module in place for calls that end at exit.
             vars(runpy)["_run_module_as_main"](name if given.is_module else "__main__", given.is_module)
+    except KeyboardInterrupt:
+        _note_kept_results(replacement)
+        raise
     except Exception as error:
+        _note_kept_results(replacement)
         below = error.__traceback__ and error.__traceback__.tb_next
         sys.last_value = BaseException.with_traceback(error, below)
         sys.excepthook(type(error), error, below)
@@ -122,6 +130,12 @@ def run(given: argparse.Namespace) -> int:
             sys.stderr.writelines(f"{note}\n" for note in vars(error).get("__notes__", ()))
         return 1
     return 0
+
+
+def _note_kept_results(replacement: _replace.Replacement) -> None:
+    if (keeper := replacement.executor._keeper) and (count := keeper.kept_calls):
+        results = "1 result is" if count == 1 else f"{count:,} results are"
+        write_line(f"note: {results} kept. Run the script again with `run --resume` to compute only what is missing")
 
 
 def _note_unused(replacement: _replace.Replacement, name: str, process: int) -> None:
@@ -150,4 +164,8 @@ def _options(given: argparse.Namespace) -> dict[str, Any]:
         "initializer": pkgutil.resolve_name,
     }
     options = {name: it for name, it in vars(given).items() if name in _OPTIONS and it is not None}
+    if options.pop("keep", True):
+        options.setdefault("resume", Keeping.ONLY)
+    elif "resume" in options:
+        raise ValueError("--resume keeps results too, so it cannot be combined with --no-keep")
     return {name: readers[name](it) if name in readers else it for name, it in options.items()}

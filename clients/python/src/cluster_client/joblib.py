@@ -48,6 +48,7 @@ if re.match(r"0\.|1\.[012]\.", _joblib_version):  # Older versions expect anothe
 #: The options of `ClusterExecutor` that joblib's own arguments can carry.
 _RESTRICTIONS = ("group", "verify_on", "private", "results", "result_types", "purpose")
 _HYBRID_OPTIONS = ("hybrid", "local_workers", "compare")
+_LONG_RUN_OPTIONS = ("resume", "retry_seconds")
 
 
 @functools.cache
@@ -74,12 +75,15 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
     supports_retrieve_callback = True
     supports_timeout = True
     parallel: Any = None
+    #: Whether the batch that has ended last had a stored result.
+    _was_reused = False
 
     def __init__(self, executor: ClusterExecutor | None = None, **options: Any) -> None:
         super().__init__(nesting_level=options.get("nesting_level"))  # joblib 1.3 rejects options that it lacks.
         self._options, self._is_given = options, executor is not None
         hybrid = {name: options[name] for name in _HYBRID_OPTIONS if name in options}
-        self._executor = executor or _shared_executor(**hybrid)
+        self._long_run = {name: options[name] for name in _LONG_RUN_OPTIONS if name in options}
+        self._executor = executor or _shared_executor(**hybrid, **self._long_run)
         # Naming the backend again inside a `parallel_config` does not lift that block's restrictions.
         outer = {} if executor else getattr(get_active_backend()[0], "_restrictions", {})
         inherited = restrictions_of(executor._options.fields) if executor else outer | {"results": None}
@@ -110,9 +114,9 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
             if self._is_given:
                 raise ValueError("With executor=…, pass initializer and initargs to that executor instead of joblib")
             self._initialization = {"initializer": options["initializer"], "initargs": options.get("initargs", ())}
-            self._executor = ClusterExecutor(progress=False, **self._initialization, **restrictions)
+            self._executor = ClusterExecutor(progress=False, **self._initialization, **self._long_run, **restrictions)
         elif restrictions and not self._is_given:
-            self._executor = _shared_executor(**restrictions)
+            self._executor = _shared_executor(**self._long_run, **restrictions)
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
         """Returns the number of batches to run at a time. None or a negative number means the whole cluster."""
@@ -128,6 +132,11 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         options = self._executor._options
         is_fixed = options.has_time_limit or seed_of(options.fields) is not None
         return 1 if is_fixed else int(super().compute_batch_size())
+
+    def batch_completed(self, batch_size: int, duration: float) -> None:
+        """Ignores reused batches. They take no time, so batches would grow, and no longer match the stored ones."""
+        if not self._was_reused:
+            super().batch_completed(batch_size, duration)
 
     def submit(self, func: Any, callback: Callable[[Future[Any]], None] | None = None) -> Future[Any]:
         """Starts a batch of tasks."""
@@ -187,6 +196,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
 
     def _finished(self, outcome: Future[Any], batch: Any, future: Future[Any]) -> None:
         self._futures.discard(future)
+        self._was_reused = isinstance(future, Task) and future.is_stored
         try:
             try:
                 result = future.result()

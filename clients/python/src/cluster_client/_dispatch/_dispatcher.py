@@ -29,6 +29,7 @@ from ._futures import Task
 from ._releases import CLEANUP_SECONDS, Releases
 from ._request import Request
 from ._sending import Sending
+from ._stored import StoredTasks
 from ._streams import Follower, Streams
 from ._unpickling import ResultIsPickle
 from ._waiting import wait_for
@@ -64,6 +65,7 @@ class Dispatcher:
         self._releases = Releases(api.http)
         self._streams = Streams(api, self._lock, self._releases)
         self._watcher = Watcher(api, self._lock, self._jobs, shows_output=shows_output)
+        self._stored = StoredTasks()
         self._notes: set[str] = set()
         self.script = script
         #: Runs a task on this machine, because the program would unpickle its result.
@@ -92,6 +94,7 @@ class Dispatcher:
     def enqueue(self, tasks: Iterable[Task]) -> None:
         """Sends tasks without counting them as calls of the script."""
         local: list[Task] = []
+        stored: list[Task] = []
         with self._lock:
             for task in tasks:
                 if task.done():
@@ -101,8 +104,12 @@ class Dispatcher:
                 self._open[task] = None
                 if task.sending.is_awaited:
                     self._awaited.add(task)
-                (local if task.request and task.request.is_local else self._queue).append(task)
+                if task.is_stored:
+                    stored.append(task)
+                else:
+                    (local if task.request and task.request.is_local else self._queue).append(task)
             self._wake()
+        self._stored.complete_soon(stored)
         for task in local:
             self._run_locally(task, None)
 
@@ -192,6 +199,8 @@ class Dispatcher:
     def _retire(self, job: AcceptedJob) -> None:
         del self._jobs[job.id]
         self._streams.forget(job)
+        if job.sending.journal:
+            job.sending.journal.retired(job.id)
         is_unfinished = bool(job.tasks)
         self._in_flight -= len(job.tasks)
         job.tasks.clear()
@@ -348,6 +357,8 @@ class Dispatcher:
             self._sent()
             if self._is_watched:
                 self._watcher.start()
+        if job.sending.journal:
+            job.sending.journal.accepted(job.id, self._api.http.url, batch.tasks)
         self.show_note(line.get("note"))
 
     def _result(self, job: AcceptedJob, line: Line) -> None:

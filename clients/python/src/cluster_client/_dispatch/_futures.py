@@ -80,6 +80,10 @@ class Task(CallFuture):
         self.failed_upload: str | None = None
         #: The script that has yet to count its end.
         self.script: Script | None = None
+        #: The stored outcomes of calls that were left out of the request, by their positions in the result.
+        self.reused: dict[int, Outcome] = {}
+        #: Whether `reused` has all outcomes, so that there is nothing to send.
+        self.is_stored = False
         self._is_started = False
 
     def start(self) -> bool:
@@ -92,6 +96,9 @@ class Task(CallFuture):
 
     def complete(self, outcomes: list[Outcome]) -> None:
         """Sets the future's result or exception from the outcomes of its calls, unless it is done."""
+        if self.reused:
+            reused, computed, self.reused = self.reused, iter(outcomes), {}
+            outcomes = [reused.get(position) or next(computed) for position in range(len(reused) + len(outcomes))]
         result: Any = outcomes
         errors = [(error, 1) for _, error in outcomes if error is not None]
         if self.submitted:

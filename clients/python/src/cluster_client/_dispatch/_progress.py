@@ -14,6 +14,8 @@ import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from .._forking import no_fork
+
 # A map that ends sooner gets no bar.
 _FIRST_DRAW_SECONDS = 0.7
 _REDRAW_SECONDS = 1.0
@@ -120,6 +122,14 @@ def erase_bar() -> None:
     if width := _TerminalBar.width:
         _TerminalBar.width = 0
         sys.stderr.write(f"\r{' ' * width}\r")
+        sys.stderr.flush()
+
+
+def write_line(line: str) -> None:
+    """Writes a message for the user to standard error."""
+    with no_fork(), contextlib.suppress(AttributeError, OSError, ValueError):  # Standard error is closed or absent.
+        erase_bar()
+        sys.stderr.write(f"{line}\n")
         sys.stderr.flush()
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence, Set
 from itertools import chain
 from typing import Any, NamedTuple
 
@@ -15,12 +15,15 @@ from .._files._sharing import ItemFiles
 from .._forking import no_fork
 from .._notices import Explain, Notices, Origin, explained
 from .._state._logs import Logs
-from .._task import Outcome
+from .._task import Outcome, Postponed
 from .._transport._results import Line
 from .._unread import summary_of
 from . import _output
 from ._outcomes import Message, SentCode, decoded, issue_warnings, warning_texts
 from ._unpickling import ResultIsPickle, holds_pickle
+
+#: The sections of a finished item. A message with any other may be a device's request to run the item again.
+_FINAL_SECTIONS = frozenset(("files", "logs", "notices", "seen"))
 
 
 class Reporting(NamedTuple):
@@ -48,7 +51,9 @@ class ExactReader:
         checks: Mapping[str, Callable[[object], None]],
     ) -> None:
         """`checks` read the sections of their names before anything else, and may raise `RunAgain`."""
-        self._code, self._calls, self._reporting, self._files, self._checks = code, calls, reporting, files, checks
+        self._code, self._calls, self._reporting, self.files, self._checks = code, calls, reporting, files, checks
+        #: Gets each message of a device that has had its effects, with the outcomes.
+        self.on_read: Callable[[bytes, Sequence[Outcome]], None] | None = None
 
     def read(self, line: Line) -> list[Outcome]:
         message = self.decode(line)
@@ -57,7 +62,32 @@ class ExactReader:
         for _, error in message.outcomes:
             if error is not None and _is_fault_of_device(error):
                 mention_hybrid(error)
+        if self.on_read:
+            self.on_read(line["value"], message.outcomes)
         return message.outcomes
+
+    def read_stored(self, content: bytes, calls: int, wanted: Set[int]) -> dict[int, Outcome]:
+        """Like `read`, for a kept message of `calls` calls. Returns the wanted outcomes that can be reused."""
+        try:
+            message = decoded({"value": content}, calls, self._code)
+            outcomes, sections = message.outcomes, message.sections
+            started = {n for n, (_, error) in enumerate(outcomes) if not isinstance(error, Postponed)}
+            usable = {n for n in wanted if outcomes[n][1] is None}
+            # Output, log records and files are not divided among the calls, so they need all of them.
+            has_effects = message.output or "logs" in sections or "files" in sections
+            if (
+                not usable
+                or not sections.keys() <= _FINAL_SECTIONS
+                or (has_effects and usable != started)
+                or ("files" in sections and self.files.changes_existing_files(sections["files"], calls))
+                or (self._code.refuses_pickles and holds_pickle(value for value, _ in outcomes))
+            ):
+                return {}
+            self.write_files(message)
+            self.show(message)
+        except Exception:  # The calls run again, and report the error if it is theirs.
+            return {}
+        return {n: outcomes[n] for n in usable if outcomes[n][1] is None}
 
     def read_native(self, content: bytes, *, has_shown_output: bool) -> list[Outcome]:
         """Like `read`, for the result of a process on this machine, whose values are pickles."""
@@ -67,7 +97,7 @@ class ExactReader:
 
     def decode(self, line: Line) -> Message:
         """Decodes a device's result, without any effect on the program."""
-        with self._files.explaining_size():
+        with self.files.explaining_size():
             message = decoded(line, self._calls, self._code, self._checks)
         if self._code.refuses_pickles and holds_pickle(value for value, _ in message.outcomes):
             raise ResultIsPickle(self._code.name)
@@ -77,7 +107,7 @@ class ExactReader:
         """Describes the first sign that the calls would have gone differently on this machine."""
         name, reporting = self._code.name, self._reporting
         notices = explained(reporting.kinds, message.sections.get("notices"), reporting.withheld)
-        files = self._files.differences(message.sections["files"], self._calls) if "files" in message.sections else ()
+        files = self.files.differences(message.sections["files"], self._calls) if "files" in message.sections else ()
         sentences = (f"{name} {sentence}" for sentence in chain(notices, files))
         errors = (f"A device raised {summary_of(error)}" for _, error in message.outcomes if error is not None)
         overflows = (f"A device warned of an {text}" for text in warning_texts(message.warnings) if is_overflow(text))
@@ -96,7 +126,7 @@ class ExactReader:
     def write_files(self, message: Message) -> None:
         """Writes the outputs of the calls that have succeeded. A call whose outputs are refused fails."""
         if "files" in message.sections:
-            self._files.read(message.sections["files"], message.outcomes)
+            self.files.read(message.sections["files"], message.outcomes)
 
 
 def _is_fault_of_device(error: Exception) -> bool:

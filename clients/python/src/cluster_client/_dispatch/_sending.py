@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
-from typing import Any
+from typing import Any, Protocol
 
 from .._files._directories import expanded
 from .._groups import is_private
@@ -51,6 +51,14 @@ class Options:
         return tuple(self.fields.get("resultTypes") or ())
 
 
+class JobJournal(Protocol):
+    """Records the open jobs, so that a later run can find those of a killed one."""
+
+    def accepted(self, job: str, server: str, tasks: Sequence[Any]) -> None: ...
+
+    def retired(self, job: str) -> None: ...
+
+
 class Sending:
     """The origin of tasks that may share a job: one `map`, or all `submit` calls of a client."""
 
@@ -69,6 +77,7 @@ class Sending:
         self.ended_in_split_chunks = 0
         #: Whether the browser on the server's machine must not get the tasks.
         self.needs_other_machine = False
+        self.journal: JobJournal | None = None
         self._fixed = {name: uploads.blob(it) for name, it in options.files.items() if not isinstance(it, str | Path)}
 
     @cached_property

@@ -34,10 +34,10 @@ def changed_at(status: os.stat_result) -> int:
 class Version:
     """The metadata of a file or directory at one moment, before its content is read."""
 
-    __slots__ = ("_fields", "_is_recent", "changed_before")
+    __slots__ = ("_is_recent", "changed_before", "fields")
 
     def __init__(self, status: os.stat_result) -> None:
-        self._fields = status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
+        self.fields = status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
         step = _FINE_STEP_NS if status.st_mtime_ns % 10**9 else _COARSE_STEP_NS
         self._is_recent = abs(time.time_ns() - changed_at(status)) < step
         #: The latest change happened before this time, in nanoseconds.
@@ -45,7 +45,7 @@ class Version:
 
     def matches(self, status: os.stat_result) -> bool:
         """Whether the inode, size and times are unchanged."""
-        return self._fields == (status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns)
+        return self.fields == (status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns)
 
     def proves_unchanged(self, status: os.stat_result) -> bool:
         """Whether the content is certainly the same."""
@@ -127,6 +127,10 @@ class SharedFile:
             return False
         self.version = version
         return True
+
+    def identity(self) -> str:
+        """Identifies the content. A file that is too large for a copy is not read, so its metadata stands for it."""
+        return self.blob().hash if self._has_copy else str(self.version.fields)
 
     def blob(self) -> Blob:
         """Returns the content as a blob. Raises `ClusterError` if it is no longer available."""

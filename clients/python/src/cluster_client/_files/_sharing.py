@@ -52,6 +52,8 @@ class Sharing:
             if not root.real.exists() and not any(root.real.is_relative_to(it.real) for it in self.outputs.roots):
                 raise FileNotFoundError(errno.ENOENT, "share= names a path that does not exist", str(root.given))
         self.is_used = bool(self.roots or self.outputs.roots)
+        #: Whether each submission examines all shared files, however many there are.
+        self.is_always_exact = False
         self.explainer = Explainer(self.outputs, [it.real for it in (*self.roots, *self.outputs.roots)])
         self.initial_names = named_in(initargs, has_share=bool(self.roots))
         #: The files that the initializer has turned out to need. Any item may be the first of an interpreter.
@@ -75,6 +77,7 @@ class Sharing:
         """The shared files, and whether all of them were examined just now."""
         with self._lock:
             begin, previous = time.monotonic(), self._snapshot
+            is_forced |= self.is_always_exact
             if previous and not is_forced and previous.count > _FEW_ENTRIES and begin < self._next_scan:
                 return previous, False
             snapshot = self._snapshot = Snapshot(self.roots, self._copies, previous)
@@ -287,6 +290,14 @@ class ItemFiles:
         self._state, self._changed = _State(*self._sharing.snapshot(is_forced=True), 0), []
         self._late = self._state.snapshot.changed_after(submitted, snapshot)
         return True
+
+    def has_shared_files(self, digest: str | None) -> bool:
+        """Whether devices get the snapshot with this digest. None stands for an item without shared files."""
+        return digest is None or (self._state is not None and self._state.snapshot.digest == digest)
+
+    def changes_existing_files(self, section: object, calls: int) -> bool:
+        outputs = _report.read_report(section, calls).outputs.values()
+        return any(output.origin != "new" for of_call in outputs for output in of_call)
 
     def differences(self, section: object, calls: int) -> Iterator[str]:
         """Describes the accesses in the section `files` that may have another effect than on this machine."""

@@ -122,6 +122,13 @@ class Snapshot:
         return Blob(hashlib.sha256(content).hexdigest(), lambda: content)
 
     @cached_property
+    def digest(self) -> str:
+        """A hash of all paths and contents, which is equal in every run until one of them changes."""
+        files = sorted((key, it.identity()) for key, it in self.files.items())
+        content = json.dumps([files, sorted(self.directories), sorted(self._links.items())])
+        return hashlib.sha256(content.encode()).hexdigest()
+
+    @cached_property
     def by_name(self) -> dict[str, str | None]:
         """The path for each base name, or None if several files have that name."""
         found: dict[str, str | None] = {}

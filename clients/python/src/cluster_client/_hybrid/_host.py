@@ -18,10 +18,9 @@ from .._codec._exceptions import printable
 from .._dispatch._connection import Connection
 from .._dispatch._dispatcher import Dispatcher
 from .._dispatch._futures import Task
-from .._dispatch._progress import erase_bar
+from .._dispatch._progress import write_line
 from .._dispatch._sending import Sending
 from .._errors import ClusterError, advice
-from .._forking import no_fork
 from .._groups import is_private
 from .._pickling._program import name_of
 from ._bar import RunBar
@@ -251,7 +250,7 @@ class HybridRun:
             where = f"{devices:,} device{'s' * (devices > 1)}" if there else "devices"
             if not there and self.fleet.most_devices and not self._noted:
                 where += " (they were still loading, or too slow)" if self._has_sent else " (too little work to send)"
-            _write(f"{total:,} call{'s' * (total > 1)}: {here:,} on this machine, {there:,} on {where}")
+            write_line(f"{total:,} call{'s' * (total > 1)}: {here:,} on this machine, {there:,} on {where}")
 
     def _close_connection(self) -> None:
         for lane in self._lanes():
@@ -269,11 +268,4 @@ class HybridRun:
             if key in self._noted or len(self._noted) >= _MAX_NOTES:
                 return
             self._noted.add(key)
-        _write("note: " + " ".join(advice(printable(text[:_MAX_NOTE_CHARACTERS])).splitlines()))
-
-
-def _write(line: str) -> None:
-    with no_fork(), contextlib.suppress(AttributeError, OSError, ValueError):  # Standard error is closed or absent.
-        erase_bar()
-        sys.stderr.write(f"{line}\n")
-        sys.stderr.flush()
+        write_line("note: " + " ".join(advice(printable(text[:_MAX_NOTE_CHARACTERS])).splitlines()))

@@ -18,6 +18,7 @@ from .._dispatch._sending import Files
 from .._executor import ClusterExecutor
 from .._files._paths import Paths
 from .._options import ExecutorOptions
+from .._resume._keeper import Resume
 from .._state._environment import Env
 from .._transport._api import ApiClient
 from .._transport._http import Http
@@ -65,6 +66,7 @@ class LocalCluster(ClusterExecutor):
         hybrid: bool = False,
         local_workers: int | None = None,
         compare: bool = True,
+        resume: Resume = False,
         **submission_fields: Unpack[ExecutorOptions],
     ) -> None:
         if {"url", "key"} & submission_fields.keys():
@@ -93,6 +95,7 @@ class LocalCluster(ClusterExecutor):
                 hybrid=hybrid,
                 local_workers=local_workers,
                 compare=compare,
+                resume=resume,
                 **submission_fields,
             )
             self._api.check_server = self._process.check

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import hashlib
 import re
 import sys
 import threading
@@ -83,6 +84,8 @@ class Finder:
         self._offered: set[str] = set()
         self._index = Index()
         self._built: dict[Installed | Path, Path] = {}
+        #: By the `id` of an entry of `_found`.
+        self._identities: dict[int, list[object]] = {}
         self._snapshot: Environment | None = None
         self._messages = Messages()
         self._checked: _Found | None = None
@@ -119,6 +122,19 @@ class Finder:
         """Like `find`, but also returns the optional modules that devices may request, and the digests to compare."""
         found = self._with_earlier(wanted, needs)
         return found.packages, found.for_devices
+
+    def identity(self, wanted: Sequence[str | Path], needs: Needs) -> list[object]:
+        """The versions of the packages that devices get for this code, or may ask for, and the hashes of wheels."""
+        with self._lock:
+            found = self._exactly(_asked(wanted), needs)
+            if id(found) not in self._identities:
+                offered = found.for_devices.get("offered", ())
+                self._identities[id(found)] = [
+                    sorted((name, version_of(source)) for name, source in found.resolution.sources.items()),
+                    sorted((it.name, it.version) for module in offered for it in self._environment.owners(module)),
+                    sorted(hashlib.sha256(wheel.read_bytes()).hexdigest() for wheel in found.packages.wheels),
+                ]
+            return self._identities[id(found)]
 
     def provide(self, wanted: Sequence[str | Path], modules: Collection[str]) -> bool:
         """Adds optional modules to all later jobs. False if one of them was never offered."""

@@ -1,0 +1,84 @@
+"""All that a result depends on besides its arguments, and the conditions of trust under which it was obtained."""
+
+from __future__ import annotations
+
+import functools
+import json
+import pickle
+import sys
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from .._dispatch._sending import Sending
+from .._files._sharing import Submission
+from .._files._snapshot import Snapshot as SharedFiles
+from .._pickling._fingerprint import digest_of
+from .._pickling._program import Packed, sources
+from .._state._snapshot import Snapshot
+
+#: The fields of a submission that say where and when a call runs, but not what it returns. Any other is an input.
+_PLACEMENT_FIELDS = frozenset(
+    ("session", "name", "purpose", "private", "priority", "speculation", "timeoutMs", "requires", "resultTypes")
+)
+_TRUST_FIELDS = frozenset(("group", "verifyOn", "redundancy", "quorum", "checkRate"))
+#: The facts of `_state/_facts.py` that differ in every run.
+_FACTS_OF_PROCESS = ("parent", "generation")
+
+
+class Inputs(NamedTuple):
+    #: The hash of all inputs.
+    scope: str
+    #: The hashes of single inputs, by the words that name them to the user.
+    parts: Mapping[str, str]
+
+
+def inputs_of(
+    definitions: Packed, sending: Sending, state: Snapshot, files: Submission, shared: SharedFiles | None
+) -> Inputs | None:
+    """Returns None if some input is unknown."""
+    options, code = sending.options, [it for it in (definitions, sending.options.initializer) if it]
+    fingerprints = [it.fingerprint for it in code if it.fingerprint]
+    if len(fingerprints) < len(code):
+        return None
+    fields = {name: it for name, it in options.fields.items() if name not in _PLACEMENT_FIELDS | _TRUST_FIELDS}
+    roots = [[str(it.real) for it in roots] for roots in (files.sharing.roots, files.sharing.outputs.roots)]
+    parts = {
+        "the version of cluster-client": _client_digest(),
+        "an environment variable or a setting of Python or a library": _settings_digest(state.payload),
+        "a package": _digest([sending.finder.identity(options.packages, it.needs) for it in code]),
+        "an option such as seed or files": _digest([fields, {name: it.hash for name, it in sending.files().items()}]),
+        "the directory, share or outputs": _digest(files.sharing.is_used and [str(files.cwd), roots]),
+        "a shared file": shared.digest if shared else "",
+    }
+    # The workers of a pool have equal arguments, but their equal calls must not share results.
+    process = sys.modules["multiprocessing"].current_process()._identity if "multiprocessing" in sys.modules else ()
+    scope = _digest([parts, [it.whole for it in fingerprints], [sorted(it.withheld) for it in code], process])
+    return Inputs(scope, {name: it for each in fingerprints for name, it in each.parts.items()} | parts)
+
+
+def conditions_of(fields: Mapping[str, Any], server: str) -> list[str]:
+    """A result may be reused by a run whose conditions are all among its own."""
+    conditions = [f"{name} {fields[name]} of {server}" for name in ("group", "verifyOn") if fields.get(name)]
+    redundancy, quorum = fields.get("redundancy", "none"), fields.get("quorum")
+    if redundancy != "none":
+        conditions.append(f"{redundancy} at the rate {fields.get('checkRate')} on {server}")
+        conditions += [f"{count} equal results" for count in range(3, quorum + 1)] if type(quorum) is int else []
+    return conditions
+
+
+def _digest(value: object) -> str:
+    return digest_of([json.dumps(value, sort_keys=True, default=repr).encode()])
+
+
+@functools.cache
+def _client_digest() -> str:
+    """The code that runs the calls on devices, and that encodes their results."""
+    return digest_of([sources()])
+
+
+@functools.lru_cache(maxsize=4)
+def _settings_digest(payload: bytes) -> str:
+    settings = pickle.loads(payload)
+    for name in _FACTS_OF_PROCESS:
+        settings.get("builtins", {}).pop(name, None)
+    return digest_of([pickle.dumps(sorted(settings.items()), 5)])

@@ -1,0 +1,179 @@
+"""One client's use of the store: it numbers equal calls, finds their results, and tells the user what was reused."""
+
+from __future__ import annotations
+
+import atexit
+import enum
+import hashlib
+import os
+import sys
+import threading
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from .._dispatch._futures import Task
+from .._dispatch._progress import write_line
+from .._pickling._fingerprint import Fingerprint
+from .._task import Outcome
+from .._transport._api import ApiClient
+from ._inputs import Inputs
+from ._left_jobs import collect_left_jobs
+from ._store import KEY_BYTES, NO_KEY, Label, Store, default_directory
+
+_MAX_REASONS = 3
+
+
+class Keeping(enum.Enum):
+    #: The value of `resume=` with which `run` keeps results without reusing any.
+    ONLY = enum.auto()
+
+
+#: The option `resume=`.
+Resume = bool | str | os.PathLike[str] | Keeping
+
+_lock = threading.RLock()
+_stores: dict[Path, Store] = {}
+#: For each scope, how often this process has submitted the arguments with each hash. It is not one executor's count,
+#: because a program may open one for each replicate.
+_submissions: dict[str, dict[int, int]] = defaultdict(dict)
+_is_forked = False
+
+
+def _after_fork() -> None:
+    """A child would count on from its parent's numbers, as its siblings would, so it keeps and reuses nothing."""
+    global _is_forked
+    _is_forked = True
+    for store in _stores.values():
+        store.disown()
+
+
+if sys.platform != "win32":
+    os.register_at_fork(after_in_child=_after_fork)
+
+
+def keeper_for(resume: Resume | None, *, is_hybrid: bool) -> Keeper | None:
+    if not isinstance(resume, bool | str | os.PathLike | Keeping | None) or resume == "":
+        raise TypeError(f"resume must be True, False or a directory, not {resume!r}")
+    if resume and is_hybrid and resume is not Keeping.ONLY:
+        write_line("note: a hybrid run neither keeps nor reuses results, so all calls are computed")
+    if not resume or is_hybrid or _is_forked:
+        return None
+    directory = (Path(resume).expanduser() if isinstance(resume, str | os.PathLike) else default_directory()).resolve()
+    with _lock:
+        return Keeper(_stores.setdefault(directory, Store(directory)), reuses=resume is not Keeping.ONLY)
+
+
+@dataclass(frozen=True, slots=True)
+class Receipt:
+    """Keeps the result of one task, once its reader has accepted it."""
+
+    keeper: Keeper
+    label: Label
+    #: Whether the task still has the input that its label stands for.
+    is_current: Callable[[], bool]
+
+    def __call__(self, message: bytes, outcomes: Sequence[Outcome]) -> None:
+        keys, failed = bytearray(self.label.keys), [n for n, (_, error) in enumerate(outcomes) if error is not None]
+        for position in failed:
+            keys[position * KEY_BYTES : (position + 1) * KEY_BYTES] = NO_KEY
+        if len(failed) < len(outcomes) and self.is_current():
+            self.keeper.keep(self.label._replace(keys=bytes(keys)), message, len(outcomes) - len(failed))
+
+
+class Keeper:
+    """The `JobJournal` of one executor, or of all pools of a `replace_pools` block. Thread-safe."""
+
+    def __init__(self, store: Store, *, reuses: bool) -> None:
+        self.store, self.reuses = store, reuses
+        #: The calls whose results a resumed run would find.
+        self.kept_calls = 0
+        #: Fingerprints by the hash of the packed definitions, since taking one is as slow as packing.
+        self.fingerprints: dict[str, Fingerprint | None] = {}
+        self._program = os.path.realpath(sys.argv[0]) if sys.argv and sys.argv[0] else ""
+        self._calls = self._reused_calls = 0
+        self._scopes: set[str] = set()
+        self._indexes: dict[tuple[str, ...], dict[bytes, tuple[int, int]]] = {}
+        self._reasons: dict[str, None] = {}
+
+    def begin(self, function: str, inputs: Inputs, conditions: Sequence[str], api: ApiClient) -> None:
+        """Prepares for calls with these inputs."""
+        with _lock:
+            if self.reuses and not self._scopes:
+                collect_left_jobs(self.store, api, self._program)
+            if self.reuses and (inputs.scope, *conditions) not in self._indexes:
+                index = self._indexes[(inputs.scope, *conditions)] = self.store.index(inputs.scope, conditions)
+                if not index and len(self._reasons) < _MAX_REASONS:
+                    self.explain(self._reason_for_none(function, inputs, conditions))
+            if inputs.scope not in self._scopes:
+                self._scopes.add(inputs.scope)
+                self.store.begin_scope(inputs.scope, self._program, function, inputs.parts)
+
+    def explain(self, reason: str) -> None:
+        """Adds a reason why calls are computed."""
+        with _lock:
+            if len(self._reasons) < _MAX_REASONS:
+                self._reasons[reason] = None
+
+    def _reason_for_none(self, function: str, inputs: Inputs, conditions: Sequence[str]) -> str:
+        if conditions and self.store.index(inputs.scope, ()):
+            return f"the results of {function} were obtained without this run's group or redundancy"
+        if (earlier := self.store.earlier_parts(self._program, function)) is None:
+            return f"no results of {function} were kept"
+        changed = [name for name, digest in inputs.parts.items() if earlier.get(name) != digest]
+        return f"{changed[0]} has changed" if changed else f"no results of {function} were kept for this code and data"
+
+    def keys(self, scope: str, calls: Iterable[str]) -> list[bytes]:
+        """Returns the key for the text of each call, in the order of submission."""
+        keys = []
+        with _lock:
+            counts = _submissions[scope]
+            for text in calls:
+                number = hash(text)
+                count = counts[number] = counts.get(number, 0) + 1
+                keys.append(hashlib.blake2b(f"{count} {text}".encode(), digest_size=KEY_BYTES).digest())
+        return keys
+
+    def find(self, scope: str, conditions: Sequence[str], keys: Sequence[bytes]) -> dict[int, dict[int, int]]:
+        """Returns the messages that answer some of the keys, each with the key's position for the call's in it."""
+        found: dict[int, dict[int, int]] = defaultdict(dict)
+        index = self._indexes.get((scope, *conditions))
+        for position, key in enumerate(keys if index else ()):
+            if index and (place := index.pop(key, None)):
+                found[place[0]][place[1]] = position
+        return found
+
+    def keep(self, label: Label, message: bytes, calls: int) -> None:
+        if self.store.keep(label, message):
+            with _lock:
+                self.kept_calls += calls
+
+    def count(self, calls: int, reused_calls: int) -> None:
+        with _lock:
+            if self.reuses and not self._calls:
+                atexit.register(self.report)
+            self._calls += calls
+            self._reused_calls += reused_calls
+            self.kept_calls += reused_calls
+
+    def report(self) -> None:
+        """Says how many of the calls since the last report were reused, and why the others were not."""
+        if _is_forked or not self.reuses:
+            return
+        with _lock:
+            calls, reused, reasons = self._calls, self._reused_calls, [*self._reasons]
+            self._calls, self._reused_calls, self._reasons = 0, 0, {}
+        atexit.unregister(self.report)
+        reason = "; ".join(reasons) or "they are new, or had not succeeded"
+        if calls:
+            others = f". The others were computed, because {reason}" if reused < calls else ""
+            write_line(f"Reused {reused:,} of {calls:,} call{'s' * (calls > 1)}{others}")
+
+    def accepted(self, job: str, server: str, tasks: Sequence[Task]) -> None:
+        receipts = (getattr(task.reader, "on_read", None) for task in tasks)
+        labels = [it.label if isinstance(it, Receipt) and it.is_current() else None for it in receipts]
+        self.store.add_job(job, server, self._program, labels)
+
+    def retired(self, job: str) -> None:
+        self.store.remove_job(job)

@@ -1,0 +1,290 @@
+"""The SQLite database of kept results. `docs/LONG_RUNS.md` states its limits, and `docs/DURABILITY.md` its format."""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import json
+import os
+import shutil
+import sys
+import threading
+import time
+import uuid
+import zlib
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from .._dispatch._progress import write_line
+
+if TYPE_CHECKING:
+    import sqlite3
+
+FILE_NAME, FORMAT = "results.sqlite", 1
+KEY_BYTES = 16
+#: Takes the place of the key of a call that has not succeeded.
+NO_KEY = bytes(KEY_BYTES)
+_MAX_BYTES = 4 << 30
+_MAX_AGE_SECONDS = 30 * 24 * 3600
+#: How long a write waits for that of another run.
+_BUSY_SECONDS = 30.0
+_SIZE_PRAGMAS = ("page_count", "freelist_count", "page_size")
+_SCHEMA = (
+    "CREATE TABLE scopes (scope TEXT PRIMARY KEY, program TEXT, function TEXT, parts TEXT, used_at REAL)",
+    "CREATE INDEX scopes_by_use ON scopes (used_at)",
+    "CREATE INDEX scopes_by_function ON scopes (program, function, used_at)",
+    """CREATE TABLE results (id INTEGER PRIMARY KEY AUTOINCREMENT, scope TEXT REFERENCES scopes ON DELETE CASCADE,
+        conditions TEXT, keys BLOB, checksum INTEGER, message BLOB)""",
+    "CREATE INDEX results_by_scope ON results (scope)",
+    "CREATE TABLE jobs (job TEXT PRIMARY KEY, run TEXT, server TEXT, program TEXT, items TEXT, created_at REAL)",
+    f"PRAGMA user_version = {FORMAT}",
+)
+
+
+class Label(NamedTuple):
+    """Says which calls a message answers, and under which conditions of trust."""
+
+    scope: str
+    conditions: Sequence[str]
+    #: One key for each call, joined.
+    keys: bytes
+
+
+def default_directory() -> Path:
+    if named := os.environ.get("CLUSTER_RESUME_DIR"):
+        return Path(named)
+    if sys.platform == "win32":
+        cache = os.environ.get("LOCALAPPDATA") or "~/AppData/Local"
+    elif sys.platform == "darwin":
+        cache = "~/Library/Caches"
+    else:
+        cache = os.environ.get("XDG_CACHE_HOME") or "~/.cache"
+    return Path(os.path.expanduser(cache), "cluster", "resume")  # noqa: PTH111  # Path's raises without a home.
+
+
+class Store:
+    """Thread-safe. No method raises: after a failure, the store prints one note, and then behaves as if it were empty.
+
+    A store that is only full can still be read.
+    """
+
+    def __init__(self, directory: Path) -> None:
+        self._directory, self._run, self._opened_at = directory, uuid.uuid4().hex, time.time()
+        self._lock = threading.Lock()
+        self._database: sqlite3.Connection | None = None
+        #: Holds a lock on this run's own file, which tells other runs that its jobs are attended.
+        self._presence: sqlite3.Connection | None = None
+        self._removed_jobs: list[str] = []
+        self._max_bytes = 0
+        self._is_closed = self._is_full = False
+
+    @contextlib.contextmanager
+    def _guarded(self) -> Iterator[None]:
+        with self._lock:
+            try:
+                yield
+            except Exception as error:
+                if not self._is_closed:
+                    self._is_closed = True
+                    self._note(f"cannot be used ({error}). Free some space, delete it, or name another directory")
+
+    def _note(self, problem: str) -> None:
+        write_line(f"note: further results are not kept, because {self._directory / FILE_NAME} {problem}")
+
+    @property
+    def _open(self) -> sqlite3.Connection:
+        if self._is_closed:
+            raise OSError("it is closed")
+        self._database = self._database or self._connect()
+        return self._database
+
+    def _connect(self) -> sqlite3.Connection:
+        import sqlite3  # Some builds of Python lack it.
+
+        self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        path = self._directory / FILE_NAME
+        if not path.exists():  # SQLite gives its journal the permissions of this file.
+            path.touch(mode=0o600)
+        database = self._database = sqlite3.connect(path, timeout=_BUSY_SECONDS, check_same_thread=False)
+        atexit.register(self.close)
+        if (version := database.execute("PRAGMA user_version").fetchone()[0]) > FORMAT:
+            raise OSError(f"a newer version of cluster-client has written it, in format {version}")
+        # Without syncing, a power failure may lose the last results, but leaves the database intact.
+        database.executescript("PRAGMA auto_vacuum = FULL; PRAGMA foreign_keys = ON; PRAGMA synchronous = NORMAL")
+        _use_write_ahead_log(database)
+        with database:
+            database.execute("BEGIN IMMEDIATE")
+            for statement in () if database.execute("PRAGMA user_version").fetchone()[0] else _SCHEMA:
+                database.execute(statement)
+            expiry = time.time() - _MAX_AGE_SECONDS
+            database.execute("DELETE FROM scopes WHERE used_at < ?", [expiry])
+            database.execute("DELETE FROM jobs WHERE created_at < ?", [expiry])
+        for file in self._directory.glob("*.run"):
+            with contextlib.suppress(OSError):
+                if file.stat().st_mtime < expiry:
+                    self._remove_if_ended(file.stem)
+        self._max_bytes = min(_MAX_BYTES, _size_of(database) + shutil.disk_usage(self._directory).free // 2)
+        return database
+
+    def close(self) -> None:
+        with self._lock, contextlib.suppress(Exception):
+            self._is_closed = True
+            if self._database:
+                with contextlib.suppress(Exception), contextlib.closing(self._database), self._database as database:
+                    self._delete_removed_jobs(database)
+            if self._presence:
+                self._presence.close()
+                self._presence_file(self._run).unlink()
+
+    def disown(self) -> None:
+        """Stops a forked child from touching its parent's connections."""
+        self._lock, self._is_closed = threading.Lock(), True
+        atexit.unregister(self.close)
+
+    # Results
+
+    def begin_scope(self, scope: str, program: str, function: str, parts: Mapping[str, str]) -> None:
+        """Records that this run uses a scope, which protects its results from eviction."""
+        with self._guarded(), self._open as database:
+            database.execute(
+                "INSERT INTO scopes VALUES (?, ?, ?, ?, ?) "
+                "ON CONFLICT (scope) DO UPDATE SET used_at = excluded.used_at",
+                [scope, program, function, json.dumps(parts), time.time()],
+            )
+
+    def earlier_parts(self, program: str, function: str) -> Mapping[str, str] | None:
+        """The parts of the scope in which an earlier run of the program has last called the function."""
+        with self._guarded():
+            query = "SELECT parts FROM scopes WHERE program = ? AND function = ? AND used_at < ? ORDER BY used_at DESC"
+            for (parts,) in self._open.execute(f"{query} LIMIT 1", [program, function, self._opened_at]).fetchall():
+                return dict(json.loads(parts))
+        return None
+
+    def keep(self, label: Label, message: bytes) -> bool:
+        """Returns whether the message was stored."""
+        with self._guarded(), self._open as database:
+            if not self._make_space(database, len(message) + len(label.keys)):
+                return False
+            conditions = json.dumps(label.conditions)
+            added = database.execute(
+                "INSERT INTO results SELECT NULL, scope, ?, ?, ?, ? FROM scopes WHERE scope = ?",
+                [conditions, label.keys, _checksum(label, message), message, label.scope],
+            )
+            return added.rowcount > 0
+        return False
+
+    def _make_space(self, database: sqlite3.Connection, size: int) -> bool:
+        """Evicts the scopes that were used longest ago, but none that has been used since this run began."""
+        oldest = "SELECT scope FROM scopes WHERE used_at < ? ORDER BY used_at LIMIT 1"
+        while not self._is_full and _size_of(database) + size > self._max_bytes:
+            if not database.execute(f"DELETE FROM scopes WHERE scope = ({oldest})", [self._opened_at]).rowcount:
+                self._is_full = True
+                self._note(f"has reached its limit of {self._max_bytes >> 20:,} MiB")
+        return not self._is_full
+
+    def index(self, scope: str, conditions: Sequence[str]) -> dict[bytes, tuple[int, int]]:
+        """The message and the position in it for each key. The latest result that meets the conditions counts."""
+        found: dict[bytes, tuple[int, int]] = {}
+        with self._guarded():
+            query = "SELECT id, conditions, keys FROM results WHERE scope = ? ORDER BY id"
+            for number, met, keys in self._open.execute(query, [scope]):
+                if not conditions or set(conditions) <= set(json.loads(met)):
+                    starts = enumerate(range(0, len(keys), KEY_BYTES))
+                    found.update({keys[start : start + KEY_BYTES]: (number, position) for position, start in starts})
+        return found
+
+    def message(self, number: int) -> tuple[bytes, int] | None:
+        """A message with the number of its calls, unless it has been evicted."""
+        with self._guarded():
+            query = "SELECT scope, conditions, keys, checksum, message FROM results WHERE id = ?"
+            for scope, conditions, keys, checksum, message in self._open.execute(query, [number]).fetchall():
+                if checksum != _checksum(Label(scope, json.loads(conditions), keys), message):
+                    raise OSError("it is damaged")
+                return message, len(keys) // KEY_BYTES
+        return None
+
+    # Jobs
+
+    def add_job(self, job: str, server: str, program: str, labels: Sequence[Label | None]) -> None:
+        """Records the label of each item of a job, for the case that this run is killed."""
+        items = json.dumps([it and (it.scope, it.conditions, it.keys.hex()) for it in labels])
+        with self._guarded(), self._open as database:
+            self._presence = self._presence or _locked(self._presence_file(self._run))
+            values = [job, self._run, server, program, items, time.time()]
+            database.execute("INSERT OR REPLACE INTO jobs VALUES (?, ?, ?, ?, ?, ?)", values)
+            self._delete_removed_jobs(database)
+
+    def remove_job(self, job: str) -> None:
+        """Takes effect with the next job, or at exit. This needs no lock, so a finalizer may call it."""
+        self._removed_jobs.append(job)
+
+    def _delete_removed_jobs(self, database: sqlite3.Connection) -> None:
+        while self._removed_jobs:
+            database.execute("DELETE FROM jobs WHERE job = ?", [self._removed_jobs.pop()])
+
+    def left_jobs(self, server: str, program: str) -> dict[str, list[Label | None]]:
+        """The jobs of the program's runs that have ended without closing them."""
+        with self._guarded():
+            query = "SELECT job, run, items FROM jobs WHERE server = ? AND program = ?"
+            rows = self._open.execute(query, [server, program]).fetchall()
+            ended = {run for run in {run for _, run, _ in rows} if self._remove_if_ended(run)}
+            return {job: [*map(_label_of, json.loads(items))] for job, run, items in rows if run in ended}
+        return {}
+
+    def _presence_file(self, run: str) -> Path:
+        return self._directory / f"{run}.run"
+
+    def _remove_if_ended(self, run: str) -> bool:
+        """Returns whether a run has ended, and then deletes its file."""
+        import sqlite3
+
+        try:
+            _locked(self._presence_file(run)).close()
+        except sqlite3.OperationalError:
+            return False
+        self._presence_file(run).unlink(missing_ok=True)
+        return True
+
+
+def _locked(path: Path) -> sqlite3.Connection:
+    """Locks a file through SQLite, which does that on every platform. The lock ends with the process."""
+    import sqlite3
+
+    connection = sqlite3.connect(path, timeout=0, check_same_thread=False)
+    try:
+        connection.executescript("PRAGMA journal_mode = OFF")
+        connection.execute("BEGIN EXCLUSIVE")
+    except BaseException:
+        connection.close()
+        raise
+    return connection
+
+
+def _use_write_ahead_log(database: sqlite3.Connection) -> None:
+    """SQLite does not wait for a lock here, so two runs that create the store at once may have to take turns."""
+    import sqlite3
+
+    deadline = time.monotonic() + _BUSY_SECONDS
+    while True:
+        try:
+            database.execute("PRAGMA journal_mode = WAL").fetchall()
+            return
+        except sqlite3.OperationalError as error:
+            if "locked" not in str(error) or time.monotonic() > deadline:
+                raise
+            time.sleep(0.01)
+
+
+def _size_of(database: sqlite3.Connection) -> int:
+    pages, free, size = (database.execute(f"PRAGMA {it}").fetchone()[0] for it in _SIZE_PRAGMAS)
+    return int((pages - free) * size)
+
+
+def _checksum(label: Label, message: bytes) -> int:
+    """SQLite notices damage to its structure, but not to the bytes of a value."""
+    return zlib.crc32(message, zlib.crc32(json.dumps([label.scope, label.conditions]).encode() + label.keys))
+
+
+def _label_of(item: Any) -> Label | None:
+    return Label(item[0], item[1], bytes.fromhex(item[2])) if item else None

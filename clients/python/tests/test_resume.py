@@ -1,0 +1,348 @@
+"""A second run reuses results, unless one of their inputs has changed. Each run is a process of its own."""
+
+import importlib.metadata
+import json
+import os
+import random
+import sqlite3
+import stat
+import subprocess
+import sys
+
+import pytest
+from test_futures import until
+
+from cluster_client import ClusterExecutor
+from cluster_client._resume import _store
+from cluster_client._resume._inputs import conditions_of
+from cluster_client._resume._store import FILE_NAME, Label, Store
+
+MODEL = "OFFSET = 1\n\ndef scale(number):\n    return 2 * number + OFFSET\n"
+SCRIPT = """
+import dataclasses, json, multiprocessing, os, pathlib, uuid
+import model
+
+FACTOR, WORDS = 3, {"a", "b", "c", "d", "e"}
+
+@dataclasses.dataclass
+class Point:
+    x: int
+    weight = 5
+
+def start(value):
+    global STARTED
+    STARTED = value
+
+def unused():
+    return 1
+
+def simulate(point):
+    inputs = FACTOR, point.weight, STARTED, os.getenv("MODE"), pathlib.Path("data/in.txt").read_text(), sorted(WORDS)
+    return uuid.uuid4().hex, model.scale(point.x), *inputs
+
+if __name__ == "__main__":
+    with multiprocessing.Pool(2, start, [7]) as pool:
+        print(json.dumps(pool.map(simulate, [Point(x) for x in range(3)])))
+"""
+OPTIONS = ("--share", "data", "--env", "MODE=a")
+DRAWS = """
+import json, random, sys, uuid
+from concurrent.futures import ProcessPoolExecutor
+
+def draw(number):
+    BODY
+    return number, uuid.uuid4().hex
+
+with ProcessPoolExecutor() as pool:
+    print(json.dumps(list(pool.map(draw, ITEMS, chunksize=CHUNK))))
+"""
+
+
+@pytest.fixture
+def project(state, tmp_path, monkeypatch):
+    monkeypatch.setenv("CLUSTER_RESUME_DIR", str(tmp_path / "store"))
+    monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
+    monkeypatch.delenv("PYTHONHASHSEED", raising=False)
+    (directory := tmp_path / "project").mkdir()
+    return directory
+
+
+@pytest.fixture
+def real_project(real_pool, project, account, monkeypatch):
+    monkeypatch.setenv("CLUSTER_HOST", account["url"])
+    monkeypatch.setenv("CLIENT_API_KEY", account["key"])
+    return project
+
+
+def command(*options):
+    return [sys.executable, "-m", "cluster_client", "run", *options, "sweep.py"]
+
+
+def run(directory, text, *options, status=0):
+    """Returns the script's JSON output, and its standard error."""
+    (directory / "sweep.py").write_text(text)
+    done = subprocess.run(command(*options), cwd=directory, capture_output=True, text=True, timeout=200, check=False)
+    assert done.returncode == status, done.stderr
+    return json.loads(done.stdout.splitlines()[-1]) if done.stdout else None, done.stderr
+
+
+def draws(items, body="pass", chunksize=1):
+    return DRAWS.replace("ITEMS", str(items)).replace("BODY", body).replace("CHUNK", str(chunksize))
+
+
+def test_typo_in_the_last_line_costs_no_result(project, state):
+    _, errors = run(project, draws([1, 2, 3]).replace("json.dumps", "(lambda _: json.dunps)"), status=1)
+    assert errors.startswith("note: 3 results are kept. Run the script again with `run --resume`")
+    results, errors = run(project, "# A comment.\n" + draws([0, 1, 2, 3, 4], chunksize=4), "--resume")
+    assert [number for number, _ in results] == [0, 1, 2, 3, 4]
+    assert errors == "Reused 3 of 5 calls. The others were computed, because they are new, or had not succeeded\n"
+    requests = len(state.requests)
+    assert run(project, draws([0, 1, 2, 3, 4]), "--resume") == (results, "Reused 5 of 5 calls\n")
+    assert len(state.requests) == requests
+    assert stat.S_IMODE((project.parent / "store" / FILE_NAME).stat().st_mode) == 0o600
+
+
+def test_equal_calls_stay_separate_and_only_resume_reuses(project):
+    first, _ = run(project, draws([0] * 3))
+    second, _ = run(project, draws([0] * 5, chunksize=2), "--resume")
+    third, _ = run(project, draws([0] * 3), "--no-keep")
+    assert second[:3] == first and len({mark for _, mark in second + third}) == 8
+    assert run(project, draws([0] * 5), "--resume")[0] == second
+
+
+@pytest.mark.slow
+def test_each_changed_input_is_computed_again_and_other_edits_are_not(real_project):
+    project = real_project
+    (project / "data").mkdir()
+
+    def resumed(script=SCRIPT, model=MODEL, data="x", options=OPTIONS):
+        (project / "model.py").write_text(model)
+        (project / "data/in.txt").write_text(data)
+        return run(project, script, "--resume", *options)
+
+    first, _ = resumed()
+    moved = "# New lines.\n\n" + SCRIPT.replace("return 1", "return 2").replace("(point):", "(point):  # Slow.")
+    assert resumed(moved, f"import sys\n\n{MODEL}") == (first, "Reused 3 of 3 calls\n")
+    changes = [
+        ("`model.scale`", {"model": MODEL.replace("2 *", "3 *")}),
+        ("`model.OFFSET`", {"model": MODEL.replace("= 1", "= 2")}),
+        ("`FACTOR`", {"script": SCRIPT.replace("= 3,", "= 4,")}),
+        ("`WORDS`", {"script": SCRIPT.replace('"e"', '"f"')}),
+        ("`Point`", {"script": SCRIPT.replace("= 5", "= 6")}),
+        ("this code and data", {"script": SCRIPT.replace("    with multi", "    Point.weight = 6\n    with multi")}),
+        ("this code and data", {"script": SCRIPT.replace("[7]", "[8]")}),
+        ("a shared file", {"data": "y"}),
+        ("an environment variable", {"options": ("--share", "data", "--env", "MODE=b")}),
+    ]
+    for reason, change in changes:
+        results, errors = resumed(**change)
+        assert errors.startswith("Reused 0 of 3 calls") and reason in errors, change
+        assert results[1][1:] != first[1][1:]
+        assert resumed()[0] == first
+
+
+def test_missing_or_changed_output_is_restored(real_project):
+    script = draws([1, 2], "pathlib.Path(f'out/{number}.txt').write_text(uuid.uuid4().hex)")
+    script, out = f"import pathlib\n{script}", real_project / "out"
+    out.mkdir()
+    results, _ = run(real_project, script, "--outputs", "out")
+    files = {it.name: it.read_text() for it in out.iterdir()}
+    (out / "1.txt").unlink()
+    (out / "2.txt").write_text("edited")
+    assert run(real_project, script, "--outputs", "out", "--resume") == (results, "Reused 2 of 2 calls\n")
+    assert {it.name: it.read_text() for it in out.iterdir()} == files and len(files) == 2
+
+
+def test_changed_package_version_is_computed_again(project, state):
+    outcomes = []
+    for version in ("0.1", "0.1", "0.2"):
+        state.packages = [{"name": "numpy", "version": version, "imports": ["numpy"]}]
+        outcomes.append(run(project, draws([1]), "--resume", "--packages", "numpy")[1].splitlines()[-1])
+    assert outcomes[1] == "Reused 1 of 1 call" and outcomes[2].endswith("a package has changed")
+
+
+def test_failed_call_runs_again_and_output_appears_once(project):
+    script = draws([], "print('line', number); 1 / number").replace(
+        "pool.map(draw, [], chunksize=1)", "str(pool.submit(draw, n).exception()) for n in (1, 2, 0)"
+    )
+    run(project, script)
+    done = subprocess.run(command("--resume"), cwd=project, capture_output=True, text=True, timeout=200, check=True)
+    assert done.stdout.splitlines()[:3] == ["line 1", "line 2", "line 0"]
+    assert done.stderr.startswith("Reused 2 of 3 calls")
+
+
+def test_long_chain_of_reused_calls_does_not_recurse(project):
+    script = """
+import concurrent.futures, json, sys, threading
+pool, done, results = concurrent.futures.ProcessPoolExecutor(), threading.Event(), []
+def submit_next(future):
+    results.append(future.result())
+    if len(results) < 80:
+        pool.submit(abs, len(results)).add_done_callback(submit_next)
+    else:
+        done.set()
+sys.setrecursionlimit(200)
+pool.submit(abs, 0).add_done_callback(submit_next)
+assert done.wait(100)
+print(json.dumps(results))
+"""
+    assert run(project, script) == (list(range(80)), "")
+    assert run(project, script, "--resume") == (list(range(80)), "Reused 80 of 80 calls\n")
+
+
+@pytest.mark.slow
+def test_slow_calls_of_joblib_are_reused(project, state):
+    script = """
+import joblib, json, time, uuid
+slow = joblib.delayed(lambda number: time.sleep(0.25) or uuid.uuid4().hex)
+print(json.dumps(joblib.Parallel(n_jobs=2)(map(slow, range(16)))))
+"""
+    state.packages = [{"name": "joblib", "version": importlib.metadata.version("joblib"), "imports": ["joblib"]}]
+    first, _ = run(project, script)
+    assert run(project, script, "--resume") == (first, "Reused 16 of 16 calls\n")
+
+
+def test_hybrid_run_says_that_it_does_not_resume(project):
+    script = draws([1]).replace(
+        "with ProcessPoolExecutor() as pool:", "if __name__ == '__main__':\n    pool = ProcessPoolExecutor()"
+    )
+    assert run(project, script, "--hybrid", "--resume")[1].startswith("note: a hybrid run neither keeps nor reuses")
+    assert not (project.parent / "store").exists()
+
+
+def test_seeded_chunk_is_reused_whole_or_not_at_all(project):
+    run(project, draws([1, 2, 3], chunksize=2), "--seed", "1")
+    assert run(project, draws([1, 2, 3, 4], chunksize=2), "--seed", "1", "--resume")[1].startswith("Reused 2 of 4")
+    assert "such as seed" in run(project, draws([1, 2], chunksize=2), "--seed", "2", "--resume")[1]
+
+
+def test_run_with_redundancy_reuses_only_checked_results(project):
+    run(project, draws([1]))
+    checked, errors = run(project, draws([1]), "--resume", "--redundancy", "quorum")
+    assert "obtained without this run's group or redundancy" in errors
+    assert run(project, draws([1]), "--resume")[0] == checked
+
+
+@pytest.mark.parametrize(
+    ("earlier", "now", "is_reused"),
+    [
+        ({"group": "lab"}, {}, True),
+        ({}, {"group": "lab"}, False),
+        ({"group": "other"}, {"group": "lab"}, False),
+        ({"verifyOn": "lab"}, {"group": "lab"}, False),
+        ({"redundancy": "quorum", "quorum": 3}, {"redundancy": "quorum"}, True),
+        ({"redundancy": "quorum"}, {"redundancy": "quorum", "quorum": 3}, False),
+        ({"redundancy": "adaptive"}, {"redundancy": "quorum"}, False),
+    ],
+)
+def test_trust_never_weakens(earlier, now, is_reused):
+    assert (set(conditions_of(now, "a")) <= set(conditions_of(earlier, "a"))) == is_reused
+    assert not now or not set(conditions_of(now, "a")) <= set(conditions_of(now, "another server"))
+
+
+def test_results_that_a_killed_run_has_missed_are_fetched(project, state):
+    (project / "sweep.py").write_text(draws(list(range(6))))
+    state.set(permits=0)
+    with subprocess.Popen(command(), cwd=project) as first:
+        until(lambda: list((project.parent / "store").glob("*.run")) and count_rows(project, "jobs"))
+        first.kill()
+    state.set(permits=4)
+    until(lambda: len(state.jobs[0].results) == 4)
+    with subprocess.Popen(command("--resume"), cwd=project, stderr=subprocess.PIPE, text=True) as second:
+        until(lambda: state.jobs[0].is_released)
+        state.set(permits=None)
+        assert second.communicate(timeout=200)[1].startswith("Reused 4 of 6 calls")
+    assert count_rows(project, "jobs") == 0 and not list((project.parent / "store").glob("*.run"))
+
+
+def test_jobs_of_a_live_run_are_left_alone(project, state):
+    (project / "sweep.py").write_text(draws([1, 2]))
+    state.set(permits=0)
+    with subprocess.Popen(command(), cwd=project) as first:
+        until(lambda: list((project.parent / "store").glob("*.run")) and count_rows(project, "jobs"))
+        with subprocess.Popen(command("--resume"), cwd=project) as second:
+            until(lambda: len(state.jobs) == 2)
+            is_released = state.jobs[0].is_released
+            state.set(permits=None)
+    assert (is_released, first.returncode, second.returncode) == (False, 0, 0)
+
+
+def count_rows(project, table):
+    database = sqlite3.connect(project.parent / "store" / FILE_NAME)
+    try:
+        return database.execute(f"SELECT count(*) FROM {table}").fetchone()[0]
+    finally:
+        database.close()
+
+
+@pytest.mark.slow
+def test_run_that_is_killed_at_random_instants_gets_each_result_once(project):
+    script = draws(list(range(60)), "time.sleep(0.02)").replace("import json", "import time, json")
+    script = script[: script.index("    print(json")]
+    script += "    for it in pool.map(draw, range(60)):\n        print(json.dumps(it), flush=True)\n"
+    (project / "sweep.py").write_text(script)
+    seen, instants = {}, random.Random(1)
+    for lines in [*sorted(instants.sample(range(1, 55), 4)), 60]:
+        with subprocess.Popen(command("--resume"), cwd=project, stdout=subprocess.PIPE, text=True) as process:
+            results = [json.loads(process.stdout.readline()) for _ in range(lines)]
+            process.kill()
+        assert [number for number, _ in results] == list(range(lines))
+        assert all(seen.setdefault(number, mark) == mark for number, mark in results)
+
+
+def damage_header(path):
+    path.write_bytes(b"not a database" * 100)
+
+
+def execute(statement):
+    def change(path):
+        database = sqlite3.connect(path)
+        database.executescript(statement)
+        database.close()
+
+    return change
+
+
+def replace_directory(path):
+    path.unlink()
+    path.parent.rmdir()
+    path.parent.touch()
+
+
+@pytest.mark.parametrize(
+    ("change", "reason"),
+    [
+        (damage_header, "not a database"),
+        (execute("UPDATE results SET message = zeroblob(length(message))"), "damaged"),
+        (execute("PRAGMA user_version = 2"), "newer version"),
+        (replace_directory, "File exists"),
+    ],
+)
+def test_unusable_store_gives_one_note_and_the_script_computes(project, change, reason):
+    first, _ = run(project, draws([1, 2]))
+    change(project.parent / "store" / FILE_NAME)
+    second, errors = run(project, draws([1, 2]), "--resume")
+    note, summary = errors.splitlines()
+    assert note.startswith("note: further results are not kept") and reason in note
+    assert summary.startswith("Reused 0 of 2") and [number for number, _ in second] == [1, 2] and second != first
+
+
+def test_full_store_evicts_earlier_runs_and_then_says_so_once(tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr(_store, "_MAX_BYTES", 1 << 20)
+    kept = []
+    for scope, count in ("earlier", 1), ("now", 4):
+        store = Store(tmp_path)
+        store.begin_scope(scope, "program", "f()", {})
+        kept += [store.keep(Label(scope, [], bytes([n + 1]) * 16), bytes(400_000)) for n in range(count)]
+        sizes = len(store.index("earlier", [])), len(store.index("now", []))
+        store.close()
+    assert (kept, sizes) == ([True, True, True, False, False], (0, 2))
+    assert capsys.readouterr().err.count("has reached its limit of 1 MiB") == 1
+
+
+def test_executors_of_one_process_do_not_share_the_results_of_equal_calls(state, tmp_path):
+    marks = set()
+    for _ in range(2):
+        with ClusterExecutor(resume=tmp_path / "store") as pool:
+            marks.add(pool.submit(os.urandom, 16).result())
+    assert len(marks) == 2
