@@ -18,6 +18,8 @@ use crate::numpy_loops;
 const LANGUAGES: &str = "worker-wasm/languages";
 /// The script that returns the WASI runtime, and therefore comes last.
 const WASM_ENTRY: &str = "run.js";
+/// The Brotli quality of the Pyodide bundle. The highest would take seven minutes, and save a tenth.
+const PYTHON_QUALITY: &str = "9";
 
 /// The file name and bytes of a bundle.
 pub(crate) type RuntimeBundle = (&'static str, Vec<u8>);
@@ -28,7 +30,7 @@ pub(crate) fn make(root: &Path, target: &Path, mode: Mode) -> Result<Vec<Runtime
     let mut bundles = vec![("wasm.pack", wasm(&languages.join("wasm"), mode)?)];
     if has_node() {
         let directory = target.join("python");
-        let bundle = python(root, &directory, mode)?;
+        let bundle = python(root, &directory)?;
         bundles.push(("python.pack", bundle));
     } else {
         println!(
@@ -55,9 +57,7 @@ fn has_node() -> bool {
 }
 
 /// Builds the Pyodide bundle in `directory`, which also caches it.
-fn python(root: &Path, directory: &Path, mode: Mode) -> Result<Vec<u8>> {
-    // Brotli's highest quality would take seven minutes, and save a tenth.
-    let quality = if mode == Mode::Quick { "4" } else { "9" };
+fn python(root: &Path, directory: &Path) -> Result<Vec<u8>> {
     let sources = root.join(LANGUAGES).join("python");
     let client_modules = python_client_modules(root)?;
     fs::create_dir_all(directory)?;
@@ -72,7 +72,7 @@ fn python(root: &Path, directory: &Path, mode: Mode) -> Result<Vec<u8>> {
     }
     // The cached file starts with the hash of its sources, so each new bundle replaces the last.
     let key = hash.finalize().to_vec();
-    let cached = directory.join(format!("quality-{quality}.cached"));
+    let cached = directory.join(format!("quality-{PYTHON_QUALITY}.cached"));
     if let Some(bundle) = fs::read(&cached).unwrap_or_default().strip_prefix(&key[..]) {
         return Ok(bundle.to_vec());
     }
@@ -91,7 +91,7 @@ fn python(root: &Path, directory: &Path, mode: Mode) -> Result<Vec<u8>> {
     run(Command::new(NPM).args(install).current_dir(directory))?;
     let mut prepare = Command::new("node");
     prepare.arg(sources.join("prepare.mjs")).arg(directory);
-    run(prepare.arg(quality).args(client_modules))?;
+    run(prepare.arg(PYTHON_QUALITY).args(client_modules))?;
     let made = directory.join("python.pack");
     let bundle = read(&made)?;
     fs::write(&made, [key.as_slice(), &bundle].concat())?;
