@@ -11,6 +11,7 @@ import sys
 
 import pytest
 from test_futures import until
+from test_hybrid import sides
 
 from cluster_client import ClusterExecutor
 from cluster_client._resume import _store
@@ -202,12 +203,54 @@ print(json.dumps(joblib.Parallel(n_jobs=2)(map(slow, range(16)))))
     assert run(project, script, "--resume") == (first, "Reused 16 of 16 calls\n")
 
 
-def test_hybrid_run_says_that_it_does_not_resume(project):
-    script = draws([1]).replace(
-        "with ProcessPoolExecutor() as pool:", "if __name__ == '__main__':\n    pool = ProcessPoolExecutor()"
-    )
-    assert run(project, script, "--hybrid", "--resume")[1].startswith("note: a hybrid run neither keeps nor reuses")
-    assert not (project.parent / "store").exists()
+HYBRID = """
+import concurrent.futures, json, multiprocessing, time, uuid, joblib
+
+def draw(number):
+    time.sleep(0.25)
+    BODY
+    return number, uuid.uuid4().hex
+
+if __name__ == "__main__":
+    print(json.dumps(list(MAP)))
+"""
+POOLS = {
+    "pool": "multiprocessing.Pool(2).map(draw, range(80))",
+    "executor": "concurrent.futures.ProcessPoolExecutor(2).map(draw, range(80))",
+    "joblib": "joblib.Parallel(2)(map(joblib.delayed(draw), range(80)))",
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", POOLS)
+def test_hybrid_run_reuses_the_results_of_both_sides(project, state, kind):
+    state.packages = [{"name": "joblib", "version": importlib.metadata.version("joblib"), "imports": ["joblib"]}]
+    script = HYBRID.replace("MAP", POOLS[kind]).replace("BODY", "pass")
+    first, errors = run(project, script, "--hybrid")
+    _, on_devices = sides(errors)
+    state.faults = [("POST /api/calls", (503, {}))] * 1000
+    second, errors = run(project, script, "--hybrid", "--resume")
+    reused = sum(one == other for one, other in zip(first, second))
+    assert [number for number, _ in second] == list(range(80))
+    assert reused > on_devices > 0 and f"Reused {reused} of 80 calls" in errors
+
+
+@pytest.mark.slow
+def test_hybrid_run_keeps_no_local_result_whose_output_would_be_lost(project):
+    script = HYBRID.replace("MAP", POOLS["pool"]).replace("BODY", "print(f'{number}\\n', end='', flush=True)")
+    _, on_devices = sides(run(project, script, "--hybrid")[1])
+    options = {"cwd": project, "capture_output": True, "text": True, "timeout": 200}
+    done = subprocess.run(command("--hybrid", "--resume"), check=True, **options)
+    assert sorted(map(int, done.stdout.splitlines()[:-1])) == list(range(80))
+    assert f"Reused {on_devices} of 80 calls" in done.stderr
+
+
+def test_hybrid_run_without_a_server_says_that_it_keeps_nothing(project, monkeypatch):
+    monkeypatch.setenv("CLIENT_API_KEY", "wrong")
+    script = HYBRID.replace("MAP", POOLS["pool"].replace("80", "2")).replace("BODY", "pass")
+    first, errors = run(project, script, "--hybrid", "--resume")
+    assert errors.startswith("note: calls run on this machine only, and their results are not kept.")
+    assert not {*map(tuple, first)} & {*map(tuple, run(project, script, "--hybrid", "--resume")[0])}
 
 
 def test_seeded_chunk_is_reused_whole_or_not_at_all(project):

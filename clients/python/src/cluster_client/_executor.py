@@ -19,6 +19,7 @@ from ._device._batches import run_batch
 from ._dispatch._exact import ExactTasks, PoolState
 from ._dispatch._futures import CallFuture, Submitted
 from ._dispatch._map import Mapped
+from ._dispatch._progress import write_line
 from ._dispatch._script import stem_of
 from ._dispatch._sending import Files, Sending
 from ._dispatch._task_limit import TaskLimit
@@ -119,7 +120,7 @@ class ClusterExecutor(Session):
         self._pool_state = PoolState(
             Sharing(share, outputs, initargs), is_hybrid=hybrid, is_compared=hybrid and compare
         )
-        self._keeper = keeper_for(resume, is_hybrid=hybrid)
+        self._keeper = keeper_for(resume)
         prepared, self._refusal = None, None
         try:
             if initializer is not None:
@@ -141,6 +142,9 @@ class ClusterExecutor(Session):
             self._start_hybrid(local_workers, initializer, initargs)
 
     def _start_hybrid(self, processes: int | None, initializer: Callable[..., object] | None, initargs: Any) -> None:
+        if self._keeper and self._keeper.reuses:
+            write_line("note: an executor with hybrid=True keeps no results. Use `run --hybrid` or replace_pools()")
+        self._keeper = None
         try:
             self._route = route = HybridRoute(self._hybrid_run, processes, self._max_in_flight, initializer, initargs)
         except BaseException:

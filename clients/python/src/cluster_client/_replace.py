@@ -36,6 +36,7 @@ from ._hybrid._options import check_options
 from ._notices import Origin
 from ._pickling._program import packed_initializer
 from ._pool import Pool
+from ._resume._tasks import KeptTasks
 
 
 class Replacement:
@@ -87,13 +88,16 @@ class Replacement:
             if isinstance(fields, ClusterError):
                 raise fields
             with no_fork():
-                packed = None if initializer is None else packed_initializer(initializer, initargs)
+                pack = functools.partial(packed_initializer, has_fingerprint=executor._keeper is not None)
+                packed = None if initializer is None else pack(initializer, initargs)
             # An initializer may configure libraries, which other pools must not inherit.
             session = {"session": self.new_session()} if packed else {}
             sending = executor._sending(replace(executor._options, fields=fields | session, initializer=packed))
             sharing = Sharing(self.options["share"], self.options["outputs"], initargs)
             frozen: Any = None if sends_globals else {}
             state = replace(executor._pool_state, sharing=sharing, generation=next(_generations), frozen=frozen)
+            if executor._keeper:
+                return functools.partial(KeptTasks, sending, state, executor._keeper, executor._api, is_strict=True)
             return functools.partial(ExactTasks, sending, state)
 
         return Packing(self.run, prepare)
@@ -104,9 +108,13 @@ class _HybridBlock(ClusterExecutor):
 
     def _start_hybrid(self, *_: object) -> None:
         self._hybrid_run.bar = RunBar() if self._progress else None
+        self._hybrid_run.keeps_results = self._keeper is not None
+        self._hybrid_run.reuses_results = self._keeper is not None and self._keeper.reuses
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:  # noqa: ARG002
         self._hybrid_run.close()
+        if self._keeper:
+            self._keeper.report()
 
 
 _active: list[Replacement] = []

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Protocol
 
 from .._adapters import UNPICKLING
 from .._codec import _registry
@@ -18,7 +18,7 @@ from .._pickling._modules import PACKAGE
 from .._pickling._program import Packed, packed_all
 from .._pickling._statements import Statements
 from .._state._snapshot import Snapshot
-from .._task import Part
+from .._task import Outcome, Part
 from ._futures import Submitted, Task
 from ._globals import lookups_of
 from ._outcomes import SentCode
@@ -72,6 +72,19 @@ class PoolState:
     is_hybrid: bool = False
     #: Whether a comparison with this machine makes guesses about the caller's statements unnecessary.
     is_compared: bool = False
+
+
+class KeptCall(Protocol):
+    """The place in the resume store for the result of one task of a hybrid pool."""
+
+    def stored(self) -> Outcome | None:
+        """Returns the result of an earlier run, and gives it its effects. Call this at most once."""
+
+    def watch(self, reader: ExactReader) -> None:
+        """Keeps the result of a device's attempt once it is accepted."""
+
+    def keep_local(self, value: Any) -> None:
+        """Keeps the result of a local process. Devices must have shown that they compute the same."""
 
 
 class ExactTasks:
@@ -152,7 +165,7 @@ class ExactTasks:
             task.add_done_callback(files.release)
         return task
 
-    def attempt(self, name: str, definitions: Packed, parts: Sequence[Part]) -> Task:
+    def attempt(self, name: str, definitions: Packed, parts: Sequence[Part], kept: KeptCall | None = None) -> Task:
         """Like `task`, for a hybrid run. Its result is a `TentativeResult`. Raises if devices lack a setting."""
         if self._is_local:
             raise ResultIsPickle(name)
@@ -161,7 +174,20 @@ class ExactTasks:
         self._warn_of_differences(definitions)
         reader, files = self._reader(name, definitions, parts)
         request = self._request(name, definitions, parts, files)._replace(sending=self.sending.unsplit)
+        if kept:
+            kept.watch(reader)
         return Task(request, TentativeReader(reader), Submitted())
+
+    def kept_call(
+        self,
+        name: str,  # noqa: ARG002
+        definitions: Packed,  # noqa: ARG002
+        parts: Sequence[Part],  # noqa: ARG002
+        weight: int,  # noqa: ARG002
+        earlier: KeptCall | None,  # noqa: ARG002
+    ) -> KeptCall | None:
+        """Returns None unless results are kept. `earlier` is the answer from when the same task was last packed."""
+        return None
 
     def unsendable(
         self,

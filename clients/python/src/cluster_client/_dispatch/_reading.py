@@ -54,6 +54,8 @@ class ExactReader:
         self._code, self._calls, self._reporting, self.files, self._checks = code, calls, reporting, files, checks
         #: Gets each message of a device that has had its effects, with the outcomes.
         self.on_read: Callable[[bytes, Sequence[Outcome]], None] | None = None
+        #: Learns of an attempt that has output, log records or files, even if it is discarded.
+        self.on_effects: Callable[[], None] | None = None
 
     def read(self, line: Line) -> list[Outcome]:
         message = self.decode(line)
@@ -74,11 +76,10 @@ class ExactReader:
             started = {n for n, (_, error) in enumerate(outcomes) if not isinstance(error, Postponed)}
             usable = {n for n in wanted if outcomes[n][1] is None}
             # Output, log records and files are not divided among the calls, so they need all of them.
-            has_effects = message.output or "logs" in sections or "files" in sections
             if (
                 not usable
                 or not sections.keys() <= _FINAL_SECTIONS
-                or (has_effects and usable != started)
+                or (_has_effects(message) and usable != started)
                 or ("files" in sections and self.files.changes_existing_files(sections["files"], calls))
                 or (self._code.refuses_pickles and holds_pickle(value for value, _ in outcomes))
             ):
@@ -129,6 +130,10 @@ class ExactReader:
             self.files.read(message.sections["files"], message.outcomes)
 
 
+def _has_effects(message: Message) -> bool:
+    return bool(message.output) or "logs" in message.sections or "files" in message.sections
+
+
 def _is_fault_of_device(error: Exception) -> bool:
     """Whether an error comes from the limits of devices. The notes of a call's own exception explain such a limit."""
     return isinstance(error, CannotTravel) or bool(vars(error).get("__notes__"))
@@ -140,6 +145,9 @@ class TentativeResult:
     def __init__(self, reader: ExactReader, line: Line) -> None:
         began = time.thread_time()
         self._reader, self._message = reader, reader.decode(line)
+        self._content = line["value"] if reader.on_read else b""
+        if reader.on_effects and _has_effects(self._message):
+            reader.on_effects()
         self.values = [value for value, _ in self._message.outcomes]
         self.objection = reader.objection(self._message)
         if not self.objection and f"{DEVICE_TEMPORARY}/".encode() in line["value"]:
@@ -152,6 +160,8 @@ class TentativeResult:
             self._reader.write_files(self._message)
             if self.objection or all(error is None for _, error in self._message.outcomes):
                 self._reader.show(self._message)
+        if self._reader.on_read and not self.objection:
+            self._reader.on_read(self._content, self._message.outcomes)
         return self._message.outcomes
 
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from functools import cached_property, partial
 from typing import Any
 
-from .._dispatch._exact import ExactTasks
+from .._dispatch._exact import ExactTasks, KeptCall
 from .._dispatch._joblib import check_scikit_learn
 from .._errors import CannotTravel
 from .._forking import no_fork
@@ -31,7 +31,7 @@ class Packing:
 
     def __init__(self, run: HybridRun, prepare: Callable[[], Callable[[], ExactTasks]]) -> None:
         """`prepare` packs the pool's initializer, and returns the source of a task factory for each submission."""
-        self._run, self._prepare = run, prepare
+        self.run, self._prepare = run, prepare
         # Forked processes inherit settings such as decimal's precision from the thread that has opened the pool.
         self._context = contextvars.copy_context()
         self._restriction_changes = restriction_changes()
@@ -45,24 +45,26 @@ class Packing:
     def _new_tasks(self) -> Callable[[], ExactTasks]:
         return self._prepare()
 
-    def pack(self, calls: TaskCalls) -> Sendable:
+    def pack(self, calls: TaskCalls, earlier: KeptCall | None) -> tuple[Sendable, KeptCall | None]:
+        """`earlier` is the second value from when the task was last packed."""
         if self.is_outdated:
             raise CannotTravel("Its pool was opened before a block that restricts the devices: open the pool inside it")
-        return self._context.run(self._pack, calls)
+        return self._context.copy().run(self._pack, calls, earlier)
 
-    def _pack(self, calls: TaskCalls) -> Sendable:
+    def _pack(self, calls: TaskCalls, earlier: KeptCall | None) -> tuple[Sendable, KeptCall | None]:
         with no_fork():
             tasks = self._new_tasks()
             function, args, kwargs = calls.for_devices()
             packer = tasks.packer(function)
             parts = packer.callee, packer.call(args, kwargs)
-        self._run.prepare(tasks.sending)
+        self.run.prepare(tasks.sending)
         definitions = packer.definitions()
         tasks.check(definitions)
         if calls.shape is Shape.JOBLIB:
             check_scikit_learn(tasks.sending, packer.definitions)
-        new_attempt = partial(tasks.attempt, packer.name, definitions, parts)
-        return Sendable(identities_of(definitions), definitions.key, new_attempt)
+        kept = tasks.kept_call(packer.name, definitions, parts, len(calls.items), earlier)
+        new_attempt = partial(tasks.attempt, packer.name, definitions, parts, kept)
+        return Sendable(identities_of(definitions), definitions.key, new_attempt), kept
 
 
 class PoolWork(Work):
@@ -71,9 +73,36 @@ class PoolWork(Work):
     def __init__(self, lane: Lane, packing: Packing, function: Function, calls: TaskCalls, size: int = 0) -> None:
         super().__init__(function, len(calls.items), size)
         self.lane, self._packing, self._calls = lane, packing, calls
+        self._kept: KeptCall | None = None
+        self.wants_packing = packing.run.keeps_results
 
     def pack(self) -> Sendable:
-        return self._packing.pack(self._calls)
+        sendable, kept = self._packing.pack(self._calls, self._kept)
+        if kept is not self._kept:
+            self.is_verified, self._kept = None, kept
+            self.is_packed_early = self not in self.lane.forecast.local
+        return sendable
+
+    def start(self) -> None:
+        """Delivers the task's result if an earlier run has kept it, and otherwise adds the task to the lane."""
+        if (outcome := self._stored()) is None:
+            self.lane.add(self)
+        elif self.claim():
+            self.lane.has_reused = True
+            self.deliver([outcome])
+
+    def _stored(self) -> Outcome | None:
+        if not self._packing.run.reuses_results or self.function.lacks_stored_results:
+            return None
+        try:
+            self.pack()
+            if outcome := self._kept.stored() if self._kept else None:
+                self.check([outcome[0]])
+        except Exception as error:
+            self.function.lacks_stored_results = True
+            self._packing.run.note_not_reused(self.function, error)
+            return None
+        return outcome
 
     def check(self, values: Sequence[Any]) -> None:
         self._calls.result_of(values[0])
@@ -91,6 +120,8 @@ class PoolWork(Work):
 
     def end_local(self, result: Any, error: BaseException | None) -> bool:
         """See `Lane.end_local`."""
+        if error is None and self._kept and self.is_verified and self.is_verified():
+            self._kept.keep_local(self._calls.value_of(result))
         return self.lane.end_local(self, partial(self._copied_values, result), error)
 
     def _copied_values(self, result: Any) -> Sequence[Any]:

@@ -93,6 +93,10 @@ class Check:
     def has_passed(self) -> bool:
         return not self._missing_passes
 
+    def covers_local_results(self) -> bool:
+        """Whether local calls of the code can be taken to have no inputs besides those that devices get."""
+        return self.has_passed and not (self.function.is_banned or self.function.has_failed_on_device)
+
     @property
     def lacks_samples(self) -> bool:
         return len(self.samples) < self._missing_passes

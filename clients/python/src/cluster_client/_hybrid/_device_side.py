@@ -7,6 +7,7 @@ from collections import deque
 from collections.abc import Callable, Hashable, Sequence
 from concurrent.futures import Future
 from functools import partial
+from itertools import islice
 
 from .._errors import CannotTravel, Unreachable
 from .._unread import summary_of
@@ -22,6 +23,8 @@ _TASKS_PER_SLOT = 2
 #: A pool that submits on demand is asked for this many tasks for each local process, besides those of the devices.
 _REQUESTED_PER_PROCESS = 10
 _MAX_CHECKS = 256
+#: The local result of a shorter task is not kept, because packing it would take over a fiftieth of its time.
+_MIN_KEPT_SECONDS = 0.15
 
 
 class DeviceSide:
@@ -62,6 +65,7 @@ class DeviceSide:
             self._run_samples()
             self._offer()
             self._request_more()
+        self._pack_local_tasks()
         unsent, self._unsent = self._unsent, []
         if unsent:
             self._send(unsent)
@@ -169,6 +173,33 @@ class DeviceSide:
         for _ in range(min(missing, _MAX_OFFERS)):
             if (request := lane.request_more) and not request():
                 break
+
+    def _pack_local_tasks(self) -> None:
+        """Finds the inputs of slow local tasks whose results may be kept.
+
+        The program may change the arguments at any time, so a task is packed both before and after the pool copies it.
+        """
+        lane = self._lane
+        functions = {check.function for check in self._checks.values() if not check.function.has_failed_on_device}
+        if not (self._compares and functions):
+            return
+        with lane.lock:
+            now, upcoming = self._host.now(), islice(lane.queue, 2 * lane.processes)
+            works = [it for it in upcoming if not it.is_packed_early]
+            works += [it for it in lane.forecast.local if it.is_packed_early]
+            works = [it for it in works if it.wants_packing and it.function in functions]
+            works = [it for it in works if lane.forecast.local_seconds(it, now) >= _MIN_KEPT_SECONDS]
+        for work in works:
+            is_running = work in lane.forecast.local
+            try:
+                sendable = work.pack()
+            except Exception:
+                work.wants_packing = False
+                continue
+            work.wants_packing = work.is_packed_early and not is_running
+            check = self._checks.get((work.function, sendable.code, sendable.variables))
+            if check and is_running and work.is_packed_early:
+                work.is_verified = check.covers_local_results
 
     # Comparing
 
@@ -320,6 +351,7 @@ class DeviceSide:
                 if work not in lane.queue and not entry.pickling_error:
                     lane.enqueue(work, is_first=True)
             has_succeeded_here = sample is not None and sample.local is not None
+            work.function.has_failed_on_device |= bool(reason)
             if reason and (entry or has_succeeded_here):
                 work.function.failures += 1
             if reason and entry:

@@ -105,7 +105,7 @@ class _Gate:
             if self.lane.bypass(function, len(calls.items)):
                 return work_id
             item.future = work = _Work(self, work_id, item.future, calls)
-            self.lane.add(work)
+            work.start()
         return None
 
     def _get_for_cancelling(self) -> int:

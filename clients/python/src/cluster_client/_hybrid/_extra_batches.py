@@ -5,13 +5,15 @@ from __future__ import annotations
 import weakref
 from typing import Any
 
+from ._lane import Lane
+
 
 class ExtraBatches:
     """The extra batches of the `Parallel` that has just configured `backend`. It keeps neither of them alive."""
 
-    def __init__(self, backend: Any) -> None:
+    def __init__(self, backend: Any, lane: Lane) -> None:
         self._parallel, self._backend = weakref.ref(backend.parallel), weakref.ref(backend)
-        self._count = 0
+        self._lane, self._count, lane.has_reused = weakref.ref(lane), 0, False
         backend.batch_completed = self._batch_completed
 
     def dispatch(self) -> bool:
@@ -28,6 +30,10 @@ class ExtraBatches:
 
     def _batch_completed(self, size: int, seconds: float) -> None:
         """joblib sizes batches by their time since submission, which must not grow with the longer queue."""
+        if (lane := self._lane()) and lane.has_reused:  # Larger batches would not match the stored ones.
+            return
         backend: Any = self._backend()
         usual = 2 * getattr(self._parallel(), "_cached_effective_n_jobs", 1)
-        type(backend).batch_completed(backend, size, seconds * usual / (usual + self._count))
+        # The correction is too large until the longer queue has filled, and must not make the batches grow.
+        least = min(seconds, 1.5 * backend.MIN_IDEAL_BATCH_DURATION)
+        type(backend).batch_completed(backend, size, max(seconds * usual / (usual + self._count), least))

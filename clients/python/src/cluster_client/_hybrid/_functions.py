@@ -68,6 +68,10 @@ class Function:
         self.failures = 0
         #: Whether devices must not get the function, whatever their later results would be.
         self.is_banned = False
+        #: Whether a device has ever failed at a call. Such calls may have inputs that the client does not know.
+        self.has_failed_on_device = False
+        #: Whether a resumed run has found that it cannot look the calls up.
+        self.lacks_stored_results = False
         #: For each `Sendable.code` that has passed a comparison, the parts of its results that have proved random.
         self.compared: dict[Hashable, set[Field]] = {}
         self._bypass_until: float | None = None

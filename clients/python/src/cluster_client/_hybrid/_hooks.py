@@ -110,7 +110,7 @@ def _hook_joblib(current: CurrentBlock, joblib: Any) -> None:
         executor = getattr(backend, "_workers", None)
         lane = _attach_executor(block, executor, sends_globals=True) if executor else _attach_pool(block, backend._pool)
         if lane:
-            lane.request_more = ExtraBatches(backend).dispatch
+            lane.request_more = ExtraBatches(backend, lane).dispatch
 
     for name in joblib.parallel.BACKENDS.keys() & {"loky", "multiprocessing"}:
         _after(current, joblib.parallel.BACKENDS[name], "configure", attach)

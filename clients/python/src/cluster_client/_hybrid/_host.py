@@ -23,6 +23,7 @@ from .._dispatch._sending import Sending
 from .._errors import ClusterError, advice
 from .._groups import is_private
 from .._pickling._program import name_of
+from .._unread import summary_of
 from ._bar import RunBar
 from ._device_side import DeviceSide
 from ._fleet import Fleet
@@ -52,6 +53,8 @@ class HybridRun:
         self.fleet = Fleet(connection, fields, self._on_fleet_update)
         #: Set for a block with `progress=True`. An executor draws the bars of its maps itself.
         self.bar: RunBar | None = None
+        #: Set for a block with a resume store.
+        self.keeps_results = self.reuses_results = False
         self._is_private, self._process = is_private(fields), os.getpid()
         self._lock = threading.RLock()
         self._sides: dict[Lane, DeviceSide] = {}
@@ -122,7 +125,14 @@ class HybridRun:
             self._dispatcher.abandon(cast("Sequence[Task]", attempts))
 
     def note(self, function: Function, kind: str, text: str) -> None:
-        self._note((function.name, kind), f"calls of {function.name} run on this machine. Reason: {text}")
+        self._note((function.name, kind), f"calls of {function.name} run on this machine{self._unkept}. Reason: {text}")
+
+    def note_not_reused(self, function: Function, error: BaseException) -> None:
+        self._note((function.name, "reuse"), f"no results of {function.name} are reused. Reason: {summary_of(error)}")
+
+    @property
+    def _unkept(self) -> str:
+        return ", and their results are not kept" if self.reuses_results else ""
 
     def count_submitted(self, function: Function, calls: int) -> None:
         self.connection.script.submitted(function.name, calls, is_private=self._is_private)
@@ -218,7 +228,7 @@ class HybridRun:
 
     def _on_fleet_update(self, problem: str | None) -> None:
         if problem and not self._is_finished:
-            self._note("fleet", f"calls run on this machine only. {problem}")
+            self._note("fleet", f"calls run on this machine only{self._unkept}. {problem}")
         if self.fleet.is_reachable and self.now() >= (self._began_at or 0) + _REPORT_AFTER_SECONDS:
             self.connection.script.accepted()
         self._has_news.set()

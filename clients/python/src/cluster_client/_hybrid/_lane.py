@@ -102,6 +102,8 @@ class Lane:
         self.for_devices: list[Work] = []
         #: Asks the pool for one more task than it would submit by itself.
         self.request_more: Callable[[], object] | None = None
+        #: Whether a task has had a stored result since the pool last reset this.
+        self.has_reused = False
         self._queued_bytes = self._local_ends = 0
         self._bypassed = Counter[Function]()
         self._alarm = -float("inf")

@@ -133,7 +133,7 @@ class _Gate:
                 while not (is_returned.wait(_POLL_SECONDS) or self.has_ended()):
                     pass
             else:
-                self.lane.add(_Work(self, task, calls, is_volatile=tasks.is_volatile))
+                _Work(self, task, calls, is_volatile=tasks.is_volatile).start()
                 self.feed()
                 self._wait_until(partial(self._has_space, function, tasks))
 

@@ -47,6 +47,12 @@ class Work(ABC):
     def __init__(self, function: Function, calls: int, size: int = 0) -> None:
         """`size` is the number of bytes that the task holds while it waits, if they are known."""
         self.function, self.calls, self.size = function, calls, size
+        #: Whether the task should be packed even if it runs here, so that its result can be kept.
+        self.wants_packing = False
+        #: Whether it was packed before the pool got it, and has had the same input at each packing since.
+        self.is_packed_early = False
+        #: Set once the input of the local run is known. Tells whether devices have shown that they compute the same.
+        self.is_verified: Callable[[], bool] | None = None
 
     @abstractmethod
     def is_cancelled(self) -> bool:

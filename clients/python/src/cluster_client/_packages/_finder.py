@@ -7,6 +7,7 @@ import hashlib
 import re
 import sys
 import threading
+import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
@@ -26,6 +27,7 @@ from ._wheels import Wheel, normalized, read_wheel, without_demands
 
 # Devices need this package for time zones, even if this machine gets them from its operating system.
 _TIME_ZONES = "tzdata"
+_IMPATIENT_SECONDS = 10.0
 
 
 class Packages(NamedTuple):
@@ -49,10 +51,10 @@ class _Found(NamedTuple):
 _NOTHING = _Found(Packages([], []), Resolution({}, {}), {}, {})
 
 
-def offer_of(api: ApiClient) -> Offer:
+def offer_of(api: ApiClient, until: float | None = None) -> Offer:
     """Asks the server for its packages."""
     try:
-        packages = api.get("/api/packages")["packages"]
+        packages = api.get("/api/packages", until)["packages"]
     except Refused as error:
         if error.status != 404:  # Older servers lack the route.
             raise
@@ -75,6 +77,8 @@ class Finder:
         """`sends_installed` takes pure-Python packages from this machine instead of the package index."""
         self._api, self._sends_installed = api, sends_installed
         self.warns_of_versions = True
+        #: Whether to wait for a server that has gone away. The lock is held meanwhile.
+        self.is_patient = True
         self._lock = threading.RLock()
         self._found: dict[object, _Found] = {}
         #: For each list of requested packages, the modules used so far. Devices start a new interpreter for each set
@@ -335,7 +339,7 @@ class Finder:
 
     @cached_property
     def _offer(self) -> Offer:
-        return offer_of(self._api)
+        return offer_of(self._api, None if self.is_patient else time.monotonic() + _IMPATIENT_SECONDS)
 
 
 def _asked(wanted: Sequence[str | Path]) -> tuple[str, ...]:

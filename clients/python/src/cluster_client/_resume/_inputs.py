@@ -33,7 +33,13 @@ class Inputs(NamedTuple):
 
 
 def inputs_of(
-    definitions: Packed, sending: Sending, state: Snapshot, files: Submission, shared: SharedFiles | None
+    definitions: Packed,
+    sending: Sending,
+    state: Snapshot,
+    files: Submission,
+    shared: SharedFiles | None,
+    *,
+    is_hybrid: bool,
 ) -> Inputs | None:
     """Returns None if some input is unknown."""
     options, code = sending.options, [it for it in (definitions, sending.options.initializer) if it]
@@ -49,6 +55,7 @@ def inputs_of(
         "an option such as seed or files": _digest([fields, {name: it.hash for name, it in sending.files().items()}]),
         "the directory, share or outputs": _digest(files.sharing.is_used and [str(files.cwd), roots]),
         "a shared file": shared.digest if shared else "",
+        "the option hybrid": str(is_hybrid),
     }
     # The workers of a pool have equal arguments, but their equal calls must not share results.
     process = sys.modules["multiprocessing"].current_process()._identity if "multiprocessing" in sys.modules else ()

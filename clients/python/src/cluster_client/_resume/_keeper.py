@@ -53,12 +53,10 @@ if sys.platform != "win32":
     os.register_at_fork(after_in_child=_after_fork)
 
 
-def keeper_for(resume: Resume | None, *, is_hybrid: bool) -> Keeper | None:
+def keeper_for(resume: Resume | None) -> Keeper | None:
     if not isinstance(resume, bool | str | os.PathLike | Keeping | None) or resume == "":
         raise TypeError(f"resume must be True, False or a directory, not {resume!r}")
-    if resume and is_hybrid and resume is not Keeping.ONLY:
-        write_line("note: a hybrid run neither keeps nor reuses results, so all calls are computed")
-    if not resume or is_hybrid or _is_forked:
+    if not resume or _is_forked:
         return None
     directory = (Path(resume).expanduser() if isinstance(resume, str | os.PathLike) else default_directory()).resolve()
     with _lock:
@@ -73,13 +71,17 @@ class Receipt:
     label: Label
     #: Whether the task still has the input that its label stands for.
     is_current: Callable[[], bool]
+    #: The number of the program's calls that each call of the task stands for.
+    weight: int = 1
 
     def __call__(self, message: bytes, outcomes: Sequence[Outcome]) -> None:
         keys, failed = bytearray(self.label.keys), [n for n, (_, error) in enumerate(outcomes) if error is not None]
         for position in failed:
             keys[position * KEY_BYTES : (position + 1) * KEY_BYTES] = NO_KEY
         if len(failed) < len(outcomes) and self.is_current():
-            self.keeper.keep(self.label._replace(keys=bytes(keys)), message, len(outcomes) - len(failed))
+            self.keeper.keep(
+                self.label._replace(keys=bytes(keys)), message, (len(outcomes) - len(failed)) * self.weight
+            )
 
 
 class Keeper:
@@ -91,6 +93,8 @@ class Keeper:
         self.kept_calls = 0
         #: Fingerprints by the hash of the packed definitions, since taking one is as slow as packing.
         self.fingerprints: dict[str, Fingerprint | None] = {}
+        #: The scopes in which a device's result has had output, log records or files.
+        self.scopes_with_effects: set[str] = set()
         self._program = os.path.realpath(sys.argv[0]) if sys.argv and sys.argv[0] else ""
         self._calls = self._reused_calls = 0
         self._scopes: set[str] = set()

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .._dispatch._progress import write_line
+from .._forking import no_fork
 
 if TYPE_CHECKING:
     import sqlite3
@@ -81,7 +82,7 @@ class Store:
 
     @contextlib.contextmanager
     def _guarded(self) -> Iterator[None]:
-        with self._lock:
+        with no_fork(), self._lock:  # A child that uses SQLite itself must not inherit one of its locks.
             try:
                 yield
             except Exception as error:
@@ -194,14 +195,15 @@ class Store:
                     found.update({keys[start : start + KEY_BYTES]: (number, position) for position, start in starts})
         return found
 
-    def message(self, number: int) -> tuple[bytes, int] | None:
-        """A message with the number of its calls, unless it has been evicted."""
+    def message(self, number: int) -> tuple[Label, bytes] | None:
+        """Returns None if the message has been evicted."""
         with self._guarded():
             query = "SELECT scope, conditions, keys, checksum, message FROM results WHERE id = ?"
             for scope, conditions, keys, checksum, message in self._open.execute(query, [number]).fetchall():
-                if checksum != _checksum(Label(scope, json.loads(conditions), keys), message):
+                label = Label(scope, json.loads(conditions), keys)
+                if checksum != _checksum(label, message):
                     raise OSError("it is damaged")
-                return message, len(keys) // KEY_BYTES
+                return label, message
         return None
 
     # Jobs

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import NamedTuple
 
-from .._dispatch._exact import ExactTasks, PoolState
+from .._dispatch._exact import ExactTasks, KeptCall, PoolState
 from .._dispatch._futures import Submitted, Task
 from .._dispatch._reading import ExactReader
 from .._dispatch._request import Request
@@ -19,9 +19,10 @@ from .._pickling._fingerprint import digest_of, fingerprint_of
 from .._pickling._program import Packed
 from .._task import Outcome, Part
 from .._transport._api import ApiClient
+from ._hybrid_call import HybridCall
 from ._inputs import conditions_of, inputs_of
 from ._keeper import Keeper, Receipt
-from ._store import Label
+from ._store import KEY_BYTES, Label
 
 _MAX_FINGERPRINTS = 64
 
@@ -42,6 +43,7 @@ class KeptTasks(ExactTasks):
         super().__init__(sending, pool, is_strict=is_strict)
         self._keeper, self._api, sending.journal = keeper, api, keeper
         self._conditions = conditions_of(sending.options.fields, api.http.url)
+        self._conditions += ["compared with this machine"] if pool.is_compared else []
         self._scope: _Scope | None = None
         pool.sharing.is_always_exact |= keeper.reuses
 
@@ -106,8 +108,29 @@ class KeptTasks(ExactTasks):
         assert scope.digest
         label = Label(scope.digest, self._conditions, b"".join(key for _, key in calls))
         shared = scope.shared.digest if scope.shared else None
-        task.reader.on_read = Receipt(self._keeper, label, partial(task.reader.files.has_shared_files, shared))
+        is_current = partial(task.reader.files.has_shared_files, shared)
+        task.reader.on_read = Receipt(self._keeper, label, is_current, submitted.calls if submitted else 1)
         return task
+
+    def kept_call(
+        self, name: str, definitions: Packed, parts: Sequence[Part], weight: int, earlier: KeptCall | None
+    ) -> KeptCall | None:
+        scope = self._scope_of(name, definitions, parts)
+        if scope.digest is None:
+            return None
+        text = "".join(it.text for it in parts)
+        if isinstance(earlier, HybridCall) and earlier.identity == (scope.digest, text):
+            return earlier
+        [key] = self._keeper.keys(scope.digest, [text])
+        return HybridCall(
+            self._keeper,
+            Label(scope.digest, self._conditions, key),
+            weight,
+            identity=(scope.digest, text),
+            shared=scope.shared.digest if scope.shared else None,
+            is_exact=scope.shared is None or self._files.state(()).is_exact,
+            new_reader=lambda: self._reader(name, definitions, parts)[0],
+        )
 
     def _scope_of(self, name: str, definitions: Packed, parts: Sequence[Part]) -> _Scope:
         # A stored result is never unpickled, and the inputs of a call that runs on this machine are not known.
@@ -117,7 +140,9 @@ class KeptTasks(ExactTasks):
             names = [*self._pool.sharing.initial_names, *(path for it in parts for path in it.paths)]
             shared = self._files.state(names).snapshot if self._pool.sharing.roots else None
             if not (self._scope and self._scope.definitions is definitions and self._scope.shared is shared):
-                if inputs := inputs_of(definitions, self.sending, self._state, self._files, shared):
+                if inputs := inputs_of(
+                    definitions, self.sending, self._state, self._files, shared, is_hybrid=self._pool.is_hybrid
+                ):
                     self._keeper.begin(name, inputs, self._conditions, self._api)
                 self._scope = _Scope(definitions, shared, inputs.scope if inputs else None)
         except (ClusterError, OSError):  # The task meets the same error, and reports it.
@@ -135,6 +160,7 @@ class KeptTasks(ExactTasks):
             return reused
         for number, positions in found.items():
             if stored := self._keeper.store.message(number):
-                reader, _ = self._reader(name, scope.definitions, parts)
-                reused |= {positions[n]: it for n, it in reader.read_stored(*stored, positions.keys()).items()}
+                (label, message), (reader, _) = stored, self._reader(name, scope.definitions, parts)
+                outcomes = reader.read_stored(message, len(label.keys) // KEY_BYTES, positions.keys())
+                reused |= {positions[position]: it for position, it in outcomes.items()}
         return {} if is_whole and len(reused) < len(keys) else reused
