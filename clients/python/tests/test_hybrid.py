@@ -122,7 +122,7 @@ def test_calls_that_fail_on_devices_run_here_with_one_note(state, directory):
             pause()
             if is_device() and number % 2:
                 raise MemoryError if number % 4 == 1 else OSError("only on devices")
-            print(number)
+            print(f"{number}\\n", end="", flush=True)
             return 1 // (number - 5)
     """
     body = """

@@ -58,7 +58,7 @@ class Session:
         self.finder = Finder(self, sends_installed=True)
         self.warnings = []
 
-    def get(self, _path):
+    def get(self, _path, _until=None):
         return {"packages": self.offered}
 
     def find(self, *modules, wanted=(), optional=()):

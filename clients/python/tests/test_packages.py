@@ -21,7 +21,7 @@ OFFERED = [
 
 
 class ApiClient:
-    def get(self, path):
+    def get(self, path, _until=None):
         assert path == "/api/packages"
         return {"packages": OFFERED}
 

@@ -6,12 +6,19 @@ import doctest
 import os
 import subprocess
 import sys
+import traceback
 from pathlib import Path
+from unittest import mock
 
 import pytest
 import server
 
 README = Path(__file__).parent.parent / "README.md"
+
+
+def format_with_notes(*arguments, format_lines=traceback.format_exception_only, **named):
+    """Older versions of doctest compare only the last line, which is a note if the exception has one."""
+    return ["".join(format_lines(*arguments, **named))]
 
 
 def check() -> None:
@@ -22,7 +29,8 @@ def check() -> None:
     for page in pages:
         test = doctest.DocTestParser().get_doctest(page.read_text("utf-8"), names, page.name, str(page), 0)
         test.globs["__name__"] = "__main__"
-        runner.run(test, clear_globs=False)
+        with mock.patch.object(traceback, "format_exception_only", format_with_notes):
+            runner.run(test, clear_globs=False)
         names = test.globs
     assert (runner.failures, runner.tries > 25) == (0, True)
 
