@@ -77,7 +77,7 @@ export class SecretFilter {
     yield held;
   }
 
-  /** Reads the variables anew, because they may be set at any time, as by dotenv. */
+  /** Reads the variables again each time, because a library such as dotenv may set them late. */
   #needles(): Needle[] {
     const variables = environment();
     const keys = [this.#key, variables['CLIENT_API_KEY']?.trim() ?? ''].filter((key) => key.length >= MIN_SECRET_LENGTH);
