@@ -72,6 +72,7 @@ class State:
         self.changed = threading.Condition()
         self.is_stopped = False
         self.devices = {}
+        self.starting_device = threading.Lock()
 
     @property
     def cancelled(self):
@@ -116,8 +117,11 @@ class State:
         for name, digest in fields.get("files", {}).items():
             (self.directory / name).parent.mkdir(exist_ok=True)
             (self.directory / name).write_bytes(self.files[digest])
-        if fields["session"] not in self.devices:
-            self.devices[fields["session"]] = Device(self.directory)
+        with self.starting_device:
+            if self.is_stopped:  # Nothing would close a device that started now.
+                return {"error": {"type": "Error", "message": "the server has stopped"}}
+            if fields["session"] not in self.devices:
+                self.devices[fields["session"]] = Device(self.directory)
         item = json.loads(json.dumps(item), object_hook=revived)
         try:
             return self.devices[fields["session"]].run(self.files[fields["program"]].decode(), fields["args"], item)
@@ -320,5 +324,6 @@ def running(directory):
         state.set(is_stopped=True, is_holding=False)
         server.shutdown()
         server.server_close()
-        for device in list(state.devices.values()):
-            device.close()
+        with state.starting_device:
+            for device in state.devices.values():
+                device.close()

@@ -1,5 +1,6 @@
 """Devices run the code that the caller has loaded, whatever its name is and whatever has happened to its file."""
 
+import gc
 import importlib
 import importlib.util
 import py_compile
@@ -178,6 +179,7 @@ def test_a_compiled_module_of_the_caller_is_not_replaced_with_a_package(director
 
 def test_the_warnings_of_the_compiler_are_not_repeated(directory, pool):
     (directory / "own_labels.py").write_text('def label(n):\n    return "$\\sigma$" if n is 1 else eval(r"\'\\d\'")\n')
+    gc.collect()  # The garbage of earlier tests must not warn during this one.
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         module = importlib.import_module("own_labels")

@@ -1,6 +1,7 @@
 """The API key never reaches the server's storage, and other secrets give a warning before they do."""
 
 import base64
+import gc
 import io
 import json
 import os
@@ -46,6 +47,7 @@ def read_config(name):
 
 @pytest.fixture
 def caught():
+    gc.collect()  # The garbage of earlier tests must not warn during this one.
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         yield caught
