@@ -162,6 +162,23 @@ def test_changed_package_version_is_computed_again(project, state):
     assert outcomes[1] == "Reused 1 of 1 call" and outcomes[2].endswith("a package has changed")
 
 
+def test_results_of_code_with_packages_are_reused_without_a_server(project, state):
+    state.packages = [{"name": "numpy", "version": "0.1", "imports": ["numpy"]}]
+    first, _ = run(project, draws([1]), "--packages", "numpy")
+    state.faults = [("", (503, {}))] * 1000
+    second, errors = run(project, draws([1]), "--resume", "--packages", "numpy")
+    assert (second, errors.splitlines()[-1]) == (first, "Reused 1 of 1 call")
+
+
+def test_result_is_not_kept_under_the_package_versions_of_an_earlier_run(project, state):
+    state.packages = [{"name": "numpy", "version": "0.1", "imports": ["numpy"]}]
+    run(project, draws([1]), "--packages", "numpy")
+    state.packages[0]["version"], state.faults = "0.2", [("GET /api/packages", (503, {}))]
+    run(project, draws([2]), "--resume", "--packages", "numpy")
+    state.packages[0]["version"] = "0.1"
+    assert "Reused 1 of 2 calls" in run(project, draws([1, 2]), "--resume", "--packages", "numpy")[1]
+
+
 def test_failed_call_runs_again_and_output_appears_once(project):
     script = draws([], "print('line', number); 1 / number").replace(
         "pool.map(draw, [], chunksize=1)", "str(pool.submit(draw, n).exception()) for n in (1, 2, 0)"
@@ -205,6 +222,7 @@ print(json.dumps(joblib.Parallel(n_jobs=2)(map(slow, range(16)))))
 
 HYBRID = """
 import concurrent.futures, json, multiprocessing, time, uuid, joblib
+from cluster_client import ClusterExecutor
 
 def draw(number):
     time.sleep(0.25)
@@ -217,6 +235,7 @@ if __name__ == "__main__":
 POOLS = {
     "pool": "multiprocessing.Pool(2).map(draw, range(80))",
     "executor": "concurrent.futures.ProcessPoolExecutor(2).map(draw, range(80))",
+    "own executor": "ClusterExecutor(hybrid=True, local_workers=2, resume=True).map(draw, range(80), chunksize=2)",
     "joblib": "joblib.Parallel(2)(map(joblib.delayed(draw), range(80)))",
 }
 
@@ -243,6 +262,7 @@ def test_hybrid_run_keeps_no_local_result_whose_output_would_be_lost(project):
     done = subprocess.run(command("--hybrid", "--resume"), check=True, **options)
     assert sorted(map(int, done.stdout.splitlines()[:-1])) == list(range(80))
     assert f"Reused {on_devices} of 80 calls" in done.stderr
+    assert "draw() are not kept, because it prints" in done.stderr
 
 
 def test_hybrid_run_without_a_server_says_that_it_keeps_nothing(project, monkeypatch):

@@ -19,7 +19,6 @@ from ._device._batches import run_batch
 from ._dispatch._exact import ExactTasks, PoolState
 from ._dispatch._futures import CallFuture, Submitted
 from ._dispatch._map import Mapped
-from ._dispatch._progress import write_line
 from ._dispatch._script import stem_of
 from ._dispatch._sending import Files, Sending
 from ._dispatch._task_limit import TaskLimit
@@ -53,6 +52,10 @@ _OTHER_POOL_ARGUMENTS = {
     "context": "omit it",
     "thread_name_prefix": "calls do not run in threads, so omit it",
 }
+
+
+class _KeptHybridTasks(KeptTasks, HybridTasks):
+    """Leaves out the calls with a stored result, and gives the others to both sides."""
 
 
 class ClusterExecutor(Session):
@@ -121,7 +124,7 @@ class ClusterExecutor(Session):
             Sharing(share, outputs, initargs), is_hybrid=hybrid, is_compared=hybrid and compare
         )
         self._keeper = keeper_for(resume)
-        prepared, self._refusal = None, None
+        prepared = None
         try:
             if initializer is not None:
                 prepared = packed_initializer(initializer, initargs, has_fingerprint=self._keeper is not None)
@@ -129,7 +132,7 @@ class ClusterExecutor(Session):
             if not hybrid:
                 mention_hybrid(error)
                 raise
-            self._refusal = error
+            self._pool_state.refusal = error
         stem = stem_of(submission_fields.get("session")) or uuid.uuid4().hex
         self._session_prefix = f"{stem}-{uuid.uuid4().hex[:12]}"
         fields = {**submission_fields, **({"session": self._session_prefix} if max_tasks_per_child else {})}
@@ -139,12 +142,11 @@ class ClusterExecutor(Session):
         self._chunksize = max_tasks_per_child and 1
         if hybrid:
             self._hybrid_run = HybridRun(self._connection, self._dispatcher, self._options.fields, compares=compare)
+            self._hybrid_run.keeps_results = self._keeper is not None
+            self._hybrid_run.reuses_results = self._keeper is not None and self._keeper.reuses
             self._start_hybrid(local_workers, initializer, initargs)
 
     def _start_hybrid(self, processes: int | None, initializer: Callable[..., object] | None, initargs: Any) -> None:
-        if self._keeper and self._keeper.reuses:
-            write_line("note: an executor with hybrid=True keeps no results. Use `run --hybrid` or replace_pools()")
-        self._keeper = None
         try:
             self._route = route = HybridRoute(self._hybrid_run, processes, self._max_in_flight, initializer, initargs)
         except BaseException:
@@ -229,11 +231,11 @@ class ClusterExecutor(Session):
         return compared(fn(*arguments, **named), remote.result())
 
     def _tasks(self, sending: Sending) -> ExactTasks:
-        if self._is_hybrid:
-            return HybridTasks(sending, self._pool_state, self._refusal)
+        is_strict = CAN_RUN_LOCALLY.get()
         if self._keeper:
-            return KeptTasks(sending, self._pool_state, self._keeper, self._api, is_strict=CAN_RUN_LOCALLY.get())
-        return ExactTasks(sending, self._pool_state, is_strict=CAN_RUN_LOCALLY.get())
+            kind = _KeptHybridTasks if self._is_hybrid else KeptTasks
+            return kind(sending, self._pool_state, self._keeper, self._api, is_strict=is_strict)
+        return (HybridTasks if self._is_hybrid else ExactTasks)(sending, self._pool_state, is_strict=is_strict)
 
     def _map(self, *arguments: Any, **named: Any) -> Mapped:
         try:

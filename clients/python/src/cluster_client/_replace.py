@@ -108,8 +108,6 @@ class _HybridBlock(ClusterExecutor):
 
     def _start_hybrid(self, *_: object) -> None:
         self._hybrid_run.bar = RunBar() if self._progress else None
-        self._hybrid_run.keeps_results = self._keeper is not None
-        self._hybrid_run.reuses_results = self._keeper is not None and self._keeper.reuses
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:  # noqa: ARG002
         self._hybrid_run.close()

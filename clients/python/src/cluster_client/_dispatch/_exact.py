@@ -72,19 +72,21 @@ class PoolState:
     is_hybrid: bool = False
     #: Whether a comparison with this machine makes guesses about the caller's statements unnecessary.
     is_compared: bool = False
+    #: The reason why no call of a hybrid executor can be packed, if its initializer cannot.
+    refusal: CannotTravel | None = None
 
 
 class KeptCall(Protocol):
-    """The place in the resume store for the result of one task of a hybrid pool."""
+    """The place in the resume store for the result of one task."""
 
-    def stored(self) -> Outcome | None:
-        """Returns the result of an earlier run, and gives it its effects. Call this at most once."""
+    def stored(self, reader: ExactReader) -> Outcome | None:
+        """Returns the result of a single call in an earlier run, and gives it its effects. Call this only once."""
 
     def watch(self, reader: ExactReader) -> None:
-        """Keeps the result of a device's attempt once it is accepted."""
+        """Keeps the result of a device once the reader has accepted it."""
 
-    def keep_local(self, value: Any) -> None:
-        """Keeps the result of a local process. Devices must have shown that they compute the same."""
+    def keep_local(self, values: Sequence[Any]) -> None:
+        """Keeps the values of a local process. Devices must have shown that they compute the same."""
 
 
 class ExactTasks:
@@ -188,6 +190,14 @@ class ExactTasks:
     ) -> KeptCall | None:
         """Returns None unless results are kept. `earlier` is the answer from when the same task was last packed."""
         return None
+
+    def stored(self, name: str, definitions: Packed, parts: Sequence[Part], kept: KeptCall) -> Outcome | None:
+        return kept.stored(self._reader(name, definitions, parts)[0])
+
+    def _attach(self, task: Task, kept: KeptCall) -> None:
+        """Arranges that the result of a task from `task` is kept."""
+        assert isinstance(task.reader, ExactReader)
+        kept.watch(task.reader)
 
     def unsendable(
         self,

@@ -52,6 +52,7 @@ class ExactReader:
     ) -> None:
         """`checks` read the sections of their names before anything else, and may raise `RunAgain`."""
         self._code, self._calls, self._reporting, self.files, self._checks = code, calls, reporting, files, checks
+        self.name = code.name
         #: Gets each message of a device that has had its effects, with the outcomes.
         self.on_read: Callable[[bytes, Sequence[Outcome]], None] | None = None
         #: Learns of an attempt that has output, log records or files, even if it is discarded.

@@ -64,7 +64,8 @@ class Packing:
             check_scikit_learn(tasks.sending, packer.definitions)
         kept = tasks.kept_call(packer.name, definitions, parts, len(calls.items), earlier)
         new_attempt = partial(tasks.attempt, packer.name, definitions, parts, kept)
-        return Sendable(identities_of(definitions), definitions.key, new_attempt), kept
+        stored = partial(tasks.stored, packer.name, definitions, parts, kept) if kept else None
+        return Sendable(identities_of(definitions), definitions.key, new_attempt, stored), kept
 
 
 class PoolWork(Work):
@@ -95,8 +96,8 @@ class PoolWork(Work):
         if not self._packing.run.reuses_results or self.function.lacks_stored_results:
             return None
         try:
-            self.pack()
-            if outcome := self._kept.stored() if self._kept else None:
+            stored = self.pack().stored
+            if outcome := stored() if stored else None:
                 self.check([outcome[0]])
         except Exception as error:
             self.function.lacks_stored_results = True
@@ -121,7 +122,7 @@ class PoolWork(Work):
     def end_local(self, result: Any, error: BaseException | None) -> bool:
         """See `Lane.end_local`."""
         if error is None and self._kept and self.is_verified and self.is_verified():
-            self._kept.keep_local(self._calls.value_of(result))
+            self._kept.keep_local([self._calls.value_of(result)])
         return self.lane.end_local(self, partial(self._copied_values, result), error)
 
     def _copied_values(self, result: Any) -> Sequence[Any]:

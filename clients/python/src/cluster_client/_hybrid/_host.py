@@ -53,7 +53,7 @@ class HybridRun:
         self.fleet = Fleet(connection, fields, self._on_fleet_update)
         #: Set for a block with `progress=True`. An executor draws the bars of its maps itself.
         self.bar: RunBar | None = None
-        #: Set for a block with a resume store.
+        #: Set for a run with a resume store.
         self.keeps_results = self.reuses_results = False
         self._is_private, self._process = is_private(fields), os.getpid()
         self._lock = threading.RLock()

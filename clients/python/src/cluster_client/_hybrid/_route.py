@@ -19,13 +19,14 @@ from types import ModuleType
 from typing import Any
 
 from .._dispatch import _exit
-from .._dispatch._exact import ExactTasks, PoolState
+from .._dispatch._exact import ExactTasks, KeptCall, PoolState
 from .._dispatch._futures import Submitted, Task
 from .._dispatch._native import LazyPool, NativeRun, working_directory
 from .._dispatch._packing import Packer
 from .._dispatch._request import Request
 from .._dispatch._seeds import RandomStream
 from .._dispatch._sending import Sending
+from .._dispatch._stored import StoredTasks
 from .._dispatch._waiting import wait_for
 from .._errors import CannotTravel, ClusterError
 from .._pickling._program import Packed, check_callable, name_of, packed_all
@@ -47,18 +48,17 @@ def loky() -> ModuleType:
 class HybridTasks(ExactTasks):
     """A `TaskFactory` that never waits for the server. The checks that need it are left to `_Work.pack`."""
 
-    def __init__(self, sending: Sending, pool: PoolState, refusal: CannotTravel | None) -> None:
-        """`refusal` is the reason why no call can be packed, if the initializer cannot."""
-        super().__init__(sending, pool)
-        self._refusal, self.directory = refusal, working_directory()
+    def __init__(self, sending: Sending, pool: PoolState, *, is_strict: bool = False) -> None:
+        super().__init__(sending, pool, is_strict=is_strict)
+        self.directory = working_directory()
         self.function: Callable[..., Any] | None = None
 
     def packer(self, function: Callable[..., Any]) -> Packer:
         check_callable(function)
         self.function = function
         try:
-            if self._refusal:
-                raise self._refusal
+            if self._pool.refusal:
+                raise self._pool.refusal
             packer = super().packer(function)
             packer.definitions()
         except CannotTravel as error:
@@ -94,9 +94,13 @@ class HybridTasks(ExactTasks):
         task.unpacked = partial(self.function, *arguments, **named), error
         return task
 
-    def sendable(self, request: Request) -> Sendable:
+    def _attach(self, task: Task, kept: KeptCall) -> None:
+        assert isinstance(task, _Task)
+        task.kept = kept
+
+    def sendable(self, request: Request, kept: KeptCall | None) -> Sendable:
         super().check(request.definitions)
-        new_attempt = partial(self.attempt, request.name, request.definitions, request.parts)
+        new_attempt = partial(self.attempt, request.name, request.definitions, request.parts, kept)
         return Sendable(identities_of(request.definitions), None, new_attempt)
 
 
@@ -118,6 +122,7 @@ class _RefusingPacker:
 
 class _Task(Task):
     factory: HybridTasks | None = None
+    kept: KeptCall | None = None
     #: For a call that could not be packed: the call itself, and the reason.
     unpacked: tuple[Callable[[], Any], CannotTravel] | None = None
 
@@ -126,14 +131,11 @@ class _Work(Work):
     def __init__(self, run: HybridRun, task: _Task) -> None:
         assert task.request and task.factory
         super().__init__(run.function(task.factory.function, task.name), task.calls)
-        self._run, self.task, self.request, self.factory, self.unpacked = (
-            run,
-            task,
-            task.request,
-            task.factory,
-            task.unpacked,
-        )
-        task.request = task.factory = task.unpacked = None  # The program may keep the future for long.
+        self._run, self.task, self.request, self.factory = run, task, task.request, task.factory
+        self.unpacked, self.kept = task.unpacked, task.kept
+        # The local process gets the packed input, so the program cannot change it.
+        self.wants_packing, self.is_packed_early = task.kept is not None, True
+        task.request = task.factory = task.unpacked = task.kept = None  # The program may keep the future for long.
 
     def is_cancelled(self) -> bool:
         return self.task.done()
@@ -145,7 +147,7 @@ class _Work(Work):
         if self.unpacked:
             raise self.unpacked[1]
         self._run.prepare(self.request.sending)
-        return self.factory.sendable(self.request)
+        return self.factory.sendable(self.request, self.kept)
 
     def deliver(self, outcomes: list[Outcome]) -> None:
         self.task.complete(outcomes)
@@ -170,7 +172,9 @@ class HybridRoute:
         self._for_packed = LazyPool(self._new_executor)
         self._for_unpacked = LazyPool(partial(self._new_executor, initializer=initializer, initargs=initargs))
         self._changed = threading.Condition()
-        self._open: dict[Task, _Work] = {}
+        #: A task with a stored result has no work.
+        self._open: dict[Task, _Work | None] = {}
+        self._stored = StoredTasks()
         self._awaited = 0
         self._feeding, self._has_ended, self._is_unused = threading.RLock(), False, False
         self._is_feeding = self._has_hooked_exit = False
@@ -199,12 +203,14 @@ class HybridRoute:
         _exit.check_running()
         self._run.connection.script.check_not_cancelled()
         for task in tasks:
-            assert isinstance(task, _Task)
-            work = _Work(self._run, task)
+            work = _Work(self._run, task) if isinstance(task, _Task) else None
             with self._changed:
                 self._open[task] = work
                 self._awaited += task.sending.is_awaited
-            self._lane.add(work)
+            if work:
+                self._lane.add(work)
+            else:
+                self._stored.complete_soon([task])
             task.add_done_callback(partial(self._settled, is_awaited=task.sending.is_awaited))
         self._feed()
         if self._open and not self._has_hooked_exit:  # loky has just added its own exit hook.
@@ -220,7 +226,7 @@ class HybridRoute:
         assert isinstance(task, Task)
         with self._changed:
             work = self._open.pop(task)
-        if work not in self._lane.forecast.local:  # A running call keeps its process until it ends.
+        if work and work not in self._lane.forecast.local:  # A running call keeps its process until it ends.
             self._lane.drop(work)
         with self._changed:
             self._awaited -= is_awaited
@@ -255,7 +261,10 @@ class HybridRoute:
         if work.task.done():
             self._lane.drop(work)
         raised = error or next((error for _, error in outcomes if error is not None), None)
-        is_wanted = self._lane.end_local(work, lambda: copy.deepcopy([value for value, _ in outcomes]), raised)
+        values = [value for value, _ in outcomes]
+        if raised is None and work.kept and work.is_verified and work.is_verified():
+            work.kept.keep_local(values)
+        is_wanted = self._lane.end_local(work, partial(copy.deepcopy, values), raised)
         self._feed()
         if is_wanted and error:
             work.fail(error)

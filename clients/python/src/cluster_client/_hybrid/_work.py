@@ -39,6 +39,8 @@ class Sendable(NamedTuple):
     variables: Hashable
     #: Creates an attempt that is not submitted yet. Each one has the same input.
     new_attempt: Callable[[], Future[DeviceResult]]
+    #: Looks up the result of an earlier run, for a replaced pool that keeps results.
+    stored: Callable[[], Outcome | None] | None = None
 
 
 class Work(ABC):

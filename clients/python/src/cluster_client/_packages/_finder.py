@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import copy
 import hashlib
 import re
@@ -11,11 +12,11 @@ import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 from .._device import _forks
 from .._device._imports import PROBING, TOOLS
-from .._errors import CannotTravel, Refused
+from .._errors import CannotTravel, ClusterError, OutOfTime, Refused
 from .._pickling._modules import PACKAGE, Needs, is_own, is_own_path
 from .._transport._api import ApiClient
 from ._environment import Environment
@@ -37,6 +38,14 @@ class Packages(NamedTuple):
     names: Sequence[str]
     # Wheels to upload from this machine.
     wheels: Sequence[Path]
+
+
+class OfferMemory(Protocol):
+    """Keeps each server's packages from one run to the next."""
+
+    def remember_offer(self, server: str, offer: Offer) -> None: ...
+
+    def earlier_offer(self, server: str) -> Offer | None: ...
 
 
 class _Found(NamedTuple):
@@ -79,6 +88,9 @@ class Finder:
         self.warns_of_versions = True
         #: Whether to wait for a server that has gone away. The lock is held meanwhile.
         self.is_patient = True
+        #: Lets a resumed run find its results while the server is away.
+        self.memory: OfferMemory | None = None
+        self._is_offer_current: bool | None = True
         self._lock = threading.RLock()
         self._found: dict[object, _Found] = {}
         #: For each list of requested packages, the modules used so far. Devices start a new interpreter for each set
@@ -339,7 +351,28 @@ class Finder:
 
     @cached_property
     def _offer(self) -> Offer:
-        return offer_of(self._api, None if self.is_patient else time.monotonic() + _IMPATIENT_SECONDS)
+        server, memory = self._api.http.url, self.memory
+        earlier = memory.earlier_offer(server) if memory else None
+        seconds = None if self.is_patient else _IMPATIENT_SECONDS
+        if earlier or (memory and not self.is_patient):  # The caller's thread may be waiting, and it can go on.
+            seconds = 0.0
+        try:
+            offer = offer_of(self._api, None if seconds is None else time.monotonic() + seconds)
+        except (ClusterError, OutOfTime):
+            if earlier is None:
+                raise
+            self._is_offer_current = None
+            return earlier
+        if memory:
+            memory.remember_offer(server, offer)
+        return offer
+
+    def is_offer_current(self) -> bool:
+        """Whether devices have the packages that `identity` names. Asks the server if those are an earlier run's."""
+        if self._is_offer_current is None:
+            with contextlib.suppress(ClusterError, OutOfTime):
+                self._is_offer_current = offer_of(self._api, time.monotonic()) == self._offer
+        return bool(self._is_offer_current)
 
 
 def _asked(wanted: Sequence[str | Path]) -> tuple[str, ...]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import atexit
 import enum
 import hashlib
+import json
 import os
 import sys
 import threading
@@ -15,7 +16,8 @@ from pathlib import Path
 
 from .._dispatch._futures import Task
 from .._dispatch._progress import write_line
-from .._pickling._fingerprint import Fingerprint
+from .._packages._resolver import Offer
+from .._pickling._fingerprint import Fingerprint, digest_of
 from .._task import Outcome
 from .._transport._api import ApiClient
 from ._inputs import Inputs
@@ -23,6 +25,8 @@ from ._left_jobs import collect_left_jobs
 from ._store import KEY_BYTES, NO_KEY, Label, Store, default_directory
 
 _MAX_REASONS = 3
+#: Takes the place of a function's name in the record of a server's packages.
+_OFFER = "/api/packages"
 
 
 class Keeping(enum.Enum):
@@ -85,7 +89,7 @@ class Receipt:
 
 
 class Keeper:
-    """The `JobJournal` of one executor, or of all pools of a `replace_pools` block. Thread-safe."""
+    """The `JobJournal` and `OfferMemory` of one executor, or of all pools of a `replace_pools` block. Thread-safe."""
 
     def __init__(self, store: Store, *, reuses: bool) -> None:
         self.store, self.reuses = store, reuses
@@ -95,11 +99,22 @@ class Keeper:
         self.fingerprints: dict[str, Fingerprint | None] = {}
         #: The scopes in which a device's result has had output, log records or files.
         self.scopes_with_effects: set[str] = set()
+        #: The `time.monotonic()` before which no inputs are looked up.
+        self.paused_until = 0.0
         self._program = os.path.realpath(sys.argv[0]) if sys.argv and sys.argv[0] else ""
         self._calls = self._reused_calls = 0
         self._scopes: set[str] = set()
         self._indexes: dict[tuple[str, ...], dict[bytes, tuple[int, int]]] = {}
         self._reasons: dict[str, None] = {}
+
+    def remember_offer(self, server: str, offer: Offer) -> None:
+        """Stores a server's packages as the parts of a scope that has no results."""
+        parts = {field: json.dumps(value) for field, value in offer._asdict().items()}
+        self.store.begin_scope(digest_of([json.dumps([server, parts]).encode()]), server, _OFFER, parts)
+
+    def earlier_offer(self, server: str) -> Offer | None:
+        parts = self.store.earlier_parts(server, _OFFER) if self.reuses else None
+        return Offer(**{field: json.loads(text) for field, text in parts.items()}) if parts else None
 
     def begin(self, function: str, inputs: Inputs, conditions: Sequence[str], api: ApiClient) -> None:
         """Prepares for calls with these inputs."""
@@ -147,6 +162,15 @@ class Keeper:
             if index and (place := index.pop(key, None)):
                 found[place[0]][place[1]] = position
         return found
+
+    def note_effects(self, scope: str, function: str) -> None:
+        """Records that a device's result has had output, log records or files."""
+        if self.reuses and not self.scopes_with_effects:
+            write_line(
+                f"note: the results that this machine computes for {function} are not kept, because it prints, logs or "
+                "writes files. Those of devices are kept"
+            )
+        self.scopes_with_effects.add(scope)
 
     def keep(self, label: Label, message: bytes, calls: int) -> None:
         if self.store.keep(label, message):

@@ -2,29 +2,33 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import NamedTuple
 
 from .._dispatch._exact import ExactTasks, KeptCall, PoolState
 from .._dispatch._futures import Submitted, Task
-from .._dispatch._reading import ExactReader
 from .._dispatch._request import Request
 from .._dispatch._seeds import RandomStream
 from .._dispatch._sending import Sending
-from .._errors import ClusterError
+from .._errors import ClusterError, OutOfTime, Unreachable
+from .._files._sharing import ItemFiles, Sharing
 from .._files._snapshot import Snapshot as SharedFiles
 from .._forking import no_fork
+from .._packages._finder import Finder
 from .._pickling._fingerprint import digest_of, fingerprint_of
 from .._pickling._program import Packed
 from .._task import Outcome, Part
 from .._transport._api import ApiClient
-from ._hybrid_call import HybridCall
+from ._entry import StoreEntry, stored_outcomes
 from ._inputs import conditions_of, inputs_of
-from ._keeper import Keeper, Receipt
-from ._store import KEY_BYTES, Label
+from ._keeper import Keeper
+from ._store import Label
 
 _MAX_FINGERPRINTS = 64
+#: After the server has failed to list its packages, a hybrid run keeps nothing for this long, instead of waiting again.
+_PAUSE_SECONDS = 60.0
 
 
 class _Scope(NamedTuple):
@@ -41,7 +45,8 @@ class KeptTasks(ExactTasks):
 
     def __init__(self, sending: Sending, pool: PoolState, keeper: Keeper, api: ApiClient, *, is_strict: bool) -> None:
         super().__init__(sending, pool, is_strict=is_strict)
-        self._keeper, self._api, sending.journal = keeper, api, keeper
+        self._keeper, self._api = keeper, api
+        sending.journal = sending.finder.memory = keeper
         self._conditions = conditions_of(sending.options.fields, api.http.url)
         self._conditions += ["compared with this machine"] if pool.is_compared else []
         self._scope: _Scope | None = None
@@ -104,12 +109,8 @@ class KeptTasks(ExactTasks):
 
         parts = (callee, *(part for part, _ in calls))
         task = super().task(name, scope.definitions, parts, stream, submitted, single if is_divisible else None)
-        assert isinstance(task.reader, ExactReader)
-        assert scope.digest
-        label = Label(scope.digest, self._conditions, b"".join(key for _, key in calls))
-        shared = scope.shared.digest if scope.shared else None
-        is_current = partial(task.reader.files.has_shared_files, shared)
-        task.reader.on_read = Receipt(self._keeper, label, is_current, submitted.calls if submitted else 1)
+        keys = b"".join(key for _, key in calls)
+        self._attach(task, self._entry(scope, keys, submitted.calls if submitted else 1))
         return task
 
     def kept_call(
@@ -118,23 +119,28 @@ class KeptTasks(ExactTasks):
         scope = self._scope_of(name, definitions, parts)
         if scope.digest is None:
             return None
-        text = "".join(it.text for it in parts)
-        if isinstance(earlier, HybridCall) and earlier.identity == (scope.digest, text):
+        text = "".join(part.text for part in parts)
+        if isinstance(earlier, StoreEntry) and (earlier.label.scope, earlier.text) == (scope.digest, text):
             return earlier
         [key] = self._keeper.keys(scope.digest, [text])
-        return HybridCall(
+        return self._entry(scope, key, weight, text)
+
+    def _entry(self, scope: _Scope, keys: bytes, weight: int, text: str = "") -> StoreEntry:
+        assert scope.digest
+        shared = scope.shared.digest if scope.shared else None
+        is_exact = scope.shared is None or self._files.state(()).is_exact
+        return StoreEntry(
             self._keeper,
-            Label(scope.digest, self._conditions, key),
+            Label(scope.digest, self._conditions, keys),
             weight,
-            identity=(scope.digest, text),
-            shared=scope.shared.digest if scope.shared else None,
-            is_exact=scope.shared is None or self._files.state(()).is_exact,
-            new_reader=lambda: self._reader(name, definitions, parts)[0],
+            partial(_is_current_on_device, self.sending.finder, shared),
+            partial(_is_current_here, self._pool.sharing, shared, is_exact=is_exact),
+            text,
         )
 
     def _scope_of(self, name: str, definitions: Packed, parts: Sequence[Part]) -> _Scope:
         # A stored result is never unpickled, and the inputs of a call that runs on this machine are not known.
-        if self._options.unpickles or self._is_local:
+        if self._options.unpickles or self._is_local or time.monotonic() < self._keeper.paused_until:
             return _Scope(definitions, None, None)
         try:
             names = [*self._pool.sharing.initial_names, *(path for it in parts for path in it.paths)]
@@ -145,7 +151,9 @@ class KeptTasks(ExactTasks):
                 ):
                     self._keeper.begin(name, inputs, self._conditions, self._api)
                 self._scope = _Scope(definitions, shared, inputs.scope if inputs else None)
-        except (ClusterError, OSError):  # The task meets the same error, and reports it.
+        except (ClusterError, OSError, OutOfTime) as error:  # The task meets the same error, and reports it.
+            if self._pool.is_hybrid and isinstance(error, Unreachable | OutOfTime):
+                self._keeper.paused_until = time.monotonic() + _PAUSE_SECONDS
             return _Scope(definitions, None, None)
         return self._scope
 
@@ -160,7 +168,19 @@ class KeptTasks(ExactTasks):
             return reused
         for number, positions in found.items():
             if stored := self._keeper.store.message(number):
-                (label, message), (reader, _) = stored, self._reader(name, scope.definitions, parts)
-                outcomes = reader.read_stored(message, len(label.keys) // KEY_BYTES, positions.keys())
+                reader, _ = self._reader(name, scope.definitions, parts)
+                outcomes = stored_outcomes(*stored, reader, positions.keys())
                 reused |= {positions[position]: it for position, it in outcomes.items()}
         return {} if is_whole and len(reused) < len(keys) else reused
+
+
+def _is_current_on_device(finder: Finder, shared: str | None, files: ItemFiles) -> bool:
+    return files.has_shared_files(shared) and finder.is_offer_current()
+
+
+def _is_current_here(sharing: Sharing, shared: str | None, *, is_exact: bool) -> bool:
+    """`is_exact` says whether all files were examined for the digest `shared`."""
+    try:
+        return shared is None or (is_exact and sharing.snapshot(is_forced=True)[0].digest == shared)
+    except (ClusterError, OSError):
+        return False

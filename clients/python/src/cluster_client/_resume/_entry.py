@@ -1,0 +1,71 @@
+"""The place of one task's result in the store. In a hybrid run, either side may compute that result."""
+
+from __future__ import annotations
+
+import pickle
+from collections.abc import Callable, Sequence, Set
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from .._dispatch._reading import ExactReader
+from .._files._sharing import ItemFiles
+from .._forking import no_fork
+from .._task import Outcome
+from ._keeper import Keeper, Receipt
+from ._store import KEY_BYTES, Label
+
+#: The condition that marks a message as a pickle. It is not in the message, because a device chooses those bytes.
+_IS_LOCAL = "computed on this machine"
+
+
+def stored_outcomes(label: Label, message: bytes, reader: ExactReader, wanted: Set[int]) -> dict[int, Outcome]:
+    """Reads a message of either side, and returns those of the wanted outcomes that can be reused."""
+    if _IS_LOCAL not in label.conditions:
+        return reader.read_stored(message, len(label.keys) // KEY_BYTES, wanted)
+    try:
+        with no_fork():
+            values = pickle.loads(message)
+    except Exception:  # A class of the result has gone.
+        return {}
+    return {position: (values[position], None) for position in wanted}
+
+
+@dataclass(slots=True)
+class StoreEntry:
+    """A `KeptCall`."""
+
+    keeper: Keeper
+    label: Label
+    #: The number of the program's calls that each call of the task stands for.
+    weight: int
+    #: Whether the device that has run an item has had the files and packages of the label's scope.
+    is_current_on_device: Callable[[ItemFiles], bool]
+    #: Whether the shared files on this machine are still those of the scope.
+    is_current_here: Callable[[], bool]
+    #: For the task of a replaced pool: its arguments, which show whether it is the same when it is packed again.
+    text: str = ""
+
+    def stored(self, reader: ExactReader) -> Outcome | None:
+        outcome = None
+        for number, positions in self.keeper.find(self.label.scope, self.label.conditions, [self.label.keys]).items():
+            if stored := self.keeper.store.message(number):
+                outcome = next(iter(stored_outcomes(*stored, reader, positions.keys()).values()), None)
+        self.keeper.count(self.weight, self.weight if outcome else 0)
+        return outcome
+
+    def watch(self, reader: ExactReader) -> None:
+        reader.on_read = Receipt(self.keeper, self.label, partial(self.is_current_on_device, reader.files), self.weight)
+        reader.on_effects = partial(self.keeper.note_effects, self.label.scope, reader.name)
+
+    def keep_local(self, values: Sequence[Any]) -> None:
+        # The output and the files of a local process are not captured, so they could not be restored.
+        if self.label.scope in self.keeper.scopes_with_effects or not self.is_current_here():
+            return
+        try:
+            with no_fork():
+                message = pickle.dumps(list(values), 5)
+        except Exception:
+            return
+        label = self.label._replace(conditions=[*self.label.conditions, _IS_LOCAL])
+        self.keeper.keep(label, message, len(values) * self.weight)
