@@ -246,7 +246,7 @@ def test_hybrid_run_reuses_the_results_of_both_sides(project, state, kind):
     state.packages = [{"name": "joblib", "version": importlib.metadata.version("joblib"), "imports": ["joblib"]}]
     script = HYBRID.replace("MAP", POOLS[kind]).replace("BODY", "pass")
     first, errors = run(project, script, "--hybrid")
-    _, on_devices = sides(errors)
+    _, on_devices = sides(errors.partition("note: no pool was replaced")[0])
     state.faults = [("POST /api/calls", (503, {}))] * 1000
     second, errors = run(project, script, "--hybrid", "--resume")
     reused = sum(one == other for one, other in zip(first, second))

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import contextlib
 import contextvars
 import copy
 import sys
+import threading
 import uuid
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from functools import partial
 from pathlib import Path
+from types import BuiltinFunctionType, CodeType, FrameType, FunctionType
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _unread
@@ -79,6 +82,7 @@ class ClusterExecutor(Session):
     _is_exact = True
     #: False for a replaced pool, because its block reports for all of them.
     _reports_reuse = True
+    _latest_tasks: tuple[object, ExactTasks] | None = None
 
     def __init__(
         self,
@@ -167,8 +171,8 @@ class ClusterExecutor(Session):
             adapter = _registry.of_module(str(getattr(fn, "__module__", None)))
             fn, args, finish = adapter.rewrite(fn, args) or (fn, args, None)
             calls = len(args[0]) if isinstance(fn, partial) and fn.func is run_batch else 1
-            tasks = self._tasks(self._submitting)
-            future: CallFuture = self._submit(tasks, tasks.packer(fn), args, kwargs, Submitted(finish, calls))
+            with self._tasks_of_submit(fn) as tasks:
+                future: CallFuture = self._submit(tasks, tasks.packer(fn), args, kwargs, Submitted(finish, calls))
         except CannotTravel as error:
             mention_hybrid(error)
             future = CallFuture()
@@ -230,6 +234,18 @@ class ClusterExecutor(Session):
         arguments, named = copy.deepcopy((args, kwargs))
         return compared(fn(*arguments, **named), remote.result())
 
+    @contextlib.contextmanager
+    def _tasks_of_submit(self, function: object) -> Iterator[ExactTasks]:
+        """A loop of `submit` calls shares one factory, as a map does, while nothing that it has recorded changes."""
+        sending, latest = self._submitting, self._latest_tasks
+        key = sending, name_of(function), threading.get_ident(), CAN_RUN_LOCALLY.get(), len(sys.modules), _call_stack()
+        tasks = latest[1] if latest and latest[0] == key and latest[1].is_current() else self._tasks(sending)
+        self._latest_tasks = None
+        yield tasks
+        # Other callables may hold large data, which the factory would keep alive.
+        if type(function) in (FunctionType, BuiltinFunctionType) and tasks.is_reusable:
+            self._latest_tasks = key, tasks
+
     def _tasks(self, sending: Sending) -> ExactTasks:
         is_strict = CAN_RUN_LOCALLY.get()
         if self._keeper:
@@ -243,6 +259,16 @@ class ClusterExecutor(Session):
         except CannotTravel as error:
             mention_hybrid(error)
             raise
+
+
+def _call_stack() -> list[tuple[CodeType, int]]:
+    """The place of each running function of this thread."""
+    frame: FrameType | None = sys._getframe(1)
+    places = []
+    while frame:
+        places.append((frame.f_code, frame.f_lasti))
+        frame = frame.f_back
+    return places
 
 
 def _check_fields(fields: Mapping[str, Any]) -> None:

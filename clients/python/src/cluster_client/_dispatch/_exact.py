@@ -21,6 +21,7 @@ from .._state._snapshot import Snapshot
 from .._task import Outcome, Part
 from ._futures import Submitted, Task
 from ._globals import lookups_of
+from ._native import working_directory
 from ._outcomes import SentCode
 from ._packing import ExactPacker, Packer
 from ._reading import ExactReader, Reporting, TentativeReader
@@ -30,6 +31,7 @@ from ._sending import Sending
 from ._unpickling import ResultIsPickle, pickles_results
 
 _MAX_FROZEN = 16
+_MAX_REUSED_BYTES = 1 << 20
 _CHECKED_LIMIT = (
     "With redundancy or verify_on, an attempt that the server repeats may reuse an interpreter despite "
     "max_tasks_per_child. Reset the state that your function depends on at its start"
@@ -99,11 +101,23 @@ class ExactTasks:
         self._state, self._origin = Snapshot(options.variables, pool.generation), Origin.here()
         has_data, has_group = bool(options.files), group_of(options.fields) is not None
         self._files = Submission(pool.sharing, sending.uploads, pool.warned.notices, has_data, has_group)
+        self.directory = working_directory()
         self._refuses_pickles = pool.is_replaced and not options.unpickles
         #: Whether the function has turned out to pickle its results, so that devices must not get it.
         self._is_local = False
         #: The tasks of a batch share their definitions, and all that follows from those.
         self._latest: tuple[Packed, SentCode, Reporting] | None = None
+
+    @property
+    def is_reusable(self) -> bool:
+        """Whether the factory holds neither a record of files, which may change, nor much memory."""
+        has_files = self._pool.sharing.is_used or bool(self._options.files)
+        return not has_files and self._latest is not None and len(self._latest[0].payload) <= _MAX_REUSED_BYTES
+
+    def is_current(self) -> bool:
+        """Whether the caller still has the directory and the settings that the factory has recorded."""
+        state = Snapshot(self._options.variables, self._pool.generation)
+        return self.directory == working_directory() and self._state.matches(state)
 
     def packer(self, function: Callable[..., Any]) -> Packer:
         self._is_local = self._refuses_pickles and pickles_results([function])
@@ -235,9 +249,10 @@ class ExactTasks:
         )
 
     def _reader(self, name: str, definitions: Packed, parts: Sequence[Part]) -> tuple[ExactReader, ItemFiles]:
-        if self._latest is None or self._latest[0] is not definitions:
-            self._latest = definitions, self._sent_code(name, definitions), self._reporting(name, definitions)
-        _, code, reporting = self._latest
+        latest = self._latest
+        if latest is None or latest[0] is not definitions:
+            latest = self._latest = definitions, self._sent_code(name, definitions), self._reporting(name, definitions)
+        _, code, reporting = latest
         files = ItemFiles(self._files, reporting.origin, parts, code.source_paths.values())
         checks: dict[str, Callable[[object], None]] = {"imports": Requests(self.sending.finder, self._options.packages)}
         checks |= files.checks

@@ -7,12 +7,14 @@ import pickle
 import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
+from functools import cache
+from types import FunctionType
 from typing import Any, Protocol
 
 from .._errors import CannotTravel
 from .._files._paths import named_in
 from .._pickling._blame import blamed, can_travel
-from .._pickling._definitions import FAILURES, ArgumentPickler
+from .._pickling._definitions import FAILURES, ArgumentPickler, is_definition
 from .._pickling._libraries import Mode
 from .._pickling._modules import Needs
 from .._pickling._program import Packed, check_callable, name_of, packed, packed_all
@@ -101,6 +103,16 @@ class RecentFunction:
         self._future, self._time = future if self._slow else None, time.monotonic()
 
 
+def _inline(content: bytes | memoryview) -> str:
+    return f'{{"$bytes":"{binascii.b2a_base64(content, newline=False).decode()}"}}'
+
+
+@cache
+def _first_definition() -> Part:
+    """The callee of every function that is sent as source."""
+    return Part(f"[{_inline(ArgumentPickler().pickled(lambda: None)[0])}]")
+
+
 class ExactPacker:
     """Pickles each call by itself, so that it gets its own copy of the callable and the arguments."""
 
@@ -117,6 +129,10 @@ class ExactPacker:
         self._uploads, self._pack, self._has_share = uploads, pack, has_share
         self._pickler = ArgumentPickler()
         self._packed: tuple[int, Packed] | None = None
+        if type(function) is FunctionType and is_definition(function):
+            self._pickler.number_of(function)
+            self.callee = _first_definition()
+            return
         try:
             self.callee = self._part(self._pickler.pickled(function), _INLINE_CALLEE_BYTES, [function])
         except FAILURES as error:
@@ -138,6 +154,8 @@ class ExactPacker:
         definitions = self._pickler.definitions
         if self._packed is None or self._packed[0] != len(definitions):
             self._packed = len(definitions), self._pack(definitions)
+        if self._packed[1].needs.covers(self._pickler.needs):
+            return self._packed[1]
         needs = Needs()
         needs.update(self._packed[1].needs)
         needs.update(self._pickler.needs)
@@ -147,7 +165,7 @@ class ExactPacker:
         texts, blobs = [], []
         for piece in pieces:
             if len(piece) < inline:
-                texts.append(f'{{"$bytes":"{binascii.b2a_base64(piece, newline=False).decode()}"}}')
+                texts.append(_inline(piece))
             else:
                 blobs.append(self._uploads.of_bytes(piece))
                 texts.append(_file(blobs[-1]))

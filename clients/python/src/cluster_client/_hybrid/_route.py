@@ -21,7 +21,7 @@ from typing import Any
 from .._dispatch import _exit
 from .._dispatch._exact import ExactTasks, KeptCall, PoolState
 from .._dispatch._futures import Submitted, Task
-from .._dispatch._native import LazyPool, NativeRun, working_directory
+from .._dispatch._native import LazyPool, NativeRun
 from .._dispatch._packing import Packer
 from .._dispatch._request import Request
 from .._dispatch._seeds import RandomStream
@@ -50,7 +50,6 @@ class HybridTasks(ExactTasks):
 
     def __init__(self, sending: Sending, pool: PoolState, *, is_strict: bool = False) -> None:
         super().__init__(sending, pool, is_strict=is_strict)
-        self.directory = working_directory()
         self.function: Callable[..., Any] | None = None
 
     def packer(self, function: Callable[..., Any]) -> Packer:

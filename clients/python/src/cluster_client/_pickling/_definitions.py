@@ -99,7 +99,7 @@ def _library_callables_in(value: object) -> Iterator[object]:
             inner = chain.from_iterable(member.items())
         elif isinstance(member, partial):
             inner = iter((member.args, member.keywords))
-        elif callable(member) and member is not value and _is_exported(member):
+        elif callable(member) and member is not value and is_exported(member):
             yield member
         elif not isinstance(member, type) and (kind is SimpleNamespace or _modules.is_own(str(kind.__module__))):
             inner = iter(fields_of(member).values())
@@ -249,7 +249,7 @@ def is_code(value: object, text: str = "") -> bool:
     if is_type(value):  # `Literal` and `Annotated` hold values.
         return is_code([it for it in typing.get_args(value) if it is not ...], text)
     is_function = isinstance(value, FunctionType | property | classmethod | staticmethod) or is_definition(value)
-    return value is None or is_function or isinstance(value, type | ModuleType) or _is_exported(value)
+    return value is None or is_function or isinstance(value, type | ModuleType) or is_exported(value)
 
 
 def is_type(value: object) -> bool:
@@ -257,7 +257,7 @@ def is_type(value: object) -> bool:
     return type(value).__module__ == "typing" or isinstance(value, GenericAlias | UnionType)
 
 
-def _is_exported(value: Any) -> bool:
+def is_exported(value: Any) -> bool:
     """Whether a value is a callable that a library exports by name, such as a ufunc."""
     name = getattr(value, "__name__", None) if callable(value) else None
     module = str(getattr(value, "__module__", type(value).__module__))

@@ -142,6 +142,15 @@ class Needs:
         if not is_of_python(module):
             self.modules.setdefault(top, user)
 
+    def covers(self, other: Needs) -> bool:
+        """Whether `update` would change nothing that devices get."""
+        return (
+            self.imports >= other.imports
+            and self.optional >= other.optional
+            and self.certain >= other.certain & (self.modules.keys() | other.modules.keys())
+            and self.modules.keys() >= other.modules.keys()
+        )
+
     def update(self, other: Needs) -> None:
         """Adds the needs of other values."""
         self.imports |= other.imports

@@ -20,6 +20,7 @@ from ._stamp import Stamp
 _INTROSPECTION = re.compile(r"get_type_hints|_annotations|signature|getfullargspec")
 # Larger payloads are not cached, even if they took a search for computed names.
 _MAX_CACHED_BYTES = 2 << 20
+_MAX_STAMPED_BYTES = 64 << 10
 
 
 class Payload:
@@ -53,7 +54,15 @@ class Payload:
     def stamp(self) -> Stamp:
         """Records all the definitions and globals that `finish()` has depended on."""
         unnamed = (it for key, it in self.pickler.seen.items() if key not in self._named)
-        return Stamp((it for it, _ in self.pickler.namespaces), unnamed)
+        return Stamp(unnamed, searched=(it for it, _ in self.pickler.namespaces))
+
+    def complete_stamp(self) -> Stamp | None:
+        """Returns a stamp that notices every change of the stream, if there is one that is quicker than pickling."""
+        pickler = self.pickler
+        if pickler.searched or pickler.has_whole_module or pickler.file.tell() > _MAX_STAMPED_BYTES:
+            return None
+        stamp = Stamp(pickler.seen.values(), variables=pickler.variables.values())
+        return stamp if stamp.is_complete() else None
 
     def finish(self) -> bytes:
         """Adds the code that computed names may find, without the values that it uses. Returns the whole stream."""

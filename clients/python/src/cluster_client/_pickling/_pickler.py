@@ -83,6 +83,10 @@ class Pickler(pickle.Pickler):
         self.is_code_only: bool = parent.is_code_only if parent else False
         #: The definitions so far by `id`.
         self.seen: dict[int, object] = {}
+        #: The globals that were looked up, whether or not they exist, by the `id` of their namespace.
+        self.variables: dict[int, tuple[Namespace, set[str]]] = {}
+        #: Whether all variables of a module were pickled, so that a new one would be too.
+        self.has_whole_module = False
         self._mode, self._parent, self._withheld = mode, parent, withheld
         self._libraries = _libraries.Reducer(self.needs, mode)
         self._homes: dict[int, tuple[Namespace, Call]] = {}
@@ -119,6 +123,9 @@ class Pickler(pickle.Pickler):
     def namespaces(self) -> list[tuple[Namespace, bool]]:
         """The globals of which a part was pickled, and whether code looks up computed names in them."""
         return [(namespace, key in self.searched) for key, (namespace, _) in self._homes.items()]
+
+    def _note_variables(self, namespace: Namespace, names: Iterable[str]) -> None:
+        self.variables.setdefault(id(namespace), (namespace, set()))[1].update(names)
 
     def home(self, namespace: Namespace) -> Call:
         """The module that stands for a function's globals on devices."""
@@ -335,7 +342,8 @@ class Pickler(pickle.Pickler):
             return _is_bare_code(value) or (not self.is_code_only and (name in unquoted or _definitions.is_type(value)))
 
         def named_in(node: ast.AST) -> list[Deferred]:
-            names = sorted(_names.loaded_in(node) & namespace.keys())
+            self._note_variables(namespace, loaded := _names.loaded_in(node))
+            names = sorted(loaded & namespace.keys())
             return [Deferred(namespace, it, node) for it in names if is_named(it)]
 
         self.annotated += named_in(early) + named_in(late)
@@ -349,6 +357,7 @@ class Pickler(pickle.Pickler):
     def _later(self, names: set[str], namespace: Namespace, definition: Definition, user: str) -> list[Call]:
         """The bindings of the globals that a definition uses when it is called."""
         lookups = _lookups.of_definition(definition.node)
+        self._note_variables(namespace, (*lookups.called, *lookups.evaluated))
         spelled = lookups.names | {it for it in lookups.called if _is_bare_code(namespace.get(it))}
         for owner, evaluated in lookups.evaluated.items():
             spelled |= evaluated if isinstance(namespace.get(owner), ModuleType) else set()
@@ -392,6 +401,7 @@ class Pickler(pickle.Pickler):
     def _values(self, names: set[str], namespace: Namespace, node: ast.AST | None, user: str) -> dict[str, Any]:
         """The values of globals; of the caller's modules only the parts that `node` uses."""
         found: dict[str, Any] = {}
+        self._note_variables(namespace, names - _MAINTAINED)
         for name in sorted((names - _MAINTAINED) & namespace.keys()):
             found[name] = self._trimmed(_portable(name, namespace[name]), node, name, user)
             source = None if self.is_code_only else _libraries.exporter(name, found[name])
@@ -405,6 +415,7 @@ class Pickler(pickle.Pickler):
         """Like `_values`, plus the modules that the definition imports."""
         found = self._values(names, namespace, definition.node, user)
         if "__file__" in definition.text and "__file__" in namespace:
+            self._note_variables(namespace, ["__file__"])
             found["__file__"] = _portable("__file__", namespace["__file__"])
         package = str(namespace.get("__package__") or "")
         if package and _searches_package(definition.text) and namespace.get("__file__") and _modules.is_own(package):
@@ -457,12 +468,14 @@ class Pickler(pickle.Pickler):
                 self.searched.setdefault(id(known), (known, set()))
             return {}
         if names is None:
+            self.has_whole_module = True
             names = {name for name in known if not name.startswith("__") or name in ("__file__", "__getattr__")}
         for name in names - known.keys():
             with contextlib.suppress(ModuleNotFoundError):
                 importlib.import_module(f"{module.__name__}.{name}")
         if names - known.keys():
             names = names | {"__getattr__"}
+        self._note_variables(known, names - _MAINTAINED)
         return {name: _portable(name, known[name]) for name in sorted(names - _MAINTAINED) if name in known}
 
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import json
+import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from importlib import resources
@@ -19,7 +20,7 @@ from typing import Any, NamedTuple
 from .._errors import CannotTravel
 from . import _names, _shared
 from ._blame import blamed
-from ._definitions import FAILURES, is_own_function
+from ._definitions import FAILURES, is_exported, is_own_function
 from ._fingerprint import Fingerprint, fingerprint_of
 from ._libraries import Mode
 from ._modules import DEVICE_PARTS, PACKAGE, Needs
@@ -105,6 +106,9 @@ class Packed(NamedTuple):
 # Cached results that needed a search for computed names, which pickles all of a script's code.
 _searches: dict[object, tuple[Stamp, Packed]] = {}
 _MAX_SEARCHES = 4
+#: Cached results whose stamps notice every change, by the ids of their definitions, which each entry keeps alive.
+_unchanged: dict[object, tuple[Stamp, Packed, Sequence[object]]] = {}
+_MAX_UNCHANGED = 16
 #: Only pickling shows which class the code needs. The next function is usually the same as the last.
 _latest_pickler: type[Pickler] = Pickler
 
@@ -165,6 +169,10 @@ def _check_certain_uses(function: object, reasons: Mapping[str, str], absent: Ma
 
 def _packed(definitions: Sequence[object], mode: Mode, withheld: Withheld | None) -> Packed:
     global _latest_pickler
+    # Code reaches submodules through their packages, so an import can add to its needs.
+    identity = None if withheld is not None else (mode, len(sys.modules), *map(id, definitions))
+    if (earlier := _unchanged.get(identity)) and earlier[0].is_current():
+        return earlier[1]
     payload = Payload(definitions, mode, _latest_pickler(mode, None, withheld))
     kind = InterningPickler if any(_names.compares_identity(it.node) for it, _ in payload.code) else Pickler
     if type(payload.pickler) is not kind:
@@ -181,6 +189,11 @@ def _packed(definitions: Sequence[object], mode: Mode, withheld: Withheld | None
         if len(_searches) >= _MAX_SEARCHES:
             _searches.clear()
         _searches[search] = payload.stamp(), result
+    is_code = all(isinstance(value, FunctionType | type) or is_exported(value) for value in definitions)
+    if identity and is_code and (stamp := payload.complete_stamp()):
+        if len(_unchanged) >= _MAX_UNCHANGED:
+            _unchanged.clear()
+        _unchanged[identity] = stamp, result, tuple(definitions)
     return result
 
 

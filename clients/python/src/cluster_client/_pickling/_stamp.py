@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import operator
-from collections.abc import Iterable
-from types import FunctionType, MappingProxyType, ModuleType
+from collections.abc import Collection, Iterable, Mapping
+from pathlib import PurePath
+from types import CodeType, FunctionType, MappingProxyType, MemberDescriptorType, ModuleType
 from typing import Any
 
 from . import _definitions, _source
@@ -12,13 +13,27 @@ from . import _definitions, _source
 #: Larger containers hold data, which is not sent for a computed name.
 _MAX_MEMBERS = 1000
 _MAX_DEPTH = 6
+_CONTAINERS = frozenset((tuple, list, set, frozenset, dict))
+_IMMUTABLE = frozenset((int, float, complex, str, bytes, bool, range, type(None), CodeType, MemberDescriptorType))
+_METHOD_WRAPPERS = frozenset((property, classmethod, staticmethod))
+#: These stand for the end of a container, a variable that does not exist, and a container whose members were left out.
+_END, _UNSET, _OPAQUE = range(0), range(1), object()
+
+Namespace = dict[str, Any]
 
 
 class Stamp:
-    """The code among some globals, and the parts of some functions and classes. They are compared by identity."""
+    """The parts of some functions and classes, and some globals. They are compared by identity."""
 
-    def __init__(self, namespaces: Iterable[dict[str, Any]], definitions: Iterable[object]) -> None:
-        self._namespaces, self._definitions = list(namespaces), list(definitions)
+    def __init__(
+        self,
+        definitions: Iterable[object],
+        *,
+        searched: Iterable[Namespace] = (),
+        variables: Iterable[tuple[Namespace, Collection[str]]] = (),
+    ) -> None:
+        """The stamp covers all code in the namespaces `searched`, and the whole values of `variables`."""
+        self._definitions, self._searched, self._variables = list(definitions), list(searched), list(variables)
         self._parts = self._current()
 
     def is_current(self) -> bool:
@@ -26,18 +41,26 @@ class Stamp:
         parts = self._current()
         return len(parts) == len(self._parts) and all(map(operator.is_, parts, self._parts))
 
+    def is_complete(self) -> bool:
+        """Whether every change would be noticed. An array, for example, can change and keep its identity."""
+        if not all(isinstance(value, FunctionType | type) for value in self._definitions):
+            return False
+        methods = (method for kind in self._definitions if isinstance(kind, type) for method in _source.methods_of(kind))
+        covered = set(map(id, (*self._definitions, *methods)))
+        return all(id(part) in covered or _is_constant(part) for part in self._parts)
+
     def _current(self) -> list[object]:
         parts: list[object] = []
-        for namespace in self._namespaces:
-            parts += [part for it in list(namespace.items()) if _may_be_code(it[1]) for part in it]
-        for it in self._definitions:
-            if isinstance(it, FunctionType):
-                _add_function(parts, it)
-            elif isinstance(it, type):
-                # `pickle` adds `__slotnames__`.
-                _add(parts, {name: value for name, value in vars(it).items() if name != "__slotnames__"}, _MAX_DEPTH)
-                for method in _source.methods_of(it):
-                    _add_function(parts, method)
+        for namespace in self._searched:
+            parts += [part for item in list(namespace.items()) if _may_be_code(item[1]) for part in item]
+        for namespace, names in self._variables:
+            for name in names:
+                _add(parts, namespace.get(name, _UNSET), _MAX_DEPTH)
+        for definition in self._definitions:
+            if isinstance(definition, FunctionType):
+                _add_function(parts, definition)
+            elif isinstance(definition, type):
+                _add_class(parts, definition)
         return parts
 
 
@@ -45,21 +68,47 @@ def _may_be_code(value: object) -> bool:
     return callable(value) or issubclass(type(value), ModuleType) or type(value).__module__ in ("types", "typing")
 
 
+def _is_constant(value: object) -> bool:
+    """Whether a value's pickle can change only through other parts of a stamp."""
+    kind = type(value)
+    if kind in _IMMUTABLE or kind in _CONTAINERS or kind in _METHOD_WRAPPERS or issubclass(kind, ModuleType):
+        return True
+    if issubclass(kind, PurePath):
+        return kind.__module__.startswith("pathlib")
+    return _definitions.is_exported(value) and not _definitions.is_definition(value)
+
+
 def _add_function(parts: list[object], function: FunctionType) -> None:
-    parts.append(function.__code__)
-    for it in (function.__defaults__, function.__kwdefaults__, vars(function)):
-        if it:
-            _add(parts, it, _MAX_DEPTH)
+    parts += (function.__code__, function.__name__, function.__qualname__, function.__module__, function.__doc__)
+    for value in (function.__defaults__, function.__kwdefaults__, vars(function)):
+        _add(parts, value or None, _MAX_DEPTH)
     if function.__closure__:
-        _add(parts, _definitions.free_of(function), _MAX_DEPTH)
+        _add_members(parts, _definitions.free_of(function), _MAX_DEPTH)
+
+
+def _add_class(parts: list[object], kind: type) -> None:
+    parts += kind.__bases__
+    # The other attributes with such names describe the class itself, and `pickle` adds `__slotnames__`.
+    attributes = {name: value for name, value in vars(kind).items() if not name.startswith("__") or callable(value)}
+    _add_members(parts, attributes, _MAX_DEPTH)
+    for method in _source.methods_of(kind):
+        _add_function(parts, method)
 
 
 def _add(parts: list[object], value: object, depth: int) -> None:
     if isinstance(value, MappingProxyType):  # The cases of `functools.singledispatch`.
-        value = dict(value)
-    if not depth or not isinstance(value, tuple | list | set | dict) or len(value) > _MAX_MEMBERS:
-        parts.append(value)
+        parts.append(_OPAQUE)
+        _add_members(parts, dict(value), depth)
         return
-    parts.append(type(value))
-    for it in (*value, *value.values()) if isinstance(value, dict) else value:
-        _add(parts, it, depth - 1)
+    parts.append(value)
+    if isinstance(value, tuple | list | set | frozenset | dict):
+        _add_members(parts, value, depth)
+
+
+def _add_members(parts: list[object], container: Collection[object], depth: int) -> None:
+    if not depth or len(container) > _MAX_MEMBERS:
+        parts.append(_OPAQUE)
+        return
+    for member in (*container, *container.values()) if isinstance(container, Mapping) else tuple(container):
+        _add(parts, member, depth - 1)
+    parts.append(_END)

@@ -9,7 +9,7 @@ import json
 import os
 import sys
 import threading
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -39,9 +39,9 @@ Resume = bool | str | os.PathLike[str] | Keeping
 
 _lock = threading.RLock()
 _stores: dict[Path, Store] = {}
-#: For each scope, how often this process has submitted the arguments with each hash. It is not one executor's count,
-#: because a program may open one for each replicate.
-_submissions: dict[str, dict[int, int]] = defaultdict(dict)
+#: For each scope, the hashes of the calls that this process has submitted, and how often it has repeated each. These are
+#: not one executor's counts, because a program may open one for each replicate.
+_submissions: dict[str, tuple[set[bytes], Counter[bytes]]] = defaultdict(lambda: (set(), Counter()))
 _is_forked = False
 
 
@@ -143,15 +143,23 @@ class Keeper:
         changed = [name for name, digest in inputs.parts.items() if earlier.get(name) != digest]
         return f"{changed[0]} has changed" if changed else f"no results of {function} were kept for this code and data"
 
-    def keys(self, scope: str, calls: Iterable[str]) -> list[bytes]:
-        """Returns the key for the text of each call, in the order of submission."""
-        keys = []
+    def keys(self, scope: str, prefix: str, calls: Iterable[str]) -> list[bytes]:
+        """Returns the key for the text of each call, in the order of submission. All texts begin with `prefix`."""
+        keys, begun = [], hashlib.blake2s(prefix.encode(), digest_size=KEY_BYTES)
+        for text in calls:
+            digest = begun.copy()
+            digest.update(text.encode())
+            keys.append(digest.digest())
         with _lock:
-            counts = _submissions[scope]
-            for text in calls:
-                number = hash(text)
-                count = counts[number] = counts.get(number, 0) + 1
-                keys.append(hashlib.blake2b(f"{count} {text}".encode(), digest_size=KEY_BYTES).digest())
+            seen, repeats = _submissions[scope]
+            if seen.isdisjoint(keys) and len(set(keys)) == len(keys):  # The usual case needs no loop in Python.
+                seen.update(keys)
+                return keys
+            for position, key in enumerate(keys):
+                if key in seen:
+                    repeats[key] += 1
+                    keys[position] = hashlib.blake2s(b"%b%d" % (key, repeats[key]), digest_size=KEY_BYTES).digest()
+                seen.add(key)
         return keys
 
     def find(self, scope: str, conditions: Sequence[str], keys: Sequence[bytes]) -> dict[int, dict[int, int]]:

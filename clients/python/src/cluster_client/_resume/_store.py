@@ -30,6 +30,8 @@ _MAX_BYTES = 4 << 30
 _MAX_AGE_SECONDS = 30 * 24 * 3600
 #: How long a write waits for that of another run.
 _BUSY_SECONDS = 30.0
+#: Each page takes several system calls to write, which dominate for large results. Each commit writes a few pages.
+_PAGE_BYTES = 16 << 10
 _SIZE_PRAGMAS = ("page_count", "freelist_count", "page_size")
 _SCHEMA = (
     "CREATE TABLE scopes (scope TEXT PRIMARY KEY, program TEXT, function TEXT, parts TEXT, used_at REAL)",
@@ -112,7 +114,8 @@ class Store:
         if (version := database.execute("PRAGMA user_version").fetchone()[0]) > FORMAT:
             raise OSError(f"a newer version of cluster-client has written it, in format {version}")
         # Without syncing, a power failure may lose the last results, but leaves the database intact.
-        database.executescript("PRAGMA auto_vacuum = FULL; PRAGMA foreign_keys = ON; PRAGMA synchronous = NORMAL")
+        database.executescript("PRAGMA foreign_keys = ON; PRAGMA synchronous = NORMAL")
+        database.executescript(f"PRAGMA page_size = {_PAGE_BYTES}; PRAGMA auto_vacuum = FULL")
         _use_write_ahead_log(database)
         with database:
             database.execute("BEGIN IMMEDIATE")

@@ -24,7 +24,7 @@ from .._transport._api import ApiClient
 from ._entry import StoreEntry, stored_outcomes
 from ._inputs import conditions_of, inputs_of
 from ._keeper import Keeper
-from ._store import Label
+from ._store import KEY_BYTES, Label
 
 _MAX_FINGERPRINTS = 64
 #: After the server has failed to list its packages, a hybrid run keeps nothing for this long, instead of waiting again.
@@ -50,16 +50,21 @@ class KeptTasks(ExactTasks):
         self._conditions = conditions_of(sending.options.fields, api.http.url)
         self._conditions += ["compared with this machine"] if pool.is_compared else []
         self._scope: _Scope | None = None
+        #: The latest definitions, without and with their fingerprint.
+        self._fingerprinted: tuple[Packed, Packed] | None = None
         pool.sharing.is_always_exact |= keeper.reuses
 
     def _pack_now(self, definitions: Sequence[object]) -> Packed:
         packed, known = super()._pack_now(definitions), self._keeper.fingerprints
+        if (latest := self._fingerprinted) and latest[0] is packed:
+            return latest[1]
         if (fingerprint := known.get(packed.key)) is None:
             if len(known) >= _MAX_FINGERPRINTS:
                 known.clear()
             with no_fork():
                 fingerprint = known[packed.key] = fingerprint_of(definitions)
-        return packed._replace(fingerprint=fingerprint)
+        latest = self._fingerprinted = packed, packed._replace(fingerprint=fingerprint)
+        return latest[1]
 
     def task(
         self,
@@ -78,12 +83,14 @@ class KeptTasks(ExactTasks):
             return super().task(name, definitions, parts, stream, submitted, single)
         # Seeded numbers follow the chunk, so each of its calls depends on the others.
         chunk = digest_of(it.encode() for it in (repr(stream), *(it.text for it in calls))) if stream else ""
-        keys = self._keeper.keys(scope.digest, (f"{chunk}{callee.text}{it.text}" for it in calls))
+        keys = self._keeper.keys(scope.digest, chunk + callee.text, [call.text for call in calls])
         reused = self._reused(name, scope, parts, keys, is_whole=stream is not None)
         self._keeper.count(len(calls) * weight, len(reused) * weight)
         if len(reused) < len(calls):
-            missing = [pair for position, pair in enumerate(zip(calls, keys)) if position not in reused]
-            task = self._kept(name, scope, callee, missing, stream, submitted, is_divisible=single is not None)
+            if reused:
+                missing = [position for position in range(len(calls)) if position not in reused]
+                parts, keys = (callee, *(calls[n] for n in missing)), [keys[n] for n in missing]
+            task = self._kept(name, scope, parts, b"".join(keys), stream, submitted, is_divisible=single is not None)
         else:
             reader, _ = self._reader(name, definitions, parts)
             task = Task(Request(self.sending, name, definitions, parts), reader, submitted)
@@ -95,21 +102,20 @@ class KeptTasks(ExactTasks):
         self,
         name: str,
         scope: _Scope,
-        callee: Part,
-        calls: Sequence[tuple[Part, bytes]],
+        parts: Sequence[Part],
+        keys: bytes,
         stream: RandomStream | None,
         submitted: Submitted | None = None,
         *,
         is_divisible: bool = False,
     ) -> Task:
-        """Returns the task for these calls, each of which has its key beside it."""
+        """Returns the task for the calls in `parts`, whose keys are joined in `keys`."""
 
         def single(position: int) -> Task:
-            return self._kept(name, scope, callee, [calls[position]], stream and stream.for_call(position))
+            key, alone = keys[position * KEY_BYTES : (position + 1) * KEY_BYTES], (parts[0], parts[position + 1])
+            return self._kept(name, scope, alone, key, stream and stream.for_call(position))
 
-        parts = (callee, *(part for part, _ in calls))
         task = super().task(name, scope.definitions, parts, stream, submitted, single if is_divisible else None)
-        keys = b"".join(key for _, key in calls)
         self._attach(task, self._entry(scope, keys, submitted.calls if submitted else 1))
         return task
 
@@ -122,7 +128,7 @@ class KeptTasks(ExactTasks):
         text = "".join(part.text for part in parts)
         if isinstance(earlier, StoreEntry) and (earlier.label.scope, earlier.text) == (scope.digest, text):
             return earlier
-        [key] = self._keeper.keys(scope.digest, [text])
+        [key] = self._keeper.keys(scope.digest, "", [text])
         return self._entry(scope, key, weight, text)
 
     def _entry(self, scope: _Scope, keys: bytes, weight: int, text: str = "") -> StoreEntry:
@@ -143,8 +149,10 @@ class KeptTasks(ExactTasks):
         if self._options.unpickles or self._is_local or time.monotonic() < self._keeper.paused_until:
             return _Scope(definitions, None, None)
         try:
-            names = [*self._pool.sharing.initial_names, *(path for it in parts for path in it.paths)]
-            shared = self._files.state(names).snapshot if self._pool.sharing.roots else None
+            shared = None
+            if self._pool.sharing.roots:
+                names = [*self._pool.sharing.initial_names, *(path for part in parts for path in part.paths)]
+                shared = self._files.state(names).snapshot
             if not (self._scope and self._scope.definitions is definitions and self._scope.shared is shared):
                 if inputs := inputs_of(
                     definitions, self.sending, self._state, self._files, shared, is_hybrid=self._pool.is_hybrid

@@ -50,9 +50,9 @@ def variables_of(env: Env | None) -> Variables:
 
 
 @functools.lru_cache(maxsize=4)
-def _shared(names: frozenset[str]) -> frozenset[str]:
-    """Interns a set of names, because very many submissions may be waiting with the same one."""
-    return names
+def _decoded(names: tuple[str | bytes, ...]) -> frozenset[str]:
+    """Equal sets of names are shared, because very many submissions may be waiting with the same one."""
+    return frozenset(map(os.fsdecode, names))
 
 
 class Environment:
@@ -61,17 +61,18 @@ class Environment:
     def __init__(self, variables: Variables) -> None:
         # The values to send. None stands for a variable that is not set here.
         self.sent = {name: os.environ.get(name) if value is None else value for name, value in variables.items()}
-        self._names = _shared(frozenset(os.environ))
+        # Listing `os.environ` itself decodes each name, which would take a third of the time of a `submit`.
+        self.names = _decoded(tuple(getattr(os.environ, "_data", os.environ)))
 
     def explain_read(self, name: str) -> str | None:
         """The message for a read of one variable, if this machine has it."""
-        if name in self.sent or (name.upper() if os.name == "nt" else name) not in self._names:
+        if name in self.sent or (name.upper() if os.name == "nt" else name) not in self.names:
             return None
         return f'read the environment variable {name}, which is set here but was not sent. Pass env=["{name}"]'
 
     def explain_listing(self, words: str) -> str | None:
         """The message for a copy or listing of all variables, by code that contains these strings."""
-        unsent = self._names - self.sent.keys()
+        unsent = self.names - self.sent.keys()
         if not unsent:
             return None
         prefixes = tuple(words.split())

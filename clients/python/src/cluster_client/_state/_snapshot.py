@@ -55,6 +55,9 @@ class Snapshot:
         self.payload, self.key, shared = _prepared(file.getvalue())
         self.logs = Logs(shared["logging"])
 
+    def matches(self, other: Snapshot) -> bool:
+        return (self.key, self.problems, self.environment.names) == (other.key, other.problems, other.environment.names)
+
     def _portable(self, module: str, values: Values) -> Iterator[tuple[str, Any]]:
         for name, value in values.items():
             try:
