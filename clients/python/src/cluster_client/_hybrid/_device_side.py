@@ -292,7 +292,7 @@ class DeviceSide:
             return
         with self._lane.lock:
             function.failures = 0
-            if (seconds := self._lane.forecast.remote.remove(attempt, ended_at)) is not None:
+            if (seconds := self._lane.forecast.remote.finish(attempt, ended_at)) is not None:
                 function.remote.add(max(seconds, 0) / work.calls)
         if attempt.sample:
             attempt.sample.remote.append(result.values)

@@ -41,6 +41,7 @@ class Slots(Generic[_K]):
         #: The start time of each running task, oldest first.
         self.running: dict[_K, float] = {}
         self.waiting: dict[_K, None] = {}
+        self._added_at: dict[_K, float] = {}
 
     def __len__(self) -> int:
         return len(self.running) + len(self.waiting)
@@ -52,15 +53,28 @@ class Slots(Generic[_K]):
         return key in self.running or key in self.waiting
 
     def add(self, key: _K, now: float) -> None:
-        self.waiting[key] = None
+        self.waiting[key], self._added_at[key] = None, now
         self._start_waiting(now)
 
     def remove(self, key: _K, now: float) -> float | None:
         """Returns the time for which the task has run, or None if it has not started."""
         self.waiting.pop(key, None)
+        self._added_at.pop(key, None)
         began = self.running.pop(key, None)
         self._start_waiting(now)
         return None if began is None else now - began
+
+    def finish(self, key: _K, now: float) -> float | None:
+        """Like `remove`, for a task with a result, on a side that starts the tasks of one batch in any order.
+
+        The first result of a batch is taken to be that of its first start. The task that had that start gets this one's.
+        """
+        batch = self._added_at.get(key)
+        first = next((other for other in self.running if self._added_at[other] == batch), key)
+        swapped = {first: key, key: first}
+        self.running = {swapped.get(other, other): began for other, began in self.running.items()}
+        self.waiting = {swapped.get(other, other): None for other in self.waiting}
+        return self.remove(key, now)
 
     def _start_waiting(self, now: float) -> None:
         while self.waiting and len(self.running) < self.capacity:

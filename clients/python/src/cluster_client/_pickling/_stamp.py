@@ -45,7 +45,9 @@ class Stamp:
         """Whether every change would be noticed. An array, for example, can change and keep its identity."""
         if not all(isinstance(value, FunctionType | type) for value in self._definitions):
             return False
-        methods = (method for kind in self._definitions if isinstance(kind, type) for method in _source.methods_of(kind))
+        methods = (
+            method for kind in self._definitions if isinstance(kind, type) for method in _source.methods_of(kind)
+        )
         covered = set(map(id, (*self._definitions, *methods)))
         return all(id(part) in covered or _is_constant(part) for part in self._parts)
 

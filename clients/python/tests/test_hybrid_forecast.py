@@ -1,0 +1,23 @@
+"""The durations that a hybrid run infers for devices, which do not say when they start a task."""
+
+import itertools
+
+import pytest
+
+from cluster_client._hybrid._forecast import Slots
+
+
+@pytest.mark.parametrize("order", list(itertools.permutations("abcd")), ids="".join)
+def test_durations_are_right_in_whatever_order_devices_start_a_batch(order):
+    slots = Slots(2)
+    for task in "abcd":
+        slots.add(task, 0)
+    assert [slots.finish(task, now) for task, now in zip(order, (1, 1, 2, 2))] == [1, 1, 1, 1]
+    assert not slots
+
+
+def test_a_stuck_task_keeps_its_start_while_later_batches_end():
+    slots = Slots(2)
+    slots.add("stuck", 0)
+    slots.add("later", 5)
+    assert (slots.finish("later", 6), slots.running) == (1, {"stuck": 0})
