@@ -327,8 +327,8 @@ def test_result_with_a_temporary_path_of_the_device_is_not_accepted(state, direc
     """
     body = """
         with multiprocessing.Pool(1) as pool:
-            for number, result in enumerate(pool.imap(scratch, range(1000))):
-                assert result == number
+            for _ in range(100):
+                assert pool.map(scratch, range(10), 1) == list(range(10))
                 if sys.modules["cluster_client._replace"]._active[0].run._noted:
                     break
     """
