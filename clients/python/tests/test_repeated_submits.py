@@ -1,4 +1,4 @@
-"""A loop of `submit` calls reuses its packed code and settings, but each call sees what was current when it was sent."""
+"""A loop of `submit` calls reuses its packed code and settings, but each call sees the state of its own time."""
 
 import decimal
 import os

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import contextvars
 import copy
 import sys
@@ -171,8 +170,7 @@ class ClusterExecutor(Session):
             adapter = _registry.of_module(str(getattr(fn, "__module__", None)))
             fn, args, finish = adapter.rewrite(fn, args) or (fn, args, None)
             calls = len(args[0]) if isinstance(fn, partial) and fn.func is run_batch else 1
-            with self._tasks_of_submit(fn) as tasks:
-                future: CallFuture = self._submit(tasks, tasks.packer(fn), args, kwargs, Submitted(finish, calls))
+            future = self._submit_call(fn, args, kwargs, Submitted(finish, calls))
         except CannotTravel as error:
             mention_hybrid(error)
             future = CallFuture()
@@ -234,17 +232,20 @@ class ClusterExecutor(Session):
         arguments, named = copy.deepcopy((args, kwargs))
         return compared(fn(*arguments, **named), remote.result())
 
-    @contextlib.contextmanager
-    def _tasks_of_submit(self, function: object) -> Iterator[ExactTasks]:
+    def _submit_call(
+        self, function: Callable[..., Any], args: tuple[Any, ...], kwargs: Mapping[str, Any], submitted: Submitted
+    ) -> CallFuture:
         """A loop of `submit` calls shares one factory, as a map does, while nothing that it has recorded changes."""
-        sending, latest = self._submitting, self._latest_tasks
-        key = sending, name_of(function), threading.get_ident(), CAN_RUN_LOCALLY.get(), len(sys.modules), _call_stack()
-        tasks = latest[1] if latest and latest[0] == key and latest[1].is_current() else self._tasks(sending)
-        self._latest_tasks = None
-        yield tasks
+        sending, latest, self._latest_tasks = self._submitting, self._latest_tasks, None
+        place = threading.get_ident(), CAN_RUN_LOCALLY.get(), len(sys.modules), _call_stack()
         # Other callables may hold large data, which the factory would keep alive.
-        if type(function) in (FunctionType, BuiltinFunctionType) and tasks.is_reusable:
+        is_plain = type(function) in (FunctionType, BuiltinFunctionType)
+        key = (sending, getattr(function, "__code__", None), name_of(function), place) if is_plain else None
+        tasks = latest[1] if latest and latest[0] == key and latest[1].is_current() else self._tasks(sending)
+        future = self._submit(tasks, tasks.packer(function), args, kwargs, submitted)
+        if key and tasks.is_reusable:
             self._latest_tasks = key, tasks
+        return future
 
     def _tasks(self, sending: Sending) -> ExactTasks:
         is_strict = CAN_RUN_LOCALLY.get()

@@ -67,7 +67,7 @@ class Slots(Generic[_K]):
     def finish(self, key: _K, now: float) -> float | None:
         """Like `remove`, for a task with a result, on a side that starts the tasks of one batch in any order.
 
-        The first result of a batch is taken to be that of its first start. The task that had that start gets this one's.
+        A batch's first result is taken to belong to its first start, so two tasks may swap their places.
         """
         batch = self._added_at.get(key)
         first = next((other for other in self.running if self._added_at[other] == batch), key)

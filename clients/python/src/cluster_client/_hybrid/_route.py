@@ -78,7 +78,7 @@ class HybridTasks(ExactTasks):
         stream: RandomStream | None = None,  # noqa: ARG002
         submitted: Submitted | None = None,
         single: Callable[[int], Task] | None = None,  # noqa: ARG002
-    ) -> _Task:
+    ) -> Task:
         request = Request(self.sending, name, definitions, parts, self._state)
         task = _Task(request, self._reader(name, definitions, parts)[0], submitted)
         task.factory = self
@@ -90,6 +90,7 @@ class HybridTasks(ExactTasks):
         if self.function is None:
             return None
         task = self.task(name_of(self.function), _NO_DEFINITIONS(), (Part(""), Part("")), None, submitted)
+        assert isinstance(task, _Task)
         task.unpacked = partial(self.function, *arguments, **named), error
         return task
 

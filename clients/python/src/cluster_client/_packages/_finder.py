@@ -351,8 +351,8 @@ class Finder:
 
     @cached_property
     def _offer(self) -> Offer:
-        server, memory = self._api.http.url, self.memory
-        earlier = memory.earlier_offer(server) if memory else None
+        memory = self.memory
+        earlier = memory.earlier_offer(self._api.http.url) if memory else None
         seconds = None if self.is_patient else _IMPATIENT_SECONDS
         if earlier or (memory and not self.is_patient):  # The caller's thread may be waiting, and it can go on.
             seconds = 0.0
@@ -364,7 +364,7 @@ class Finder:
             self._is_offer_current = None
             return earlier
         if memory:
-            memory.remember_offer(server, offer)
+            memory.remember_offer(self._api.http.url, offer)
         return offer
 
     def is_offer_current(self) -> bool:

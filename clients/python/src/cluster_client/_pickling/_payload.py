@@ -59,7 +59,7 @@ class Payload:
     def complete_stamp(self) -> Stamp | None:
         """Returns a stamp that notices every change of the stream, if there is one that is quicker than pickling."""
         pickler = self.pickler
-        if pickler.searched or pickler.has_whole_module or pickler.file.tell() > _MAX_STAMPED_BYTES:
+        if pickler.searched or pickler.has_unlisted_inputs or pickler.file.tell() > _MAX_STAMPED_BYTES:
             return None
         stamp = Stamp(pickler.seen.values(), variables=pickler.variables.values())
         return stamp if stamp.is_complete() else None

@@ -85,8 +85,8 @@ class Pickler(pickle.Pickler):
         self.seen: dict[int, object] = {}
         #: The globals that were looked up, whether or not they exist, by the `id` of their namespace.
         self.variables: dict[int, tuple[Namespace, set[str]]] = {}
-        #: Whether all variables of a module were pickled, so that a new one would be too.
-        self.has_whole_module = False
+        #: Whether the stream would also change with a new variable of a module, or with a new file on the import path.
+        self.has_unlisted_inputs = False
         self._mode, self._parent, self._withheld = mode, parent, withheld
         self._libraries = _libraries.Reducer(self.needs, mode)
         self._homes: dict[int, tuple[Namespace, Call]] = {}
@@ -422,6 +422,7 @@ class Pickler(pickle.Pickler):
             located = Call(_own_packages.locate, package, _portable("__file__", namespace["__file__"]))
             found[f"import {package}.__init__"] = Call(_remote.first, _remote.Absent, located)
         for module, names_there, is_optional, is_conditional in _names.imports_of(definition.node, package):
+            self.has_unlisted_inputs |= module not in sys.modules
             if _modules.is_own(module):
                 with contextlib.suppress(ModuleNotFoundError):  # The import then fails there as it does here.
                     imported = self._imported(module, names_there, definition.node, user)
@@ -468,7 +469,7 @@ class Pickler(pickle.Pickler):
                 self.searched.setdefault(id(known), (known, set()))
             return {}
         if names is None:
-            self.has_whole_module = True
+            self.has_unlisted_inputs = True
             names = {name for name in known if not name.startswith("__") or name in ("__file__", "__getattr__")}
         for name in names - known.keys():
             with contextlib.suppress(ModuleNotFoundError):

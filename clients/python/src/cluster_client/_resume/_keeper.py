@@ -39,8 +39,8 @@ Resume = bool | str | os.PathLike[str] | Keeping
 
 _lock = threading.RLock()
 _stores: dict[Path, Store] = {}
-#: For each scope, the hashes of the calls that this process has submitted, and how often it has repeated each. These are
-#: not one executor's counts, because a program may open one for each replicate.
+#: For each scope, the hashes of the calls that this process has submitted, and how often it has repeated each. These
+#: are not one executor's counts, because a program may open one for each replicate.
 _submissions: dict[str, tuple[set[bytes], Counter[bytes]]] = defaultdict(lambda: (set(), Counter()))
 _is_forked = False
 
