@@ -1,10 +1,12 @@
 """The durations that a hybrid run infers for devices, which do not say when they start a task."""
 
 import itertools
+from types import SimpleNamespace
 
 import pytest
 
-from cluster_client._hybrid._forecast import Slots
+from cluster_client._hybrid._forecast import Forecast, Slots
+from cluster_client._hybrid._functions import Function
 
 
 @pytest.mark.parametrize("order", list(itertools.permutations("abcd")), ids="".join)
@@ -21,3 +23,13 @@ def test_a_stuck_task_keeps_its_start_while_later_batches_end():
     slots.add("stuck", 0)
     slots.add("later", 5)
     assert (slots.finish("later", 6), slots.running) == (1, {"stuck": 0})
+
+
+def test_one_quick_result_does_not_bring_offers_within_reach_of_local_processes():
+    function, forecast = Function("f()"), Forecast(1)
+    forecast.remote.capacity = 1
+    function.local.add(1)
+    for seconds in (2, 2, 0.1):
+        function.remote.add(seconds)
+    waiting = [SimpleNamespace(function=function, calls=1)] * 100
+    assert 2 < forecast.next_offer(waiting, 0) < 10

@@ -24,8 +24,8 @@ _WORTH_LOADING_SECONDS = 1.0
 _MIN_GAIN = 4
 #: The assumed CPU time of sending one call, until there are this many measurements. The first ones include imports.
 _ASSUMED_OVERHEAD_SECONDS, _MIN_OVERHEADS = 50e-6, 5
-#: Devices get tasks that local processes would reach after this many times the devices' own time. Taking them from
-#: the very end would be as fast, but ordered results would then arrive at the pace of this machine alone.
+#: Devices get tasks that local processes would reach after this many times the devices' usual time. Taking them
+#: from the very end would be as fast, but ordered results would then arrive at the pace of this machine alone.
 _HEAD_START = 3
 #: Devices that have seemed too slow get one task after this long, to find out whether they still are.
 _RETRY_SECONDS = 2.0
@@ -120,11 +120,14 @@ class Forecast(Generic[_K]):
         function, local_end = work.function, self.local.seconds_until_free(last, seconds, now) + seconds
         if not function.remote.latest:
             return last if function.local_seconds + local_end >= _WORTH_LOADING_SECONDS else None
-        remote_seconds = min(function.remote.latest) * work.calls
-        remote_end = self.remote.seconds_until_free(0, remote_seconds, now) + remote_seconds
-        if remote_end < local_end:
-            return min(last, math.ceil(_HEAD_START * remote_end / seconds) * processes)
+        if self._remote_end(min(function.remote.latest) * work.calls, now) < local_end:
+            usual_end = self._remote_end((function.remote.median() or 0.0) * work.calls, now)
+            return min(last, math.ceil(_HEAD_START * usual_end / seconds) * processes)
         return last if not self.remote and now >= function.offered_at + _RETRY_SECONDS else None
+
+    def _remote_end(self, seconds: float, now: float) -> float:
+        """The time until devices would finish one more task, if each takes `seconds`."""
+        return self.remote.seconds_until_free(0, seconds, now) + seconds
 
     def wait_until(self, work: Work, attempt: _K, now: float) -> float | None:
         """The time until which local processes should leave a task to its device, or None to take it over now."""
