@@ -8,6 +8,7 @@ from concurrent.futures import Future
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from ._base_executor import BaseExecutor
 from ._dispatch._futures import Submitted
 from ._dispatch._json import JsonTasks
 from ._dispatch._packing import JsonPacker, RecentFunction
@@ -16,7 +17,6 @@ from ._errors import ClusterError
 from ._files._directories import expanded
 from ._job import Job
 from ._options import CallOptions, JobOptions
-from ._session import Session
 from ._storage import Blob, DataSet, UploadFailed
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ _T = TypeVar("_T")
 _LANGUAGES = {".js": "javascript", ".mjs": "javascript", ".py": "python", ".wasm": "wasm"}
 
 
-class Cluster(Session):
+class Cluster(BaseExecutor):
     """A server with its devices. Arguments and results are JSON values or bytes; `ClusterExecutor` keeps others exact.
 
     Without `url` and `key`, CLUSTER_HOST and CLIENT_API_KEY apply, then `cluster login`, then a running `cluster up`.

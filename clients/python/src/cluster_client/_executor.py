@@ -15,6 +15,7 @@ from types import BuiltinFunctionType, CodeType, FrameType, FunctionType
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from . import _unread
+from ._base_executor import BaseExecutor
 from ._codec import _registry
 from ._comparison import Comparison, compared
 from ._device._batches import run_batch
@@ -34,7 +35,6 @@ from ._options import ExecutorOptions, MapOptions
 from ._pickling._program import name_of, packed_initializer
 from ._resume._keeper import Resume, keeper_for
 from ._resume._tasks import KeptTasks
-from ._session import Session
 from ._state._environment import Env, variables_of
 
 if TYPE_CHECKING:
@@ -60,7 +60,7 @@ class _KeptHybridTasks(KeptTasks, HybridTasks):
     """Leaves out the calls with a stored result, and gives the others to both sides."""
 
 
-class ClusterExecutor(Session):
+class ClusterExecutor(BaseExecutor):
     """Runs calls on a cluster's devices. Values arrive exactly as they are, or the call raises `CannotTravel`.
 
     `max_workers` limits the calls in flight; by default there is no limit. `initializer(*initargs)` runs once in each

@@ -36,7 +36,7 @@ _MIN_PARALLELISM = 4
 _SLOTS_SECONDS = 10.0
 
 
-class Session(Executor, ABC):
+class BaseExecutor(Executor, ABC):
     """An executor whose jobs share warm interpreters on devices."""
 
     #: Whether values stay exact. Such a client also shows output, and sends packages as they are installed here.
