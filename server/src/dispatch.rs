@@ -396,6 +396,11 @@ impl Dispatch {
         self.ask(|reply| Message::Unfollowed(time, reply)).await
     }
 
+    /// Replaces the set of jobs that yield to their keys' other jobs.
+    pub(crate) async fn set_yielding(&self, jobs: Vec<JobId>) {
+        let _ = self.mailbox.send(Message::SetYielding(jobs)).await;
+    }
+
     async fn ask<T>(
         &self,
         message: impl FnOnce(oneshot::Sender<T>) -> Message,

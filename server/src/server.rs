@@ -140,7 +140,7 @@ impl Server {
         ));
         let visits = tokio::spawn(Arc::clone(&app.gateway).note_visits());
         let expiry = tokio::spawn(Arc::clone(&app.storage).remove_expired());
-        let abandoned = tokio::spawn(abandoned_calls::cancel(app.clone()));
+        let abandoned = tokio::spawn(abandoned_calls::watch(app.clone()));
         long_shards::refresh(&app).await;
         let long_shards = tokio::spawn(long_shards::run(app.clone()));
         let timelines = tokio::spawn(timelines::run(app.clone(), retention));

@@ -140,6 +140,8 @@ pub enum Event {
     Control { job: JobId, command: Command },
     /// The storage quota for program results was reached, or space was freed.
     ResultsFull(QuotaExceeded),
+    /// The jobs that no client waits for at present. They yield to their owners' other jobs.
+    Unfollowed(Vec<JobId>),
     /// The time given by `next_deadline` has arrived.
     Tick,
 }
@@ -225,6 +227,8 @@ pub enum Command {
     Resume,
     /// End without a result. No further result is folded.
     Cancel,
+    /// Like `Cancel`, because no client waits for the job any more.
+    Abandon,
 }
 
 /// A job as the scheduler needs it.
@@ -484,6 +488,8 @@ pub enum JobEnd {
     /// A failure, with the error text that clients see.
     Failed(String),
     Cancelled,
+    /// Cancelled by the server, because no client waited for the job.
+    Abandoned,
 }
 
 /// One worker's contribution to a job. A shard is credited to the worker whose result was folded.
@@ -528,7 +534,7 @@ impl From<&JobEnd> for Ending {
         match end {
             JobEnd::Single(_) | JobEnd::Reduced => Self::Done,
             JobEnd::Failed(_) => Self::Failed,
-            JobEnd::Cancelled => Self::Cancelled,
+            JobEnd::Cancelled | JobEnd::Abandoned => Self::Cancelled,
         }
     }
 }

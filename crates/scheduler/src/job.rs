@@ -494,6 +494,7 @@ impl Job {
             Command::Pause => self.switch(true),
             Command::Resume => self.switch(false),
             Command::Cancel => self.end(JobEnd::Cancelled),
+            Command::Abandon => self.end(JobEnd::Abandoned),
         }
     }
 

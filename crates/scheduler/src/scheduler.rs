@@ -27,6 +27,7 @@ mod suspects;
 mod switching;
 mod tickets;
 mod warm_workers;
+mod yielding;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -83,6 +84,8 @@ pub struct Scheduler {
     uncommitted: Uncommitted,
     /// Storage quota state. Affected jobs that store results wait.
     quota_exceeded: QuotaExceeded,
+    /// The jobs that yield to their owners' other jobs.
+    unfollowed: BTreeSet<JobId>,
     queues: Queues,
     /// Scan cursors for jobs with suspect shards or requirements, workers to clear, and busy and idle ones.
     suspected_round: Round<JobId>,
@@ -124,6 +127,7 @@ impl Scheduler {
             timers: Timers::default(),
             uncommitted: Uncommitted::default(),
             quota_exceeded: QuotaExceeded::NOBODY,
+            unfollowed: BTreeSet::new(),
             queues: Queues::default(),
             suspected_round: Round::default(),
             demanding_round: Round::default(),
@@ -403,6 +407,7 @@ impl Scheduler {
             Event::DevicePardoned { profile } => self.trust.pardon(profile),
             Event::Control { job, command } => self.on_control(job, command),
             Event::ResultsFull(quota_exceeded) => self.on_results_full(quota_exceeded),
+            Event::Unfollowed(jobs) => self.unfollowed = jobs.into_iter().collect(),
             Event::Tick => {}
         }
     }
@@ -418,6 +423,9 @@ impl Scheduler {
                 job.is_over_quota = !job.is_over_quota;
                 self.outbox.job_changed(id);
             }
+        }
+        for session in self.queues.busy.clone() {
+            self.take_back_blocked_uploads(session);
         }
     }
 

@@ -70,6 +70,10 @@ impl Status {
         self.report.as_ref().map_or(&[], |report| &report.loading)
     }
 
+    pub(crate) fn uploading(&self) -> &[JobId] {
+        self.report.as_ref().map_or(&[], |report| &report.uploading)
+    }
+
     pub(crate) fn files(&self) -> &[Environment] {
         self.report.as_ref().map_or(&[], |report| &report.files)
     }

@@ -81,6 +81,7 @@ macro_rules! with_contract {
             job_list:
                 headers_are_paged_and_limited_to_their_scope;
             usage:
+                cancelled_job_keeps_its_results_and_is_charged_for_them,
                 jobs_and_their_reused_results_are_charged_until_deleted,
                 reports_timelines_and_idempotency_records_are_charged;
             blob_index:

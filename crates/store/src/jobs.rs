@@ -133,6 +133,8 @@ pub enum Outcome {
     /// A failure, with the message that clients see.
     Failed(String),
     Cancelled,
+    /// Cancelled by the server, because no client waited for the job.
+    Abandoned,
 }
 
 impl Outcome {
@@ -141,7 +143,7 @@ impl Outcome {
         match self {
             Self::Single(_) | Self::Reduced => Ending::Done,
             Self::Failed(_) => Ending::Failed,
-            Self::Cancelled => Ending::Cancelled,
+            Self::Cancelled | Self::Abandoned => Ending::Cancelled,
         }
     }
 }

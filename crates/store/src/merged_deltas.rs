@@ -101,12 +101,9 @@ impl<'d> MergedDelta<'d> {
         }
     }
 
-    /// Returns false if the job has failed or was cancelled, so that its results can never be read.
+    /// Returns false if the job has failed, so that its results can never be read.
     pub(super) const fn is_readable(&self) -> bool {
-        match self.last.end {
-            None | Some(JobEnd::Single(_) | JobEnd::Reduced) => true,
-            Some(JobEnd::Failed(_) | JobEnd::Cancelled) => false,
-        }
+        !matches!(self.last.end, Some(JobEnd::Failed(_)))
     }
 
     fn add(&mut self, delta: &'d Delta) {

@@ -9,9 +9,12 @@ use crate::records::{decode_result, encode_result};
 pub(super) const SINGLE: i16 = 1;
 pub(super) const REDUCED: i16 = 2;
 pub(super) const FAILED: i16 = 3;
-pub(super) const CANCELLED: i16 = 4;
+/// Cancelled by an earlier release, which deleted the job's rows. The usage triggers charge no rows for this code.
+const CANCELLED_WITHOUT_ROWS: i16 = 4;
 /// The job counts as deleted, and its remaining rows are being swept.
 pub(super) const REMOVED: i16 = 5;
+const CANCELLED: i16 = 6;
+const ABANDONED: i16 = 7;
 
 /// The column values for a job's end. All are `None` for an unfinished job.
 #[derive(Debug, Default)]
@@ -29,6 +32,7 @@ impl<'e> Written<'e> {
             Some(JobEnd::Reduced) => (REDUCED, None, None),
             Some(JobEnd::Failed(text)) => (FAILED, None, Some(text.as_str())),
             Some(JobEnd::Cancelled) => (CANCELLED, None, None),
+            Some(JobEnd::Abandoned) => (ABANDONED, None, None),
         };
         Self {
             outcome: Some(outcome),
@@ -50,7 +54,8 @@ pub(super) fn read(
         Some(SINGLE) => Outcome::Single(decode_result(result.ok_or_else(lacking)?)?),
         Some(REDUCED) => Outcome::Reduced,
         Some(FAILED) => Outcome::Failed(error.ok_or_else(lacking)?),
-        Some(CANCELLED) => Outcome::Cancelled,
+        Some(CANCELLED | CANCELLED_WITHOUT_ROWS) => Outcome::Cancelled,
+        Some(ABANDONED) => Outcome::Abandoned,
         Some(_) => return Err(corrupt("unknown outcome of a job")),
     }))
 }
@@ -60,7 +65,7 @@ pub(super) fn ending(outcome: i16) -> Result<Ending, Corrupt> {
     match outcome {
         SINGLE | REDUCED => Ok(Ending::Done),
         FAILED => Ok(Ending::Failed),
-        CANCELLED => Ok(Ending::Cancelled),
+        CANCELLED | CANCELLED_WITHOUT_ROWS | ABANDONED => Ok(Ending::Cancelled),
         _ => Err(corrupt("unknown outcome of a job")),
     }
 }

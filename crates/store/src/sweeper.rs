@@ -1,4 +1,4 @@
-//! The schedule for deleting expired jobs, and the rows of jobs that ended without a result.
+//! The schedule for deleting expired jobs, and the rows of failed jobs.
 //!
 //! Deletion runs in slices between other transactions.
 

@@ -241,7 +241,10 @@ fn jobs_and_results() -> Vec<Route> {
             control("Pauses a job: no more shards are assigned"),
         ),
         at("/api/jobs/{job}/resume").post(jobs::resume, control("Resumes a paused job")),
-        at("/api/jobs/{job}/cancel").post(jobs::cancel, control("Cancels a job")),
+        at("/api/jobs/{job}/cancel").post(
+            jobs::cancel,
+            control("Cancels a job, and keeps its finished results"),
+        ),
         at("/api/jobs/stop-all").post(
             jobs::stop_all,
             Operation::submit("Cancels all unfinished jobs").gives::<Stopped>(200),

@@ -27,7 +27,7 @@ settings! {
     /// Maximum size of one result of a program, including the parts that are stored as files, in bytes.
     RESULT_MAX_BYTES = "256mb", size(MIB, 1024 * MIB) => max_output_bytes: u64;
     /// Function calls that no client has waited for during this time are cancelled, in seconds.
-    CALLS_ABANDONED_SEC = "3600", int_as(1, 30 * 24 * 3600, |it| Some(Duration::from_secs(it))) => calls_abandoned: Duration;
+    CALLS_ABANDONED_SEC = "86400", int_as(1, 30 * 24 * 3600, |it| Some(Duration::from_secs(it))) => calls_abandoned: Duration;
     /// Maximum total size of the results that a job with the reducer collect may store, in bytes.
     JOB_MAX_COLLECT_BYTES = "1gb", size(MIB, MIB * MIB) => max_collect_bytes: u64;
     /// Result verification for jobs that do not request it, on a cluster that anyone can join: off, recommend (adds a

@@ -54,8 +54,8 @@ pub(crate) enum RpcRequest {
     MayUpload(WorkerSessionId, JobId),
     /// Response: `CheckpointGrant`, if the session holds the shard on the responding node.
     Checkpoint(CheckpointRequest),
-    /// Response: `Vec<JobId>`, the call jobs that no client follows on the responding node.
-    Unfollowed,
+    /// Response: `Vec<JobId>`, the call jobs that no client has followed on the responding node for this long.
+    Unfollowed(Duration),
     /// Response: none, once the node has stored its part of this timeline.
     SaveTimeline(TimelineSubject),
 }

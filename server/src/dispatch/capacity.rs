@@ -43,8 +43,8 @@ pub(crate) enum Overloaded {
     /// The memory for checkpoints in transfer is used up.
     #[error("too many checkpoints are being transferred")]
     Checkpoints,
-    /// The storage quota is full until clients acknowledge results.
-    #[error("the storage is full of results that clients have yet to fetch")]
+    /// The storage quota is full until results are acknowledged or deleted.
+    #[error("the storage has no space for this result yet")]
     Results,
     #[error("the database write queue is full")]
     Store,

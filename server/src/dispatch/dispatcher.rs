@@ -235,6 +235,7 @@ impl Dispatcher {
             }
             Message::Unfollowed(time, reply) => {
                 let _ = reply.send(self.effects.unfollowed(time));
+            Message::SetYielding(jobs) => self.step(Event::Unfollowed(jobs)).await,
             }
             Message::SessionOf(worker, reply) => {
                 let _ = reply.send(self.scheduler.session_of(&worker));

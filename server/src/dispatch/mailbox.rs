@@ -64,6 +64,7 @@ pub(super) enum Message {
     TakeTimelines(Due, oneshot::Sender<Vec<(TimelineKey, Part)>>),
     DataLeft(oneshot::Sender<Option<(usize, u64)>>),
     Unfollowed(Duration, oneshot::Sender<Vec<JobId>>),
+    SetYielding(Vec<JobId>),
     SessionOf(WorkerId, oneshot::Sender<Option<WorkerSessionId>>),
     Dismiss(Dismissed, oneshot::Sender<u64>),
     Drain(WorkerSessionId, oneshot::Sender<()>),

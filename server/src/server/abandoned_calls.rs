@@ -1,4 +1,7 @@
-//! Background task that cancels the calls of clients that have disappeared.
+//! Background task for the calls of clients that have disappeared. They first yield to their key's other jobs, and are
+//! later cancelled.
+
+use std::time::Duration;
 
 use scheduler::Command;
 use shared::ids::JobId;
@@ -7,34 +10,39 @@ use crate::app::App;
 use crate::cluster::rpc::RpcRequest;
 use crate::dispatch::Overloaded;
 
-/// Checks per `CALLS_ABANDONED_SEC`.
-const CHECKS: u32 = 10;
+/// A job yields after this long without a client, or after half of `CALLS_ABANDONED_SEC` if that is shorter.
+const YIELD_AFTER: Duration = Duration::from_secs(300);
+/// The longest interval between checks. It is also how long a job may go on yielding after its client has returned.
+const MAX_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Runs until dropped.
-pub(super) async fn cancel(app: App) {
+pub(super) async fn watch(app: App) {
     loop {
-        tokio::time::sleep(app.jobs.calls_abandoned / CHECKS).await;
-        if let Err(error) = cancel_once(&app).await {
+        tokio::time::sleep(MAX_INTERVAL.min(app.jobs.calls_abandoned / 10)).await;
+        if let Err(error) = check(&app).await {
             tracing::debug!(%error, "cannot look for abandoned calls; will retry");
         }
     }
 }
 
-async fn cancel_once(app: &App) -> Result<(), Overloaded> {
-    let mut jobs = app.dispatch.unfollowed(app.jobs.calls_abandoned).await?;
-    if jobs.is_empty() {
-        return Ok(());
-    }
-    for elsewhere in app
-        .node_client
-        .ask::<Vec<JobId>>(&RpcRequest::Unfollowed)
-        .await
-    {
-        jobs.retain(|job| elsewhere.contains(job));
-    }
-    for job in jobs {
+async fn check(app: &App) -> Result<(), Overloaded> {
+    let yielding = unfollowed(app, YIELD_AFTER.min(app.jobs.calls_abandoned / 2)).await?;
+    app.dispatch.set_yielding(yielding).await;
+    for job in unfollowed(app, app.jobs.calls_abandoned).await? {
         tracing::info!(job.id = %job, "cancelling calls that no client has followed for CALLS_ABANDONED_SEC");
-        app.dispatch.control(job, Command::Cancel).await?;
+        app.dispatch.control(job, Command::Abandon).await?;
     }
     Ok(())
+}
+
+/// Lists the call jobs that no client has followed on any node for `time`.
+async fn unfollowed(app: &App, time: Duration) -> Result<Vec<JobId>, Overloaded> {
+    let mut jobs = app.dispatch.unfollowed(time).await?;
+    if !jobs.is_empty() {
+        let request = RpcRequest::Unfollowed(time);
+        for elsewhere in app.node_client.ask::<Vec<JobId>>(&request).await {
+            jobs.retain(|job| elsewhere.contains(job));
+        }
+    }
+    Ok(jobs)
 }

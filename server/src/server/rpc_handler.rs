@@ -83,9 +83,7 @@ async fn handle_request(app: &App, request: RpcRequest) -> Result<Box<RawValue>,
         RpcRequest::SaveTimeline(subject) => {
             to_json(&timelines::save(app, Due::Read(subject)).await?)
         }
-        RpcRequest::Unfollowed => {
-            to_json(&app.dispatch.unfollowed(app.jobs.calls_abandoned).await?)
-        }
+        RpcRequest::Unfollowed(time) => to_json(&app.dispatch.unfollowed(time).await?),
         RpcRequest::Content(session, hash) => to_json(&contents::here(app, session, hash).await?),
     })
 }

@@ -161,6 +161,14 @@ async fn calls_are_cancelled_once_their_client_has_gone() {
     tokio::time::timeout(Duration::from_secs(60), cancelled)
         .await
         .unwrap();
+    let id = client.get("/api/jobs").await.json()["jobs"][0]["jobId"].clone();
+    let followed = client
+        .post(PATH, &json!({"follow": {id.as_str().unwrap(): 0}}))
+        .await;
+    assert_eq!(
+        lines(&followed)[0]["end"],
+        json!({"status": "cancelled", "abandoned": true})
+    );
 }
 
 #[tokio::test]

@@ -1,5 +1,7 @@
 //! The storage quota is freed by acknowledging the results of calls, and by deleting jobs.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 use shared::ids::Digest32;
 
@@ -63,7 +65,7 @@ async fn acknowledged_calls_may_return_more_than_the_quota() {
 
     // The third file waits for a client that is slower than the server's minimum wait.
     let (third, _) = tokio::join!(upload(&server, &token, &id, 2), async {
-        tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+        tokio::time::sleep(Duration::from_secs(2)).await;
         client.post(PATH, &json!({"received": {&id: 1}})).await
     });
     assert_eq!(third.status, 200, "{}", third.text);
@@ -103,11 +105,7 @@ async fn unacknowledged_calls_keep_results_until_job_is_deleted() {
     for shard in [0, 1] {
         assert_eq!(upload(&server, &token, &id, shard).await.status, 200);
     }
-    let full = upload(&server, &token, &id, 2).await.error(507);
-    assert!(
-        full.contains("Delete jobs") && full.contains("STORAGE_MAX_BYTES"),
-        "{full}"
-    );
+    upload(&server, &token, &id, 2).await.error(503);
     worker.finish(&assigned, |_| returned("1")).await;
     assert_eq!(
         first_line(&response.await.unwrap()).get("acknowledge"),
@@ -118,7 +116,11 @@ async fn unacknowledged_calls_keep_results_until_job_is_deleted() {
     let results = client.get(&format!("/api/jobs/{id}/results")).await;
     assert_eq!(results.text.lines().count(), 3);
     let store = || client.send("POST", "/api/files", &[], file(9));
-    store().await.error(507);
+    let full = store().await.error(507);
+    assert!(
+        full.contains("Delete jobs") && full.contains("STORAGE_MAX_BYTES"),
+        "{full}"
+    );
     assert_eq!(client.delete(&format!("/api/jobs/{id}")).await.status, 204);
     assert_eq!(store().await.status, 201);
 }
@@ -144,6 +146,60 @@ async fn results_after_the_acknowledged_seq_stay_readable_in_completion_order() 
         assert_eq!(seqs, expected, "{query}");
     }
     for query in ["order=done", "order=done&after=0", "from=1", "after=1"] {
-        client.get(&format!("{path}?{query}")).await.error(410);
+        let gone = client.get(&format!("{path}?{query}")).await.error(410);
+        assert!(gone.contains("keeps the others"), "{gone}");
     }
+}
+
+/// Polls a job until `is_reached` accepts its state.
+async fn until(server: &TestServer, job: &str, is_reached: impl Fn(&Value) -> bool) {
+    let reached = async {
+        while !is_reached(&server.client.job(job).await) {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), reached)
+        .await
+        .unwrap();
+}
+
+#[tokio::test]
+async fn job_waits_with_a_reason_until_its_result_file_fits() {
+    let server = TestServer::with(QUOTA).await;
+    let (client, mut worker) = (&server.client, server.worker().await);
+    let token = worker.welcome().token.clone();
+    let other = client.send("POST", "/api/files", &[], file(9)).await.json();
+    let (id, ..) = calls(&server, &mut worker, "").await;
+    assert_eq!(upload(&server, &token, &id, 0).await.status, 200);
+    upload(&server, &token, &id, 1).await.error(503);
+    until(&server, &id, |state| {
+        state["waiting"].to_string().contains("storage space")
+    })
+    .await;
+
+    client
+        .delete(&format!("/api/files/{}", other["hash"].as_str().unwrap()))
+        .await;
+    until(&server, &id, |state| state["waiting"].is_null()).await;
+    assert_eq!(upload(&server, &token, &id, 1).await.status, 200);
+}
+
+#[tokio::test]
+async fn cancelled_job_delivers_its_finished_results() {
+    let server = TestServer::start().await;
+    let (client, mut worker) = (&server.client, server.worker().await);
+    let (id, assigned, _) = calls(&server, &mut worker, "").await;
+    worker.compute_first(&assigned, 2).await;
+    worker.all_disposed(2).await;
+    client
+        .post(&format!("/api/jobs/{id}/cancel"), &json!({}))
+        .await;
+
+    let table = client
+        .get(&format!("/api/jobs/{id}/results?format=csv"))
+        .await;
+    assert_eq!(table.text.lines().count(), 1 + 2, "{}", table.text);
+    let followed = client.post(PATH, &json!({"follow": {&id: 1}})).await;
+    assert_eq!(first_line(&followed)["seq"], 2);
+    assert!(!followed.text.contains("abandoned"), "{}", followed.text);
 }

@@ -174,7 +174,7 @@ fn estimate_bytes(
     let end = match &delta.end {
         Some(JobEnd::Single(result)) => result.row_bytes(),
         Some(JobEnd::Failed(text)) => text.len() as u64,
-        Some(JobEnd::Reduced | JobEnd::Cancelled) | None => 0,
+        Some(JobEnd::Reduced | JobEnd::Cancelled | JobEnd::Abandoned) | None => 0,
     };
     let rows: u64 = results.iter().map(|(_, result)| result.row_bytes()).sum();
     let texts = usize::try_from(end + rows).unwrap_or(usize::MAX);

@@ -164,7 +164,7 @@ impl Checks {
             Event::Control { job, command } => match command {
                 Command::Pause => drop(self.paused.insert(*job)),
                 Command::Resume => drop(self.paused.remove(job)),
-                Command::Cancel => drop(self.cancelled.insert(*job)),
+                Command::Cancel | Command::Abandon => drop(self.cancelled.insert(*job)),
             },
             Event::JobReady(outline) => {
                 if outline.is_paused {
@@ -183,6 +183,7 @@ impl Checks {
             | Event::CommitFailed { .. }
             | Event::CommitRejected { .. }
             | Event::ResultsFull(_)
+            | Event::Unfollowed(_)
             | Event::DevicePardoned { .. }
             | Event::Granted { .. }
             | Event::JobChange { .. }

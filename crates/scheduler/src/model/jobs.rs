@@ -273,7 +273,11 @@ impl Spec {
             }
             (
                 Nature::Add | Nature::Single | Nature::Sharded | Nature::Strict | Nature::Collect,
-                JobEnd::Single(_) | JobEnd::Reduced | JobEnd::Failed(_) | JobEnd::Cancelled,
+                JobEnd::Single(_)
+                | JobEnd::Reduced
+                | JobEnd::Failed(_)
+                | JobEnd::Cancelled
+                | JobEnd::Abandoned,
             ) => false,
         }
     }

@@ -150,7 +150,7 @@ impl Scheduler {
         let remaining = jobs.iter().map(|it| self.jobs[it].backlog(*slots));
         filling.backlog = remaining.fold(0, u64::saturating_add);
         filling.is_refill = is_refill;
-        self.fill(id, &jobs, &mut filling);
+        self.fill_followed_first(id, &jobs, &mut filling);
         if filling.jobs.is_empty() {
             if let Some((until, session)) = filling
                 .too_slow_until

@@ -54,6 +54,30 @@ impl Scheduler {
         if has_more_data && self.lift_data_limit(id) {
             self.count_rejection(id, false);
         }
+        self.take_back_blocked_uploads(id);
+    }
+
+    /// Revokes a worker's attempts of the jobs whose results it cannot upload for lack of storage. They would keep the
+    /// worker from other jobs until space is freed, and would run into their time limits.
+    pub(super) fn take_back_blocked_uploads(&mut self, id: WorkerSessionId) {
+        let uploading = self.sessions.get(&id).into_iter();
+        let blocked: Vec<JobId> = uploading
+            .flat_map(|session| session.status.uploading())
+            .copied()
+            .filter(|job| self.jobs.get(job).is_some_and(|job| job.is_over_quota))
+            .collect();
+        if blocked.is_empty() {
+            return;
+        }
+        for holder in self.held_by(id) {
+            if self
+                .find(holder)
+                .is_some_and(|(job, _)| blocked.contains(&job))
+            {
+                self.take_back(holder);
+                self.revoke(holder);
+            }
+        }
     }
 
     /// Makes a worker eligible again for the jobs that it refused for lack of data. Returns whether there were

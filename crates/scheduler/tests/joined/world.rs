@@ -684,7 +684,7 @@ impl World {
                     self.outcome.shards += total;
                 }
                 JobEnd::Failed(why) => panic!("job {job} failed: {why}"),
-                JobEnd::Cancelled => panic!("nobody cancelled {job}"),
+                JobEnd::Cancelled | JobEnd::Abandoned => panic!("nobody cancelled {job}"),
             }
         }
         for tab in &self.tabs {

@@ -1,4 +1,5 @@
-//! Backpressure for result files: an upload waits while the quota is filled by results on their way to a client.
+//! Backpressure for result files. An upload waits while the quota is filled by results on their way to a client. If no
+//! space is about to be freed, its whole job waits.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -11,6 +12,8 @@ use super::directory::in_blocks;
 use super::draft::{FileDraft, Receive};
 use super::error::BlobError;
 use super::handle::{BlobStore, blocking};
+use super::reservation::Reservation;
+use crate::StoreError;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The limit on consecutive polls at which no space is about to be freed. It covers a `release` that the server has
@@ -20,30 +23,31 @@ const MAX_IDLE_POLLS: u32 = 10;
 const MAX_WAIT: Duration = Duration::from_secs(30);
 
 impl BlobStore {
-    /// Reserves `bytes` for a result file of `job`. Returns `None` if the space is expected but not free yet.
+    /// Reserves `bytes` for a result file of `job`. Returns `None` if the space is not free yet.
     ///
     /// # Errors
-    /// The file is too large, or the quota is full and nothing is about to be freed.
+    /// The file is too large, or would exceed the quota even if nothing else were stored.
     pub async fn reserve_result_file(
         self: &Arc<Self>,
         mut draft: FileDraft,
         job: JobId,
         bytes: u64,
     ) -> Result<Option<FileDraft>, BlobError> {
-        let could_fit = self
-            .budget
-            .could_take(in_blocks(bytes), &draft.draft.reservation.account);
+        let account = draft.draft.reservation.account.clone();
+        let could_fit = self.budget.could_take(in_blocks(bytes), &account);
         let began = Instant::now();
         let mut idle_polls = 0;
-        loop {
+        while began.elapsed() <= MAX_WAIT {
             let reserved;
             (reserved, draft) = blocking(move || Ok((draft.expect(bytes), draft))).await?;
-            let may_wait = could_fit && idle_polls < MAX_IDLE_POLLS;
-            if !(may_wait && matches!(reserved, Err(BlobError::Exhausted(_)))) {
+            if !(could_fit && matches!(reserved, Err(BlobError::Exhausted(_)))) {
                 return reserved.map(|()| Some(draft));
             }
-            if began.elapsed() > MAX_WAIT {
-                return Ok(None);
+            if idle_polls == MAX_IDLE_POLLS {
+                self.results
+                    .blocked_jobs()
+                    .insert(job, (in_blocks(bytes), account));
+                break;
             }
             sleep(POLL_INTERVAL).await;
             idle_polls += 1;
@@ -51,5 +55,23 @@ impl BlobStore {
                 idle_polls = 0;
             }
         }
+        Ok(None)
+    }
+
+    /// Returns the keys with an unfinished job whose result file still does not fit, and forgets the other jobs.
+    pub(super) async fn keys_of_blocked_jobs(
+        self: &Arc<Self>,
+    ) -> Result<Vec<Arc<str>>, StoreError> {
+        let blocked = self.results.blocked_jobs().clone();
+        let mut keys = Vec::new();
+        for (job, (bytes, account)) in blocked {
+            let stored = self.store.job(job).await?;
+            let mut trial = Reservation::new(Arc::clone(self), account);
+            match stored.filter(|stored| stored.outcome.is_none()) {
+                Some(stored) if trial.grow(bytes).await.is_err() => keys.push(stored.owner.into()),
+                Some(_) | None => drop(self.results.blocked_jobs().remove(&job)),
+            }
+        }
+        Ok(keys)
     }
 }

@@ -55,12 +55,13 @@ impl BlobStore {
 
     /// Returns which keys have no quota left for results, after evicting unreferenced blobs.
     pub async fn exceeded_quota(
-        &self,
+        self: &Arc<Self>,
         claim: impl Fn(&str) -> Claim,
     ) -> Result<QuotaExceeded, StoreError> {
         loop {
             let database = self.measure_results().await?;
-            let keys = self.results.over_quota(&database, &claim);
+            let mut keys = self.results.over_quota(&database, &claim);
+            keys.extend(self.keys_of_blocked_jobs().await?);
             let lack = match database.free {
                 Some(_) => QuotaExceeded::For(keys.iter().map(|key| Owner::named(key)).collect()),
                 None => QuotaExceeded::Total,

@@ -1,10 +1,13 @@
 //! The share of each key in the database's part of the quota, so that one key's results cannot fill the disk for all.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quota::Claim;
+use shared::ids::JobId;
 
 use super::budget::{Exhausted, Measurement};
+use super::usage::Account;
 
 /// A key is throttled only if it holds more than 1/`BLAMED_PART` of the database.
 const BLAMED_PART: u64 = 64;
@@ -13,6 +16,8 @@ const BLAMED_PART: u64 = 64;
 pub struct Results {
     /// The keys that had used up their share at the last check.
     full: Mutex<Vec<Arc<str>>>,
+    /// The jobs with a result file that does not fit, each with the file's size on disk and the account that it needs.
+    blocked_jobs: Mutex<BTreeMap<JobId, (u64, Account)>>,
 }
 
 impl Results {
@@ -38,6 +43,12 @@ impl Results {
         let full = Vec::from_iter(full.map(|(key, _)| Arc::clone(key)));
         self.full().clone_from(&full);
         full
+    }
+
+    pub(super) fn blocked_jobs(&self) -> MutexGuard<'_, BTreeMap<JobId, (u64, Account)>> {
+        self.blocked_jobs
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     fn full(&self) -> MutexGuard<'_, Vec<Arc<str>>> {

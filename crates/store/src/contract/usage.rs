@@ -10,7 +10,7 @@ use super::samples::{
 use super::scripts::report;
 use super::timelines::part;
 use crate::{
-    IdempotencyKey, IdempotencyRecord, NewJob, Receipt, ReusedRange, ReusedResults, Store,
+    IdempotencyKey, IdempotencyRecord, NewJob, Outcome, Receipt, ReusedRange, ReusedResults, Store,
     StoredResponse, TimelineSubject,
 };
 
@@ -38,6 +38,34 @@ async fn end(store: &dyn Store, number: u8, seq: u64, end: JobEnd) {
         ..delta(job_id(number), seq, 0..=0)
     };
     persist(store, end).await.unwrap();
+}
+
+pub(crate) async fn cancelled_job_keeps_its_results_and_is_charged_for_them(
+    location: &dyn StoreLocation,
+) {
+    for (number, ending, outcome) in [
+        (1, JobEnd::Cancelled, Outcome::Cancelled),
+        (2, JobEnd::Abandoned, Outcome::Abandoned),
+    ] {
+        let (store, job) = (location.open(), job_id(number));
+        store
+            .insert_job(of_ada(collecting_job(number, 3)))
+            .await
+            .unwrap();
+        add_rows(&*store, number, 1, &[0, 2], LARGE_BYTES).await;
+        end(&*store, number, 2, ending).await;
+        drop(store);
+
+        let store = location.open();
+        assert_eq!(
+            store.job(job).await.unwrap().unwrap().outcome,
+            Some(outcome)
+        );
+        assert_eq!(store.arrivals(job, 0).await.unwrap().len(), 2);
+        assert_large_values(&*store, 2).await;
+        store.remove_job(job).await.unwrap();
+        assert_large_values(&*store, 0).await;
+    }
 }
 
 pub(crate) async fn jobs_and_their_reused_results_are_charged_until_deleted(

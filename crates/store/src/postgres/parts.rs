@@ -345,7 +345,7 @@ pub(super) fn end(
             (counts_only(&parts), &too_much)
         }
     };
-    let is_readable = matches!(end, JobEnd::Single(_) | JobEnd::Reduced);
+    let is_readable = !matches!(end, JobEnd::Failed(_));
     let checks = whole
         .checked
         .as_ref()

@@ -32,10 +32,10 @@ impl<S: SqlStore> ReceiptStore for S {
     fn abandoned_results(&self, before: UnixMillis) -> StoreFuture<Vec<(JobId, String)>> {
         let failed_before = self.running().0.saturating_sub(AFTER_FAILURE_MS);
         self.query(move |db| {
-            // Outcome 2 is done, 3 failed and 4 cancelled. SQLite keeps the order of a CROSS JOIN.
+            // Jobs with the outcome 3 or 4 have lost their rows (`outcomes.rs`). SQLite keeps the order of a CROSS JOIN.
             let sql = "SELECT r.job, j.owner FROM job_receipts r CROSS JOIN job_states s CROSS JOIN jobs j \
                        WHERE r.used_ms IS NOT NULL AND s.job = r.job AND j.id = r.job \
-                       AND (s.outcome = 2 AND greatest(r.used_ms, s.ended_ms) < $1 \
+                       AND (s.outcome IN (2, 6, 7) AND greatest(r.used_ms, s.ended_ms) < $1 \
                        OR s.outcome IN (3, 4) AND s.ended_ms < $2) LIMIT 16";
             db.all(sql, &[&before.0, &failed_before], |row| {
                 Ok((JobId::from_bytes(row.get("job")?), row.get("owner")?))

@@ -157,17 +157,7 @@ pub(crate) async fn results(
             "This job does not keep per-shard results: its aggregate is in GET /api/jobs/<id>.",
         ));
     }
-    let wants_deleted = match (app.store.receipt(job).await?, params.order) {
-        (None, _) => false,
-        (Some(Receipt::Through(seq)), Order::Done) => params.from < seq,
-        (Some(Receipt::Through(seq)), Order::Index) => seq > 0,
-        (Some(Receipt::Expired), _) => true,
-    };
-    if wants_deleted {
-        return Err(ApiError::Gone(
-            "The results of these function calls went to the program that made them, and the server keeps no copy; run that program again.",
-        ));
-    }
+    check_not_deleted(&app, &stored, params).await?;
     let permit = client.stream(&app)?;
     if !matches!(params.format, Format::Ndjson | Format::Json) {
         let export = Export::new(app, &client);
@@ -207,6 +197,33 @@ pub(crate) async fn results(
     ];
     let body = permit.body(stream::try_unfold(reader, Reader::piece));
     Ok((headers, body).into_response())
+}
+
+/// Fails if the request covers results of calls that were deleted, because their client has them or they have expired.
+async fn check_not_deleted(app: &App, stored: &StoredJob, params: Params) -> Result<(), ApiError> {
+    let received = match app.store.receipt(stored.job).await? {
+        None | Some(Receipt::Through(0)) => return Ok(()),
+        Some(Receipt::Through(seq)) if params.order == Order::Done && params.from >= seq => {
+            return Ok(());
+        }
+        Some(Receipt::Through(seq)) => seq,
+        Some(Receipt::Expired) => {
+            return Err(ApiError::Gone(
+                "The results of these function calls have expired, because the program that made them did not fetch them; run that program again.",
+            ));
+        }
+    };
+    let has_failed = matches!(stored.outcome, Some(Outcome::Failed(_)));
+    let has_unread =
+        !has_failed && (stored.outcome.is_none() || stored.progress.completed > received);
+    Err(ApiError::Gone(match has_unread {
+        true => {
+            "Some results of these function calls went to the program that made them. The server keeps the others for that program, which alone can decode them; run that program again, with --resume if `python -m cluster_client run` started it."
+        }
+        false => {
+            "The results of these function calls went to the program that made them, and the server keeps no copy; run that program again."
+        }
+    }))
 }
 
 const CSV: &str = "text/csv; charset=utf-8";

@@ -102,7 +102,9 @@ pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
             });
         }
         Some(Outcome::Failed(text)) => without_result(&mut state, stored, text),
-        Some(Outcome::Cancelled) => without_result(&mut state, stored, STOPPED),
+        Some(Outcome::Cancelled | Outcome::Abandoned) => {
+            without_result(&mut state, stored, STOPPED)
+        }
     }
     state
 }

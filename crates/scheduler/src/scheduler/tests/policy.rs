@@ -249,3 +249,46 @@ fn equal_jobs_are_served_in_submission_order() {
     }
     assert_eq!(order, jobs);
 }
+
+#[test]
+fn unfollowed_job_yields_only_to_the_waiting_shards_of_its_owner() {
+    for (other_owner, other_shards, gets_shards) in
+        [(0, 1_000, false), (1, 1_000, true), (0, 1, true)]
+    {
+        let mut bench = Bench::new();
+        let unfollowed = bench.submit_with(1, 1_000, |_| {});
+        bench.submit_with(2, other_shards, |outline| {
+            outline.owner = Owner(other_owner)
+        });
+        bench.step(Event::Unfollowed(vec![unfollowed]));
+        bench.join(1, 4);
+        bench.join(2, 4);
+        let in_flight = bench.scheduler.job(unfollowed).unwrap().progress.in_flight;
+        assert_eq!(in_flight > 0, gets_shards, "{other_owner}, {other_shards}");
+    }
+}
+
+#[test]
+fn worker_is_relieved_of_results_that_exceed_the_storage_quota() {
+    let mut bench = Bench::new();
+    let job = bench.submit_with(1, 1, |outline| {
+        outline.reducer = Some(Reducer::Collect(Collect { max_bytes: 1 << 20 }));
+    });
+    let session = bench.join(1, 1);
+    let in_flight = |bench: &Bench| bench.scheduler.job(job).unwrap().progress.in_flight;
+    bench.step(Event::ResultsFull(QuotaExceeded::For(vec![Owner(0)])));
+    assert_eq!(in_flight(&bench), 1);
+    let status = Box::new(crate::WorkerStatus {
+        warm: Vec::new(),
+        loading: Vec::new(),
+        files: Vec::new(),
+        uploading: vec![job],
+        memory_mb: u32::MAX,
+        features: shared::job::FeatureSet::NONE,
+        data_left: None,
+    });
+    bench.step(Event::WorkerStatus { session, status });
+    assert_eq!(in_flight(&bench), 0);
+    bench.step(Event::ResultsFull(QuotaExceeded::NOBODY));
+    assert_eq!(in_flight(&bench), 1);
+}

@@ -70,7 +70,7 @@ macro_rules! charge_rows {
 }
 
 /// Expands to the bytes that a row of `job_states` stands for. A removed job takes nothing, and the result rows of a
-/// failed or cancelled one are about to be deleted.
+/// failed one, or of one that an earlier release cancelled, are about to be deleted.
 macro_rules! state_bytes {
     ($row:literal) => {
         concat!(

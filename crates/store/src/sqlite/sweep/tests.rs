@@ -142,7 +142,7 @@ async fn expired_job_is_unknown_before_its_rows_are_gone() {
 }
 
 #[tokio::test]
-async fn rows_of_failed_and_cancelled_jobs_are_swept() {
+async fn only_the_rows_of_failed_jobs_are_swept() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(&directory, None);
     collected(&store, 1, JobEnd::Failed("why".into())).await;
@@ -150,9 +150,10 @@ async fn rows_of_failed_and_cancelled_jobs_are_swept() {
     collected(&store, 3, JobEnd::Reduced).await;
     let connection = database(&directory);
     // The writer thread sweeps without further requests.
-    while count(&connection, "job_rows", 1) + count(&connection, "job_rows", 2) > 0 {
+    while count(&connection, "job_rows", 1) > 0 {
         std::thread::yield_now();
     }
+    assert_eq!(count(&connection, "job_rows", 2), ROWS);
     assert_eq!(count(&connection, "job_rows", 3), ROWS);
     for number in [1, 2, 3] {
         let stored = store.job(job_id(number)).await.unwrap().unwrap();
@@ -164,7 +165,7 @@ async fn rows_of_failed_and_cancelled_jobs_are_swept() {
 async fn busy_writer_still_sweeps() {
     let directory = tempfile::tempdir().unwrap();
     let store = open(&directory, None);
-    collected(&store, 1, JobEnd::Cancelled).await;
+    collected(&store, 1, JobEnd::Failed("why".into())).await;
     store.insert_job(sharded_job(2)).await.unwrap();
     let connection = database(&directory);
     let mut seq = 0;

@@ -205,12 +205,13 @@ impl Follower {
             Some(None) => return Ok(None),
             Some(Some(Outcome::Single(_) | Outcome::Reduced)) => {
                 match self.app.store.receipt(self.job).await? {
-                    Some(Receipt::Expired) => json!({"status": "unknown"}),
+                    Some(Receipt::Expired) => json!({"status": "unknown", "abandoned": true}),
                     Some(Receipt::Through(_)) | None => json!({"status": "done"}),
                 }
             }
             Some(Some(Outcome::Failed(error))) => json!({"status": "failed", "error": error}),
             Some(Some(Outcome::Cancelled)) => json!({"status": "cancelled"}),
+            Some(Some(Outcome::Abandoned)) => json!({"status": "cancelled", "abandoned": true}),
         };
         Ok(Some(end_line(self.job, &end)))
     }

@@ -1,0 +1,34 @@
+//! Jobs that no client waits for. They get only the slots that their owners' other jobs leave idle.
+
+use shared::ids::{JobId, WorkerSessionId};
+
+use super::Scheduler;
+use super::filling::Filling;
+
+impl Scheduler {
+    /// Fills a batch from `jobs`. A job that yields gets a turn only if the worker would otherwise stay idle.
+    pub(super) fn fill_followed_first(
+        &mut self,
+        id: WorkerSessionId,
+        jobs: &[JobId],
+        filling: &mut Filling,
+    ) {
+        if self.unfollowed.is_empty() {
+            return self.fill(id, jobs, filling);
+        }
+        let is_followed = |job: &JobId| !self.unfollowed.contains(job);
+        let yields = |job: &JobId| {
+            let has_same_owner = |other: &JobId| self.jobs[other].owner == self.jobs[job].owner;
+            !is_followed(job)
+                && jobs
+                    .iter()
+                    .filter(|other| is_followed(other))
+                    .any(has_same_owner)
+        };
+        let preferred: Vec<JobId> = jobs.iter().copied().filter(|job| !yields(job)).collect();
+        self.fill(id, &preferred, filling);
+        if filling.jobs.is_empty() && preferred.len() < jobs.len() && self.sessions[&id].is_idle() {
+            self.fill(id, jobs, filling);
+        }
+    }
+}
