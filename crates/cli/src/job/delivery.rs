@@ -19,7 +19,7 @@ use std::sync::Arc;
 use sdk::{Client, Line};
 use serde_json::Value;
 use serde_json::value::RawValue;
-use shared::api::{JobStatus, ResultLine, ResultsEnd, TaskView};
+use shared::api::{ControlState, JobStatus, ResultLine, ResultsEnd, TaskView};
 use shared::outputs::{self, NameTemplate};
 
 use crate::connection::outage::{Outage, POLL_FOREVER};
@@ -336,14 +336,22 @@ fn follow_into(
         }
         end => end?,
     };
+    conclude(part, path, &end).map_err(unwritable)?;
+    Ok(end)
+}
+
+/// Moves the results of a job that is done to `path`. Incomplete results stay in the `.part` file, so that they neither
+/// pass for complete ones nor replace them.
+fn conclude(mut part: PartialFile, path: &Path, end: &ResultsEnd) -> io::Result<()> {
     if end.status == "done" {
-        part.finish().map_err(unwritable)?;
+        part.finish()?;
         output::err(&format!("Wrote {}", path.display()));
     } else {
+        part.flush()?;
         let partial_path = part.path().display();
         output::err(&format!("Note: the results so far are in {partial_path}"));
     }
-    Ok(end)
+    Ok(())
 }
 
 fn fill_directory(
@@ -395,7 +403,7 @@ fn fill_directory(
     Ok(end)
 }
 
-/// Downloads a table or an archive, once the job is done.
+/// Downloads a table or an archive, once the job is done or cancelled.
 fn download(
     client: &Client,
     job: &str,
@@ -408,7 +416,7 @@ fn download(
     let part = PartialFile::open(path, job).and_then(PartialFile::discard);
     part.map_err(unwritable)?;
     let end = end_of(client, job, reading)?;
-    if end.status != "done" {
+    if end.status == "failed" {
         return Ok(end);
     }
     let mut part = PartialFile::open(path, job).map_err(unwritable)?;
@@ -429,8 +437,7 @@ fn download(
         }
     };
     written.map_err(unwritable)?;
-    part.finish().map_err(unwritable)?;
-    output::err(&format!("Wrote {}", path.display()));
+    conclude(part, path, &end).map_err(unwritable)?;
     Ok(end)
 }
 
@@ -463,9 +470,14 @@ fn end_of(client: &Client, job: &str, reading: &mut Reading<'_>) -> Result<Resul
         TaskView::RunJs(task) => task.shards,
         TaskView::Add { .. } => None,
     };
-    let is_done = state.status == JobStatus::Done;
+    let has_results = shards.is_some_and(|shards| shards.completed > 0);
+    let status = match (state.status, state.control_state) {
+        (JobStatus::Done, _) => "done",
+        (_, ControlState::Cancelled) if has_results => "cancelled",
+        _ => "failed",
+    };
     Ok(ResultsEnd {
-        status: if is_done { "done" } else { "failed" }.into(),
+        status: status.into(),
         items: shards.map_or(1, |shards| shards.total),
         failed: shards.map_or(0, |shards| shards.failed),
     })

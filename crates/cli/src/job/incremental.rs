@@ -211,7 +211,7 @@ fn finished(
         (state, _) = job_status::until_ended(client, job, "items")?;
     }
     Ok(match state.status == JobStatus::Failed {
-        true => Err("the job of the last run failed or was cancelled, which deletes its results"),
+        true => Err("the job of the last run failed or was cancelled"),
         false => Ok(state),
     })
 }

@@ -813,6 +813,25 @@ fn several_inputs_are_concatenated_in_order_without_the_malformed_one() {
 }
 
 #[test]
+fn finished_items_of_a_cancelled_job_are_left_in_a_part_file() {
+    let directory = tempfile::tempdir().unwrap();
+    let server = Routes::new(|request| {
+        let reply = mapping(request);
+        let Reply::Json(status, body) = reply else {
+            return reply;
+        };
+        let failed = body.replace("\"done\"", "\"failed\"");
+        Reply::Json(status, failed.replace("\"running\"", "\"cancelled\""))
+    });
+    let args = ["results", JOB, "--output", "out.csv"];
+    let output = cluster(&server, directory.path(), &args);
+    assert_eq!(output.status.code(), Some(7), "{output:?}");
+    let part = directory.path().join(format!("out.csv.{JOB}.part"));
+    assert_eq!(fs::read_to_string(part).unwrap(), "zip,n,error\n01,1,\n");
+    assert!(!directory.path().join("out.csv").exists());
+}
+
+#[test]
 fn a_table_that_cannot_be_written_names_the_command_that_works() {
     let directory = tempfile::tempdir().unwrap();
     let server = Routes::new(|request| match request.line.ends_with("format=xlsx") {
