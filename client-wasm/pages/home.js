@@ -3,13 +3,11 @@
 import { explain, follow, may, watch } from '{{sibling:calls.js}}';
 import { keyed, make, put, to } from '{{sibling:dom.js}}';
 import { listRows } from '{{sibling:job-list.js}}';
-import { ago, brief, count, counted, left, nameOf, waitReason } from '{{sibling:words.js}}';
+import { ago, brief, count, counted, nameOf, waitReason } from '{{sibling:words.js}}';
 import { sparkline } from '{{sibling:sparkline.js}}';
 
 const ROWS = 8;
 const EVERY_MS = 1500;
-/** A job's speed is measured over at least `WATCHED_MS`. A new measurement starts every `WINDOW_MS`. */
-const [WATCHED_MS, WINDOW_MS] = [3000, 60000];
 
 /**
  * Creates a tile with a title, a large value and a line of detail.
@@ -28,16 +26,6 @@ const row = (first) => {
   const state = make('span.state');
   const bar = make('progress', { 'aria-label': 'Progress' });
   const said = make('span.hint');
-  /** @type {{ at: number, completed: number }[]} the starts of the current and the next speed measurement */
-  let marks = [];
-  const timeLeft = (/** @type {any} */ { seenAt, finished: completed, controlState }) => {
-    if (controlState !== 'running') marks = [];
-    if (marks.length === 0 || seenAt - marks[marks.length - 1].at > WINDOW_MS) marks.push({ at: seenAt, completed });
-    marks = marks.slice(-2);
-    const [{ at, completed: before }] = marks;
-    if (seenAt - at < WATCHED_MS || completed <= before) return '';
-    return left(((1 - completed) * (seenAt - at)) / (completed - before));
-  };
   return {
     element: make('li', {}, make('span.first', {}, name, state), bar, said),
     update: (job) => {
@@ -47,7 +35,7 @@ const row = (first) => {
       bar.hidden = job.finished === undefined || job.isOver;
       bar.value = job.finished ?? 0;
       said.classList.toggle('error', job.calls?.raised > 0);
-      put(said, [job.counts, waitReason(job) || (!bar.hidden && timeLeft(job)) || ago(job.seenAt - Date.parse(job.updatedAt))].filter(Boolean).join(' · '));
+      put(said, [job.counts, waitReason(job) || job.timeLeft || ago(job.seenAt - Date.parse(job.updatedAt))].filter(Boolean).join(' · '));
     },
   };
 };

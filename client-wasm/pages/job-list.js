@@ -2,7 +2,7 @@
 // The rows of a job list: jobs, and scripts, which stand for all of their jobs.
 
 import { call, now } from '{{sibling:calls.js}}';
-import { count, counted, statusOf } from '{{sibling:words.js}}';
+import { count, counted, left, statusOf } from '{{sibling:words.js}}';
 
 /**
  * The fields that both kinds of row have, beside those from the API.
@@ -64,7 +64,7 @@ export const listRows = async (host, limit, { after = '', q, status } = {}) => {
   const fetchPage = async (name, toRow, fields) => {
     const given = Object.entries({ limit: String(limit), q, ...fields }).filter(([, value]) => value);
     const response = await call(host, `${name}?${new URLSearchParams(given)}`);
-    return { rows: response[name].map((/** @type {any} */ it) => ({ ...toRow(it), seenAt: now() })), next: response.next };
+    return { rows: response[name].map((/** @type {any} */ it) => ({ ...toRow(it), timeLeft: it.timeLeftMs === undefined ? '' : left(it.timeLeftMs), seenAt: now() })), next: response.next };
   };
   const cursors = after.split('_');
   const pages = await Promise.all([

@@ -129,7 +129,7 @@ export default (root, host) => {
         box.ariaLabel = `Choose ${nameOf(job)}`;
         box.checked = chosen.has(job.id);
         if (box.checked) chosen.set(job.id, job);
-        put(by, [job.calls && 'script', reducerOf(job.task.reducer), job.key && `by ${job.key}`, accessOf(job.task), waitReason(job)].filter(Boolean).join(' · '));
+        put(by, [job.calls && 'script', reducerOf(job.task.reducer), job.key && `by ${job.key}`, accessOf(job.task), waitReason(job) || job.timeLeft].filter(Boolean).join(' · '));
         put(state, job.state);
         state.dataset.is = job.state;
         progress.hidden = job.finished === undefined || isOver(job);

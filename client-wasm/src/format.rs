@@ -53,21 +53,6 @@ pub fn about(ms: u64) -> String {
     }
 }
 
-/// Formats the error margin of an estimate: ` ± 3 min`. It is empty if rounding by [`about`] hides it anyway.
-pub fn margin(ms: u64, uncertainty: f64) -> String {
-    const LEAST: f64 = 0.1;
-    let off_ms = (ms as f64 * uncertainty) as u64;
-    if uncertainty < LEAST || !(30 * SECOND..YEAR).contains(&ms) {
-        return String::new();
-    }
-    match ms {
-        0..MINUTE => format!(" ±\u{a0}{}\u{a0}s", off_ms.div_ceil(SECOND)),
-        MINUTE..HOUR => format!(" ±\u{a0}{}\u{a0}min", off_ms.div_ceil(MINUTE)),
-        HOUR..DAY => format!(" ±\u{a0}{}\u{a0}h", off_ms.div_ceil(HOUR)),
-        DAY.. => format!(" ±\u{a0}{}\u{a0}d", off_ms.div_ceil(DAY)),
-    }
-}
-
 /// Formats a time as `0:07`, `59:32` or `1:02:03`, rounded up to the second.
 pub fn clock(ms: u64) -> String {
     let seconds = ms.div_ceil(SECOND);
@@ -111,15 +96,6 @@ fn tenths(tenths: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn error_margin_is_shown_only_if_significant() {
-        assert_eq!(margin(10 * MINUTE, 0.25), " ±\u{a0}3\u{a0}min");
-        assert_eq!(margin(2 * YEAR, 0.9), "", "more than a year is no number");
-        assert_eq!(margin(45 * SECOND, 0.5), " ±\u{a0}23\u{a0}s");
-        assert_eq!(margin(10 * MINUTE, 0.05), "");
-        assert_eq!(margin(5 * SECOND, 1.0), "");
-    }
 
     #[test]
     fn thousands_are_grouped() {

@@ -28,9 +28,9 @@ impl JobStats {
         let shards = job.shards();
         let elapsed = job.elapsed_ms(now);
         let (rate, time_label, time) = match (shards, job.is_over()) {
-            (Some(_), false) => (rate_so_far(job, now), LEFT, left(job, now)),
+            (Some(_), false) => (rate_so_far(job, now), LEFT, left(job)),
             (Some(shards), true) => (average(shards, elapsed), TOOK, took(elapsed)),
-            (None, false) if job.progress().is_some() => (String::new(), LEFT, left(job, now)),
+            (None, false) if job.progress().is_some() => (String::new(), LEFT, left(job)),
             (None, false) => (
                 String::new(),
                 elapsed_label(job),
@@ -73,14 +73,16 @@ fn rate_so_far(job: &FollowedJob, now: UnixMillis) -> String {
     estimate.map_or_else(unknown, |estimate| format::rate(estimate.per_second))
 }
 
-fn left(job: &FollowedJob, now: UnixMillis) -> String {
-    match job.estimate(now) {
+fn left(job: &FollowedJob) -> String {
+    match job.time_left_ms() {
+        Some(ms) => format::about(ms),
+        None if job
+            .shards()
+            .is_some_and(|shards| shards.completed == shards.total) =>
+        {
+            format::about(0)
+        }
         None => "unknown".to_owned(),
-        Some(_) if job.shards().is_some_and(|it| it.completed == it.total) => format::about(0),
-        Some(estimate) => match estimate.left_ms {
-            Some(ms) => format::about(ms) + &format::margin(ms, estimate.uncertainty),
-            None => "stalled".to_owned(),
-        },
     }
 }
 
@@ -156,7 +158,8 @@ mod tests {
 
     #[test]
     fn running_job_shows_rate_and_time_left() {
-        let seen = [(0, sharded(0, "running")), (10_000, sharded(50, "running"))];
+        let mut seen = [(0, sharded(0, "running")), (10_000, sharded(50, "running"))];
+        seen[1].1["timeLeftMs"] = 110_000.into();
         check(
             at(500, submitted(), &seen[..1]),
             "–",
@@ -167,10 +170,8 @@ mod tests {
             at(10_000, submitted(), &seen),
             "5.0/s",
             "Time left",
-            "about 2 min ±\u{a0}1\u{a0}min",
+            "about 2 min",
         );
-        let stalled = at(90_000, submitted(), &seen);
-        assert_eq!(stalled.2, "stalled");
     }
 
     #[test]

@@ -28,6 +28,7 @@ mod silence;
 mod stats;
 #[cfg(test)]
 mod tests;
+mod time_left;
 mod watchers;
 mod worker;
 
@@ -38,6 +39,7 @@ use store::nodes::NodeId;
 use store::{ListedCheckpoint, NewLines, TimelineKey};
 
 use scheduler::{CheckpointAccess, Command, JobView, Reputation, Scheduler, SchedulerConfig};
+use shared::api::CallCounts;
 use shared::group::GroupName;
 use shared::ids::{ClientSessionId, Digest32, JobId, WorkerId, WorkerSessionId};
 use shared::job::{Capacity, JobSpec, SharedText};
@@ -399,6 +401,17 @@ impl Dispatch {
     /// Replaces the set of jobs that yield to their keys' other jobs.
     pub(crate) async fn set_yielding(&self, jobs: Vec<JobId>) {
         let _ = self.mailbox.send(Message::SetYielding(jobs)).await;
+    }
+
+    /// Records the counts that a script's client has reported, and returns its time left in milliseconds.
+    pub(crate) async fn estimate_script(
+        &self,
+        script: ClientSessionId,
+        client: String,
+        calls: CallCounts,
+    ) -> Result<Option<u64>, Overloaded> {
+        self.ask(|reply| Message::EstimateScript(script, client, calls, reply))
+            .await
     }
 
     async fn ask<T>(

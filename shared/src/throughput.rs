@@ -32,8 +32,6 @@ pub struct Estimate {
     pub per_second: f64,
     /// Time until all shards are done; `None` if the job has stalled.
     pub left_ms: Option<u64>,
-    /// The relative error of `left_ms`, from 0 to 1.
-    pub uncertainty: f64,
 }
 
 impl Throughput {
@@ -72,52 +70,14 @@ impl Throughput {
         let is_stalled = now.since(last.at) > WINDOW_MS.max(watched_ms / 2);
         Some(Estimate {
             per_second,
-            uncertainty: self.uncertainty(now, per_second),
             left_ms: (!is_stalled).then_some((left as f64 * 1000.0 / per_second) as u64),
         })
-    }
-
-    /// Returns the larger of the sampling error (1/√n for n shards, as in a Poisson process) and the relative
-    /// difference between the recent half's rate and the whole window's.
-    fn uncertainty(&self, now: Millis, per_second: f64) -> f64 {
-        let (Some(first), Some(last)) = (self.seen.front(), self.seen.back()) else {
-            return 1.0;
-        };
-        let middle = self.seen.get(self.seen.len() / 2).unwrap_or(last);
-        let is_halved = middle.at > first.at && middle.at < last.at;
-        let recent_ms = now.since(middle.at).max(1);
-        let recent = (last.completed - middle.completed) as f64 * 1000.0 / recent_ms as f64;
-        let change = if is_halved {
-            (recent / per_second - 1.0).abs()
-        } else {
-            0.0
-        };
-        let by_number = ((last.completed - first.completed) as f64).sqrt().recip();
-        change.max(by_number).min(1.0)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn steady_rate_has_lower_uncertainty_than_changing_rate() {
-        let uncertainty = |shards: &dyn Fn(u64) -> u64| {
-            let mut throughput = Throughput::default();
-            for second in 0..=20 {
-                throughput.record(Millis(second * 1_000), shards(second));
-            }
-            throughput
-                .estimate(Millis(20_000), 10_000)
-                .unwrap()
-                .uncertainty
-        };
-        let even = uncertainty(&|second| 50 * second);
-        let slower = uncertainty(&|second| 50 * second.min(10) + 10 * second.saturating_sub(10));
-        assert!(even < 0.05, "{even}");
-        assert!(slower > 0.5, "{slower}");
-    }
 
     fn seen(samples: &[(u64, u64)]) -> Throughput {
         let mut throughput = Throughput::default();

@@ -21,10 +21,12 @@ const COLUMNS: [&str; 5] = ["Function", "Submitted", "Running", "Done", "Raised"
 
 /// The fields of [`shared::api::SessionView`] that are shown. Its `flatten` would add a second deserialiser to the page.
 #[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
 struct Script {
     name: String,
     status: SessionStatus,
     calls: CallCounts,
+    time_left_ms: Option<u64>,
     key: Option<String>,
     functions: Vec<FunctionCalls>,
     exceptions: Vec<CallException>,
@@ -139,6 +141,9 @@ fn calls(script: &Script) -> Element {
     }
     let calls = el("div")
         .child(el("div.parts").children(parts.into()))
+        .children(Vec::from_iter(script.time_left_ms.map(|ms| {
+            el("p#script-time-left.hint").text(format!("Time left: {}", format::about(ms)))
+        })))
         .child(table("functions", &COLUMNS, rows));
     match script.exceptions.is_empty() {
         true => calls,

@@ -235,7 +235,15 @@ impl FollowedJob {
         self.task().is_some_and(|task| is_example(task.code_bytes))
     }
 
-    /// Estimates the rate and the remaining time; `None` once the job is over, or while the connection is broken.
+    /// Returns the server's estimate of the time left, unless the connection is broken.
+    pub fn time_left_ms(&self) -> Option<u64> {
+        self.state
+            .as_ref()?
+            .time_left_ms
+            .filter(|_| self.link != Link::Broken)
+    }
+
+    /// Estimates the rate; `None` once the job is over, or while the connection is broken.
     pub fn estimate(&self, now: UnixMillis) -> Option<Estimate> {
         if self.is_over() || self.link == Link::Broken {
             return None;

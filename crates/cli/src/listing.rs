@@ -1,5 +1,8 @@
 //! Table and JSON output for the commands that list things.
 
+use std::time::Duration;
+
+use indicatif::HumanDuration;
 use serde_json::Value;
 
 use crate::connection::settings::ServerArgs;
@@ -41,6 +44,12 @@ pub(crate) fn show<R>(
     aligned(&rows)
         .iter()
         .for_each(|line| output::out(&output::one_line(line)));
+}
+
+/// Formats the server's estimate as `3 minutes left`. The cell is empty without one.
+pub(crate) fn time_left_cell(ms: Option<u64>) -> String {
+    let left = ms.map(|ms| HumanDuration(Duration::from_millis(ms.max(1_000))));
+    left.map_or_else(String::new, |left| format!("{left} left"))
 }
 
 /// Formats rows as lines with aligned columns.

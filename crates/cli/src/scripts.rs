@@ -4,7 +4,7 @@ use sdk::{CallError, Client};
 use shared::api::{CallCounts, SessionRow, SessionView};
 use shared::ids::ClientSessionId;
 
-use crate::listing::aligned;
+use crate::listing::{aligned, time_left_cell};
 use crate::terminal::output;
 
 pub(crate) const COUNT_HEADERS: [&str; 5] = ["CALLS", "RUNNING", "DONE", "RAISED", "CANCELLED"];
@@ -42,7 +42,12 @@ pub(crate) fn table(scripts: &[SessionRow]) -> Vec<String> {
             output::one_line(&it.name),
             output::api_name(it.status),
         ];
-        [cells, count_cells(it.calls)].concat()
+        [
+            cells,
+            count_cells(it.calls),
+            vec![time_left_cell(it.time_left_ms)],
+        ]
+        .concat()
     });
     aligned(&header.into_iter().chain(rows).collect::<Vec<_>>())
 }

@@ -54,6 +54,7 @@ pub struct JobView {
     pub waiting: Option<String>,
     pub loading: Option<u64>,
     pub progress: Option<f64>,
+    pub time_left_ms: Option<u64>,
     pub key: Option<String>,
     pub created_at: Option<IsoTime>,
 }
@@ -138,6 +139,7 @@ pub struct JobMetricsView {
     pub updated_at: Option<IsoTime>,
     pub total_shards: Option<u64>,
     pub completed_shards: Option<u64>,
+    pub time_left_ms: Option<u64>,
 }
 
 /// A view of `WorkerList`.

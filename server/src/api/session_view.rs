@@ -30,6 +30,7 @@ fn sum(session: &StoredSession) -> SessionView {
             name: String::new(),
             status: SessionStatus::Done,
             calls: CallCounts::default(),
+            time_left_ms: None,
             key: key_name(&session.owner),
             created_at: IsoTime(session.created_at),
             updated_at: IsoTime(session.created_at),
@@ -38,8 +39,15 @@ fn sum(session: &StoredSession) -> SessionView {
         exceptions: Vec::new(),
     };
     for stored in &session.reports {
-        if let Ok(report) = serde_json::from_slice(&stored.data) {
-            add(&mut view, stored, report);
+        if let Ok(report) = serde_json::from_slice::<SessionReport>(&stored.data) {
+            // The devices go on with a script's jobs while its client is away.
+            if session.has_unfinished_job || status(stored, &report) == SessionStatus::Running {
+                let left_ms = report
+                    .time_left_ms
+                    .and_then(|ms| ms.checked_sub(stored.age_ms));
+                view.row.time_left_ms = view.row.time_left_ms.max(left_ms);
+            }
+            add(&mut view, stored, report, session.has_unfinished_job);
         }
         view.functions.truncate(MAX_SESSION_ENTRIES);
         view.exceptions.truncate(MAX_SESSION_ENTRIES);
@@ -51,7 +59,12 @@ fn sum(session: &StoredSession) -> SessionView {
     view
 }
 
-fn add(view: &mut SessionView, stored: &StoredReport, report: SessionReport) {
+fn add(
+    view: &mut SessionView,
+    stored: &StoredReport,
+    report: SessionReport,
+    has_unfinished_job: bool,
+) {
     let (row, status) = (&mut view.row, status(stored, &report));
     if row.status != SessionStatus::Running {
         row.status = status;
@@ -61,6 +74,11 @@ fn add(view: &mut SessionView, stored: &StoredReport, report: SessionReport) {
     for mut function in report.functions {
         if status != SessionStatus::Running {
             function.calls.running = 0;
+        }
+        // The calls of a client that is away stay open for as long as devices can finish them.
+        if status != SessionStatus::Running
+            && !(status == SessionStatus::Lost && has_unfinished_job)
+        {
             function.calls.cancelled += function.calls.open();
         }
         row.calls.add(function.calls);

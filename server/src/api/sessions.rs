@@ -7,8 +7,8 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, Request, State};
 use axum::http::StatusCode;
 use shared::api::{
-    MAX_EXCEPTION_JOBS, MAX_SESSION_ENTRIES, SessionList, SessionReport, SessionReported,
-    SessionRow, SessionStatus, SessionView, Stopped,
+    CallCounts, MAX_EXCEPTION_JOBS, MAX_SESSION_ENTRIES, SessionList, SessionReport,
+    SessionReported, SessionRow, SessionStatus, SessionView, Stopped,
 };
 use shared::ids::ClientSessionId;
 use shared::time::UnixMillis;
@@ -47,6 +47,14 @@ pub(crate) async fn report(
         exception.jobs.truncate(MAX_EXCEPTION_JOBS);
     }
     let id = ClientSessionId::of(&client.owner(), report.session.as_str());
+    let mut calls = CallCounts::default();
+    for function in &report.functions {
+        calls.add(function.calls);
+    }
+    let estimate = app
+        .dispatch
+        .estimate_script(id, report.client.as_str().into(), calls);
+    report.time_left_ms = estimate.await.unwrap_or_default();
     let report = NewReport::new(id, client.owner(), &report);
     let claim = app.client_keys.claim_to_submit(client.owner());
     // The report's reservation must last until it is stored, even if the client disconnects.

@@ -217,6 +217,7 @@ impl Dispatcher {
             }
             Message::RefreshLongShards(stored, reply) => {
                 let _ = reply.send(self.effects.refresh_long_shards(&stored, &self.scheduler));
+                self.effects.estimate_jobs(&self.scheduler);
             }
             Message::RemoteProgress(node, jobs) => self.effects.note_remote_progress(node, jobs),
             Message::TakeLogs(reply) => {
@@ -235,7 +236,10 @@ impl Dispatcher {
             }
             Message::Unfollowed(time, reply) => {
                 let _ = reply.send(self.effects.unfollowed(time));
+            }
             Message::SetYielding(jobs) => self.step(Event::Unfollowed(jobs)).await,
+            Message::EstimateScript(script, client, calls, reply) => {
+                let _ = reply.send(self.effects.estimate_script(script, client, calls));
             }
             Message::SessionOf(worker, reply) => {
                 let _ = reply.send(self.scheduler.session_of(&worker));
@@ -404,6 +408,7 @@ impl Dispatcher {
             has_workers: self.effects.has_workers(),
             workers: self.effects.contributors(job),
             done_shards: self.effects.done_shards(job),
+            time_left_ms: self.effects.time_left_ms(job),
         })
     }
 

@@ -3,6 +3,7 @@
 
 mod long_shards;
 mod preparation;
+mod time_left;
 
 use super::long_shards::CheckpointIndex;
 use std::collections::BTreeMap;
@@ -82,6 +83,7 @@ pub(super) struct EffectRunner {
     event_log: EventLog,
     ended_shard_stats: EndedShardStats,
     checkpoints: CheckpointIndex,
+    scripts: time_left::ScriptEstimates,
     /// Workers connected to other nodes.
     workers_elsewhere: u64,
 }
@@ -101,6 +103,7 @@ impl EffectRunner {
             event_log: EventLog::new(parts.events),
             ended_shard_stats: EndedShardStats::default(),
             checkpoints: CheckpointIndex::default(),
+            scripts: time_left::ScriptEstimates::new(),
             workers_elsewhere: 0,
             parts,
         }

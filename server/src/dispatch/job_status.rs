@@ -93,12 +93,20 @@ fn general_reason(
     }
 }
 
+/// Whether a job is neither paused, nor blocked, nor being loaded.
+pub(super) fn is_working(progress: &JobProgress, has_workers: bool) -> bool {
+    !is_blocked(progress, has_workers) && progress.loading == 0
+}
+
+fn is_blocked(progress: &JobProgress, has_workers: bool) -> bool {
+    progress.is_paused
+        || progress.blocked_reason.is_some()
+        || blocked_reason(progress, has_workers).is_some()
+}
+
 /// Returns the number of devices that are loading a job, if that is all it waits for.
 pub(crate) fn loading(progress: &JobProgress, has_workers: bool) -> Option<usize> {
-    let is_blocked = progress.is_paused
-        || progress.blocked_reason.is_some()
-        || blocked_reason(progress, has_workers).is_some();
-    Some(progress.loading).filter(|count| *count > 0 && !is_blocked)
+    Some(progress.loading).filter(|count| *count > 0 && !is_blocked(progress, has_workers))
 }
 
 fn devices(count: usize) -> String {

@@ -10,6 +10,7 @@ use store::nodes::NodeId;
 use store::{ListedCheckpoint, NewLines, TimelineKey};
 
 use scheduler::{CheckpointAccess, Command, JobView, Profile, Reputation, SpareSlots};
+use shared::api::CallCounts;
 use shared::group::GroupName;
 use shared::ids::{ClientSessionId, Digest32, JobId, WorkerId, WorkerSessionId};
 use shared::job::{Capacity, JobSpec, SharedText};
@@ -65,6 +66,12 @@ pub(super) enum Message {
     DataLeft(oneshot::Sender<Option<(usize, u64)>>),
     Unfollowed(Duration, oneshot::Sender<Vec<JobId>>),
     SetYielding(Vec<JobId>),
+    EstimateScript(
+        ClientSessionId,
+        String,
+        CallCounts,
+        oneshot::Sender<Option<u64>>,
+    ),
     SessionOf(WorkerId, oneshot::Sender<Option<WorkerSessionId>>),
     Dismiss(Dismissed, oneshot::Sender<u64>),
     Drain(WorkerSessionId, oneshot::Sender<()>),
@@ -115,6 +122,7 @@ pub(crate) struct LiveJob {
     pub workers: Option<u64>,
     /// Completed shards plus the fractions of running ones, once any has reported progress.
     pub done_shards: Option<f64>,
+    pub(super) time_left_ms: Option<u64>,
 }
 
 impl LiveJob {
@@ -123,6 +131,12 @@ impl LiveJob {
         let progress = &self.view.progress;
         let done = self.done_shards?.max(progress.completed as f64);
         Some((done / progress.total as f64).min(1.0))
+    }
+
+    /// Returns the estimated time left. It is withheld from the moment that the job is paused or blocked.
+    pub(crate) fn time_left_ms(&self) -> Option<u64> {
+        self.time_left_ms
+            .filter(|_| job_status::is_working(&self.view.progress, self.has_workers))
     }
 
     /// Returns the number of devices that are loading the job, if that is all it waits for.

@@ -6,15 +6,15 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use scheduler::{Environment, JobAssignment, JobOutline};
+use scheduler::{Environment, JobAssignment, JobOutline, JobProgress};
 use shared::api::TaskBrief;
 use shared::envelope::{LeafJob, Task};
-use shared::ids::{Digest32, JobId, WorkerId};
+use shared::ids::{ClientSessionId, Digest32, JobId, WorkerId};
 use shared::job::{
     Access, JobSpec, Runtimes, SharedText, TaskContext, environment_id, file_list_id,
 };
 use shared::plan::Plan;
-use shared::time::UnixMillis;
+use shared::time::{Millis, UnixMillis};
 use store::blobs::items::Items;
 use store::blobs::slices::Slice;
 use tokio::sync::OwnedSemaphorePermit;
@@ -23,6 +23,7 @@ use super::contents::Contents;
 use super::event_log::EventNumbers;
 use super::long_shards::ReportedProgress;
 use super::ready::ReadyJob;
+use super::time_left::TimeLeft;
 use super::watchers::{Watch, Watchers};
 use crate::dispatch::shard_stats::ShardStats;
 
@@ -54,6 +55,11 @@ pub(super) struct RunningJob {
     /// Shard statistics; `None` if the job is not sharded, or too many jobs have statistics.
     pub(super) shard_stats: Option<Box<ShardStats>>,
     pub(super) progress: ReportedProgress,
+    estimate: TimeLeft,
+    /// The last estimate that clients were told.
+    pub(super) time_left_ms: Option<u64>,
+    /// Whether the job was paused, blocked or being loaded at the last observation.
+    is_waiting: bool,
     watchers: Watchers,
     /// The last time that the job was seen to have a watcher.
     followed_at: Instant,
@@ -96,6 +102,9 @@ impl RunningJobs {
             events: EventNumbers::of(&job.outline),
             shard_stats: shard_stats.map(Box::new),
             progress: ReportedProgress::default(),
+            estimate: TimeLeft::default(),
+            time_left_ms: None,
+            is_waiting: false,
             watchers: Watchers::default(),
             followed_at: Instant::now(),
             _permit: job.permit,
@@ -192,6 +201,17 @@ impl RunningJobs {
         unfollowed.collect()
     }
 
+    /// Whether a script has unfinished jobs, none of which can run.
+    pub(super) fn are_all_waiting(&self, script: ClientSessionId) -> bool {
+        let jobs = self
+            .jobs
+            .iter()
+            .filter(|(id, _)| id.script() == script.script());
+        jobs.map(|(_, job)| job.is_waiting)
+            .reduce(|all, one| all && one)
+            == Some(true)
+    }
+
     /// Updates the reported progress of each job. `refresh` returns whether it has changed.
     pub(super) fn refresh_progress(
         &mut self,
@@ -225,6 +245,27 @@ impl RunningJob {
         self.watchers.changed();
     }
 
+    /// Updates the estimate of the time left. Changes below 2 % are not worth waking the watchers for.
+    pub(super) fn observe(&mut self, now: Millis, progress: &JobProgress, is_working: bool) {
+        let done = self
+            .progress
+            .done
+            .unwrap_or(0.0)
+            .max(progress.completed as f64);
+        let left_ms = self
+            .estimate
+            .observe(now, done, progress.total as f64, is_working);
+        self.is_waiting = !is_working;
+        let has_changed = match (self.time_left_ms, left_ms) {
+            (Some(old), Some(new)) => old.abs_diff(new) > old / 50,
+            (old, new) => old != new,
+        };
+        if has_changed {
+            self.time_left_ms = left_ms;
+            self.watchers.changed();
+        }
+    }
+
     /// Records the worker whose result was stored last.
     pub(super) fn contributed(&mut self, worker: &WorkerId) {
         if self.last_worker.as_ref() != Some(worker) {
@@ -248,6 +289,7 @@ impl RunningJob {
             plan: self.spec.plan(),
             created_at: self.created_at,
             updated_at: self.updated_at,
+            time_left_ms: self.time_left_ms,
         }
     }
 }
@@ -262,6 +304,7 @@ pub(super) struct Brief {
     pub(super) created_at: UnixMillis,
     /// Time of the last stored change.
     pub(super) updated_at: UnixMillis,
+    pub(super) time_left_ms: Option<u64>,
 }
 
 #[cfg(test)]

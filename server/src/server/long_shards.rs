@@ -1,4 +1,5 @@
 //! The periodic work for long shards: storing their output, sharing their progress, and removing obsolete checkpoints.
+//! Each refresh also updates the estimates of the jobs' time left.
 
 use std::time::Duration;
 

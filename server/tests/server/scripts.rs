@@ -284,3 +284,21 @@ async fn lists_read_neither_whole_reports_nor_the_jobs_that_a_filter_rejects() {
     let listed = client.get("/api/sessions").await.json();
     assert_eq!(listed["sessions"][0]["name"], "fit.py");
 }
+
+#[tokio::test]
+async fn running_script_has_a_time_left_once_it_has_made_progress() {
+    let server = TestServer::start().await;
+    let time_left = async |done: u64| {
+        let calls = json!({"submitted": 1_000_000, "done": done});
+        let session = report(
+            &server.client,
+            json!({"functions": [{"name": "fit()", "calls": calls}]}),
+        )
+        .await;
+        server.client.get(&session).await.json()["timeLeftMs"].as_u64()
+    };
+    assert_eq!(time_left(0).await, None);
+    tokio::time::sleep(std::time::Duration::from_millis(5_100)).await;
+    assert!(time_left(1_000).await > Some(999 * 1_000));
+    assert_eq!(time_left(1_000_000).await, None);
+}

@@ -157,6 +157,9 @@ pub struct JobState {
     /// The finished part of the job, from 0 to 1, with the progress of running shards. Only once one has reported progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub progress: Option<f64>,
+    /// The estimated time until the job is done, in milliseconds; omitted while that is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_left_ms: Option<u64>,
     /// Result verification statistics.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checks: Option<Box<Checked>>,
@@ -484,6 +487,7 @@ mod tests {
             waiting: None,
             loading: None,
             progress: None,
+            time_left_ms: None,
             checks: None,
             key: None,
             session_id: None,

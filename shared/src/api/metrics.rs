@@ -295,6 +295,9 @@ pub struct JobMetrics {
     /// The reason why the job is blocked; omitted if it is not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<String>,
+    /// The estimated time until the job is done, in milliseconds; omitted while that is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_left_ms: Option<u64>,
     /// Shard progress; sharded jobs only.
     #[serde(flatten)]
     pub shards: Option<ShardProgress>,
@@ -423,6 +426,7 @@ mod tests {
             created_at: NOW,
             updated_at: NOW,
             waiting: None,
+            time_left_ms: None,
             shards,
         }
     }

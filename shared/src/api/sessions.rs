@@ -103,6 +103,10 @@ pub struct SessionReport {
     /// The first 50 distinct exceptions.
     #[serde(default)]
     pub exceptions: Vec<CallException>,
+    /// The server's estimate at the time of the report. It is stored with the report, so that every node can show it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schemars(skip))]
+    pub time_left_ms: Option<u64>,
 }
 
 impl SessionReport {
@@ -169,6 +173,9 @@ pub struct SessionRow {
     pub status: SessionStatus,
     /// The calls of all its functions.
     pub calls: CallCounts,
+    /// The estimated time until the submitted calls have ended, in milliseconds; omitted while that is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_left_ms: Option<u64>,
     /// Name of the key that runs it; omitted for `CLIENT_API_KEY`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,

@@ -121,6 +121,7 @@ fn list_columns(job: &JobView) -> Vec<String> {
         job.key
             .as_ref()
             .map_or_else(String::new, |key| format!("by {key}")),
+        listing::time_left_cell(job.time_left_ms),
     ]
 }
 
@@ -130,6 +131,7 @@ fn metrics_columns(job: &JobMetricsView) -> Vec<String> {
         state_cell(job.status, job.control_state),
         shards_cell(job.completed_shards.zip(job.total_shards)),
         since_cell(Some(job.created_at)),
+        listing::time_left_cell(job.time_left_ms),
     ]
 }
 

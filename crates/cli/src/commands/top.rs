@@ -9,7 +9,7 @@ use shared::api::{ClusterMetrics, ControlState, SessionRow, WorkerMetrics};
 
 use crate::connection::outage::Outage;
 use crate::connection::settings::ServerArgs;
-use crate::listing::aligned;
+use crate::listing::{aligned, time_left_cell};
 use crate::scripts;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
@@ -115,7 +115,14 @@ fn job_row(job: &JobView) -> Vec<String> {
         None => ("as a whole".to_owned(), String::new()),
     };
     let name = job.task.name.clone().unwrap_or_default();
-    vec![job.job_id.clone(), name, state, done, failed]
+    vec![
+        job.job_id.clone(),
+        name,
+        state,
+        done,
+        failed,
+        time_left_cell(job.time_left_ms),
+    ]
 }
 
 fn worker_row(worker: &WorkerMetrics) -> Vec<String> {

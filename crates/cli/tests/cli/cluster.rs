@@ -751,6 +751,8 @@ fn job_list_shows_status_and_shards() {
             r#"{"runtime":{"jobs":[
            {"jobId":"j2","status":"running","controlState":"paused","createdAt":"2026-01-01T01:00:00.000Z",
             "totalShards":10,"completedShards":4},
+           {"jobId":"j3","status":"running","controlState":"running","createdAt":"2026-01-01T00:30:00.000Z",
+            "totalShards":10,"completedShards":5,"timeLeftMs":180000},
            {"jobId":"j1","status":"done","controlState":"running","createdAt":"2026-01-01T00:00:00.000Z"}]}}"#,
         ),
         // An earlier release has no scripts.
@@ -759,8 +761,9 @@ fn job_list_shows_status_and_shards() {
     assert_output(
         &with_server(&server, &["jobs"]),
         0,
-        "j2  paused  4/10 shards  since 2026-01-01T01:00:00.000Z\n\
-         j1  done    as a whole   since 2026-01-01T00:00:00.000Z\n",
+        "j2  paused   4/10 shards  since 2026-01-01T01:00:00.000Z\n\
+         j3  running  5/10 shards  since 2026-01-01T00:30:00.000Z  3 minutes left\n\
+         j1  done     as a whole   since 2026-01-01T00:00:00.000Z\n",
         "",
     );
 }

@@ -43,6 +43,7 @@ pub(super) fn of_live(job: JobId, live: &LiveJob) -> JobState {
     state.checks = live.view.checked.clone();
     state.loading = live.loading();
     state.progress = live.progress();
+    state.time_left_ms = live.time_left_ms();
     state.waiting = job_status::waiting_for(
         &live.view.progress,
         state.checks.as_deref(),
@@ -164,6 +165,7 @@ fn unfinished(
         waiting: None,
         loading: None,
         progress: None,
+        time_left_ms: None,
         checks: None,
         key: None,
         session_id: None,

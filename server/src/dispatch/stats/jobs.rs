@@ -187,6 +187,9 @@ impl Brief {
             created_at: IsoTime(self.created_at),
             updated_at: IsoTime(self.updated_at),
             waiting: job_status::waiting_for(progress, None, &self.access, has_workers),
+            time_left_ms: self
+                .time_left_ms
+                .filter(|_| job_status::is_working(progress, has_workers)),
             shards: shards(self.plan, progress.completed, progress.failed),
         }
     }
@@ -215,6 +218,7 @@ fn line_of_ended(job: EndedJob) -> JobMetrics {
         created_at: IsoTime(job.created_at),
         updated_at: IsoTime(job.ended_at),
         waiting: None,
+        time_left_ms: None,
         shards: shards(job.plan, job.completed, job.failed_shards),
     }
 }
@@ -260,6 +264,7 @@ mod tests {
             plan,
             created_at: UnixMillis(1),
             updated_at: UnixMillis(updated_at),
+            time_left_ms: None,
         }
     }
 

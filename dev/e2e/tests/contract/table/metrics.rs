@@ -96,7 +96,7 @@ fn job(name: &str, status: &str, model: &str, worker: Value, rest: Value) -> Val
         json!({
             "jobId": format!("{{{name}}}"), "status": status, "controlState": "running",
             "executionModel": model, "assignedWorkerId": worker, "createdAt": "<time>",
-            "updatedAt": "<time>", "+waiting?": "<text>",
+            "updatedAt": "<time>", "+waiting?": "<text>", "+timeLeftMs?": "<int>",
         }),
         rest,
     )

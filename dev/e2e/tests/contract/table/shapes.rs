@@ -43,7 +43,7 @@ pub(crate) fn state(name: &str, status: &str, control: &str, task: Value) -> Val
         .to_owned();
     json!({
         "jobId": format!("{{{name}}}"), "status": status, "controlState": control,
-        "executionModel": model, "task": task, "result": null, "error": null,
+        "executionModel": model, "task": task, "result": null, "error": null, "+timeLeftMs?": "<int>",
     })
 }
 

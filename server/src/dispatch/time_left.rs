@@ -1,0 +1,125 @@
+//! The estimate of the time that a job or a script still needs.
+//!
+//! It runs on a clock of its own, which stops while the work is paused, blocked or not observed. The rate is that of
+//! the last third to half of this time, so it follows changes of the fleet, and averages over shards that end in waves.
+
+use shared::time::Millis;
+
+/// An interval between two observations counts as a pause if it is longer than this, in milliseconds.
+const MAX_INTERVAL_MS: u64 = 30_000;
+/// The shortest measurement that gives an estimate, in milliseconds.
+const MIN_SPAN_MS: u64 = 5_000;
+/// The least time between the starts of two measurements, and the shortest stall, in milliseconds.
+const WINDOW_MS: u64 = 20_000;
+
+/// The time worked, and the work done in that time.
+#[derive(Debug, Clone, Copy, Default)]
+struct Totals {
+    ms: u64,
+    done: f64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct TimeLeft {
+    /// The time and the work done at the last observation, unless the work was paused then.
+    previous: Option<(Millis, f64)>,
+    worked_ms: u64,
+    /// The totals at the start of the current measurement, at the start of the next one, and at the last progress.
+    start: Totals,
+    next_start: Totals,
+    latest: Totals,
+}
+
+impl TimeLeft {
+    /// Records that `done` of `total` units of work are done. Returns the time left in milliseconds, unless the work is
+    /// paused, has stalled, or has not been observed for long enough.
+    pub(super) fn observe(
+        &mut self,
+        now: Millis,
+        done: f64,
+        total: f64,
+        is_working: bool,
+    ) -> Option<u64> {
+        let previous = std::mem::replace(&mut self.previous, is_working.then_some((now, done)));
+        if !is_working {
+            return None;
+        }
+        if let Some((then, before)) =
+            previous.filter(|(then, _)| now.since(*then) <= MAX_INTERVAL_MS)
+        {
+            self.advance(now.since(then), done - before);
+        }
+        let span_ms = self.latest.ms - self.start.ms;
+        let silent_ms = self.worked_ms - self.latest.ms;
+        if span_ms < MIN_SPAN_MS || silent_ms > WINDOW_MS.max(2 * span_ms) || done >= total {
+            return None;
+        }
+        let left_ms = (total - done) * span_ms as f64 / (self.latest.done - self.start.done);
+        (left_ms as u64).checked_sub(silent_ms)
+    }
+
+    fn advance(&mut self, ms: u64, done: f64) {
+        self.worked_ms += ms;
+        // The reported progress of a shard falls when it starts over.
+        if done <= 0.0 {
+            return;
+        }
+        self.latest = Totals {
+            ms: self.worked_ms,
+            done: self.latest.done + done,
+        };
+        if self.worked_ms - self.next_start.ms >= WINDOW_MS.max(self.worked_ms / 3) {
+            self.start = std::mem::replace(&mut self.next_start, self.latest);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Observes 1,000 units once a second, and returns the last estimate in seconds. `None` from `done` is a pause.
+    fn seconds_left(seconds: u64, done: impl Fn(u64) -> Option<u64>) -> Option<u64> {
+        let mut estimate = TimeLeft::default();
+        let observe = |_: Option<u64>, second: u64| {
+            let (now, done) = (Millis(second * 1_000), done(second));
+            estimate.observe(now, done.unwrap_or(0) as f64, 1_000.0, done.is_some())
+        };
+        (0..=seconds).fold(None, observe).map(|ms| ms / 1_000)
+    }
+
+    #[test]
+    fn pauses_do_not_count() {
+        let done = |second| match second {
+            0..=10 => Some(second),
+            11..500 => None,
+            500.. => Some(second - 490),
+        };
+        assert_eq!(seconds_left(10, done), Some(990));
+        assert_eq!(seconds_left(499, done), None);
+        assert_eq!(seconds_left(500, done), Some(990));
+        assert_eq!(seconds_left(510, done), Some(980));
+    }
+
+    #[test]
+    fn progress_while_nothing_was_observed_does_not_count() {
+        let mut estimate = TimeLeft::default();
+        let left = [(0, 0.0), (10_000, 10.0), (3_600_000, 20.0)]
+            .map(|(now, done)| estimate.observe(Millis(now), done, 100.0, true));
+        assert_eq!(left, [None, Some(90_000), Some(80_000)]);
+    }
+
+    #[test]
+    fn estimate_falls_steadily_between_waves_of_long_shards() {
+        let done = |second| Some(second / 600 * 100);
+        assert_eq!(seconds_left(1_800, done), Some(4_200));
+        assert_eq!(seconds_left(2_300, done), Some(3_700));
+    }
+
+    #[test]
+    fn estimate_follows_a_new_rate_and_ends_with_a_stall() {
+        let done = |second: u64| Some(second.min(50) + 2 * second.saturating_sub(50));
+        assert_eq!(seconds_left(200, done), Some(325));
+        assert_eq!(seconds_left(100, |second| Some(second.min(10))), None);
+    }
+}
