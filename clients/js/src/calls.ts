@@ -6,7 +6,7 @@ import { type Item, type Part, itemOf, partsOf } from './items.js';
 import type { Draft } from './programs.js';
 import { type Row, outcomeOf } from './results.js';
 import type { NextStream } from './seeds.js';
-import type { CallJob, Session } from './session.js';
+import { Abandoned, type CallJob, type Session } from './session.js';
 import { LinkedAbort, reasonOf } from './waiting.js';
 
 /** A promise of a function's return value on a device. */
@@ -138,7 +138,7 @@ export class Batch {
       }
       if (this.#settle(call)) call.resolve(value);
     };
-    const job = await this.#session.start({
+    const started: Promise<CallJob> = this.#session.start({
       ...part,
       signal,
       onRow: (row, job) => {
@@ -155,9 +155,22 @@ export class Batch {
       },
       onEnd: (error, id) => {
         const missing = calls.filter((call) => !received.has(call));
-        if (missing.length > 0) this.#fail(missing, error ?? new ClusterError(`Job ${id} ended without all of its results`));
+        if (missing.length === 0) return;
+        const fail = (reason: unknown): void => {
+          this.#fail(missing, reason);
+        };
+        if (error instanceof Abandoned) repeat().catch(fail);
+        else fail(error ?? new ClusterError(`Job ${id} ended without all of its results`));
       },
     });
+    const repeat = async (): Promise<void> => {
+      const isOpen = (call: Pending | undefined): boolean => call !== undefined && !received.has(call) && !call.isSettled;
+      const job = await started;
+      const items = part.items.filter((_, index) => isOpen(calls[index]));
+      job.withdraw(items.length);
+      if (items.length > 0) await this.#start({ ...part, items }, calls.filter(isOpen));
+    };
+    const job = await started;
     const close = (): void => void job.close(received.size === calls.length, listedAs);
     if (signal.aborted) close();
     else signal.addEventListener('abort', close);

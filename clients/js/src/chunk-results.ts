@@ -5,7 +5,7 @@ import type { Http } from './http.js';
 import type { Part } from './items.js';
 import { Prefetcher } from './prefetcher.js';
 import { type End, type Row, follow } from './results.js';
-import type { CallJob, Session } from './session.js';
+import { Abandoned, type CallJob, type Session } from './session.js';
 import { throwIfAborted, unlessAborted } from './waiting.js';
 
 /** Beyond this many unread bytes, further results stay on the server until they are read. */
@@ -18,8 +18,13 @@ export class ChunkResults {
   readonly ended: Promise<void>;
   readonly accepted: Promise<CallJob>;
   readonly #http: Http;
+  readonly #session: Session;
+  readonly #part: Part;
+  readonly #offset: number;
   readonly #signal: AbortSignal;
   readonly #count: number;
+  /** If the job was abandoned, the jobs that repeat each run of missing items, by the index of its first. */
+  readonly #repeats = new Map<number, ChunkResults>();
   readonly #unread = new Map<number, Row>();
   /** The `seq` of each item whose result did not fit into `#unread`. */
   readonly #dropped = new Map<number, number>();
@@ -32,14 +37,20 @@ export class ChunkResults {
   #end: { readonly error: Error | undefined } | undefined;
   #wake = (): void => undefined;
 
-  constructor(http: Http, session: Session, part: Part, signal: AbortSignal) {
+  /** `offset` is the index of the first item in the whole map. */
+  constructor(http: Http, session: Session, part: Part, offset: number, signal: AbortSignal) {
+    const { fields, files } = part.submission;
     this.#http = http;
+    this.#session = session;
+    this.#part = part;
+    this.#offset = offset;
     this.#signal = signal;
     this.#count = part.items.length;
     let markEnded: () => void;
     this.ended = new Promise((resolve) => (markEnded = resolve));
     this.accepted = session.start({
-      ...part,
+      items: part.items,
+      submission: { fields: { ...fields, args: { offset } }, files },
       signal,
       onRow: (row, job) => {
         this.#add(row, job);
@@ -57,7 +68,10 @@ export class ChunkResults {
     this.#received += 1;
     this.#keep(row, job);
     this.#isOverflowing = this.#unreadBytes > MAX_UNREAD_BYTES;
-    if (this.#isOverflowing) job.skipRows();
+    if (this.#isOverflowing) {
+      job.skipRows();
+      this.#prefetcherOf(job).pauseUntilRead();
+    }
     this.#wake();
   }
 
@@ -81,7 +95,14 @@ export class ChunkResults {
     try {
       for (let index = 0; index < this.#count; index += 1) {
         throwIfAborted(this.#signal);
-        const row = this.#unread.get(index) ?? (await prefetcher.waitFor(this.#receive(job, index)));
+        const row = this.#unread.get(index) ?? this.#repeats.get(index) ?? (await this.#rowOrRepeat(job, index));
+        if (row instanceof ChunkResults) {
+          yield* row.values<Result>();
+          this.#repeats.delete(index);
+          await row.close(undefined);
+          index += row.#count - 1;
+          continue;
+        }
         this.#unread.delete(index);
         this.#unreadBytes -= row.size ?? 0;
         const { value, error } = await prefetcher.take(row);
@@ -89,9 +110,38 @@ export class ChunkResults {
         if (index + 1 === this.#count) this.#received = this.#count;
         yield value as Result;
       }
+      this.#received = this.#count;
     } finally {
       await this.#backlog?.rows.return(undefined);
     }
+  }
+
+  /** Waits for an item's result. If the job was abandoned without it, submits all missing items again. */
+  async #rowOrRepeat(job: CallJob, first: number): Promise<Row | ChunkResults> {
+    try {
+      return await this.#prefetcherOf(job).waitFor(this.#receive(job, first));
+    } catch (error) {
+      if (!(error instanceof Abandoned)) throw error;
+    }
+    // The server has deleted the results if even one that it had sent before is missing.
+    if (this.#dropped.has(first)) this.#dropped.clear();
+    const isMissing = (index: number): boolean => index < this.#count && !this.#unread.has(index) && !this.#dropped.has(index);
+    const repeatFrom = (start: number): ChunkResults => {
+      let end = start + 1;
+      while (isMissing(end)) end += 1;
+      const part = { ...this.#part, items: this.#part.items.slice(start, end) };
+      const repeat = new ChunkResults(this.#http, this.#session, part, this.#offset + start, this.#signal);
+      // The reader gets the error when it reaches these items.
+      repeat.accepted.catch(() => undefined);
+      job.withdraw(end - start);
+      this.#repeats.set(start, repeat);
+      return repeat;
+    };
+    const repeat = repeatFrom(first);
+    for (let index = first + 1; index < this.#count; index += 1) {
+      if (isMissing(index) && !isMissing(index - 1)) repeatFrom(index);
+    }
+    return repeat;
   }
 
   /** Waits until the result of an item is in `#unread`. */
@@ -141,6 +191,7 @@ export class ChunkResults {
 
   /** See `CallJob.close`. */
   async close(listedAs: string | undefined): Promise<void> {
+    await Promise.allSettled(Array.from(this.#repeats.values(), (repeat) => repeat.close(undefined)));
     await (await this.accepted).close(this.#received === this.#count, listedAs);
   }
 }

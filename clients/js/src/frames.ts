@@ -20,6 +20,8 @@ export interface Frame extends Row {
 export interface Ending {
   readonly status: 'done' | 'failed' | 'cancelled' | 'unknown';
   readonly error?: string | null;
+  /** Whether the server has cancelled the job or deleted its results, because no client came for them. */
+  readonly abandoned?: boolean;
 }
 
 const NEWLINE = 10;

@@ -2,7 +2,8 @@
  * `Cluster.map`: calls a function for each of possibly endless items.
  *
  * Items are sent in jobs of growing size, so the first results come soon, and long lists cost few requests. Only a
- * bounded number of jobs runs ahead of the reader, so that neither the client nor the server fills up.
+ * bounded number of jobs runs ahead of the reader, so that neither the client nor the server fills up. An array of small
+ * items is submitted whole, so that the devices stay busy while the client is away.
  */
 
 import { ChunkResults } from './chunk-results.js';
@@ -15,6 +16,8 @@ import { LinkedAbort, sleep, throwIfAborted, unlessAborted } from './waiting.js'
 
 /** The number of chunks that are submitted ahead of the one being read. */
 const MAX_AHEAD = 2;
+/** Further chunks of an array are submitted while the unread ones have fewer bytes than this. */
+const MAX_AHEAD_BYTES = 32 << 20;
 const FIRST_ITEMS = 1_000;
 const MAX_ITEMS = 50_000;
 const GROWTH = 4;
@@ -33,6 +36,8 @@ interface Chunk {
   readonly items: readonly Item[];
   /** The index of the first item. */
   readonly offset: number;
+  /** The size of the items, with their buffers. */
+  readonly bytes: number;
 }
 
 /** Splits items into chunks, which grow as long as the cluster is slower than the source. */
@@ -95,7 +100,7 @@ class Chunker {
       this.#maxItems = Math.min(this.#maxItems * GROWTH, MAX_ITEMS);
       this.#waitMs = Math.min(this.#waitMs * GROWTH, MAX_WAIT_MS);
     }
-    return items.length > 0 ? { items, offset } : this.#end();
+    return items.length > 0 ? { items, offset, bytes: chars + bytes } : this.#end();
   }
 
   #end(): null {
@@ -156,44 +161,52 @@ export async function* mapped<Result>(
   const chunker = new Chunker(items, nextStream);
   /** Submitted jobs that were not read to their end, oldest first. */
   const open: ChunkResults[] = [];
-  /** For each chunk, the number of its jobs. */
-  const ahead: Promise<number>[] = [];
+  /** For each chunk, the number of its jobs and its size. */
+  const ahead: Promise<{ jobs: number; bytes: number }>[] = [];
+  let aheadBytes = 0;
   let program: Promise<Draft> | undefined;
   let last: Promise<unknown> = Promise.resolve();
-  const start = async (hasWaited: boolean): Promise<number> => {
+  const start = async (hasWaited: boolean): Promise<{ jobs: number; bytes: number }> => {
     const idle = open.at(-1)?.ended ?? Promise.resolve();
     const chunk = await chunker.cut(hasWaited, idle, stop.signal);
-    if (chunk === null) return 0;
+    if (chunk === null) return { jobs: 0, bytes: 0 };
     const parts = await partsOf(http, chunk.items, (await (program ??= draft())).with({}), stop.signal);
     let { offset } = chunk;
-    for (const { items: some, submission: { fields, files } } of parts) {
-      const submission = { fields: { ...fields, args: { offset } }, files };
-      const job = new ChunkResults(http, session, { items: some, submission }, stop.signal);
+    for (const part of parts) {
+      const job = new ChunkResults(http, session, part, offset, stop.signal);
       open.push(job);
       await job.accepted;
-      offset += some.length;
+      offset += part.items.length;
     }
-    return parts.length;
+    aheadBytes += chunk.bytes;
+    const hasMoreOfArray = Array.isArray(items) && offset < items.length;
+    if (hasMoreOfArray && queued === 1 && aheadBytes < MAX_AHEAD_BYTES && !stop.signal.aborted) add(true);
+    return { jobs: parts.length, bytes: chunk.bytes };
+  };
+  /** The number of chunks in `ahead` that are not submitted yet. */
+  let queued = 0;
+  const add = (hasWaited: boolean): void => {
+    queued += 1;
+    const started = last.then(() => start(hasWaited)).finally(() => (queued -= 1));
+    started.catch(() => undefined);
+    last = started;
+    ahead.push(started);
   };
   const fill = (hasWaited: boolean): void => {
-    while (ahead.length < MAX_AHEAD) {
-      const started = last.then(() => start(hasWaited));
-      started.catch(() => undefined);
-      last = started;
-      ahead.push(started);
-    }
+    while (ahead.length < MAX_AHEAD) add(hasWaited);
   };
   let listedAs = source;
   try {
     fill(false);
     for (;;) {
-      const jobs = (await ahead.shift()) ?? 0;
+      const { jobs, bytes } = (await ahead.shift()) ?? { jobs: 0, bytes: 0 };
       if (jobs === 0) return;
       fill(true);
       for (const job of open.slice(0, jobs)) {
         yield* job.values<Result>();
         await open.shift()?.close(source);
       }
+      aheadBytes -= bytes;
     }
   } catch (error) {
     // The error names its job, so one job with an error stays for inspection.

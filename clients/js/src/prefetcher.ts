@@ -1,7 +1,7 @@
 /**
  * Downloads the files of a job's results ahead of the reader of `map`, and acknowledges them.
  *
- * Files that wait on the server fill its quota, and then the upload of the next result fails. So they wait in memory,
+ * Files that wait on the server fill its quota, and then the job has to wait. So they wait in memory,
  * and the job is paused when too many do.
  */
 
@@ -12,6 +12,8 @@ import type { CallJob } from './session.js';
 
 /** A job that is not yet being read is paused at this many results with files, so that it leaves quota for earlier jobs. */
 const MAX_EARLY_FILE_ROWS = 8;
+/** Such a job's files are downloaded up to this size, because on the server they could block the job that is being read. */
+const MAX_EARLY_BYTES = 64 << 20;
 /** The job is paused at this size of unread files, and resumed at half of it. */
 const PAUSE_BYTES = 256 << 20;
 /** Items that were assigned before the pause still finish. Beyond this, their files stay on the server. */
@@ -30,6 +32,7 @@ export class Prefetcher {
   /** Results that are not loaded yet, in order of arrival. Inline ones are among them, as acknowledgements are cumulative. */
   readonly #queue = new Set<Row>();
   readonly #loads = new Map<Row, Promise<Loaded>>();
+  #fileRows = 0;
   #queuedFileRows = 0;
   #unreadBytes = 0;
   #isStarted = false;
@@ -46,9 +49,15 @@ export class Prefetcher {
   add(row: Row): void {
     this.#queue.add(row);
     if (row.hasFiles !== true) return;
+    this.#fileRows += 1;
     this.#queuedFileRows += 1;
     this.#pauseIfFull();
     void this.#drain();
+  }
+
+  /** Pauses the job unless the reader has reached it, so that its results leave quota for earlier jobs. */
+  pauseUntilRead(): void {
+    if (!this.#isStarted) this.#pausing ??= this.#job.setPaused(true).catch(() => undefined);
   }
 
   /** Called when the reader reaches this job. */
@@ -84,10 +93,11 @@ export class Prefetcher {
   }
 
   async #drain(): Promise<void> {
-    if (!this.#isStarted || this.#isDraining || this.#queuedFileRows === 0) return;
+    if (this.#isDraining || this.#queuedFileRows === 0) return;
     this.#isDraining = true;
     for (const row of this.#queue) {
-      if (this.#queuedFileRows === 0 || this.#unreadBytes >= MAX_BYTES || this.#signal.aborted) break;
+      const maxBytes = this.#isStarted ? MAX_BYTES : MAX_EARLY_BYTES;
+      if (this.#queuedFileRows === 0 || this.#unreadBytes >= maxBytes || this.#signal.aborted) break;
       const loading = this.#load(row);
       this.#loads.set(row, loading);
       // The reader gets the error when it reaches this item.
@@ -108,7 +118,7 @@ export class Prefetcher {
   }
 
   #pauseIfFull(): void {
-    const isFull = this.#isStarted ? this.#unreadBytes >= PAUSE_BYTES : this.#queuedFileRows >= MAX_EARLY_FILE_ROWS;
+    const isFull = this.#isStarted ? this.#unreadBytes >= PAUSE_BYTES : this.#fileRows >= MAX_EARLY_FILE_ROWS;
     if (isFull) this.#pausing ??= this.#job.setPaused(true).catch(() => undefined);
   }
 

@@ -29,6 +29,8 @@ export interface JobCounter {
   start(started: number): void;
   /** Ends this many calls, or all that are left. */
   end(outcome: 'done' | 'cancelled' | ItemError, calls?: number): void;
+  /** Forgets calls that have not ended, because another job repeats them. */
+  withdraw(calls: number): void;
 }
 
 export class Script {
@@ -84,6 +86,12 @@ export class Script {
         this.#open -= count;
         counts[typeof outcome === 'string' ? outcome : 'raised'] += count;
         if (typeof outcome !== 'string' && count > 0) this.#addException(name, outcome, count);
+      },
+      withdraw: (most) => {
+        const count = Math.min(most, calls - ended);
+        move(started, ended + count);
+        this.#open -= count;
+        counts.submitted -= count;
       },
     };
   }

@@ -23,6 +23,9 @@ const MAX_JOBS_PER_STREAM = 256;
 const LISTED_AFTER_MS = 5_000;
 const MAX_REMEMBERED = 1_000;
 
+/** The end of a job that the server gave up while this client was away. Its missing items must be submitted again. */
+export class Abandoned extends ClusterError {}
+
 /** A submission, with the callbacks for its results. */
 export interface CallRequest {
   readonly submission: Submission;
@@ -46,6 +49,8 @@ export interface CallJob {
   setPaused(isPaused: boolean): Promise<void>;
   /** Stops receiving rows, but keeps following the job, so that the server does not treat it as abandoned. */
   skipRows(): void;
+  /** Stops counting this many unfinished calls, because another job repeats them. */
+  withdraw(calls: number): void;
   /** Cancels the job if it is unfinished. Then deletes it, unless it ran long or is the first with this `listedAs`. */
   close(isFinished: boolean, listedAs?: string): Promise<void>;
 }
@@ -180,6 +185,7 @@ export class Session {
         job.seq = Number.MAX_SAFE_INTEGER;
         if (this.#jobs.has(id)) job.stream.connection.abort();
       },
+      withdraw: (calls) => counter?.withdraw(calls),
       close: async (isFinished, listedAs) => {
         counter?.end(isFinished ? 'done' : 'cancelled');
         this.#http.notices.clear(id);
@@ -187,7 +193,7 @@ export class Session {
         if (!isFinished) await new Job(this.#http, id).abandon();
         const isLong = (job.endedAt ?? Date.now()) - job.startedAt >= LISTED_AFTER_MS;
         if (!this.#isFirst(listedAs) && !isLong) this.#releases.add({ release: [id] });
-        else if (isFinished) free(Math.max(job.seq, receipts.arrived));
+        else free(isFinished ? Math.max(job.seq, receipts.arrived) : Number.MAX_SAFE_INTEGER);
       },
     };
     const job: Followed = { request, handle, counter, stream, seq: 0, startedAt: Date.now(), isPaused: false };
@@ -274,7 +280,8 @@ async function backOff(backoff: Backoff, signal?: AbortSignal): Promise<void> {
   await sleep(pause, signal);
 }
 
-function failureOf(job: string, { status, error }: Ending): ClusterError | undefined {
+function failureOf(job: string, { status, error, abandoned }: Ending): ClusterError | undefined {
+  if (abandoned === true) return new Abandoned(`Job ${job} was abandoned`);
   if (status === 'done') return undefined;
   if (status === 'cancelled') return new ClusterError(`Job ${job} was cancelled`);
   if (status === 'unknown') return new ClusterError(`Job ${job} no longer exists on the server`);

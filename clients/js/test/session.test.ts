@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 
 import { framesOf } from '../src/frames.js';
 import { Cluster } from '../src/index.js';
-import { broken, echo, end, first, row, until } from './calls-mock.js';
+import { type Results, broken, echo, end, first, row, until } from './calls-mock.js';
 import { json } from './mock.js';
 
 const same = <T>(value: T): T => value;
@@ -143,4 +143,35 @@ void test('a 404 for /api/calls suggests a server upgrade', async (t) => {
     json(response, { error: 'Not found.' }, 404);
   });
   await assert.rejects(cluster.submit(same, 1), /no route \/api\/calls: upgrade it/);
+});
+
+/** Abandons the first job after its items 0 and 2, and completes all others. */
+const abandoning: Results = (job, response) => {
+  if (job.id !== '0') {
+    echo(job, response);
+    return;
+  }
+  const ending = JSON.stringify({ jobId: '0', end: { status: 'cancelled', abandoned: true } });
+  response.end(`${row('0', 0, job.items[0])}${row('0', 2, job.items[2], { seq: 2 })}${ending}\n`);
+};
+
+void test('map submits the missing items of an abandoned job again, with their indices', async (t) => {
+  const { cluster, jobs } = await broken(t, abandoning);
+  assert.deepEqual(await first(cluster.map(same, [10, 11, 12, 13, 14])), [10, 11, 12, 13, 14]);
+  assert.deepEqual(jobs.slice(1).map(({ items, args }) => [items, args]), [[[11], { offset: 1 }], [[13, 14], { offset: 3 }]]);
+});
+
+void test('submit repeats only the unfinished calls of an abandoned job', async (t) => {
+  const { cluster, jobs } = await broken(t, abandoning);
+  assert.deepEqual(await Promise.all([0, 1, 2, 3].map((n) => cluster.submit(same, n))), [[0], [1], [2], [3]]);
+  assert.deepEqual(jobs[1]?.items, [[1], [3]]);
+});
+
+void test('map submits a whole array before any result has arrived', async (t) => {
+  const { cluster, jobs } = await broken(t, () => undefined);
+  const stop = new AbortController();
+  const reading = first(cluster.map(same, Array.from({ length: 30_000 }, () => 0), { signal: stop.signal }));
+  await until(() => jobs.flatMap(({ items }) => items).length === 30_000);
+  stop.abort();
+  await assert.rejects(reading, { name: 'AbortError' });
 });
