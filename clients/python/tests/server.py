@@ -22,7 +22,7 @@ class Job:
         self.started = self.received = 0
         self.results = []
         self.logs = []
-        self.is_cancelled = self.is_released = False
+        self.is_cancelled = self.is_released = self.is_abandoned = False
 
     @property
     def status(self):
@@ -285,7 +285,7 @@ class Handler(BaseHTTPRequestHandler):
                 lines += [{"jobId": name, **line} for line in job.results[seq:]]
                 followed[name] = len(job.results)
                 if job.status:
-                    lines.append({"jobId": name, "end": {"status": job.status}})
+                    lines.append({"jobId": name, "end": {"status": job.status, "abandoned": job.is_abandoned}})
                     del followed[name]
             return lines
 

@@ -83,6 +83,16 @@ def test_result_stream_resumes_after_a_cut(state: server.State) -> None:
     assert state.requests.count("POST /api/calls") > 5
 
 
+def test_unfinished_calls_of_an_abandoned_job_are_submitted_again(state: server.State) -> None:
+    state.permits = 2
+    results = Cluster().map(len, [b"", b"a", bytes(200_000), b"abc"])
+    state.wait_for(lambda: len(state.jobs[0].results) == 2)
+    state.jobs[0].is_abandoned = state.jobs[0].is_cancelled = True
+    state.set(permits=None)
+    assert list(results) == [0, 1, 200_000, 3]
+    assert [len(job.items) for job in state.jobs] == [4, 2]
+
+
 def test_permanent_errors_are_not_retried(state: server.State) -> None:
     state.faults = [("POST /api/calls", (507, {}))]
     with pytest.raises(Refused, match="status 507 of the tests") as caught:

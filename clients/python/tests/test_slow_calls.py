@@ -1,5 +1,6 @@
 """No call waits behind a slow one: automatic chunks shrink and split, and idle slots take over."""
 
+import itertools
 import random
 import time
 
@@ -9,6 +10,8 @@ from test_futures import until
 
 import cluster_client.joblib  # noqa: F401
 from cluster_client import Cluster, ClusterExecutor, Pool
+from cluster_client._device import _chunks
+from cluster_client._dispatch import _dispatcher
 from cluster_client._dispatch._dispatcher import Dispatcher
 
 CALLS, FIRST_CHUNK = 1_100, 64
@@ -16,6 +19,11 @@ CALLS, FIRST_CHUNK = 1_100, 64
 
 def slow_once(number):
     time.sleep(0.25 if number == FIRST_CHUNK else 0)
+    return number
+
+
+def slow_at_first(number):
+    time.sleep(0.25 if number < 3 else 0)
     return number
 
 
@@ -55,6 +63,26 @@ def test_explicit_seeded_and_checked_chunks_stay_whole(state, chunks, options):
     with ClusterExecutor() as pool:
         assert list(pool.map(slow_once, range(CALLS), **options)) == list(range(CALLS))
     assert chunks == [[2] * (CALLS // 2)]
+
+
+@pytest.mark.parametrize("kind", [Cluster, ClusterExecutor])
+def test_chunks_are_replaced_by_single_calls_once_slow_calls_are_the_rule(state, kind, monkeypatch):
+    monkeypatch.setattr(_dispatcher, "_FIRST_SPLIT_CALLS", 16)
+    state.permits = 3
+    with kind() as pool:
+        results = pool.map(slow_at_first, range(CALLS))
+        state.wait_for(lambda: len(state.jobs) == 3)
+        state.set(permits=None)
+        assert list(results) == list(range(CALLS))
+    assert state.cancelled == {0}
+    calls = [[len(item) - 2 for item in job.items] for job in state.jobs]
+    assert (calls[1], calls[2][0]) == ([1] * (FIRST_CHUNK - 3 + 16), 8)
+
+
+def test_device_runs_chunks_whole_once_slow_calls_are_the_rule(monkeypatch):
+    monkeypatch.setattr(_chunks, "monotonic", itertools.count().__next__)
+    made = [len(list(_chunks.Chunk("abcd", {"maySplit": job}))) for job in "xxxxxy"]
+    assert made == [1, 1, 1, 4, 4, 1]
 
 
 def test_postponed_call_raises_at_its_position(pool):

@@ -17,14 +17,14 @@ import json
 import math
 import pickle
 import traceback
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
-from time import monotonic
+from collections.abc import Callable, Collection, Sequence
 from typing import Any
 
 from .. import _adapters, _current  # noqa: F401 (fills the registry)
 from .._codec._encoder import Encoder, dumps
 from .._codec._format import Unsupported
 from . import _facts, _notices, _pickled, _random
+from ._chunks import Chunk
 from ._concern import Concern, Item
 from ._environment import Environment
 from ._files import files
@@ -38,8 +38,6 @@ from ._settings import Settings
 
 _DIRECTORY = "/data/cluster-client"
 _MAX_SCOPES = 8
-#: After a call of this length, the rest of an automatic chunk goes back to be shared out. Its failures are null.
-_SLOW_SECONDS = 0.2
 #: Large definitions are kept only while they are the latest.
 _MAX_KEPT_BYTES = 16 << 20
 
@@ -95,15 +93,6 @@ def run(packages: dict[str, Any], item: list[Any], args: dict[str, Any], job: An
     exact.attached = attached
     exact.pickles = functools.cache(lambda: [*map(_payload, entries), *(it[0] for it in (callee, *calls))])
     return run_exact(exact, entry, callee, calls, job)
-
-
-def _until_slow(calls: Sequence[Any], args: Mapping[str, Any]) -> Iterator[tuple[int, Any]]:
-    """Enumerates calls, and stops after a slow one if the job allows that."""
-    for numbered in enumerate(calls):
-        begin = monotonic()
-        yield numbered
-        if args.get("maySplit") and monotonic() >= begin + _SLOW_SECONDS:
-            return
 
 
 def _running(job: Any, classes: Sequence[type]) -> contextlib.AbstractContextManager[None]:
@@ -218,7 +207,8 @@ def _run_calls(
         return Encoder(), values, dict.fromkeys(range(len(calls)), (stage, error, _traceback(error)))
     encoder = Encoder(classes, item.args.get("types", ()), references)
     failures: dict[int, Any] = dict.fromkeys(range(len(calls)))
-    for position, call in _until_slow(calls, item.args):
+    chunk = Chunk(calls, item.args)
+    for position, call in chunk:
         del failures[position]
         if item.again:
             break
@@ -240,6 +230,8 @@ def _run_calls(
                 failures[position] = (stage, None, _refusal(error, value, classes, references, encoder.admitted))
             else:
                 failures[position] = ("call", error, _traceback(error))
+    if chunk.is_job_slow:
+        item.sections["slow"] = True
     if item.is_checked and (sum(map(len, notices)) > of_initializer or _output.warnings):
         # A cache or flag among the caller's variables would hide the cause from the next item, on this device only.
         item.drops_definitions = True
@@ -293,10 +285,13 @@ def _unpickled(parts: Sequence[bytes]) -> Any:
 
 
 def _run_json(function: Any, calls: Sequence[Any], args: dict[str, Any]) -> list[Any]:
-    """Runs an item of a `Cluster`. Returns `[values, {position: error}, names of the types that JSON changes]`."""
+    """Runs an item of a `Cluster`. Returns `[values, {position: error}, names of the types that JSON changes]`,
+    and then "slow" if the job is.
+    """
     values: list[Any] = []
     errors: dict[str, Any] = {}
-    for position, call in _until_slow(calls, args):
+    chunk = Chunk(calls, args)
+    for position, call in chunk:
         arguments, named = json.loads(call, object_hook=_revived) if isinstance(call, bytes) else call
         try:
             value = function(*arguments, **named)
@@ -311,7 +306,7 @@ def _run_json(function: Any, calls: Sequence[Any], args: dict[str, Any]) -> list
     changed: set[str] = set()
     with contextlib.suppress(RecursionError):
         _find_changes(values, changed)
-    return [values, errors, sorted(changed)]
+    return [values, errors, sorted(changed), *(["slow"] if chunk.is_job_slow else [])]
 
 
 def _revived(value: dict[str, Any]) -> Any:

@@ -5,15 +5,18 @@ from __future__ import annotations
 import time
 from typing import Any
 
+from .._storage import Blob
 from .._transport._reasons import PAUSED, reason_in
 from ._batch import Batch
 from ._futures import Task
 from ._output import LiveOutput
+from ._request import Request
 
 #: A job that takes this long stays in the job list.
 _KEPT_SECONDS = 5.0
 # If the server cannot free acknowledged results, a job with more result bytes than this is deleted anyway.
 _MAX_KEPT_BYTES = 1 << 20
+_MAX_UNSHARED_BYTES = 1 << 20
 # Shorter waits are not reported: a job may lack devices briefly, as while a server starts or devices load it.
 _REPORT_AFTER_SECONDS = 3.0
 #: The log is only read for a call that has run this long.
@@ -31,6 +34,15 @@ class AcceptedJob:
         self.name = batch.tasks[0].name
         #: The tasks without a result, by index.
         self.tasks = dict(enumerate(batch.tasks))
+        self._payloads: dict[str, Blob] = {}
+        #: The inputs of `tasks`, in case the job ends early. A chunk that can be split holds its arguments anyway.
+        self.requests = {
+            index: task.request if task.single else self._with_shared_payload(task.request.without_uploads())
+            for index, task in self.tasks.items()
+            if task.request
+        }
+        #: Whether the job has chunks that can be split, and whether it is being cancelled in order to split them.
+        self.has_chunks, self.is_replaced = any(task.single for task in batch.tasks), False
         #: The tasks that are not done, including those whose results are being read.
         self.open = set(batch.tasks)
         self._is_kept, batch.sending.is_kept = batch.sending.is_kept, False
@@ -50,9 +62,18 @@ class AcceptedJob:
         self.checked = self.begin
         self.output = LiveOutput(job)
 
+    def _with_shared_payload(self, request: Request) -> Request:
+        """Lets the open calls with equal large definitions, which `submit` packs each time, hold only one copy."""
+        definitions = request.definitions
+        if len(definitions.payload) <= _MAX_UNSHARED_BYTES:
+            return request
+        if definitions.key not in self._payloads:
+            self._payloads[definitions.key] = self.sending.uploads.of_bytes(definitions.payload)
+        return request._replace(definitions=definitions._replace(payload=self._payloads[definitions.key].read()))
+
     def is_kept(self) -> bool:
         """Whether the job would stay in the server's job list if it ended now."""
-        if not self.is_acknowledged and self.result_bytes > _MAX_KEPT_BYTES:
+        if self.is_replaced or (not self.is_acknowledged and self.result_bytes > _MAX_KEPT_BYTES):
             return False
         return self._is_kept or time.monotonic() >= self.begin + _KEPT_SECONDS
 
@@ -70,6 +91,7 @@ class AcceptedJob:
         deliver it.
         """
         self.running.pop(index, None)
+        self.requests.pop(index, None)
         self.seq = max(self.seq, seq)
         if index in self.tasks:
             self.downloading.add(seq)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import json
+import uuid
 from functools import cache, lru_cache
 from typing import Any
 
@@ -69,6 +70,7 @@ class Batch:
         unsent = [it for it in blobs.values() if not self.sending.uploads.is_sent(it)]
         if self.tasks and (
             task.sending is not self.sending
+            or task.opens_job
             or request.session != self._session
             or (request.state and request.state.key) != (self._state and self._state[0])
             or len(self.tasks) == _MAX_ITEMS
@@ -143,7 +145,7 @@ class Batch:
         }
         calls |= {"pickles": True} if options.unpickles else {}
         calls |= {"types": [it.__qualname__ for it in options.result_types]} if options.result_types else {}
-        calls |= {"maySplit": True} if sending.may_split else {}
+        calls |= {"maySplit": uuid.uuid4().hex} if sending.may_split else {}
         calls |= {"maxTasks": sending.task_limit.max_tasks} if sending.task_limit else {}
         job = {
             "language": "python",

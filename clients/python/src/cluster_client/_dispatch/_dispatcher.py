@@ -16,7 +16,7 @@ from functools import partial
 from typing import Any
 
 from .._codec._exceptions import printable
-from .._errors import ClusterError
+from .._errors import ClusterError, JobFailed, Refused, Unreachable
 from .._job import ended_early
 from .._storage import UploadFailed
 from .._task import Outcome, Postponed, RunAgain
@@ -43,6 +43,10 @@ _IDLE_SECONDS = 2.0
 _LARGE_JOB_BYTES = 4 << 20
 #: A `seq` beyond that of any result.
 _ALL_RESULTS = 2**31 - 1
+#: Only this many calls are split at the first sign that a map is slow, because it may be slow only at its start.
+_FIRST_SPLIT_CALLS = 10_000
+#: Errors that concern a whole job, so that repeating single calls would not help.
+_JOB_ERRORS = (JobFailed, Refused, Unreachable, CancelledError)
 _UNASSIGNED = "waiting for a free device"
 
 
@@ -86,10 +90,6 @@ class Dispatcher:
             task.script, task.explain_timeout = self.script, self.explain_timeout
             self.script.submitted(task.name, task.calls, is_private=task.sending.is_private)
         self.enqueue(tasks)
-
-    def resubmit(self, chunk: Task, error: BaseException, singles: Iterable[Task]) -> None:
-        self.script.retract(chunk.name, chunk.calls, error)
-        self.submit(singles)
 
     def enqueue(self, tasks: Iterable[Task]) -> None:
         """Sends tasks without counting them as calls of the script."""
@@ -204,6 +204,7 @@ class Dispatcher:
         is_unfinished = bool(job.tasks)
         self._in_flight -= len(job.tasks)
         job.tasks.clear()
+        job.requests.clear()
         if not job.is_kept():
             self._releases.release(job.id, is_urgent=is_unfinished or job.result_bytes > _LARGE_JOB_BYTES)
         elif is_unfinished:
@@ -271,14 +272,19 @@ class Dispatcher:
         """
         assert follower.batch
         tasks, users = follower.batch.tasks, follower.batch.users_of(failed.hash)
-        for task in users:
-            task.failed_upload = failed.hash
         with self._lock:
             self._in_flight -= len(tasks)
-            self._queue.extendleft(it for it in reversed(tasks) if not it.failed_upload)
+            failing = set(users)
+            self._queue.extendleft(task for task in reversed(tasks) if task not in failing)
             self._sent()
         for task in users:
-            task.fail(failed.error)
+            request = task.request
+            # With an attachment, any of the calls may be the one that needs a shared file.
+            is_of_one_call = request and (
+                request.attachment or any(blob.hash == failed.hash for part in request.parts[1:] for blob in part.blobs)
+            )
+            if not (is_of_one_call and task.sending.repeats_failed_chunks and self._split(task)):
+                task.fail(failed.error)
 
     def _next_batch(self) -> Batch | None:
         try:
@@ -385,6 +391,8 @@ class Dispatcher:
                 self._releases.acknowledge(job.id, seq, size)
         if not task.done():
             task.context.run(self._fulfil, task, line)
+        if line.get("isSlow"):
+            self._replace(job)
 
     def _fulfil(self, task: Task, line: Line) -> None:
         try:
@@ -393,16 +401,15 @@ class Dispatcher:
             value = task.reader.read(line)
             if task.sending.may_split and isinstance(value[-1][1], Postponed) and self._split(task, value):
                 return
-        except TimeoutError as error:
-            # The server limits the time of a whole chunk, so its calls get a limit each by running alone.
-            if not self._split(task, [(None, Postponed())] * task.calls):
-                task.fail(BaseException.with_traceback(error, None))
         except RunAgain as again:
             self._run_again(task, again, line["shown"])
         except ResultIsPickle as error:
             self._run_locally(task, error)
         except Exception as error:
-            task.fail(BaseException.with_traceback(error, None))  # A device can shadow the method with an attribute.
+            # The server limits the time of a whole chunk, so its calls get a limit each by running alone.
+            is_repeated = isinstance(error, TimeoutError) or task.sending.repeats_failed_chunks
+            if not (is_repeated and not isinstance(error, _JOB_ERRORS) and self._split(task)):
+                task.fail(BaseException.with_traceback(error, None))  # A device can shadow the method.
         else:
             task.complete(value)
 
@@ -424,13 +431,15 @@ class Dispatcher:
                 self._open[task] = None
                 self._leave(job, task)
 
-    def _split(self, chunk: Task, outcomes: list[Outcome]) -> bool:
-        """Submits the postponed calls of a chunk one by one. The chunk's future stays running until all are done.
+    def _split(self, chunk: Task, returned: list[Outcome] | None = None) -> bool:
+        """Submits the calls of a chunk one by one, or only those that a device has `returned` as postponed. The chunk's
+        future completes when all are done.
 
         Returns False if the chunk cannot be split.
         """
         if (new_single := chunk.single) is None:
             return False
+        outcomes = returned or [(None, Postponed())] * chunk.calls
         singles = {n: new_single(n) for n, (_, error) in enumerate(outcomes) if isinstance(error, Postponed)}
 
         def fill(position: int, single: Future[list[Outcome]]) -> None:
@@ -460,20 +469,54 @@ class Dispatcher:
         if (request := task.request) is None:
             task.fail(ClusterError("A device asked for a call again without a reason: try with redundancy='quorum'"))
             return
+        self._requeue(task, request._replace(attachment=again.attachment or request.attachment), shown, is_urgent=True)
+
+    def _requeue(
+        self, task: Task, request: Request, shown: Counter[tuple[int, str]] | None, *, is_urgent: bool
+    ) -> None:
         with self._lock:
             if job := self._open.get(task):
                 limit = task.sending.task_limit
-                session = limit.next_session() if limit else None
-                task.request = request._replace(session=session, attachment=again.attachment or request.attachment)
+                task.request = request._replace(session=limit.next_session() if limit else None)
                 task.job, task.replayed, self._open[task] = None, shown, None
-                self._queue.appendleft(task)
+                (self._queue.appendleft if is_urgent else self._queue.append)(task)
                 self._leave(job, task)
                 self._wake()
 
+    def _replace(self, job: AcceptedJob) -> None:
+        """Cancels a job of slow calls, whose chunks devices would now run whole. Its finished results still arrive, and
+        `_repeat` then sends the other calls singly.
+        """
+        with self._lock:
+            if job.sending.may_split and job.has_chunks:
+                job.has_chunks, job.is_replaced = False, any(task.single for task in job.tasks.values())
+                if job.is_replaced:
+                    self._releases.cancel(job.id)
+
+    def _repeat(self, job: AcceptedJob, tasks: dict[int, Task], requests: dict[int, Request]) -> None:
+        """Submits the tasks that a job has left without a result. The caller holds the lock, so they form few jobs."""
+        calls_to_split = 0
+        if job.is_replaced:
+            calls_to_split = sys.maxsize if job.sending.was_slow else _FIRST_SPLIT_CALLS
+            job.sending.was_slow = True
+        # Chunks in the same job as slow single calls would soon be replaced too.
+        needs_own_job = job.is_replaced
+        for index, task in tasks.items():
+            if calls_to_split > 0 and task.context.run(self._split, task):
+                calls_to_split -= task.calls
+            elif request := task.request or requests.get(index):
+                if needs_own_job and task.single:
+                    task.opens_job, needs_own_job = True, False
+                shown = (task.replayed or Counter()) + (job.output.take(index) or Counter())
+                self._requeue(task, request, shown or None, is_urgent=False)
+
     def _ended(self, job: AcceptedJob, end: dict[str, Any]) -> None:
         with self._lock:
-            tasks, job.tasks = list(job.tasks.values()), {}
+            tasks, requests, job.tasks, job.requests = job.tasks, job.requests, {}, {}
             self._in_flight -= len(tasks)
             self._wake()
-        for task in tasks:
+            if end.get("abandoned") or (job.is_replaced and end.get("status") == "cancelled"):
+                self._repeat(job, tasks, requests)
+                return
+        for task in tasks.values():
             task.fail(ended_early(job.id, end))

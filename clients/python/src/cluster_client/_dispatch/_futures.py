@@ -76,8 +76,8 @@ class Task(CallFuture):
         self.job: str | None = None
         #: The output lines that were shown during earlier runs of the task, and that this run has not printed yet.
         self.replayed: Counter[tuple[int, str]] | None = None
-        #: The hash of a file of this task whose upload failed.
-        self.failed_upload: str | None = None
+        #: Whether the task must not share a job with those before it in the queue.
+        self.opens_job = False
         #: The script that has yet to count its end.
         self.script: Script | None = None
         #: The stored outcomes of calls that were left out of the request, by their positions in the result.

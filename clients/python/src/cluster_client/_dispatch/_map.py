@@ -11,16 +11,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple
 
-from .._errors import (
-    CannotTravel,
-    ClusterError,
-    JobFailed,
-    OutOfTime,
-    Refused,
-    Unreachable,
-    mention_hybrid,
-    note_position,
-)
+from .._errors import CannotTravel, ClusterError, OutOfTime, mention_hybrid, note_position
 from .._pickling._program import Packed
 from .._task import Outcome, Part
 from .._transport._http import TOO_LATE
@@ -43,8 +34,6 @@ _USUAL_ITEMS = 1_000
 # devices finish together (guided self-scheduling). There are two shares for each slot, and at least `_MIN_SHARES`.
 # That many calls at the start go alone, so that the first results come soon.
 _HEAD_FACTOR, _MIN_SHARES = 4, 64
-#: Errors that concern a whole job, so that repeating single calls would not help.
-_JOB_ERRORS = (JobFailed, Refused, Unreachable, futures.CancelledError)
 
 #: The place of a call that cannot be packed: its error, or a task that runs it on this machine.
 _Unsent = CannotTravel | Task
@@ -73,8 +62,6 @@ class _Chunk(NamedTuple):
     #: An error stands for a call that could not be sent.
     task: Task | ClusterError
     calls: int
-    #: The definitions and parts of several calls, to repeat them one by one.
-    again: tuple[Packed, Sequence[Part]] | None = None
 
 
 class Mapped:
@@ -91,6 +78,7 @@ class Mapped:
         options = self._sending.options
         is_fixed = not options.is_captured or options.fields.keys() & {"seed", "deterministic"}
         self._sending.may_split = not (plan.chunksize or is_fixed)
+        self._sending.repeats_failed_chunks = True
         self._size = _FIRST_CALLS if plan.count is None else min(max(plan.count, 1), _MAX_CALLS)
         self._is_seeded = seed_of(options.fields) is not None
         self._streams = None if plan.has_own_seed else plan.seeds.streams(options.fields)
@@ -129,10 +117,11 @@ class Mapped:
     def submit(self, arguments: Iterable[tuple[Any, ...]]) -> list[futures.Future[list[Outcome]]]:
         """Submits these calls, and returns the futures of their chunks. The program does not wait for them at exit."""
         self._arguments, self._sending.is_awaited = iter(arguments), False
+        self._sending.repeats_failed_chunks = False
         self.start()
         chunks: list[futures.Future[list[Outcome]]] = []
         while self._chunks:
-            task, calls, _ = self._chunks.popleft()
+            task, calls = self._chunks.popleft()
             chunks.append(task if isinstance(task, Task) else failed(task))
             chunks[-1].add_done_callback(partial(self._count_finished, calls))
         return chunks
@@ -253,15 +242,23 @@ class Mapped:
                     length = min(longest, -(-(len(calls) - position) // shares)) if position >= shares else 1
             group.append(call)
             size += weight
-        return [self._chunk(definitions, it) if isinstance(it, list) else _Chunk(it, 1) for it in groups]
+        chunks: list[_Chunk] = []
+        for parts in groups:
+            chunks += self._chunks_of(definitions, parts) if isinstance(parts, list) else [_Chunk(parts, 1)]
+        return chunks
 
-    def _chunk(self, definitions: Packed, parts: Sequence[Part]) -> _Chunk:
-        calls = len(parts) - 1
+    def _chunks_of(self, definitions: Packed, parts: Sequence[Part]) -> list[_Chunk]:
+        """Returns one chunk, or one for each call if the files of some call cannot be attached."""
+        calls, sending = len(parts) - 1, self._sending
         stream = next(self._streams) if self._streams else None
-        is_divisible = calls > 1 and (self._sending.may_split or self._sending.options.has_time_limit)
+        is_divisible = calls > 1 and (
+            sending.may_split or sending.options.has_time_limit or sending.repeats_failed_chunks
+        )
         single = partial(_single, self._tasks, self._name, definitions, parts, stream) if is_divisible else None
         task = self._tasks.task(self._name, definitions, parts, stream, None, single)
-        return _Chunk(task, calls, (definitions, parts) if calls > 1 else None)
+        if single and sending.repeats_failed_chunks and task.done():
+            return [_Chunk(single(position), 1) for position in range(calls)]
+        return [_Chunk(task, calls)]
 
     def results(self) -> Iterator[Any]:
         """Yields the values in order. A call's exception is raised, and cancels the other calls, as closing does."""
@@ -283,29 +280,14 @@ class Mapped:
 
     def _next_outcomes(self) -> list[tuple[Any, Exception | None]]:
         """Waits for the first chunk, and returns its outcomes in reverse, so that each is freed once yielded."""
-        task, _, again = self._chunks[0]
+        task = self._chunks[0].task
         if not isinstance(task, Task):
             raise task
         try:
-            error = task.exception(self._time_left())
+            task.exception(self._time_left())
         except futures.TimeoutError as timeout:
             raise OutOfTime(". ".join((TOO_LATE, *timeout.args))) from None
         self._chunks.popleft()
-        is_of_argument = (
-            task.failed_upload
-            and again
-            and (
-                (task.request and task.request.attachment)  # Any of the calls may be the one that needs a shared file.
-                or any(it.hash == task.failed_upload for part in again[1][1:] for it in part.blobs)
-            )
-        )
-        if error is not None and again and (is_of_argument or not isinstance(error, _JOB_ERRORS)):
-            # One call has failed the whole item, so repeat its calls one by one to save the others.
-            definitions, (callee, *calls) = again
-            chunks = [self._chunk(definitions, (callee, call)) for call in calls]
-            self._chunks.extendleft(reversed(chunks))
-            self._route.resubmit(task, error, (it.task for it in chunks if isinstance(it.task, Task)))
-            return []
         outcomes: list[tuple[Any, Exception | None]] = task.result()
         outcomes.reverse()
         self._refill()

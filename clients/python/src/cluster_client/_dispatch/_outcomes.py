@@ -43,7 +43,8 @@ def json_outcomes(
     """The outcomes of `count` calls of a `Cluster`. Raises the error of an item that failed as a whole."""
     value = _value_of(line)
     try:
-        values, errors, changed = value
+        values, errors, changed, *marks = value
+        line["isSlow"] = "slow" in marks
         outcomes: list[Outcome] = [(it, None) for it in values]
         for position, error in errors.items():
             outcomes[int(position)] = None, Postponed() if error is None else raised(error, source_paths)
@@ -93,6 +94,7 @@ def decoded(line: Line, count: int, code: SentCode, checks: Mapping[str, Callabl
         case _:
             raise _malformed()
     sections = rest[0] if rest and isinstance(rest[0], dict) else {}
+    line["isSlow"] = "slow" in sections
     for section, check in checks.items():
         if section in sections:
             check(sections[section])

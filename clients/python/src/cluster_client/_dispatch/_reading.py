@@ -23,7 +23,7 @@ from ._outcomes import Message, SentCode, decoded, issue_warnings, warning_texts
 from ._unpickling import ResultIsPickle, holds_pickle
 
 #: The sections of a finished item. A message with any other may be a device's request to run the item again.
-_FINAL_SECTIONS = frozenset(("files", "logs", "notices", "seen"))
+_FINAL_SECTIONS = frozenset(("files", "logs", "notices", "seen", "slow"))
 
 
 class Reporting(NamedTuple):

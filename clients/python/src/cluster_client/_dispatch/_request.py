@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple, Protocol
 
+from .._errors import ClusterError
 from .._pickling._program import Packed
 from .._state._snapshot import Snapshot
+from .._storage import Blob
 from .._task import Outcome, Part
 from .._transport._results import Line
 from ._seeds import RandomStream
@@ -40,6 +42,20 @@ class Request(NamedTuple):
     def names(self, digest: str) -> bool:
         """Whether the file with this hash holds the definitions or one of the arguments."""
         return self.definitions.key == digest or any(blob.hash == digest for it in self.item_parts for blob in it.blobs)
+
+    def without_uploads(self) -> Request:
+        """The same request, with only the hashes of the large arguments that the server has now."""
+        if not any(blob.size for part in self.parts for blob in part.blobs):
+            return self
+        return self._replace(parts=[part._replace(blobs=[*map(_hash_only, part.blobs)]) for part in self.parts])
+
+
+def _hash_only(blob: Blob) -> Blob:
+    return Blob(blob.hash, _raise_expired, blob.size) if blob.size else blob
+
+
+def _raise_expired() -> bytes:
+    raise ClusterError("The server deleted a large argument while this program was away: submit the call again")
 
 
 class ResultReader(Protocol):

@@ -53,9 +53,6 @@ class Route(Protocol):
 
     def submit(self, tasks: Iterable[Task]) -> None: ...
 
-    def resubmit(self, chunk: Task, error: BaseException, singles: Iterable[Task]) -> None:
-        """Submits the calls of a chunk that has failed as a whole once more, one by one."""
-
     def wait(self) -> None:
         """Returns when all awaited tasks are done."""
 

@@ -124,12 +124,6 @@ class Script:
                 elif self._counts.add_exception(function, error, calls, job):
                     self._is_urgent.set()
 
-    def retract(self, function: str, calls: int, error: BaseException) -> None:
-        """Forgets a chunk that has failed as a whole, because its calls are submitted again."""
-        with self._lock:
-            self._counts.of(function)["submitted"] -= calls
-            self.ended(function, None, 0, [(error, -calls)], 0)
-
     def verdict(self) -> str:
         if not self._name:
             return "No call was submitted yet."

@@ -73,6 +73,10 @@ class Sending:
         self.has_bar = False
         #: Whether a device returns the rest of a chunk after a slow call.
         self.may_split = False
+        #: Whether the calls of a chunk that has failed as a whole are repeated one by one, to save those before.
+        self.repeats_failed_chunks = False
+        #: Whether the chunks of a job have been replaced, because its calls were slow.
+        self.was_slow = False
         #: The calls that have ended in split chunks which are still open.
         self.ended_in_split_chunks = 0
         #: Whether the browser on the server's machine must not get the tasks.

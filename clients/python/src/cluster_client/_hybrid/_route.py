@@ -217,11 +217,6 @@ class HybridRoute:
             self._has_hooked_exit = True
             _exit.run_first(partial(_stop_unawaited, weakref.ref(self), os.getpid()))
 
-    def resubmit(self, chunk: Task, error: BaseException, singles: Iterable[Task]) -> None:  # noqa: ARG002
-        """Fails the calls, because those that ran in a local process may have had effects."""
-        for task in singles:
-            task.fail(error)
-
     def _settled(self, task: Future[Any], *, is_awaited: bool) -> None:
         assert isinstance(task, Task)
         with self._changed:
