@@ -8,7 +8,7 @@ use shared::time::Millis;
 /// An interval between two observations counts as a pause if it is longer than this, in milliseconds.
 const MAX_INTERVAL_MS: u64 = 30_000;
 /// The shortest measurement that gives an estimate, in milliseconds.
-const MIN_SPAN_MS: u64 = 5_000;
+const MIN_SPAN_MS: u64 = 2_000;
 /// The least time between the starts of two measurements, and the shortest stall, in milliseconds.
 const WINDOW_MS: u64 = 20_000;
 
@@ -24,6 +24,8 @@ pub(super) struct TimeLeft {
     /// The time and the work done at the last observation, unless the work was paused then.
     previous: Option<(Millis, f64)>,
     worked_ms: u64,
+    /// The observations that showed progress. A single one says nothing about a rate.
+    steps: u64,
     /// The totals at the start of the current measurement, at the start of the next one, and at the last progress.
     start: Totals,
     next_start: Totals,
@@ -51,7 +53,8 @@ impl TimeLeft {
         }
         let span_ms = self.latest.ms - self.start.ms;
         let silent_ms = self.worked_ms - self.latest.ms;
-        if span_ms < MIN_SPAN_MS || silent_ms > WINDOW_MS.max(2 * span_ms) || done >= total {
+        let is_measured = self.steps > 1 && span_ms >= MIN_SPAN_MS;
+        if !is_measured || silent_ms > WINDOW_MS.max(2 * span_ms) || done >= total {
             return None;
         }
         let left_ms = (total - done) * span_ms as f64 / (self.latest.done - self.start.done);
@@ -64,6 +67,7 @@ impl TimeLeft {
         if done <= 0.0 {
             return;
         }
+        self.steps += 1;
         self.latest = Totals {
             ms: self.worked_ms,
             done: self.latest.done + done,
@@ -104,9 +108,9 @@ mod tests {
     #[test]
     fn progress_while_nothing_was_observed_does_not_count() {
         let mut estimate = TimeLeft::default();
-        let left = [(0, 0.0), (10_000, 10.0), (3_600_000, 20.0)]
+        let left = [(0, 0.0), (5_000, 5.0), (10_000, 10.0), (3_600_000, 20.0)]
             .map(|(now, done)| estimate.observe(Millis(now), done, 100.0, true));
-        assert_eq!(left, [None, Some(90_000), Some(80_000)]);
+        assert_eq!(left, [None, None, Some(90_000), Some(80_000)]);
     }
 
     #[test]

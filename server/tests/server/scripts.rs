@@ -298,7 +298,8 @@ async fn running_script_has_a_time_left_once_it_has_made_progress() {
         server.client.get(&session).await.json()["timeLeftMs"].as_u64()
     };
     assert_eq!(time_left(0).await, None);
-    tokio::time::sleep(std::time::Duration::from_millis(5_100)).await;
+    assert_eq!(time_left(1).await, None);
+    tokio::time::sleep(std::time::Duration::from_millis(2_100)).await;
     assert!(time_left(1_000).await > Some(999 * 1_000));
     assert_eq!(time_left(1_000_000).await, None);
 }

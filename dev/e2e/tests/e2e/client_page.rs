@@ -288,7 +288,7 @@ async fn running_job_shows_partial_results() -> Result<()> {
          .filter(it => !it.hadRecentInput))).observe({type: 'layout-shift'})",
     )
     .await?;
-    let code = "await new Promise(done => setTimeout(done, 150)); return {n: __BRAIN__.units}";
+    let code = "await new Promise(done => setTimeout(done, 300)); return {n: __BRAIN__.units}";
     let job = Script::sharded(code, 240, 2, "sum").field("#sum-fields", "*");
     job.submit(&page).await?;
     let is_seen = "document.querySelector('#job-panel')?.dataset.status === 'running' \

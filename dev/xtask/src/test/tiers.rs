@@ -85,7 +85,6 @@ const LONG_VARIATIONS: &[&str] = &[
     "e2e::restart::sigterm_exits_cleanly_and_loses_nothing",
     "files::workbook_that_expands_to_huge_table_is_rejected",
     "server::migrations",
-    "server::scripts::running_script_has_a_time_left_once_it_has_made_progress",
     "server::shares::one_key_cannot_take_all_job_capacity_across_restarts",
     "shared::reduce::tests::encoded_state_stays_within_size_limit",
     "untrusted_input::memory_grows_linearly_with_input",
