@@ -1,0 +1,95 @@
+//! Shards that another worker takes over while one holds them: moves and speculative copies.
+
+use shared::ids::WorkerId;
+
+use super::{Holder, Issued, PendingShards};
+use crate::candidates::Candidates;
+use crate::event::DeviceIdentity;
+
+/// Timeout of an overdue shard's copy: this multiple of a typical run time, at least
+/// `MIN_COPY_MS`, doubled for each further copy up to `MAX_COPY_DOUBLINGS` times.
+const COPY_FACTOR: u64 = 8;
+const MIN_COPY_MS: u64 = 5_000;
+const MAX_COPY_DOUBLINGS: u32 = 6;
+
+/// How an idle worker takes over a shard that another one holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Takeover {
+    /// The shard has not started, and is revoked.
+    Move,
+    /// The shard runs on a worker that is known to be slower, or silent.
+    Copy,
+    /// The shard is overdue, and is copied in case its worker is the cause.
+    Guess,
+}
+
+impl PendingShards {
+    /// Whether a worker may get a shard that another holds, and that the workers in `tried` should not get again.
+    pub(crate) fn may_get(
+        &self,
+        shard: u64,
+        worker: (&WorkerId, DeviceIdentity),
+        tried: &[WorkerId],
+        candidates: Candidates<'_>,
+    ) -> bool {
+        let entry = self.tracked.get(&shard);
+        let candidates = entry.map_or(candidates, |it| it.candidates(candidates));
+        candidates.may_get(worker, tried, self.devices(shard))
+    }
+
+    /// Assigns a shard that `first` holds to `second` on `worker` too. Its only attempt keeps its number if it moves,
+    /// since workers isolate repeated ones at a cost.
+    pub(crate) fn add_attempt(
+        &mut self,
+        shard: u64,
+        first: Holder,
+        (second, worker): (Holder, &WorkerId),
+        takeover: Takeover,
+    ) -> Issued {
+        self.track_plain(shard, first);
+        let entry = self.entry(shard);
+        entry.note_given(worker);
+        if takeover == Takeover::Move {
+            let is_only = entry.holders.len() == 1;
+            entry.attempts = entry.attempts.saturating_sub(is_only.into());
+        } else {
+            entry.copies += 1;
+            self.copies.insert(shard, takeover);
+        }
+        self.issue_tracked(shard, second)
+    }
+
+    /// Returns each shard that has a speculative copy, with its first attempt and the copy.
+    pub(crate) fn copies(&self) -> impl Iterator<Item = (u64, Holder, Holder)> {
+        self.copies.keys().filter_map(|shard| {
+            let holders = self.holders(*shard);
+            Some((*shard, *holders.first()?, *holders.last()?))
+        })
+    }
+
+    /// Returns the number of overdue shards that have a copy.
+    pub(crate) fn guesses(&self) -> u64 {
+        self.copies
+            .values()
+            .filter(|it| **it == Takeover::Guess)
+            .count() as u64
+    }
+
+    /// Returns the timeout of the shard's copy. One on a worker that is known to be faster gets the longest.
+    pub(crate) fn copy_timeout_ms(&self, shard: u64, typical_ms: u64) -> u64 {
+        let doublings = match self.copies.get(&shard) == Some(&Takeover::Guess) {
+            true => self
+                .copies_of(shard)
+                .saturating_sub(1)
+                .min(MAX_COPY_DOUBLINGS),
+            false => MAX_COPY_DOUBLINGS,
+        };
+        let first_ms = typical_ms.saturating_mul(COPY_FACTOR).max(MIN_COPY_MS);
+        first_ms.saturating_mul(1 << doublings)
+    }
+
+    /// Returns the number of speculative copies ever made of the shard.
+    pub(crate) fn copies_of(&self, shard: u64) -> u32 {
+        self.tracked.get(&shard).map_or(0, |entry| entry.copies)
+    }
+}
