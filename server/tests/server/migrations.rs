@@ -1,7 +1,8 @@
 //! Databases of every earlier schema: opened by this program, with all that was in them.
 //!
-//! `fixtures/schema/vN.sql` is what a program with schema N stored, `vN.json` what it said of its jobs
-//! then. [`write_fixture`] makes both; it is run before a schema gets its next version.
+//! `fixtures/schema/vN.sql` is what a server with schema N stored. Each line of `vN.ndjson` has the id and creation
+//! time of a job, and the position in `states.ndjson` of the state that this server reported. [`write_fixture`] writes
+//! all three, and is run before a schema gets its next version.
 
 use std::fmt::Write;
 use std::path::PathBuf;
@@ -14,10 +15,40 @@ use crate::support::{Offer, Process, Worker, returned, value};
 
 const SHARDS: u64 = 40;
 
-fn fixture(version: usize, kind: &str) -> PathBuf {
+fn fixture(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))
         .join("tests/fixtures/schema")
-        .join(format!("v{version}.{kind}"))
+        .join(name)
+}
+
+fn read_lines(name: &str) -> Vec<Value> {
+    let text = std::fs::read_to_string(fixture(name)).unwrap();
+    let lines = text.lines().map(serde_json::from_str);
+    lines.map(Result::unwrap).collect()
+}
+
+fn write_lines(name: &str, lines: &[Value]) {
+    let mut text = String::new();
+    for line in lines {
+        writeln!(text, "{line}").unwrap();
+    }
+    std::fs::write(fixture(name), text).unwrap();
+}
+
+/// Returns the states of the jobs in a fixture, by their ids.
+fn expected_jobs(version: usize) -> Map<String, Value> {
+    let states = read_lines("states.ndjson");
+    let job = |line: Value| {
+        let (id, created_at, position): (String, Value, usize) =
+            serde_json::from_value(line).unwrap();
+        let mut state = states[position].clone();
+        state["createdAt"] = created_at;
+        (id, state)
+    };
+    read_lines(&format!("v{version}.ndjson"))
+        .into_iter()
+        .map(job)
+        .collect()
 }
 
 fn version(connection: &Connection) -> usize {
@@ -72,7 +103,6 @@ async fn write_fixture() {
     let server = start(&directory);
     let client = &server.client;
     let invite = client.invite().await;
-    let mut expected = Map::new();
     let mut jobs = Vec::new();
     let mut worker = Worker::join(&server.url, &invite).await;
     let collect = sharded(&json!({"type": "collect"}));
@@ -111,16 +141,22 @@ async fn write_fixture() {
         .post(&format!("/api/jobs/{cancelled}/cancel"), &json!({}))
         .await;
     jobs.extend([running, paused, cancelled]);
+    let (mut states, mut expected) = (read_lines("states.ndjson"), Vec::new());
     for job in jobs {
-        let state = essence(&client.job(&job).await);
-        expected.insert(job, state);
+        let mut state = essence(&client.job(&job).await);
+        let created_at = state.as_object_mut().unwrap().remove("createdAt");
+        if !states.contains(&state) {
+            states.push(state.clone());
+        }
+        let position = states.iter().position(|known| *known == state);
+        expected.push(json!([job, created_at, position]));
     }
     server.kill();
     let database = Connection::open(directory.path().join("data/cluster.db")).unwrap();
     let version = version(&database);
-    std::fs::write(fixture(version, "sql"), dump(&database)).unwrap();
-    let expected = serde_json::to_string_pretty(&expected).unwrap();
-    std::fs::write(fixture(version, "json"), format!("{expected}\n")).unwrap();
+    std::fs::write(fixture(&format!("v{version}.sql")), dump(&database)).unwrap();
+    write_lines(&format!("v{version}.ndjson"), &expected);
+    write_lines("states.ndjson", &states);
 }
 
 /// Dumps a database as SQL statements.
@@ -170,14 +206,12 @@ async fn every_earlier_schema_migrates_without_data_loss() {
         let directory = tempfile::tempdir().unwrap();
         let data = directory.path().join("data");
         std::fs::create_dir(&data).unwrap();
-        let sql = std::fs::read_to_string(fixture(version, "sql"))
+        let sql = std::fs::read_to_string(fixture(&format!("v{version}.sql")))
             .unwrap_or_else(|error| panic!("no fixture of schema {version}: {error}"));
         let database = Connection::open(data.join("cluster.db")).unwrap();
         database.execute_batch(&sql).unwrap();
         drop(database);
-        let expected = std::fs::read_to_string(fixture(version, "json")).unwrap();
-        let expected: Map<String, Value> = serde_json::from_str(&expected).unwrap();
-        assert_opened(&directory, version, &expected).await;
+        assert_opened(&directory, version, &expected_jobs(version)).await;
     }
 }
 
