@@ -3,7 +3,6 @@
 //! A value may contain unquoted spaces, like the mnemonic from `gen-secrets`. Nothing is substituted. For a
 //! repeated name the last non-empty value wins, because people append lines.
 
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// A line that is not `NAME=value`. Its content is not shown, as it may be a secret.
@@ -12,25 +11,6 @@ use std::collections::BTreeMap;
 pub struct Malformed {
     /// Line number, from 1.
     line: usize,
-}
-
-/// Decodes a file in any common encoding: Windows editors and shells write UTF-16, or single-byte characters
-/// in comments.
-pub fn text(bytes: &[u8]) -> Cow<'_, str> {
-    let wide = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units = rest.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
-        char::decode_utf16(units)
-            .map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER))
-            .collect()
-    };
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => wide(rest, u16::from_be_bytes),
-        _ => match str::from_utf8(bytes) {
-            Ok(text) => text.into(),
-            Err(_) => bytes.iter().map(|byte| char::from(*byte)).collect(),
-        },
-    }
 }
 
 /// Returns the name-value pairs in file order, each name once, without quotes and comments. Skips empty lines and lines
@@ -54,26 +34,6 @@ pub fn parse(text: &str) -> Result<Vec<(&str, &str)>, Malformed> {
         }
     }
     Ok(pairs)
-}
-
-/// Similarity from which a name counts as a typo of another; 1 is identical.
-const MIN_SIMILARITY: f64 = 0.76;
-
-/// Returns the known name of which `name` is probably a typo.
-pub fn probably_meant<'k>(name: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
-    let name = name.to_ascii_uppercase();
-    let similarity = |known: &str| strsim::normalized_damerau_levenshtein(&name, known);
-    // Skip names whose length alone rules out a match: edit distance costs the product of both lengths.
-    let length = name.chars().count();
-    let has_similar_length = |known: &&str| {
-        let other = known.chars().count();
-        length.min(other) as f64 >= MIN_SIMILARITY * length.max(other) as f64
-    };
-    let known = known.into_iter().filter(has_similar_length);
-    let scored = known.map(|known| (similarity(known), known));
-    let best = scored.max_by(|(one, _), (other, _)| one.total_cmp(other));
-    best.filter(|(score, _)| *score >= MIN_SIMILARITY)
-        .map(|(_, known)| known)
 }
 
 fn pair(line: &str) -> Option<(&str, &str)> {
@@ -151,27 +111,6 @@ mod tests {
     }
 
     #[test]
-    fn utf16_and_latin1_files_are_decoded() {
-        let lines = "# f\u{fc}r uns\r\nPORT=8080\r\n";
-        let units = || lines.encode_utf16();
-        let little: Vec<u8> = [0xfe_ff_u16]
-            .into_iter()
-            .chain(units())
-            .flat_map(u16::to_le_bytes)
-            .collect();
-        let big: Vec<u8> = [0xfe_ff_u16]
-            .into_iter()
-            .chain(units())
-            .flat_map(u16::to_be_bytes)
-            .collect();
-        let one_byte_each: Vec<u8> = lines.chars().map(|c| c as u8).collect();
-        for bytes in [lines.as_bytes(), &little, &big, &one_byte_each] {
-            let text = text(bytes);
-            assert_eq!(parse(&text), Ok(vec![("PORT", "8080")]));
-        }
-    }
-
-    #[test]
     fn surrounding_quotes_are_stripped() {
         for (given, meant) in [
             ("\"a b\"", "a b"),
@@ -182,22 +121,6 @@ mod tests {
             ("'it\"", "'it\""),
         ] {
             assert_eq!(without_quotes(given), meant);
-        }
-    }
-
-    #[test]
-    fn mistyped_name_gets_a_suggestion() {
-        let known = ["PORT", "CLIENT_API_KEY", "TRUST_PROXY", "LOG_LEVEL"];
-        for (name, meant) in [
-            ("CLIENT_APIKEY", Some("CLIENT_API_KEY")),
-            ("TRUST_PROXIES", Some("TRUST_PROXY")),
-            ("LOG_LEVLE", Some("LOG_LEVEL")),
-            ("port", Some("PORT")),
-            ("POSTGRES_PASSWORD", None),
-            ("RUST_LOG", None),
-            ("CLIENT_API_KEY_MNEMONIC", None),
-        ] {
-            assert_eq!(probably_meant(name, known), meant, "{name}");
         }
     }
 

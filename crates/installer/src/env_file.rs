@@ -48,7 +48,7 @@ impl EnvFile {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
             bytes => bytes.with_context(|| format!("cannot read {}", path.display()))?,
         };
-        let text = env_file::text(&bytes).into_owned();
+        let text = shared::encoding::text(&bytes).into_owned();
         env_file::parse(&text).with_context(|| format!("{} cannot be used", path.display()))?;
         Ok(Self { text })
     }

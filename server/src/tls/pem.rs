@@ -15,7 +15,7 @@ pub(super) fn read(path: &Path) -> Result<String> {
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|file| file.take(MAX_BYTES).read_to_end(&mut bytes));
     read.context("cannot read it")?;
-    Ok(shared::env_file::text(&bytes).replace('\u{feff}', ""))
+    Ok(shared::encoding::text(&bytes).replace('\u{feff}', ""))
 }
 
 /// Parses all certificates in a PEM text, and fails if there are none.

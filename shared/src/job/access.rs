@@ -5,9 +5,9 @@
 
 use serde_json::Value;
 
-use crate::env_file::probably_meant;
 use crate::group::{GroupName, InvalidGroupName};
 use crate::spec::access::Access;
+use crate::spelling::probably_meant;
 
 type Fields = serde_json::Map<String, Value>;
 

@@ -162,7 +162,7 @@ pub(crate) fn env_file(path: &str) -> Result<Vec<(String, String)>, Failure> {
     let unreadable =
         |cause: String| Failure::message(format!("Failed to read env file '{path}': {cause}"));
     let bytes = std::fs::read(path).map_err(|error| unreadable(error.to_string()))?;
-    let text = env_file::text(&bytes);
+    let text = shared::encoding::text(&bytes);
     let pairs = env_file::parse(&text).map_err(|error| unreadable(error.to_string()))?;
     for (name, _) in &pairs {
         if let Some(meant) = mistyped_secret(name) {
@@ -196,7 +196,7 @@ fn mistyped_secret(name: &str) -> Option<&'static str> {
     if known.contains(&name) {
         return None;
     }
-    env_file::probably_meant(name, known)
+    shared::spelling::probably_meant(name, known)
 }
 
 /// Returns `--client-token`, else the environment's key, else that of the login or the local cluster for this server.

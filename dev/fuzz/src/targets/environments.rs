@@ -14,14 +14,14 @@ pub(super) const TARGET: Target = Target {
 };
 
 fn run(file: &[u8]) {
-    let text = env_file::text(file);
+    let text = shared::encoding::text(file);
     let Ok(pairs) = env_file::parse(&text) else {
         return;
     };
     for (name, value) in &pairs {
         assert!(!name.is_empty() && !value.contains('\n'), "{name:?}");
         let _ = env_file::without_quotes(value);
-        let _ = env_file::probably_meant(name, ["PORT", "CLIENT_API_KEY", "TRUST_PROXY"]);
+        let _ = shared::spelling::probably_meant(name, ["PORT", "CLIENT_API_KEY", "TRUST_PROXY"]);
     }
 }
 

@@ -3,7 +3,7 @@
 //! Other unknown fields are ignored, because programs may send fields of their own.
 
 use serde_json::{Map, Value};
-use shared::env_file::probably_meant;
+use shared::spelling::probably_meant;
 
 /// Top-level fields of the request.
 const OF_JOB: &[&str] = &[
