@@ -3,11 +3,10 @@
 use std::fmt;
 use std::str::FromStr;
 
+use chrono::{DateTime, Datelike, NaiveDate, Timelike, Utc};
 use serde::{Deserialize, Serialize};
 
 use crate::time::UnixMillis;
-
-const DAY_MS: u64 = 86_400_000;
 
 /// A time that serialises as ISO 8601 in UTC with milliseconds: `2026-01-01T00:00:00.000Z`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -21,10 +20,14 @@ pub struct NotIsoTime;
 
 impl fmt::Display for IsoTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (year, month, day) = civil_from_days(self.0.0 / DAY_MS);
-        let ms = self.0.0 % DAY_MS;
-        let (hour, minute, second) = (ms / 3_600_000, ms / 60_000 % 60, ms / 1000 % 60);
-        let milli = ms % 1000;
+        // The formatting code of `chrono` would enlarge the pages.
+        let time = i64::try_from(self.0.0)
+            .ok()
+            .and_then(DateTime::from_timestamp_millis);
+        let time = time.unwrap_or(DateTime::<Utc>::MAX_UTC);
+        let (year, month, day) = (time.year(), time.month(), time.day());
+        let (hour, minute, second) = (time.hour(), time.minute(), time.second());
+        let milli = time.timestamp_subsec_millis();
         write!(
             f,
             "{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{milli:03}Z"
@@ -36,15 +39,16 @@ impl FromStr for IsoTime {
     type Err = NotIsoTime;
 
     fn from_str(text: &str) -> Result<Self, NotIsoTime> {
-        let number = |at: std::ops::Range<usize>| {
-            let digits = text.get(at).ok_or(NotIsoTime)?;
-            digits.parse::<u64>().map_err(|_| NotIsoTime)
+        let number = |at: std::ops::Range<usize>| text.get(at)?.parse::<u32>().ok();
+        let millis = || {
+            let year = i32::try_from(number(0..4)?).ok()?;
+            let date = NaiveDate::from_ymd_opt(year, number(5..7)?, number(8..10)?)?;
+            let (hour, minute, second) = (number(11..13)?, number(14..16)?, number(17..19)?);
+            let time = date.and_hms_milli_opt(hour, minute, second, number(20..23)?)?;
+            u64::try_from(time.and_utc().timestamp_millis()).ok()
         };
-        let days = days_from_civil(number(0..4)?, number(5..7)?, number(8..10)?);
-        let seconds = (number(11..13)? * 60 + number(14..16)?) * 60 + number(17..19)?;
-        let ms = days.ok_or(NotIsoTime)? * DAY_MS + seconds * 1000 + number(20..23)?;
-        let time = Self(UnixMillis(ms));
-        // The round trip rejects what the parsing above lets through, such as wrong separators or 30 February.
+        let time = Self(UnixMillis(millis().ok_or(NotIsoTime)?));
+        // The round trip rejects what the parsing above lets through, such as wrong separators.
         (time.to_string() == text).then_some(time).ok_or(NotIsoTime)
     }
 }
@@ -61,35 +65,6 @@ impl TryFrom<String> for IsoTime {
     fn try_from(text: String) -> Result<Self, NotIsoTime> {
         text.parse()
     }
-}
-
-/// Converts days since 1970-01-01 to year, month and day (H. Hinnant, "chrono-compatible low-level date algorithms").
-const fn civil_from_days(days: u64) -> (u64, u64, u64) {
-    let shifted = days + 719_468;
-    let era = shifted / 146_097;
-    let day_of_era = shifted % 146_097;
-    let year_of_era =
-        (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-    let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    let month = (5 * day_of_year + 2) / 153;
-    let day = day_of_year - (153 * month + 2) / 5 + 1;
-    let month = if month < 10 { month + 3 } else { month - 9 };
-    let year = year_of_era + era * 400 + if month <= 2 { 1 } else { 0 };
-    (year, month, day)
-}
-
-/// Inverts [`civil_from_days`]. Returns `None` before 1970.
-fn days_from_civil(year: u64, month: u64, day: u64) -> Option<u64> {
-    let year = if month <= 2 {
-        year.checked_sub(1)?
-    } else {
-        year
-    };
-    let (era, year_of_era) = (year / 400, year % 400);
-    let month = (month + 9) % 12;
-    let day_of_year = ((153 * month + 2) / 5 + day).checked_sub(1)?;
-    let day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-    (era * 146_097 + day_of_era).checked_sub(719_468)
 }
 
 #[cfg(test)]
