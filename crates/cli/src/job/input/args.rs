@@ -1,0 +1,69 @@
+//! The flags that name the input of `cluster map`, and say how to read it.
+
+use sdk::ReadOptions;
+
+use super::STDIN;
+use crate::terminal::failure::Failure;
+
+/// The `--format` that makes each file one item. The server does not know it.
+const FILES_FORMAT: &str = "files";
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct InputArgs {
+    /// The data: files (also .gz or .zst), glob patterns, directories, or - for standard input. Several are concatenated (required)
+    #[arg(long, value_name = "PATH", num_args = 1..)]
+    pub(crate) input: Vec<String>,
+    /// Input format: csv, ndjson, json, xlsx, parquet, lines, or files to make each file one item [default: detected from the name and content]
+    #[arg(long)]
+    format: Option<String>,
+    /// A column whose cells are paths; each file is sent with its row (repeatable)
+    #[arg(long, value_name = "NAME")]
+    pub(super) file_column: Vec<String>,
+    /// Column types, like zip:text,price:number (also boolean, date) [default: inferred]
+    #[arg(long)]
+    types: Option<String>,
+    /// Line number of the header row, or none [default: detected]
+    #[arg(long, value_name = "LINE")]
+    header: Option<String>,
+    /// Cell separator: one character, or tab [default: detected]
+    #[arg(long, value_name = "CHARACTER")]
+    delimiter: Option<String>,
+    /// Cell quoting: double, or none to read " as an ordinary character [default: auto, which is double with a check for stray quotes]
+    #[arg(long, value_name = "STYLE")]
+    quote: Option<String>,
+    /// Skip lines that start with this character, such as '#'
+    #[arg(long, value_name = "CHARACTER")]
+    comment: Option<String>,
+    /// Text encoding, such as utf-8, windows-1252 or shift_jis [default: detected]
+    #[arg(long, value_name = "NAME")]
+    encoding: Option<String>,
+    /// Worksheet to read from an XLSX file [default: the first with a table]
+    #[arg(long, value_name = "NAME")]
+    sheet: Option<String>,
+}
+
+impl InputArgs {
+    pub(crate) fn stdin_count(&self) -> usize {
+        self.input.iter().filter(|path| *path == STDIN).count()
+    }
+
+    pub(super) fn has_files_format(&self) -> bool {
+        self.format.as_deref() == Some(FILES_FORMAT)
+    }
+
+    pub(super) fn read_options(&self) -> Result<ReadOptions, Failure> {
+        let format = self.format.as_deref().filter(|_| !self.has_files_format());
+        let format = format.map(str::parse).transpose();
+        Ok(ReadOptions {
+            format: format
+                .map_err(|error| Failure::usage(format!("--format {error}, {FILES_FORMAT}")))?,
+            types: self.types.clone(),
+            header: self.header.clone(),
+            delimiter: self.delimiter.clone(),
+            sheet: self.sheet.clone(),
+            encoding: self.encoding.clone(),
+            quote: self.quote.clone(),
+            comment: self.comment.clone(),
+        })
+    }
+}

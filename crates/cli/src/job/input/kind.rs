@@ -1,0 +1,127 @@
+//! Detects how the input becomes items, from its paths and flags.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use sdk::ReadOptions;
+use shared::api::DataFormat;
+
+use super::files::NamesFrom;
+use super::{InputArgs, STDIN, local_table};
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
+
+/// The way in which the input becomes items.
+#[derive(Debug)]
+pub(super) enum Kind {
+    /// The server parses each file.
+    Rows,
+    /// Each file is an item.
+    Files(NamesFrom),
+    /// Rows, with the files that these columns name.
+    SampleSheet(Vec<String>),
+    /// The rows of all Parquet files in directories.
+    ParquetParts,
+}
+
+impl Kind {
+    /// `needs_file` is set for a command with `{in}`.
+    pub(super) fn detect(
+        args: &InputArgs,
+        paths: &[PathBuf],
+        options: &ReadOptions,
+        needs_file: bool,
+    ) -> Result<Self, Failure> {
+        let is_directory = |path: &&PathBuf| *path != STDIN && path.is_dir();
+        let directories = paths.iter().filter(is_directory).count();
+        let is_parsed = *options != ReadOptions::default() || !args.file_column.is_empty();
+        let parquet = ReadOptions {
+            format: Some(DataFormat::Parquet),
+            ..ReadOptions::default()
+        };
+        let kind = if args.has_files_format() {
+            if is_parsed || args.stdin_count() > 0 {
+                return Err(Failure::usage(
+                    "--format files passes files to the program unparsed, so it takes neither standard input nor \
+                     --file-column or other reading options",
+                ));
+            }
+            Self::Files(NamesFrom::CommonParent)
+        } else if directories > 0
+            && *options == parquet
+            && args.file_column.is_empty()
+            && args.stdin_count() == 0
+        {
+            Self::ParquetParts
+        } else if directories == paths.len() {
+            if options.format == parquet.format {
+                return Err(Failure::usage(
+                    "A directory of Parquet files takes no other reading options and no --file-column; remove them, and \
+                     convert values in the program",
+                ));
+            }
+            if is_parsed {
+                return Err(Failure::usage(
+                    "Reading options other than --format parquet do not apply to a directory, whose files are passed to \
+                     the program unparsed. To read their rows, list them: --input DIRECTORY/*.csv",
+                ));
+            }
+            Self::Files(NamesFrom::EachDirectory)
+        } else if needs_file && !is_parsed && paths.iter().all(|path| lacks_in(path)) {
+            output::err(
+                "Note: the arguments have {in}, so each input file is one item, as with --format files",
+            );
+            Self::Files(NamesFrom::CommonParent)
+        } else if directories > 0 {
+            return Err(Failure::usage(
+                "--input mixes files and directories. A file's items are its rows, and a directory's items are its \
+                 files: give only one kind, or --format files",
+            ));
+        } else if args.file_column.is_empty() {
+            Self::Rows
+        } else {
+            Self::SampleSheet(args.file_column.clone())
+        };
+        Ok(kind)
+    }
+}
+
+/// Returns whether no item of an input could fill in `{in}`. A pipe cannot be examined, as that would empty it.
+fn lacks_in(path: &Path) -> bool {
+    match fs::metadata(path) {
+        _ if path == Path::new(STDIN) => false,
+        Ok(target) if target.is_file() => {
+            !local_table::has_in(path, &options_for(path, &ReadOptions::default()))
+        }
+        Ok(target) => target.is_dir(),
+        Err(_) => true,
+    }
+}
+
+/// Adds the format that a file's extension implies. Without one, the format is detected from the content.
+pub(super) fn options_for(path: &Path, options: &ReadOptions) -> ReadOptions {
+    let name = path.file_name().and_then(|name| name.to_str());
+    let name = name.unwrap_or_default().to_lowercase();
+    let name = name.trim_end_matches(".gz").trim_end_matches(".zst");
+    let ReadOptions {
+        types,
+        header,
+        delimiter,
+        quote,
+        ..
+    } = options;
+    let is_table = [types, header, delimiter, quote]
+        .iter()
+        .any(|it| it.is_some());
+    let implied = match name.rsplit_once('.').map_or("", |(_, extension)| extension) {
+        "csv" | "tsv" => Some(DataFormat::Csv),
+        "ndjson" | "jsonl" => Some(DataFormat::Ndjson),
+        "json" => Some(DataFormat::Json),
+        "txt" | "log" if !is_table => Some(DataFormat::Lines),
+        _ => None,
+    };
+    ReadOptions {
+        format: options.format.or(implied),
+        ..options.clone()
+    }
+}

@@ -1,0 +1,260 @@
+//! Uploads the input as one dataset.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+use sdk::{CallError, Client, ReadOptions};
+use shared::api::{Column, DataFormat, DatasetItems, DatasetView};
+use shared::ids::{DatasetId, Digest32};
+use ureq::http::Method;
+
+use super::kind::{Kind, options_for};
+use super::report::{note_partition, report, report_items};
+use super::sample_sheet::Sheets;
+use super::{CHUNK_BYTES, Input, STDIN, files, local_table, parquet_parts, placeholders};
+use crate::connection::upload::{FileResult, Pieces, Uploader, rejection};
+use crate::job::advice;
+use crate::job::delivery::Destination;
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
+use crate::terminal::progress::Progress;
+
+/// The most items that the server returns at once.
+const PAGE_ITEMS: u64 = 10_000;
+
+/// The input after it has become a dataset on the server.
+#[derive(Debug)]
+pub(crate) struct Uploaded {
+    pub(crate) dataset: DatasetId,
+    /// An identifier that is stable for the same content and options, unlike the dataset's id.
+    pub(crate) fingerprint: String,
+    /// The number of files that were left out because of an error.
+    pub(crate) failed_files: u64,
+}
+
+impl Input {
+    /// Uploads the input and reports how it was read. The output is left out of input directories.
+    pub(crate) fn upload(
+        &self,
+        client: &Client,
+        destination: &Destination,
+    ) -> Result<Uploaded, Failure> {
+        let progress = Progress::of("files");
+        let (pieces, failed_files) = match (&self.kind, self.paths.as_slice()) {
+            (Kind::Files(origin), paths) => files::upload(
+                client,
+                &progress,
+                paths,
+                (*origin, &self.origins),
+                destination,
+            )?,
+            (Kind::SampleSheet(columns), _) => {
+                let (sheets, failed_sheets) = self.read_sheets(columns)?;
+                let (pieces, failed) = sheets.upload(client, &progress, destination)?;
+                (pieces, failed_sheets + failed)
+            }
+            (Kind::ParquetParts, paths) => {
+                let options = local_table::options_of(&self.options);
+                let options = options.map_err(|error| Failure::usage(error.to_string()))?;
+                let mut pieces = Pieces::new(Uploader::new(client, &progress));
+                let table = parquet_parts::read(paths, destination.path(), &options, &mut pieces)?;
+                report_items(
+                    table.rows,
+                    DataFormat::Parquet,
+                    &table.columns,
+                    &table.notes,
+                    "",
+                );
+                (pieces.finish()?, table.failed)
+            }
+            (Kind::Rows, [path]) => {
+                let read = self.read_file(client, path)?;
+                let (dataset, fingerprint) =
+                    read.map_err(|error| Failure::message(error.describe(path)))?;
+                report(&dataset, "");
+                note_partition(path, &dataset);
+                return Ok(Uploaded {
+                    dataset: dataset.dataset,
+                    fingerprint,
+                    failed_files: 0,
+                });
+            }
+            (Kind::Rows, _) => self.concatenate(client, &progress)?,
+        };
+        let options = ReadOptions {
+            format: Some(DataFormat::Ndjson),
+            ..ReadOptions::default()
+        };
+        let dataset =
+            Uploader::new(client, &progress).retry(|| client.create_dataset(&pieces, &options));
+        progress.clear();
+        let dataset: DatasetView = dataset?;
+        let count = |noun| output::counted(dataset.items, noun);
+        if matches!(self.kind, Kind::Files(_)) {
+            output::err(&format!("Read {}", count("file")));
+        } else if self.paths.len() > 1 {
+            output::err(&format!("Read {} in total", count("item")));
+        }
+        Ok(Uploaded {
+            dataset: dataset.dataset,
+            fingerprint: format!("{pieces:?}"),
+            failed_files,
+        })
+    }
+
+    /// Reads tables with file columns. Also returns the number of tables that failed.
+    fn read_sheets(&self, columns: &[String]) -> Result<(Sheets<'_>, u64), Failure> {
+        let (mut sheets, mut failed) = (Sheets::default(), 0);
+        let is_only = self.paths.len() == 1;
+        for path in &self.paths {
+            let mut options = options_for(path, &self.options);
+            options.format = options.format.filter(|it| *it != DataFormat::Lines);
+            match sheets.add(path, path == STDIN, &options, columns) {
+                Ok(mut read) => {
+                    read.notes.extend(self.placeholder_notes(
+                        (path, &options),
+                        read.format,
+                        &read.columns,
+                    ));
+                    let prefix = format!("{}: ", path.display());
+                    let prefix = if is_only { "" } else { &prefix };
+                    report_items(read.items, read.format, &read.columns, &read.notes, prefix);
+                }
+                Err(error) if is_only => return Err(Failure::message(error.describe(path))),
+                Err(error) => {
+                    output::err(&error.describe(path));
+                    failed += 1;
+                }
+            }
+        }
+        match failed < self.paths.len() {
+            true => Ok((sheets, failed as u64)),
+            false => Err(Failure::message("None of the input files could be read")),
+        }
+    }
+
+    /// Makes a dataset of one file. Also returns its fingerprint.
+    fn read_file(&self, client: &Client, path: &Path) -> FileResult<(DatasetView, String)> {
+        let progress = Progress::of("files");
+        let pieces = match upload_file(client, &progress, path)? {
+            Ok(pieces) => pieces,
+            Err(error) => return Ok(Err(error)),
+        };
+        let options = options_for(path, &self.options);
+        let create = || {
+            client
+                .create_dataset(&pieces, &options)
+                .map(Ok)
+                .or_else(|error: CallError| {
+                    let mut error = rejection(error)?;
+                    error.reason = advice::with_flags(&error.reason);
+                    Ok(Err(error))
+                })
+        };
+        let dataset = Uploader::new(client, &progress).retry(create);
+        progress.clear();
+        Ok(dataset?.map(|mut dataset: DatasetView| {
+            let notes = self.placeholder_notes((path, &options), dataset.format, &dataset.columns);
+            dataset.notes.extend(notes);
+            (dataset, format!("{pieces:?}{options:?}"))
+        }))
+    }
+
+    /// Has the server read each file separately, since each has its own header and encoding, and uploads their items as
+    /// one NDJSON stream. Returns its pieces, and the number of files that failed.
+    fn concatenate(
+        &self,
+        client: &Client,
+        progress: &Progress,
+    ) -> Result<(Vec<Digest32>, u64), Failure> {
+        let mut uploader = Uploader::new(client, progress);
+        let mut all = Pieces::new(Uploader::new(client, progress));
+        let (mut first, mut failed) = (None, 0);
+        for path in &self.paths {
+            let dataset = match self.read_file(client, path)? {
+                Ok((dataset, _)) => dataset,
+                Err(error) => {
+                    output::err(&error.describe(path));
+                    failed += 1;
+                    continue;
+                }
+            };
+            report(&dataset, &format!("{}: ", path.display()));
+            if first.is_none() {
+                note_partition(path, &dataset);
+            }
+            let (first_path, columns) =
+                first.get_or_insert_with(|| (path, dataset.columns.clone()));
+            if columns.len() != dataset.columns.len()
+                || !columns.iter().all(|it| dataset.columns.contains(it))
+            {
+                output::err(&output::one_line(&format!(
+                    "Note: {} and {} have different columns or column types; --types sets a type for all files",
+                    first_path.display(),
+                    path.display()
+                )));
+            }
+            let (id, mut next) = (dataset.dataset.to_string(), Some(0));
+            while let Some(from) = next {
+                let page: DatasetItems =
+                    uploader.retry(|| client.dataset_items(&id, from, PAGE_ITEMS))?;
+                for item in &page.items {
+                    all.push(item.get().as_bytes())?;
+                    all.push(b"\n")?;
+                }
+                next = page.next;
+            }
+            discard(client, dataset.dataset);
+        }
+        match first {
+            Some(_) => Ok((all.finish()?, failed)),
+            None => Err(Failure::message("None of the input files could be read")),
+        }
+    }
+
+    fn placeholder_notes(
+        &self,
+        table: (&Path, &ReadOptions),
+        format: DataFormat,
+        columns: &[Column],
+    ) -> Vec<String> {
+        placeholders::notes(
+            &self.templates,
+            columns,
+            (format == DataFormat::Csv).then_some(table),
+        )
+    }
+}
+
+/// Frees the quota of a dataset that no job will use. If this fails, the dataset expires later.
+pub(crate) fn discard(client: &Client, dataset: DatasetId) {
+    let _ = client.ask(Method::DELETE, &format!("/api/datasets/{dataset}"), None);
+}
+
+fn upload_file(client: &Client, progress: &Progress, path: &Path) -> FileResult<Vec<Digest32>> {
+    let (mut content, length): (Box<dyn Read>, _) = match (path != STDIN).then(|| File::open(path))
+    {
+        None => (Box::new(io::stdin().lock()), None),
+        Some(Ok(file)) => {
+            let length = file.metadata().ok().map(|it| it.len());
+            (Box::new(file), length)
+        }
+        Some(Err(error)) => return Ok(Err(error.into())),
+    };
+    let mut pieces = Pieces::new(Uploader::new(client, progress));
+    let mut chunk = vec![0; CHUNK_BYTES];
+    let mut sent = 0;
+    loop {
+        match content.read(&mut chunk) {
+            Ok(0) => return pieces.finish().map(Ok),
+            Ok(read) => {
+                pieces.push(&chunk[..read])?;
+                sent += read as u64;
+                progress.sent(sent, length);
+            }
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => return Ok(Err(error.into())),
+        }
+    }
+}
