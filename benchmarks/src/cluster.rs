@@ -122,21 +122,6 @@ impl Cluster {
         self.measure_job(shards, |api| api.submit(&request)).await
     }
 
-    /// Like [`Self::measure`], but calls `begin` with the job's id after submitting it.
-    pub(crate) async fn measure_watched(
-        &self,
-        shards: u64,
-        begin: impl Fn(&str) -> Result<()>,
-    ) -> Result<Measured> {
-        let request = job::trivial(shards)?;
-        let submit = |api: &ApiClient| {
-            let id = api.submit(&request)?;
-            begin(&id)?;
-            Ok(id)
-        };
-        self.measure_job(shards, submit).await
-    }
-
     /// Like [`Self::measure`], but with the redundancy rule `rule`.
     pub(crate) async fn measure_checked(&self, shards: u64, rule: &str) -> Result<Measured> {
         let request = job::checked(shards, rule);

@@ -3,22 +3,16 @@
 mod browser;
 mod calls;
 mod checks;
-mod classroom;
-mod clean_build;
 mod cluster;
 mod cold_start;
-mod compare;
-mod dashboard;
 mod data;
 mod echo;
-mod executors;
 mod fleet;
 mod hybrid;
 mod job;
 mod languages;
 mod latency;
 mod memory;
-mod micro;
 mod native;
 mod nodes;
 mod overload;
@@ -28,13 +22,9 @@ mod rates;
 mod report;
 mod restart;
 mod setting;
-mod sharing;
-mod sizes;
-mod steps;
-mod store;
-mod streams;
-mod submit;
+mod timeline;
 mod traffic;
+mod visits;
 
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -61,9 +51,6 @@ struct Args {
     /// Try everything briefly; the figures mean nothing.
     #[arg(long)]
     smoke: bool,
-    /// Tell what has changed since this earlier report, beyond noise.
-    #[arg(long, value_name = "OLD.json", conflicts_with = "smoke")]
-    compare: Option<PathBuf>,
     /// Where the report goes, instead of target/bench.json, or target/bench-part.json if not everything was
     /// measured.
     #[arg(long, value_name = "FILE")]
@@ -74,8 +61,7 @@ struct Args {
     /// The server to measure, instead of the one built beside this program.
     #[arg(long, value_name = "PROGRAM")]
     server: Option<PathBuf>,
-    /// A directory with Pyodide's scientific wheels. Without it, `sharing` omits pandas, and `native` and `cold` use
-    /// the wheels of the tests.
+    /// A directory with Pyodide's scientific wheels. Without it, `native` and `cold` use the wheels of the tests.
     #[arg(long, value_name = "DIRECTORY")]
     wheels: Option<PathBuf>,
     /// GiB of the large data set.
@@ -98,16 +84,8 @@ enum Helper {
 /// What can be measured, in the order in which it is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Part {
-    /// What is delivered, in bytes.
-    Sizes,
-    /// Envelope, Merkle tree, wire, reducers and the scheduler, one by one.
-    Micro,
     /// An addition, from the request to its sum.
     Latency,
-    /// Submitting and cancelling jobs of up to 10^9 shards.
-    Submit,
-    /// How late clients learn of a change, up to 1,000 of them.
-    Streams,
     /// Another client beside slow senders, half-open sockets, floods, and twice what a server bears.
     Overload,
     /// An idle worker, and a shard that is with one.
@@ -122,18 +100,12 @@ enum Part {
     Traffic,
     /// Shards a second whose results other devices confirm.
     Checks,
-    /// What devices spend on checking each other beside the work itself.
-    Executors,
     /// Servers that share a database.
     Nodes,
-    /// What durability costs.
-    Store,
     /// Starting again with much to remember.
     Restart,
     /// Real tabs: rates, efficiency, verification, and what a volunteer feels.
     Browser,
-    /// The dashboard with a lot to show, and what many open ones cost.
-    Dashboard,
     /// The timeline of a million shards on 1,000 devices: its size, and the time to open it.
     Timeline,
     /// People's data: on its way in, to the devices, and back.
@@ -150,24 +122,14 @@ enum Part {
     Native,
     /// The first scikit-learn job of a device, and its second.
     Cold,
-    /// Three jobs at once against one, on two tabs.
-    Sharing,
-    /// Two users' jobs on 30 simulated devices, against the ideal time.
-    Classroom,
     /// Long shards on simulated devices that visit briefly, with checkpoints and without.
     Visits,
-    /// From a clean clone to the programs. A smoke test leaves it out.
-    Build,
 }
 
 impl Part {
     async fn measure(self, setting: &Setting) -> Result<Vec<Figure>> {
         match self {
-            Self::Sizes => sizes::run(setting),
-            Self::Micro => micro::run(setting).await,
             Self::Latency => latency::run(setting).await,
-            Self::Submit => submit::run(setting).await,
-            Self::Streams => streams::run(setting).await,
             Self::Overload => overload::run(setting).await,
             Self::Memory => memory::run(setting).await,
             Self::Load => rates::by_shards(setting).await,
@@ -175,13 +137,10 @@ impl Part {
             Self::Results => rates::by_result_size(setting).await,
             Self::Traffic => traffic::run(setting).await,
             Self::Checks => checks::run(setting).await,
-            Self::Executors => executors::run(setting).await,
             Self::Nodes => nodes::run(setting).await,
-            Self::Store => store::run(setting).await,
             Self::Restart => restart::run(setting).await,
             Self::Browser => browser::run(setting).await,
-            Self::Dashboard => dashboard::run(setting).await,
-            Self::Timeline => dashboard::large_timeline(setting).await,
+            Self::Timeline => timeline::run(setting).await,
             Self::Data => data::run(setting).await,
             Self::Languages => languages::run(setting).await,
             Self::Calls => calls::run(setting).await,
@@ -189,10 +148,7 @@ impl Part {
             Self::Hybrid => hybrid::run(setting).await,
             Self::Native => native::run(setting).await,
             Self::Cold => cold_start::run(setting).await,
-            Self::Sharing => sharing::run(setting).await,
-            Self::Classroom => classroom::run(setting),
-            Self::Visits => Ok(classroom::long_shards(setting)),
-            Self::Build => clean_build::run(setting).await,
+            Self::Visits => Ok(visits::run(setting)),
         }
     }
 
@@ -227,15 +183,11 @@ async fn measure(args: &Args) -> Result<()> {
     let mut setting = Setting::new(args.smoke, args.server.clone(), disk)?;
     (setting.gib, setting.is_long) = (args.gib, args.long);
     setting.wheels.clone_from(&args.wheels);
-    let old = args.compare.as_deref().map(compare::read).transpose()?;
     let mut report = Report::begin(&root(), args.smoke);
     println!("{}\n", report.heading());
     let part_file = || root().join("target/bench-part.json");
     let mut file = args.json.clone().unwrap_or_else(part_file);
     let failed = measure_parts(&parts(args), &setting, &mut report, &file).await?;
-    if let Some(old) = old {
-        println!("{}", compare::changes(&old, &report));
-    }
     if args.json.is_none() && args.parts.is_empty() && !args.smoke && failed.is_empty() {
         let whole = root().join("target/bench.json");
         std::fs::rename(&file, &whole)?;
@@ -292,7 +244,5 @@ fn parts(args: &Args) -> Vec<Part> {
     if !args.parts.is_empty() {
         return args.parts.clone();
     }
-    let all = Part::value_variants().iter().copied();
-    all.filter(|&part| !(args.smoke && part == Part::Build))
-        .collect()
+    Part::value_variants().to_vec()
 }

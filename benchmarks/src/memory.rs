@@ -41,13 +41,9 @@ async fn idle_workers(setting: &Setting) -> Result<Vec<Figure>> {
     let each = (all - alone) / 1024.0 / count as f64;
     let what = format!("the server with {} idle workers", grouped(count as f64));
     Ok(vec![
-        Figure::baseline("the server alone", "MB", vec![alone / 1e6]).margin(2.0),
-        Figure::low(what, "MB", vec![all / 1e6])
-            .goal(200.0)
-            .margin(15.0),
-        Figure::low("an idle worker", "KiB", vec![each])
-            .goal(12.0)
-            .margin(1.0),
+        Figure::baseline("the server alone", "MB", vec![alone / 1e6]),
+        Figure::low(what, "MB", vec![all / 1e6]).goal(200.0),
+        Figure::low("an idle worker", "KiB", vec![each]).goal(12.0),
     ])
 }
 
@@ -73,7 +69,7 @@ async fn shards_in_flight(setting: &Setting) -> Result<[Figure; 2]> {
     let each = (after - before) / held as f64;
     Ok([
         Figure::baseline("shards that are with workers", "shards", vec![held as f64]),
-        Figure::low("a shard that is with a worker", "bytes", vec![each]).margin(10.0),
+        Figure::low("a shard that is with a worker", "bytes", vec![each]),
     ])
 }
 

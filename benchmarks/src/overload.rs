@@ -116,17 +116,14 @@ async fn measure(setting: &Setting, load: Load, time: Duration) -> Result<Vec<Fi
             vec![latencies.failures as f64],
         )
         .goal(0.0),
-        Figure::low(what("memory that it takes"), "MiB", vec![taken]).margin(FLAT_MIB),
+        Figure::low(what("memory that it takes"), "MiB", vec![taken]),
         Figure::low(
             what("memory, last third beyond the first"),
             "MiB",
             vec![grown],
         )
-        .goal(FLAT_MIB)
-        .margin(FLAT_MIB),
-        Figure::low(what("as before after"), "s", vec![recovery])
-            .goal(5.0)
-            .margin(1.0),
+        .goal(FLAT_MIB),
+        Figure::low(what("as before after"), "s", vec![recovery]).goal(5.0),
     ]);
     Ok(figures)
 }

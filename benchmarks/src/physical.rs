@@ -10,44 +10,22 @@ use ring::rand::SystemRandom;
 use ring::signature::{RSA_PKCS1_SHA256, RsaKeyPair};
 use rusqlite::Connection;
 use serde_json::Value;
-use shared::envelope::VerifyingKey;
 use shared::envelope::vectors::KEYS_JSON;
 
-/// A signer with the server's algorithm and the key of the golden test vectors.
-#[derive(Debug)]
-pub(crate) struct Signer {
-    private: RsaKeyPair,
-    pub(crate) public: VerifyingKey,
-}
-
-impl Signer {
-    pub(crate) fn new() -> Result<Self> {
-        let keys: Value = serde_json::from_str(KEYS_JSON)?;
-        let key = |half| keys["signer"][half].as_str().context("both halves");
-        let private = RsaKeyPair::from_pkcs8(&STANDARD.decode(key("pkcs8")?)?)?;
-        Ok(Self {
-            private,
-            public: VerifyingKey::from_spki_b64(key("spki")?)?,
-        })
-    }
-
-    pub(crate) fn sign(&self, message: &[u8]) -> Vec<u8> {
-        let mut signature = vec![0; self.private.public().modulus_len()];
-        let random = SystemRandom::new();
-        let signed = self
-            .private
-            .sign(&RSA_PKCS1_SHA256, &random, message, &mut signature);
-        signed.expect("the buffer is as long as the modulus");
-        signature
-    }
-}
-
-/// Measures signatures per second on one CPU core.
+/// Measures signatures per second on one CPU core, with the server's algorithm and the key of the golden test vectors.
 pub(crate) fn signatures_per_second(time: Duration) -> Result<f64> {
-    let signer = Signer::new()?;
+    let keys: Value = serde_json::from_str(KEYS_JSON)?;
+    let key = keys["signer"]["pkcs8"].as_str().context("a private key")?;
+    let key = RsaKeyPair::from_pkcs8(&STANDARD.decode(key)?)?;
+    let (mut signature, random) = (vec![0; key.public().modulus_len()], SystemRandom::new());
     let (started, mut count) = (Instant::now(), 0_u32);
     while count == 0 || started.elapsed() < time {
-        std::hint::black_box(signer.sign(&count.to_le_bytes()));
+        key.sign(
+            &RSA_PKCS1_SHA256,
+            &random,
+            &count.to_le_bytes(),
+            &mut signature,
+        )?;
         count += 1;
     }
     Ok(f64::from(count) / started.elapsed().as_secs_f64())

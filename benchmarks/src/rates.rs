@@ -205,7 +205,7 @@ pub(crate) async fn without_tabs(
 fn details(label: &str, runs: &[Measured]) -> [Figure; 4] {
     let bytes = |what, volume: fn(&Measured) -> f64| {
         let samples = samples(runs, |run| volume(run) / run.shards);
-        Figure::low(format!("{label}: {what}"), "bytes/shard", samples).margin(1.0)
+        Figure::low(format!("{label}: {what}"), "bytes/shard", samples)
     };
     let api_latency = |what, share| {
         let samples = samples(runs, |run| percentile(&run.api_ms, share));

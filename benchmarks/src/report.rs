@@ -5,10 +5,10 @@ use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 /// The results of one benchmark run.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Report {
     /// The output of `git describe`.
@@ -23,7 +23,7 @@ pub(crate) struct Report {
 }
 
 /// The figures of one benchmark part.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize)]
 pub(crate) struct Section {
     pub(crate) name: String,
     pub(crate) seconds: f64,
@@ -31,7 +31,7 @@ pub(crate) struct Section {
 }
 
 /// One measured quantity with its samples.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize)]
 pub(crate) struct Figure {
     pub(crate) what: String,
     pub(crate) unit: String,
@@ -39,14 +39,11 @@ pub(crate) struct Figure {
     /// The value that the median must reach or must not exceed, depending on `wish`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) goal: Option<f64>,
-    /// The absolute difference between two runs that counts as noise, for figures whose samples do not show it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) margin: Option<f64>,
     pub(crate) samples: Vec<f64>,
 }
 
 /// The direction in which a figure is better.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Direction {
     High,
@@ -77,7 +74,6 @@ impl Figure {
             unit: unit.into(),
             wish,
             goal: None,
-            margin: None,
             samples,
         }
     }
@@ -85,16 +81,6 @@ impl Figure {
     pub(crate) fn goal(mut self, goal: f64) -> Self {
         self.goal = Some(goal);
         self
-    }
-
-    pub(crate) fn margin(mut self, margin: f64) -> Self {
-        self.margin = Some(margin);
-        self
-    }
-
-    /// Whether two figures measure the same quantity in the same unit.
-    pub(crate) fn is_same_quantity(&self, other: &Self) -> bool {
-        self.what == other.what && self.unit == other.unit
     }
 
     /// Returns the minimum, median and maximum.
@@ -139,12 +125,6 @@ impl Report {
             is_smoke,
             sections: Vec::new(),
         }
-    }
-
-    pub(crate) fn read(path: &Path) -> Result<Self> {
-        let text = std::fs::read_to_string(path).with_context(|| path.display().to_string())?;
-        serde_json::from_str(&text)
-            .with_context(|| format!("{} is no report of this program", path.display()))
     }
 
     pub(crate) fn write(&self, path: &Path) -> Result<()> {

@@ -67,7 +67,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         Figure::baseline(format!("{after}: reading the files"), "s", reading),
         Figure::low(format!("{after}: listens"), "s", listening).goal(2.0),
         Figure::low(format!("{after}: knows them"), "s", responding).goal(2.0),
-        Figure::low(format!("{after}: database"), "MB", megabytes).margin(5.0),
+        Figure::low(format!("{after}: database"), "MB", megabytes),
     ])
 }
 

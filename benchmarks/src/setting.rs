@@ -45,11 +45,6 @@ impl Setting {
         if self.is_smoke { brief } else { full }
     }
 
-    /// Returns the path of the server binary under test.
-    pub(crate) fn program(&self) -> &Path {
-        &self.server
-    }
-
     /// Creates a temporary directory on the disk under test.
     pub(crate) fn directory(&self) -> Result<TempDir> {
         tempfile::tempdir_in(&self.disk).with_context(|| self.disk.display().to_string())

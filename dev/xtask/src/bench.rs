@@ -10,8 +10,8 @@ use crate::{clients, python_wheels, tools, wasm};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Benchmarks to run, such as `load` or `latency` (default: all). `--smoke` runs them briefly, `--compare
-    /// OLD.json` shows what changed, and `-- --help` lists everything.
+    /// Benchmarks to run, such as `load` or `latency` (default: all). `--smoke` runs them briefly, and
+    /// `-- --help` lists everything.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     harness: Vec<String>,
 }
