@@ -79,8 +79,8 @@ pub use service::{
     AuthCheck, Connection, CustomJobLimits, Health, ProxiesTrusted, PublicConfig, WorkerEntry,
 };
 pub use sessions::{
-    CallCounts, CallException, FunctionCalls, MAX_EXCEPTION_JOBS, MAX_SESSION_ENTRIES, SessionList,
-    SessionReport, SessionReported, SessionRow, SessionStatus, SessionView,
+    CallCounts, CallException, FunctionCalls, MAX_EXCEPTION_JOBS, MAX_SESSION_ENTRIES,
+    ScriptReport, SessionList, SessionReport, SessionReported, SessionStatus, SessionView,
 };
 pub use shards::{
     JobShards, ShardError, ShardHistory, ShardMap, ShardPoint, ShardRun, ShardStatistics,

@@ -1,7 +1,7 @@
 //! The scripts of the Python and JavaScript clients, for the commands that list, cancel or explain jobs.
 
 use sdk::{CallError, Client};
-use shared::api::{CallCounts, SessionRow, SessionView};
+use shared::api::{CallCounts, ScriptReport, SessionView};
 use shared::ids::ClientSessionId;
 
 use crate::listing::{aligned, time_left_cell};
@@ -15,7 +15,7 @@ pub(crate) fn find(client: &Client, id: &str) -> Result<Option<SessionView>, Cal
         .map_or(Ok(None), |id| client.session(id))
 }
 
-pub(crate) fn have_job(scripts: &[SessionRow], job: &str) -> bool {
+pub(crate) fn have_job(scripts: &[ScriptReport], job: &str) -> bool {
     job.parse()
         .is_ok_and(|id| scripts.iter().any(|it| it.has_job(id)))
 }
@@ -33,7 +33,7 @@ pub(crate) fn count_cells(calls: CallCounts) -> Vec<String> {
 }
 
 /// Returns no lines if there are no scripts.
-pub(crate) fn table(scripts: &[SessionRow]) -> Vec<String> {
+pub(crate) fn table(scripts: &[ScriptReport]) -> Vec<String> {
     let header = ["SCRIPT", "NAME", "STATE"].into_iter().chain(COUNT_HEADERS);
     let header = scripts.first().map(|_| header.map(str::to_owned).collect());
     let rows = scripts.iter().map(|it| {

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use shared::api::{
     AuthCheck, ClusterMetrics, Controlled, DeviceNaming, GroupList, InviteCreated, InviteList,
     InviteRequest, InviteRevoked, JobCreated, JobState, KeyCreated, KeyList, KeyRequest, KeyRole,
-    MissingFiles, PackageList, RunJsRequest, RunRequest, SessionList, SessionRow, SessionView,
+    MissingFiles, PackageList, RunJsRequest, RunRequest, ScriptReport, SessionList, SessionView,
     Stopped, WorkerControlled,
 };
 use shared::ids::ClientSessionId;
@@ -222,7 +222,7 @@ impl Client {
     }
 
     /// Lists the newest scripts; none for an earlier release. Call another route first, which finds the base path.
-    pub fn sessions(&self, filters: &[(&str, &str)]) -> Result<Vec<SessionRow>, CallError> {
+    pub fn sessions(&self, filters: &[(&str, &str)]) -> Result<Vec<ScriptReport>, CallError> {
         let response = self.ask(
             Method::GET,
             &format!("/api/sessions?{}", query(filters)),

@@ -1,8 +1,8 @@
 //! A script as clients see it: the sum of the last reports of its session's clients.
 
 use shared::api::{
-    CallCounts, CallException, IsoTime, MAX_EXCEPTION_JOBS, MAX_SESSION_ENTRIES, SessionReport,
-    SessionRow, SessionStatus, SessionView,
+    CallCounts, CallException, IsoTime, MAX_EXCEPTION_JOBS, MAX_SESSION_ENTRIES, ScriptReport,
+    SessionReport, SessionStatus, SessionView,
 };
 use store::{SCRIPT_IDLE_MS, StoredReport, StoredSession, key_name};
 
@@ -12,7 +12,7 @@ use crate::http::problem::ApiError;
 const LOST_MS: u64 = 60_000;
 
 /// Returns the list entry of a session that was read with the summaries of its reports.
-pub(super) fn row(session: &StoredSession) -> SessionRow {
+pub(super) fn row(session: &StoredSession) -> ScriptReport {
     sum(session).row
 }
 
@@ -25,7 +25,7 @@ pub(super) async fn view(session: StoredSession) -> Result<SessionView, ApiError
 
 fn sum(session: &StoredSession) -> SessionView {
     let mut view = SessionView {
-        row: SessionRow {
+        row: ScriptReport {
             id: session.id,
             name: String::new(),
             status: SessionStatus::Done,

@@ -7,8 +7,8 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, Request, State};
 use axum::http::StatusCode;
 use shared::api::{
-    CallCounts, MAX_EXCEPTION_JOBS, MAX_SESSION_ENTRIES, SessionList, SessionReport,
-    SessionReported, SessionRow, SessionStatus, SessionView, Stopped,
+    CallCounts, MAX_EXCEPTION_JOBS, MAX_SESSION_ENTRIES, ScriptReport, SessionList, SessionReport,
+    SessionReported, SessionStatus, SessionView, Stopped,
 };
 use shared::ids::ClientSessionId;
 use shared::time::UnixMillis;
@@ -119,7 +119,7 @@ fn cursor(text: &str) -> Result<(UnixMillis, ClientSessionId), ApiError> {
 }
 
 /// Takes the filters of the job list, so that one query serves both.
-fn status_filter(status: Option<&String>) -> Result<fn(&SessionRow) -> bool, ApiError> {
+fn status_filter(status: Option<&String>) -> Result<fn(&ScriptReport) -> bool, ApiError> {
     Ok(match status.map_or("", String::as_str) {
         "" => |_| true,
         "running" | "unfinished" => {

@@ -110,7 +110,7 @@ pub struct SessionReport {
 }
 
 impl SessionReport {
-    /// Returns a short report that gives the same [`SessionRow`]: it has no exceptions, and its functions are summed.
+    /// Returns a short report that gives the same [`ScriptReport`]: it has no exceptions, and its functions are summed.
     pub fn summary(&self) -> Self {
         // Functions without open calls are summed apart, so that excess counts in one cannot hide another's open calls.
         let mut sums = [CallCounts::default(); 2];
@@ -161,8 +161,9 @@ pub enum SessionStatus {
 /// A script.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", schemars(rename = "SessionRow"))]
 #[serde(rename_all = "camelCase")]
-pub struct SessionRow {
+pub struct ScriptReport {
     /// The session.
     #[serde(with = "super::text")]
     #[cfg_attr(feature = "schema", schemars(with = "String"))]
@@ -185,7 +186,7 @@ pub struct SessionRow {
     pub updated_at: IsoTime,
 }
 
-impl SessionRow {
+impl ScriptReport {
     pub fn has_job(&self, job: JobId) -> bool {
         job.script() == self.id.script()
     }
@@ -196,7 +197,7 @@ impl SessionRow {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SessionList {
     /// Newest first.
-    pub sessions: Vec<SessionRow>,
+    pub sessions: Vec<ScriptReport>,
     /// Cursor for the next page (`after`); null on the last page.
     pub next: Option<String>,
 }
@@ -207,7 +208,7 @@ pub struct SessionList {
 pub struct SessionView {
     /// The script's entry in the list.
     #[serde(flatten)]
-    pub row: SessionRow,
+    pub row: ScriptReport,
     /// In the order of their first calls.
     pub functions: Vec<FunctionCalls>,
     /// In the order of their first occurrences.

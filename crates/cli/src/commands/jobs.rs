@@ -4,7 +4,7 @@ use std::io::IsTerminal;
 
 use sdk::views::{JobMetricsView, JobView};
 use sdk::{CallError, JobAction};
-use shared::api::{ControlState, IsoTime, JobStatus, SessionRow, SessionStatus};
+use shared::api::{ControlState, IsoTime, JobStatus, ScriptReport, SessionStatus};
 
 use crate::connection::settings;
 use crate::connection::settings::{JobArgs, ServerArgs};
@@ -58,10 +58,10 @@ pub(super) fn list(args: &JobsArgs) -> Result<(), Failure> {
         false => client.sessions(&filters),
     };
     // Programs that read the list still get every job.
-    let is_folded = |all: &[SessionRow], job: &str| {
+    let is_folded = |all: &[ScriptReport], job: &str| {
         std::io::stdout().is_terminal() && scripts::have_job(all, job)
     };
-    let noun = |all: &[SessionRow]| {
+    let noun = |all: &[ScriptReport]| {
         if all.is_empty() || !std::io::stdout().is_terminal() {
             "jobs"
         } else {

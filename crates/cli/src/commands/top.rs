@@ -5,7 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use sdk::views::JobView;
-use shared::api::{ClusterMetrics, ControlState, SessionRow, WorkerMetrics};
+use shared::api::{ClusterMetrics, ControlState, ScriptReport, WorkerMetrics};
 
 use crate::connection::outage::Outage;
 use crate::connection::settings::ServerArgs;
@@ -55,7 +55,7 @@ fn page(
     host: &str,
     metrics: &ClusterMetrics,
     jobs: &[JobView],
-    scripts: &[SessionRow],
+    scripts: &[ScriptReport],
     rate: Option<f64>,
 ) -> Vec<String> {
     let workers = metrics
