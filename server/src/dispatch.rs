@@ -16,6 +16,7 @@ mod mailbox;
 mod moment;
 pub(crate) mod outbox;
 mod preparation;
+mod queries;
 mod ready;
 mod recorder;
 mod running;
@@ -32,20 +33,15 @@ mod time_left;
 mod watchers;
 mod worker;
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use store::nodes::NodeId;
-use store::{ListedCheckpoint, NewLines, TimelineKey};
 
-use scheduler::{CheckpointAccess, Command, JobView, Reputation, Scheduler, SchedulerConfig};
-use shared::api::CallCounts;
-use shared::group::GroupName;
-use shared::ids::{ClientSessionId, Digest32, JobId, WorkerId, WorkerSessionId};
-use shared::job::{Capacity, JobSpec, SharedText};
+use scheduler::{Command, JobView, Reputation, Scheduler, SchedulerConfig};
+use shared::ids::{ClientSessionId, Digest32, JobId, WorkerSessionId};
+use shared::job::JobSpec;
 use shared::time::Millis;
 use shared::wire::DeviceRecord;
-use store::nodes::{ChangeFeed, SharedJobEnd};
+use store::nodes::{ChangeFeed, NodeId, SharedJobEnd};
 use store::{EndedJobs, StoredJob, UnfinishedJob, random};
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
@@ -54,7 +50,6 @@ use crate::dispatch::capacity::{FrameBudget, JobQuota, in_time};
 use crate::dispatch::effects::EffectRunner;
 use crate::dispatch::mailbox::Message;
 use crate::limits::sockets::MAX_MAILBOX_MESSAGES;
-use crate::timeline::Part;
 use backlog::Backlog;
 use dispatcher::Dispatcher;
 use worker::device_of;
@@ -167,32 +162,6 @@ impl Dispatch {
         }
     }
 
-    /// Returns an unfinished job, or `None` for any other.
-    pub(crate) async fn job(&self, job: JobId) -> Result<Option<LiveJob>, Overloaded> {
-        self.ask(|reply| Message::Job(job, reply)).await
-    }
-
-    /// Subscribes to the changes of an unfinished job; `None` for any other.
-    pub(crate) async fn watch(&self, job: JobId) -> Result<Option<Watch>, Overloaded> {
-        self.ask(|reply| Message::Watch(job, reply)).await
-    }
-
-    /// Returns about `limit` retained events of a sharded job after `after`, or `None` if none are retained.
-    pub(crate) async fn events(
-        &self,
-        job: JobId,
-        after: u64,
-        limit: usize,
-    ) -> Result<Option<EventPage>, Overloaded> {
-        self.ask(|reply| Message::Events(job, after, limit, reply))
-            .await
-    }
-
-    /// Returns a job's shard progress and statistics.
-    pub(crate) async fn shards(&self, job: JobId) -> Result<ShardsSnapshot, Overloaded> {
-        self.ask(|reply| Message::Shards(job, reply)).await
-    }
-
     /// Pauses, resumes or cancels a job. The change is durable once the delta with the returned seq is stored
     /// ([`JobView::stored_seq`]); `None` for a finished job, which is unaffected. Pausing and resuming can be repeated
     /// without limit, so they are rejected while the write queue is full.
@@ -239,29 +208,6 @@ impl Dispatch {
             .await
     }
 
-    /// Returns the capacity of the workers, including those in their grace period.
-    pub(crate) async fn capacity(&self) -> Result<Capacity, Overloaded> {
-        self.ask(Message::Capacity).await
-    }
-
-    /// Counts this node's connected workers of each group.
-    pub(crate) async fn groups(&self) -> Result<BTreeMap<GroupName, u64>, Overloaded> {
-        self.ask(Message::Groups).await
-    }
-
-    /// Lists the connected workers, sorted by id.
-    pub(crate) async fn workers(&self) -> Result<Vec<LiveWorker>, Overloaded> {
-        self.ask(Message::Workers).await
-    }
-
-    /// Returns the session of a worker that is connected or in its grace period.
-    pub(crate) async fn session_of(
-        &self,
-        worker: WorkerId,
-    ) -> Result<Option<WorkerSessionId>, Overloaded> {
-        self.ask(|reply| Message::SessionOf(worker, reply)).await
-    }
-
     /// Ends sessions immediately, and returns how many were connected. The admin action must already be recorded, so
     /// that it applies to workers that join meanwhile.
     pub(crate) async fn dismiss(&self, target: Dismissed) -> Result<u64, Overloaded> {
@@ -271,11 +217,6 @@ impl Dispatch {
     /// Assigns no more shards to a session, and ends it once it is idle. The admin action must already be recorded.
     pub(crate) async fn drain(&self, session: WorkerSessionId) -> Result<(), Overloaded> {
         self.ask(|reply| Message::Drain(session, reply)).await
-    }
-
-    /// Takes the reputation changes since the last call; the caller must store them.
-    pub(crate) async fn take_reputation(&self) -> Result<Reputation, Overloaded> {
-        self.ask(Message::Reputation).await
     }
 
     /// Reports that a session resumed at another node this long ago. It ends here if it has no connection; a connection
@@ -306,112 +247,14 @@ impl Dispatch {
             .await
     }
 
-    /// Returns a snapshot of the cluster, at most a quarter of a second old.
-    pub(crate) async fn snapshot(&self) -> Result<Arc<ClusterSnapshot>, Overloaded> {
-        self.ask(Message::ClusterSnapshot).await
-    }
-
-    /// Returns the code or args with this hash, if the session was given shards of an unfinished job that uses them.
-    pub(crate) async fn content(
-        &self,
-        hash: Digest32,
-        session: WorkerSessionId,
-    ) -> Result<Option<SharedText>, Overloaded> {
-        self.ask(|reply| Message::Content(hash, session, reply))
-            .await
-    }
-
-    /// Returns whether the session was given shards of any of these jobs that is still unfinished.
-    pub(crate) async fn works_on(
-        &self,
-        session: WorkerSessionId,
-        jobs: Vec<JobId>,
-    ) -> Result<bool, Overloaded> {
-        self.ask(|reply| Message::WorksOn(session, jobs, reply))
-            .await
-    }
-
-    /// Whether the session is being prepared with a program that has this file.
-    pub(crate) async fn prepares_with(
-        &self,
-        session: WorkerSessionId,
-        file: Digest32,
-    ) -> Result<bool, Overloaded> {
-        self.ask(|reply| Message::PreparesWith(session, file, reply))
-            .await
-    }
-
-    /// Whether the session holds an attempt of the job.
-    pub(crate) async fn holds(
-        &self,
-        session: WorkerSessionId,
-        job: JobId,
-    ) -> Result<bool, Overloaded> {
-        self.ask(|reply| Message::Holds(session, job, reply)).await
-    }
-
-    /// Returns the session's rights to a shard's checkpoint, or `None` if it does not hold the shard or uploads too
-    /// often.
-    pub(crate) async fn checkpoint_access(
-        &self,
-        request: CheckpointRequest,
-    ) -> Result<Option<CheckpointAccess>, Overloaded> {
-        self.ask(|reply| Message::CheckpointAccess(request, reply))
-            .await
-    }
-
-    /// Passes on the stored checkpoints, and updates the reported progress of all jobs.
-    pub(crate) async fn refresh_long_shards(
-        &self,
-        stored: Vec<ListedCheckpoint>,
-    ) -> Result<Refreshed, Overloaded> {
-        self.ask(|reply| Message::RefreshLongShards(stored, reply))
-            .await
-    }
-
     /// Applies the progress that another node's workers have reported.
     pub(crate) async fn note_progress(&self, node: NodeId, jobs: Vec<(JobId, f64)>) {
         let _ = self.mailbox.send(Message::RemoteProgress(node, jobs)).await;
     }
 
-    /// Takes the lines that shards have printed since the last call; the caller must store them.
-    pub(crate) async fn take_logs(&self) -> Result<BTreeMap<JobId, NewLines>, Overloaded> {
-        self.ask(Message::TakeLogs).await
-    }
-
-    /// Takes the timelines that are due; the caller must store them.
-    pub(crate) async fn take_timelines(
-        &self,
-        due: Due,
-    ) -> Result<Vec<(TimelineKey, Part)>, Overloaded> {
-        self.ask(|reply| Message::TakeTimelines(due, reply)).await
-    }
-
-    /// Returns the number of workers and the bytes left of their daily limits; `None` if a worker has no limit, or
-    /// there are no workers.
-    pub(crate) async fn data_left(&self) -> Result<Option<(usize, u64)>, Overloaded> {
-        self.ask(Message::DataLeft).await
-    }
-
-    /// Lists the unfinished call jobs that no client has followed on this node for `time`.
-    pub(crate) async fn unfollowed(&self, time: Duration) -> Result<Vec<JobId>, Overloaded> {
-        self.ask(|reply| Message::Unfollowed(time, reply)).await
-    }
-
     /// Replaces the set of jobs that yield to their keys' other jobs.
     pub(crate) async fn set_yielding(&self, jobs: Vec<JobId>) {
         let _ = self.mailbox.send(Message::SetYielding(jobs)).await;
-    }
-
-    /// Records the counts that a script's client has reported, and returns its time left in milliseconds.
-    pub(crate) async fn estimate_script(
-        &self,
-        script: ClientSessionId,
-        client: String,
-        calls: CallCounts,
-    ) -> Result<Option<u64>, Overloaded> {
-        self.ask(|reply| Message::EstimateScript(script, client, calls, reply))
-            .await
     }
 
     async fn ask<T>(

@@ -1,13 +1,14 @@
 //! The dispatcher loop. Each message, commit outcome or deadline becomes one scheduler step, whose effects are executed
 //! before the next.
 
+mod workers;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use scheduler::{Command, Effect, Event, Scheduler};
 use shared::ids::{JobId, WorkerSessionId};
 use shared::time::Millis;
-use shared::wire::{Briefing, JobNote, ToWorker};
 use store::Sharing;
 use store::clock::Clock;
 use store::nodes::{ChangeFeed, SharedJobEnd};
@@ -18,9 +19,7 @@ use super::long_shards::PendingLogs;
 use super::moment::Moment;
 use super::ready::ReadyJob;
 use super::recorder::{RecordedJob, Recorder};
-use super::silence::{Signs, SilenceDetector};
-use super::worker::{Join, Report};
-use crate::auth::admin_actions::Dismissed;
+use super::silence::SilenceDetector;
 use crate::devices::Devices;
 use crate::dispatch::effects::{Commit, EffectRunner};
 use crate::dispatch::mailbox::{LiveJob, Message, Unsettled};
@@ -84,25 +83,6 @@ impl Dispatcher {
         }
     }
 
-    async fn sweep(&mut self) {
-        let (scheduler, sessions) = (&self.scheduler, self.effects.sessions());
-        let signs = |session| {
-            Some(Signs {
-                is_transferring: scheduler.is_transferring(session),
-                ..sessions.take_signs(session)?
-            })
-        };
-        let (pings, events) =
-            self.silence
-                .sweep(self.clock.mono(), scheduler.busy_sessions(), signs);
-        for outbox in pings.into_iter().filter_map(|it| sessions.outbox(it)) {
-            outbox.ping();
-        }
-        for event in events {
-            self.step(event).await;
-        }
-    }
-
     async fn step(&mut self, event: Event) {
         for session in self.step_once(event).await {
             self.step_once(Event::WorkerLeft { session }).await;
@@ -139,24 +119,13 @@ impl Dispatcher {
 
     async fn read(&mut self, message: Message) {
         match message {
+            Message::Query(read) => read(self),
             Message::Submit(job, reply) => {
                 let id = job.outline.job;
                 self.add_job(*job).await;
                 if let Some(view) = self.scheduler.job(id) {
                     let _ = reply.send(view);
                 }
-            }
-            Message::Job(job, reply) => {
-                let _ = reply.send(self.live_job(job));
-            }
-            Message::Watch(job, reply) => {
-                let _ = reply.send(self.effects.watch(job));
-            }
-            Message::Events(job, after, limit, reply) => {
-                let _ = reply.send(self.effects.events(job, after, limit));
-            }
-            Message::Shards(job, reply) => {
-                let _ = reply.send(self.effects.shards(job, &self.scheduler));
             }
             Message::Control(job, command, reply) => {
                 self.step(Event::Control { job, command }).await;
@@ -177,82 +146,15 @@ impl Dispatcher {
                 let _ = reply.send(());
             }
             Message::DropEvents(job) => self.effects.drop_events(job),
-            Message::Capacity(reply) => {
-                let _ = reply.send(self.scheduler.capacity());
-            }
-            Message::Groups(reply) => {
-                let _ = reply.send(self.effects.groups());
-            }
-            Message::Workers(reply) => {
-                let _ = reply.send(self.effects.worker_rows(&self.scheduler.workers()));
-            }
-            Message::ClusterSnapshot(reply) => {
-                let _ = reply.send(self.effects.snapshot(&self.scheduler));
-            }
-            Message::Content(hash, session, reply) => {
-                let may_see = |job| self.scheduler.was_given(session, job);
-                let _ = reply.send(self.effects.content(hash, may_see));
-            }
-            Message::WorksOn(session, jobs, reply) => {
-                let was_given = |job: &JobId| self.scheduler.was_given(session, *job);
-                let _ = reply.send(jobs.iter().any(was_given));
-            }
-            Message::PreparesWith(session, file, reply) => {
-                let _ = reply.send(self.effects.prepares_with(session, file));
-            }
-            Message::Holds(session, job, reply) => {
-                let _ = reply.send(self.scheduler.holds(session, job));
-            }
-            Message::Brief(session, device, jobs) => {
-                let given = jobs
-                    .into_iter()
-                    .filter(|it| self.scheduler.was_given(session, *it));
-                let jobs = given.filter_map(|it| self.job_note(it)).collect();
-                if let Some(outbox) = self.effects.sessions().outbox(session) {
-                    outbox.send(&ToWorker::Briefing(Box::new(Briefing { device, jobs })));
-                }
-            }
-            Message::CheckpointAccess(request, reply) => {
-                let _ = reply.send(self.effects.checkpoint_access(request, &self.scheduler));
-            }
-            Message::RefreshLongShards(stored, reply) => {
-                let _ = reply.send(self.effects.refresh_long_shards(&stored, &self.scheduler));
-                self.effects.estimate_jobs(&self.scheduler);
-            }
+            Message::Brief(session, device, jobs) => self.brief(session, device, jobs),
             Message::RemoteProgress(node, jobs) => self.effects.note_remote_progress(node, jobs),
-            Message::TakeLogs(reply) => {
-                let logs = self.logs.take(|job| self.effects.submitted(job).is_some());
-                let _ = reply.send(logs);
-            }
-            Message::TakeTimelines(due, reply) => {
-                let now = self.clock.mono();
-                let _ = reply.send(
-                    self.recorder
-                        .take(due, &self.scheduler, &*self.devices, now),
-                );
-            }
-            Message::DataLeft(reply) => {
-                let _ = reply.send(self.scheduler.data_left());
-            }
-            Message::Unfollowed(time, reply) => {
-                let _ = reply.send(self.effects.unfollowed(time));
-            }
             Message::SetYielding(jobs) => self.step(Event::Unfollowed(jobs)).await,
-            Message::EstimateScript(script, client, calls, reply) => {
-                let _ = reply.send(self.effects.estimate_script(script, client, calls));
-            }
-            Message::SessionOf(worker, reply) => {
-                let _ = reply.send(self.scheduler.session_of(&worker));
-            }
             Message::Dismiss(target, reply) => {
                 let _ = reply.send(self.dismiss(&target).await);
             }
             Message::Drain(session, reply) => {
                 self.step(Event::WorkerDraining { session }).await;
                 let _ = reply.send(());
-            }
-            Message::Reputation(reply) => {
-                let _ = reply.send(self.scheduler.take_reputation());
             }
             Message::ReleaseSession(session, since) => {
                 if !self.effects.keeps_socket(session, since) {
@@ -269,32 +171,11 @@ impl Dispatcher {
             Message::Report {
                 session,
                 connection,
-                mut report,
+                report,
                 ..
             } => {
                 if self.effects.mark_seen(session, connection) {
-                    if self.silence.note_message(session) {
-                        self.step(Event::WorkerResponsive { session }).await;
-                    }
-                    let prepared = self.effects.prepare(session, &mut report, &self.scheduler);
-                    if let Some(status) = prepared.await {
-                        self.step(status.into_event(session)).await;
-                    }
-                    if let Report::Device(device) = &report {
-                        self.effects.note_device(session, device);
-                    }
-                    if let Report::Slots(slots) = &report {
-                        self.effects.note_slots(session, *slots);
-                    }
-                    let logs_notes = |job| {
-                        self.effects.submitted(job).is_some_and(|(spec, _)| {
-                            let is_reduced = spec.reducer().is_some_and(|it| !it.keeps_rows());
-                            is_reduced && spec.program().is_some()
-                        })
-                    };
-                    self.logs
-                        .add_report(&self.scheduler, session, &report, logs_notes);
-                    self.step(report.into_event(session)).await;
+                    self.receive(session, report).await;
                 }
             }
             Message::Closed {
@@ -399,7 +280,7 @@ impl Dispatcher {
             .observe(id, &self.scheduler, self.clock.mono());
     }
 
-    fn live_job(&self, job: JobId) -> Option<LiveJob> {
+    pub(super) fn live_job(&self, job: JobId) -> Option<LiveJob> {
         let (spec, owner) = self.effects.submitted(job)?;
         Some(LiveJob {
             spec,
@@ -410,80 +291,6 @@ impl Dispatcher {
             done_shards: self.effects.done_shards(job),
             time_left_ms: self.effects.time_left_ms(job),
         })
-    }
-
-    fn job_note(&self, job: JobId) -> Option<JobNote> {
-        let live = self.live_job(job)?;
-        let shards = &live.view.progress;
-        let counted = (shards.total > 1).then(|| shards.completed as f64 / shards.total as f64);
-        Some(JobNote {
-            job,
-            purpose: live.spec.script()?.purpose.clone(),
-            percent: live.progress().or(counted).map(|it| (it * 100.0) as u8),
-        })
-    }
-
-    /// Ends sessions, and returns how many were connected.
-    async fn dismiss(&mut self, target: &Dismissed) -> u64 {
-        let mut connected = 0;
-        for (session, was_connected) in self.effects.dismiss(target) {
-            connected += u64::from(was_connected);
-            self.step(Event::WorkerLeft { session }).await;
-        }
-        connected
-    }
-
-    async fn join(&mut self, join: Join) {
-        if let Some(reason) = self.effects.rejection_reason(&join) {
-            join.outbox.dismiss(reason);
-            return;
-        }
-        let session = join.session;
-        if self.effects.is_draining(session) {
-            let nothing = Join { credit: 0, ..join };
-            self.admit(nothing).await;
-            self.step(Event::WorkerDraining { session }).await;
-        } else {
-            self.admit(join).await;
-        }
-    }
-
-    async fn admit(&mut self, join: Join) {
-        let (session, is_hidden) = (join.session, join.device.is_hidden());
-        let event = if join.resumes {
-            Event::WorkerResumed {
-                session,
-                worker: join.worker.clone(),
-                device: join.device(),
-                slots: join.slots,
-                credit: join.credit,
-                held: join.held.clone(),
-            }
-        } else {
-            Event::WorkerJoined {
-                session,
-                worker: join.worker.clone(),
-                device: join.device(),
-                slots: join.slots,
-                credit: join.credit,
-            }
-        };
-        self.silence.note_message(session);
-        self.effects.attach(join);
-        self.step(event).await;
-        if is_hidden {
-            self.mark_suspended(session).await;
-        }
-    }
-
-    /// Marks a worker as suspended, so that losing it is not blamed on its shards.
-    async fn mark_suspended(&mut self, session: WorkerSessionId) {
-        let is_suspended = true;
-        let event = Event::WorkerSuspended {
-            session,
-            is_suspended,
-        };
-        self.step(event).await;
     }
 }
 

@@ -1,46 +1,42 @@
 //! Execution of the scheduler's effects: assignments go to the signer, frames to connections, and deltas to the
 //! database.
 
+mod connections;
 mod long_shards;
 mod preparation;
+mod statistics;
 mod time_left;
+mod views;
 
-use super::long_shards::CheckpointIndex;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use scheduler::{
-    Contribution, Delta, Effect, Ending, JobAssignment, JobOutline, Reputation, Scheduler,
-    ShardResults, WorkerView,
-};
+use scheduler::{Delta, Effect, JobAssignment, JobOutline, Reputation};
 use shared::envelope::{AssignLeaf, Leaf, LeafJob, TimeLeaf};
-use shared::group::GroupName;
-use shared::ids::{Digest32, JobId, Nonce, WorkerId, WorkerSessionId};
-use shared::job::{JobSpec, Runtimes, SharedText};
+use shared::ids::{JobId, Nonce, WorkerSessionId};
+use shared::job::{JobSpec, Runtimes};
 use shared::limits::INLINE_CONTENT_BYTES;
-use shared::wire::{self, ByeReason, DeviceFacts, ProtocolVersion, ToWorker, Totals};
+use shared::wire::{self, ByeReason, ProtocolVersion, ToWorker};
 use store::blobs::BlobStore;
 use store::blobs::items::Items;
 use store::clock::Clock;
-use store::{EndedJob, EndedJobs, SessionAction, Sharing, Store, StoreError, StoredJob};
+use store::{EndedJobs, Sharing, Store, StoreError};
 use tokio::sync::{Notify, mpsc};
 
-use super::event_log::{EventLog, EventNumbers, EventPage};
+use super::event_log::EventLog;
+use super::long_shards::CheckpointIndex;
 use super::moment::Moment;
 use super::preparation::ActivePrograms;
 use super::ready::ReadyJob;
 use super::running::RunningJobs;
 use super::sessions::Sessions;
-use super::stats::{ClusterSnapshot, Live, Stats};
-use super::watchers::Watch;
-use super::worker::{Join, LiveWorker, session_ended};
-use crate::auth::admin_actions::{AdminActions, Dismissed};
+use super::settings::EventSettings;
+use super::shard_stats::EndedShardStats;
+use super::signer::{Assignment, Signer};
+use super::stats::Stats;
+use super::worker::session_ended;
+use crate::auth::admin_actions::AdminActions;
 use crate::devices::Devices;
-use crate::dispatch::running::Brief;
-use crate::dispatch::settings::EventSettings;
-use crate::dispatch::shard_stats::{EndedShardStats, Sample, ShardsSnapshot};
-use crate::dispatch::signer::{Assignment, Signer};
 use crate::telemetry::metrics::Metrics;
 
 /// The dispatcher's dependencies.
@@ -121,21 +117,6 @@ impl EffectRunner {
         outline
     }
 
-    pub(super) fn forget(&mut self, ended: &StoredJob) {
-        self.ended_shard_stats.forget(ended.job);
-        if let Some(outcome) = &ended.outcome {
-            let plan = ended.spec.plan();
-            let completed = ended.progress.completed;
-            self.stats
-                .jobs
-                .forget(ended.job, outcome.ending(), plan, completed);
-        }
-    }
-
-    pub(super) fn drop_events(&mut self, job: JobId) {
-        self.event_log.remove(job);
-    }
-
     fn open_items(&self, spec: &JobSpec) -> Option<Arc<Items>> {
         if let Some(items) = &spec.program()?.inline_items {
             return Some(Arc::new(Items::inline(items)));
@@ -147,230 +128,8 @@ impl EffectRunner {
             .ok()
     }
 
-    pub(super) fn events(&self, job: JobId, after: u64, limit: usize) -> Option<EventPage> {
-        let running = self.jobs.get(job).and_then(|job| job.events.as_ref());
-        let next_seq = running.map(EventNumbers::next_seq);
-        self.event_log.page(job, next_seq, after, limit)
-    }
-
-    /// Returns a job's shard progress and statistics.
-    pub(super) fn shards(&self, job: JobId, scheduler: &Scheduler) -> ShardsSnapshot {
-        let running = self.jobs.get(job);
-        let shard_stats = running.and_then(|running| running.shard_stats.as_ref());
-        match shard_stats
-            .and_then(|shard_stats| shard_stats.running(job, scheduler, self.parts.clock.wall()))
-        {
-            Some(shards) => ShardsSnapshot::Running(Box::new(shards)),
-            None => ShardsSnapshot::Ended(self.ended_shard_stats.view(job).map(Box::new)),
-        }
-    }
-
-    /// Returns how many workers have contributed to a running sharded job.
-    pub(super) fn contributors(&self, job: JobId) -> Option<u64> {
-        Some(self.jobs.get(job)?.shard_stats.as_ref()?.worker_count())
-    }
-
-    /// Samples a job's progress history, if a sample is due. Called when results were stored.
-    pub(super) fn note_progress(&mut self, job: JobId, scheduler: &Scheduler) {
-        let now = self.parts.clock.wall();
-        let Some(running) = self.jobs.get_mut(job) else {
-            return;
-        };
-        let shard_stats = running
-            .shard_stats
-            .as_mut()
-            .filter(|it| it.wants_sample(now));
-        if let Some((shard_stats, view)) = shard_stats.zip(scheduler.job(job)) {
-            let completed = view.progress.completed;
-            let sample = Sample::of(running.spec.reducer(), &view.reducer_state, completed);
-            shard_stats.note(now, sample);
-        }
-    }
-
-    /// Records the final reducer state in the shard statistics, if this is the job's last delta.
-    fn note_end(&mut self, delta: &Delta) {
-        let running = self.jobs.get_mut(delta.job);
-        let running = running.filter(|_| delta.end.is_some());
-        if let Some(running) = running
-            && let Some(shard_stats) = &mut running.shard_stats
-            && let Some(state) = &delta.reducer_state
-        {
-            shard_stats.note_end(running.spec.reducer(), state);
-        }
-    }
-
-    /// Returns a running job's specification, and the name of the key that submitted it.
-    pub(super) fn submitted(&self, job: JobId) -> Option<(Arc<JobSpec>, Arc<str>)> {
-        let running = self.jobs.get(job)?;
-        Some((Arc::clone(&running.spec), Arc::clone(&running.owner)))
-    }
-
-    /// Returns the code or args with this hash, if `may_see` accepts one of the jobs that use them.
-    pub(super) fn content(
-        &self,
-        hash: Digest32,
-        may_see: impl FnMut(JobId) -> bool,
-    ) -> Option<SharedText> {
-        let is_seen = self.jobs.with_content(hash).any(may_see);
-        self.jobs.content(hash).filter(|_| is_seen).cloned()
-    }
-
-    pub(super) fn jobs(&self, owner: Option<&str>) -> Vec<JobId> {
-        self.jobs.ids(owner)
-    }
-
-    pub(super) fn watch(&mut self, job: JobId) -> Option<Watch> {
-        self.jobs.watch(job)
-    }
-
-    pub(super) fn unfollowed(&mut self, time: Duration) -> Vec<JobId> {
-        self.jobs.unfollowed(time)
-    }
-
-    pub(super) fn worker_rows(&self, views: &[WorkerView]) -> Vec<LiveWorker> {
-        let is_draining = |session| self.is_draining(session);
-        self.sessions
-            .rows(views, self.parts.clock.mono(), is_draining, |job| {
-                self.jobs.get(job)?.private_to()
-            })
-    }
-
-    pub(super) fn groups(&self) -> BTreeMap<GroupName, u64> {
-        self.sessions.groups()
-    }
-
-    pub(super) fn snapshot(&mut self, scheduler: &Scheduler) -> Arc<ClusterSnapshot> {
-        let now = self.now();
-        let live = Live {
-            scheduler,
-            jobs: &self.jobs,
-            sessions: &self.sessions,
-            admin_actions: &self.parts.admin_actions,
-            has_workers: self.has_workers(),
-        };
-        self.stats.snapshot(live, now)
-    }
-
     fn now(&self) -> Moment {
         Moment::now(&self.parts.clock)
-    }
-
-    pub(super) fn has_workers(&self) -> bool {
-        self.sessions.has_sockets() || self.workers_elsewhere > 0
-    }
-
-    /// Records the other nodes' worker count, and the jobs that recently ended at any node.
-    pub(super) fn note_others(&mut self, workers: u64, ended: Vec<EndedJob>) {
-        if (self.workers_elsewhere > 0) != (workers > 0) {
-            self.jobs.all_changed();
-        }
-        self.workers_elsewhere = workers;
-        for job in ended {
-            if self.jobs.get(job.job).is_none() && !self.stats.jobs.lists(job.job) {
-                self.stats.jobs.ended(job, None);
-            }
-        }
-    }
-
-    pub(super) fn attach(&mut self, join: Join) {
-        let was_deserted = !self.has_workers();
-        let now = self.now();
-        let (worker, slots, device) = (join.worker.clone(), join.slots, Arc::clone(&join.device));
-        let has_replaced = self.sessions.attach(join, now.mono);
-        let workers = &mut self.stats.workers;
-        workers.connected(&worker, slots, device, now);
-        if has_replaced {
-            workers.disconnected(&worker, now);
-        }
-        if was_deserted {
-            self.jobs.all_changed();
-        }
-    }
-
-    /// Returns the reason to reject an admitted worker: this node is draining, or an admin action came after its
-    /// admission.
-    pub(super) fn rejection_reason(&self, join: &Join) -> Option<ByeReason> {
-        if self.sessions.is_leaving() {
-            return Some(ByeReason::ShuttingDown);
-        }
-        let target = if self.parts.admin_actions.is_banned(join.secret) {
-            Dismissed::Profile(join.secret)
-        } else if self.parts.admin_actions.is_revoked(&join.invite) {
-            Dismissed::Invite(join.invite.clone())
-        } else if self.parts.admin_actions.about(join.session) == Some(SessionAction::End) {
-            Dismissed::Session(join.session)
-        } else {
-            return None;
-        };
-        Some(target.reason())
-    }
-
-    pub(super) fn is_draining(&self, session: WorkerSessionId) -> bool {
-        self.parts.admin_actions.about(session) == Some(SessionAction::Drain)
-    }
-
-    pub(super) fn dismiss(&self, target: &Dismissed) -> Vec<(WorkerSessionId, bool)> {
-        self.sessions.dismiss(target)
-    }
-
-    pub(super) fn mark_seen(&mut self, session: WorkerSessionId, connection: u64) -> bool {
-        self.sessions
-            .mark_seen(session, connection, self.parts.clock.mono())
-    }
-
-    /// Returns whether a session has a connection, and closes it if it has been silent for `silence`.
-    pub(super) fn keeps_socket(&self, session: WorkerSessionId, silence: Duration) -> bool {
-        let Some(outbox) = self.sessions.outbox(session) else {
-            return false;
-        };
-        let seen_at = self.sessions.last_seen(session).unwrap_or_default();
-        if Duration::from_millis(self.parts.clock.mono().since(seen_at)) >= silence {
-            outbox.dismiss(ByeReason::ShuttingDown);
-        }
-        true
-    }
-
-    pub(super) const fn sessions(&self) -> &Sessions {
-        &self.sessions
-    }
-
-    pub(super) fn note_round_trip(&mut self, session: WorkerSessionId, connection: u64, ms: u32) {
-        self.sessions.note_round_trip(session, connection, ms);
-    }
-
-    pub(super) fn note_device(&mut self, session: WorkerSessionId, device: &Arc<DeviceFacts>) {
-        let now = self.now();
-        if let Some(worker) = self.sessions.note_device(session, device) {
-            self.stats.workers.note_device(worker, device, now);
-        }
-    }
-
-    pub(super) fn note_slots(&mut self, session: WorkerSessionId, slots: u16) {
-        if let Some(worker) = self.sessions.worker(session) {
-            self.stats.workers.note_slots(worker, slots);
-        }
-    }
-
-    pub(super) fn detach(&mut self, session: WorkerSessionId, connection: u64) -> bool {
-        let now = self.now();
-        let is_own = self.sessions.detach(session, connection, now.mono);
-        if is_own && let Some(worker) = self.sessions.worker(session) {
-            self.stats.workers.disconnected(worker, now);
-        }
-        if is_own && !self.has_workers() {
-            self.jobs.all_changed();
-        }
-        is_own
-    }
-
-    /// Starts draining, and returns the sessions that must move to other nodes.
-    pub(super) fn leave(&mut self) -> Vec<WorkerSessionId> {
-        self.sessions.leave()
-    }
-
-    pub(super) fn dismiss_all(&mut self) {
-        self.sessions.dismiss_all();
-        self.jobs.close_watches();
     }
 
     pub(super) async fn perform(&mut self, effect: Effect) {
@@ -445,98 +204,6 @@ impl EffectRunner {
                 }
             }
         }
-    }
-
-    fn contributed(&mut self, id: JobId, contributions: &[Contribution], results: ShardResults) {
-        let now = self.now();
-        if contributions.iter().any(|it| it.completed > 0) {
-            self.programs.note_result(id, &self.jobs, now.mono);
-        }
-        let Some(job) = self.jobs.get_mut(id) else {
-            return;
-        };
-        let (task, plan) = ((&*job.spec).into(), job.spec.plan());
-        for contribution in contributions {
-            self.stats
-                .workers
-                .contributed(task, plan, contribution, now);
-            self.stats.activity.add(contribution.completed, now.mono);
-            job.contributed(&contribution.worker);
-            let shards = contribution.completed;
-            if shards > 0 {
-                // Whatever a device claims, no shard has run for longer than its job exists.
-                let age_us = (now.wall.since(job.created_at) + 1000).saturating_mul(1000);
-                let compute_us = contribution.run_us.min(age_us.saturating_mul(shards));
-                self.parts
-                    .devices
-                    .credit(&contribution.worker, Totals { shards, compute_us });
-            }
-        }
-        if let Some(shard_stats) = &mut job.shard_stats {
-            let slots = |worker: &WorkerId| self.stats.workers.slots(worker);
-            shard_stats.add(contributions, &results, now.mono, slots);
-        }
-        if let Some(events) = &mut job.events {
-            self.event_log
-                .contributed(events, now.wall, contributions, results);
-        }
-    }
-
-    fn ended(&mut self, id: JobId, completed: u64, failed_shards: u64, ending: Ending) {
-        let now = self.now();
-        let Some(mut job) = self.jobs.remove(id) else {
-            return;
-        };
-        if matches!(ending, Ending::Cancelled) {
-            self.programs.forget(id);
-        }
-        if let Some(events) = &mut job.events {
-            self.event_log.ended(events, now.wall, ending);
-        }
-        if let Some(shard_stats) = job.shard_stats.take() {
-            self.store_contributors(id, shard_stats.worker_count(), job.spec.is_calls());
-            self.ended_shard_stats
-                .add(id, shard_stats, completed, now.wall);
-        }
-        let Brief {
-            name,
-            task,
-            plan,
-            created_at,
-            ..
-        } = job.brief();
-        let ended = EndedJob {
-            job: id,
-            created_at,
-            ended_at: now.wall,
-            kept_from: now.running,
-            name,
-            private_to: job.private_to().map(|it| it.to_string()),
-            task,
-            plan,
-            completed,
-            failed_shards,
-            ending,
-        };
-        self.stats.jobs.ended(ended, job.last_worker);
-    }
-
-    /// The count of a call job is deferred, because its client's next job would wait for this commit.
-    fn store_contributors(&self, job: JobId, count: u64, is_deferred: bool) {
-        let (store, clock) = (Arc::clone(&self.parts.store), self.parts.clock);
-        let queued = (!is_deferred).then(|| store.note_workers(job, count));
-        tokio::spawn(async move {
-            let stored = match queued {
-                Some(stored) => stored.await,
-                None => {
-                    clock.next_tick().await;
-                    store.note_workers(job, count).await
-                }
-            };
-            if let Err(error) = stored {
-                tracing::debug!(job.id = %job, "cannot store a job's contributors: {error}");
-            }
-        });
     }
 
     async fn welcome(&mut self, session: WorkerSessionId, unknown: Vec<Nonce>) {

@@ -1,42 +1,29 @@
 //! Messages to the dispatcher, and its replies.
 
-use super::job_status;
-use super::long_shards::Refreshed;
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use store::nodes::NodeId;
-use store::{ListedCheckpoint, NewLines, TimelineKey};
 
-use scheduler::{CheckpointAccess, Command, JobView, Profile, Reputation, SpareSlots};
-use shared::api::CallCounts;
-use shared::group::GroupName;
-use shared::ids::{ClientSessionId, Digest32, JobId, WorkerId, WorkerSessionId};
-use shared::job::{Capacity, JobSpec, SharedText};
+use scheduler::{Command, JobView, Profile, Reputation, SpareSlots};
+use serde::{Deserialize, Serialize};
+use shared::ids::{ClientSessionId, JobId, WorkerSessionId};
+use shared::job::JobSpec;
 use shared::time::Millis;
 use shared::wire::DeviceRecord;
 use store::StoredJob;
-use store::nodes::{ChangeFeed, SharedJobEnd};
+use store::nodes::{ChangeFeed, NodeId, SharedJobEnd};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-use super::event_log::EventPage;
+use super::dispatcher::Dispatcher;
+use super::job_status;
 use super::ready::ReadyJob;
-use super::recorder::Due;
-use super::stats::ClusterSnapshot;
-use super::watchers::Watch;
-use super::worker::{Join, LiveWorker, Report};
+use super::worker::{Join, Report};
 use crate::auth::admin_actions::Dismissed;
-use crate::dispatch::shard_stats::ShardsSnapshot;
-use crate::timeline::Part;
 
 /// A message to the dispatcher.
 pub(super) enum Message {
+    /// A closure that reads the dispatcher's state, and sends its own reply.
+    Query(Box<dyn FnOnce(&mut Dispatcher) + Send>),
     Submit(Box<ReadyJob>, oneshot::Sender<JobView>),
-    Job(JobId, oneshot::Sender<Option<LiveJob>>),
-    Watch(JobId, oneshot::Sender<Option<Watch>>),
-    Events(JobId, u64, usize, oneshot::Sender<Option<EventPage>>),
-    Shards(JobId, oneshot::Sender<ShardsSnapshot>),
     Control(JobId, Command, oneshot::Sender<Option<u64>>),
     CancelAll(
         Option<String>,
@@ -45,37 +32,11 @@ pub(super) enum Message {
     ),
     Forget(Box<StoredJob>, oneshot::Sender<()>),
     DropEvents(JobId),
-    Workers(oneshot::Sender<Vec<LiveWorker>>),
-    ClusterSnapshot(oneshot::Sender<Arc<ClusterSnapshot>>),
-    Capacity(oneshot::Sender<Capacity>),
-    Groups(oneshot::Sender<BTreeMap<GroupName, u64>>),
-    Content(
-        Digest32,
-        WorkerSessionId,
-        oneshot::Sender<Option<SharedText>>,
-    ),
-    WorksOn(WorkerSessionId, Vec<JobId>, oneshot::Sender<bool>),
-    PreparesWith(WorkerSessionId, Digest32, oneshot::Sender<bool>),
-    Holds(WorkerSessionId, JobId, oneshot::Sender<bool>),
     Brief(WorkerSessionId, DeviceRecord, Vec<JobId>),
-    CheckpointAccess(CheckpointRequest, oneshot::Sender<Option<CheckpointAccess>>),
-    RefreshLongShards(Vec<ListedCheckpoint>, oneshot::Sender<Refreshed>),
     RemoteProgress(NodeId, Vec<(JobId, f64)>),
-    TakeLogs(oneshot::Sender<BTreeMap<JobId, NewLines>>),
-    TakeTimelines(Due, oneshot::Sender<Vec<(TimelineKey, Part)>>),
-    DataLeft(oneshot::Sender<Option<(usize, u64)>>),
-    Unfollowed(Duration, oneshot::Sender<Vec<JobId>>),
     SetYielding(Vec<JobId>),
-    EstimateScript(
-        ClientSessionId,
-        String,
-        CallCounts,
-        oneshot::Sender<Option<u64>>,
-    ),
-    SessionOf(WorkerId, oneshot::Sender<Option<WorkerSessionId>>),
     Dismiss(Dismissed, oneshot::Sender<u64>),
     Drain(WorkerSessionId, oneshot::Sender<()>),
-    Reputation(oneshot::Sender<Reputation>),
     ReleaseSession(WorkerSessionId, Duration),
     Learn(Box<Reputation>),
     Pardon(Profile, oneshot::Sender<()>),

@@ -71,7 +71,7 @@ async fn full_mailbox_rejects_a_job_before_it_is_stored() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn query_waits_for_mailbox_capacity() {
+async fn request_waits_for_mailbox_capacity() {
     let (sender, mut mailbox) = mpsc::channel(1);
     let dispatch = Dispatch::new(sender, uncongested());
     let report = dispatch.report(
@@ -81,14 +81,14 @@ async fn query_waits_for_mailbox_capacity() {
         10,
     );
     report.await.unwrap();
-    let (workers, ()) = tokio::join!(dispatch.workers(), async {
+    let (cancelled, ()) = tokio::join!(dispatch.cancel_all(None, None), async {
         tokio::time::sleep(MAX_MAILBOX_WAIT / 2).await;
         drop(mailbox.recv().await);
-        if let Some(Message::Workers(reply)) = mailbox.recv().await {
+        if let Some(Message::CancelAll(_, _, reply)) = mailbox.recv().await {
             reply.send(Vec::new()).unwrap();
         }
     });
-    assert!(workers.unwrap().is_empty());
+    assert!(cancelled.unwrap().is_empty());
 }
 
 #[tokio::test(start_paused = true)]

@@ -1,0 +1,99 @@
+//! What the API and the workers read about jobs and workers.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use scheduler::{Scheduler, WorkerView};
+use shared::group::GroupName;
+use shared::ids::{Digest32, JobId};
+use shared::job::{JobSpec, SharedText};
+
+use super::EffectRunner;
+use crate::dispatch::event_log::{EventNumbers, EventPage};
+use crate::dispatch::shard_stats::ShardsSnapshot;
+use crate::dispatch::stats::{ClusterSnapshot, Live};
+use crate::dispatch::watchers::Watch;
+use crate::dispatch::worker::LiveWorker;
+
+impl EffectRunner {
+    pub(in crate::dispatch) fn events(
+        &self,
+        job: JobId,
+        after: u64,
+        limit: usize,
+    ) -> Option<EventPage> {
+        let running = self.jobs.get(job).and_then(|job| job.events.as_ref());
+        let next_seq = running.map(EventNumbers::next_seq);
+        self.event_log.page(job, next_seq, after, limit)
+    }
+
+    /// Returns a job's shard progress and statistics.
+    pub(in crate::dispatch) fn shards(&self, job: JobId, scheduler: &Scheduler) -> ShardsSnapshot {
+        let running = self.jobs.get(job);
+        let shard_stats = running.and_then(|running| running.shard_stats.as_ref());
+        match shard_stats
+            .and_then(|shard_stats| shard_stats.running(job, scheduler, self.parts.clock.wall()))
+        {
+            Some(shards) => ShardsSnapshot::Running(Box::new(shards)),
+            None => ShardsSnapshot::Ended(self.ended_shard_stats.view(job).map(Box::new)),
+        }
+    }
+
+    /// Returns how many workers have contributed to a running sharded job.
+    pub(in crate::dispatch) fn contributors(&self, job: JobId) -> Option<u64> {
+        Some(self.jobs.get(job)?.shard_stats.as_ref()?.worker_count())
+    }
+
+    /// Returns a running job's specification, and the name of the key that submitted it.
+    pub(in crate::dispatch) fn submitted(&self, job: JobId) -> Option<(Arc<JobSpec>, Arc<str>)> {
+        let running = self.jobs.get(job)?;
+        Some((Arc::clone(&running.spec), Arc::clone(&running.owner)))
+    }
+
+    /// Returns the code or args with this hash, if `may_see` accepts one of the jobs that use them.
+    pub(in crate::dispatch) fn content(
+        &self,
+        hash: Digest32,
+        may_see: impl FnMut(JobId) -> bool,
+    ) -> Option<SharedText> {
+        let is_seen = self.jobs.with_content(hash).any(may_see);
+        self.jobs.content(hash).filter(|_| is_seen).cloned()
+    }
+
+    pub(in crate::dispatch) fn jobs(&self, owner: Option<&str>) -> Vec<JobId> {
+        self.jobs.ids(owner)
+    }
+
+    pub(in crate::dispatch) fn watch(&mut self, job: JobId) -> Option<Watch> {
+        self.jobs.watch(job)
+    }
+
+    pub(in crate::dispatch) fn unfollowed(&mut self, time: Duration) -> Vec<JobId> {
+        self.jobs.unfollowed(time)
+    }
+
+    pub(in crate::dispatch) fn worker_rows(&self, views: &[WorkerView]) -> Vec<LiveWorker> {
+        let is_draining = |session| self.is_draining(session);
+        self.sessions
+            .rows(views, self.parts.clock.mono(), is_draining, |job| {
+                self.jobs.get(job)?.private_to()
+            })
+    }
+
+    pub(in crate::dispatch) fn groups(&self) -> BTreeMap<GroupName, u64> {
+        self.sessions.groups()
+    }
+
+    pub(in crate::dispatch) fn snapshot(&mut self, scheduler: &Scheduler) -> Arc<ClusterSnapshot> {
+        let now = self.now();
+        let live = Live {
+            scheduler,
+            jobs: &self.jobs,
+            sessions: &self.sessions,
+            admin_actions: &self.parts.admin_actions,
+            has_workers: self.has_workers(),
+        };
+        self.stats.snapshot(live, now)
+    }
+}
