@@ -36,7 +36,7 @@ pub(crate) enum SlotState {
     Disposed,
     /// Revoked, but its result still counts if it arrives first.
     Taken,
-    /// Like `Taken`, after a timeout. Listing it in a heartbeat does not restore it.
+    /// Like `Taken`, after a timeout or once the worker was told to stop. Listing it in a heartbeat does not restore it.
     Late,
     /// No result is expected any more.
     Over,

@@ -140,15 +140,16 @@ impl Workload {
     /// Returns the run time beyond which a shard that should take `run_ms` is more likely stuck than long. Earlier long
     /// shards are no excuse if the worker `is_suspect`.
     pub(crate) fn overdue_ms(&self, run_ms: f64, is_suspect: bool) -> f64 {
-        let backoff_ms = if is_suspect {
-            0.0
-        } else {
-            4.0 * self.longest_ms
-        };
+        let backoff_ms = if is_suspect { 0.0 } else { self.backoff_ms() };
         match self.is_measured() {
             true => (run_ms * self.tolerance().exp()).max(backoff_ms),
             false => f64::INFINITY,
         }
+    }
+
+    /// Returns the time that a shard gets before it is copied, because copies of shorter ones were wasted.
+    pub(crate) fn backoff_ms(&self) -> f64 {
+        4.0 * self.longest_ms
     }
 
     /// Returns the expected total time of a shard that should take `run_ms` and has run for `elapsed_ms`.

@@ -11,6 +11,7 @@ mod dispatch;
 mod filling;
 mod forecast;
 mod handover;
+mod hold_limit;
 #[cfg(test)]
 mod invariants;
 mod leases;

@@ -59,6 +59,8 @@ pub(crate) struct Share {
     pub(crate) capacity: u32,
     /// The last time at which the worker stopped loading or uploading for the job.
     pub(crate) excused_until: Millis,
+    /// The assignment time of the first attempt that has ended without a result since the worker's last result.
+    pub(crate) unproductive_since: Option<Millis>,
 }
 
 impl Share {
@@ -334,6 +336,14 @@ impl Session {
     /// Whether the worker runs a suspect shard alone, or is being cleared for one.
     pub(crate) const fn is_reserved(&self) -> bool {
         self.is_active() && (self.is_clearing || (self.is_alone && self.held > 0))
+    }
+
+    /// Whether each of the worker's slots can be given a shard once it is free.
+    pub(crate) const fn offers_all_slots(&self) -> bool {
+        self.is_active()
+            && !self.is_reserved()
+            && self.limit >= self.slots
+            && self.unproved.attempts == 0
     }
 
     /// Whether it is active and holds nothing.

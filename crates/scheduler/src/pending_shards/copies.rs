@@ -6,11 +6,11 @@ use super::{Holder, Issued, PendingShards};
 use crate::candidates::Candidates;
 use crate::event::DeviceIdentity;
 
-/// Timeout of an overdue shard's copy: this multiple of a typical run time, at least
-/// `MIN_COPY_MS`, doubled for each further copy up to `MAX_COPY_DOUBLINGS` times.
+/// The least timeout of an overdue shard's copy: this multiple of a typical run time, and at least `MIN_COPY_MS`.
 const COPY_FACTOR: u64 = 8;
 const MIN_COPY_MS: u64 = 5_000;
-const MAX_COPY_DOUBLINGS: u32 = 6;
+/// A copy on a worker that is known to be faster gets this many times as long.
+const FASTER_FACTOR: u64 = 64;
 
 /// How an idle worker takes over a shard that another one holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,17 +75,13 @@ impl PendingShards {
             .count() as u64
     }
 
-    /// Returns the timeout of the shard's copy. One on a worker that is known to be faster gets the longest.
+    /// Returns the least timeout of the shard's copy.
     pub(crate) fn copy_timeout_ms(&self, shard: u64, typical_ms: u64) -> u64 {
-        let doublings = match self.copies.get(&shard) == Some(&Takeover::Guess) {
-            true => self
-                .copies_of(shard)
-                .saturating_sub(1)
-                .min(MAX_COPY_DOUBLINGS),
-            false => MAX_COPY_DOUBLINGS,
-        };
-        let first_ms = typical_ms.saturating_mul(COPY_FACTOR).max(MIN_COPY_MS);
-        first_ms.saturating_mul(1 << doublings)
+        let timeout_ms = typical_ms.saturating_mul(COPY_FACTOR).max(MIN_COPY_MS);
+        match self.copies.get(&shard) == Some(&Takeover::Guess) {
+            true => timeout_ms,
+            false => timeout_ms.saturating_mul(FASTER_FACTOR),
+        }
     }
 
     /// Returns the number of speculative copies ever made of the shard.

@@ -197,7 +197,9 @@ impl Scheduler {
             Takeover::Move => self.is_revocable(job, holder, outlook),
             Takeover::Copy => is_lost || (is_tail && outlook.finish_ms > scan.end_ms),
             Takeover::Guess => {
-                is_tail && (scan.guesses > 0 || !self.sessions[&holder.session].is_proven(job.id))
+                let session = &self.sessions[&holder.session];
+                let is_overheld = self.overheld_ms(session, job, outlook.run).is_some();
+                is_tail && (scan.guesses > 0 || !session.is_proven(job.id) || is_overheld)
             }
         };
         if !is_allowed || !self.is_leading(job, holder, outlook) {

@@ -107,14 +107,18 @@ impl Scheduler {
         for job in self.speculating.iter().map(|id| &self.jobs[id]) {
             let typical_ms = self.model.typical_ms(job.environment);
             for (shard, first, copy) in job.pending_shards.copies() {
+                let Some((first, Outlook { run, .. })) =
+                    self.outlook(job, first).zip(self.outlook(job, copy))
+                else {
+                    continue;
+                };
+                // The longer the original has been at it, the longer the copy gets, so some copy has time to finish.
                 let timeout_ms = job.pending_shards.copy_timeout_ms(shard, typical_ms as u64);
-                if self.model.workload(job.environment).is_measured()
-                    && !self.is_silent(first)
-                    && let Some(Outlook { run, .. }) = self.outlook(job, copy)
+                let timeout_ms = timeout_ms.max(run.sent.since(first.run.sent));
+                if first.finish_ms.is_finite()
                     && self.sessions[&copy.session].unchanged_ms(run, self.now) > timeout_ms
                 {
-                    let shard_ms = self.outlook(job, first).map_or(0, |it| it.run.run_ms);
-                    overdue.push((job.environment, copy, run.run_ms, shard_ms));
+                    overdue.push((job.environment, copy, run.run_ms, first.run.run_ms));
                 }
             }
         }

@@ -26,7 +26,7 @@ pub(super) const MAX_SAMPLE: usize = 128;
 /// The time that an overdue shard is expected to need, relative to its time so far. It justifies a copy on a worker
 /// whose shards take less than that time.
 const OVERDUE_REST: f64 = 1.4;
-/// A shard whose progress has risen this recently is not overdue, in milliseconds.
+/// Within its hold limit, a shard whose progress has risen this recently is not overdue, in milliseconds.
 const PROGRESS_GRACE_MS: u64 = 60_000;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -35,7 +35,7 @@ pub(super) enum Phase {
     Waiting,
     /// The attempt runs, and is expected to take this multiple of a mean shard.
     Running { size: f64 },
-    /// The attempt has run for longer than the model explains.
+    /// The attempt has run for longer than the model explains, or has passed its hold limit.
     Overdue,
 }
 
@@ -44,7 +44,7 @@ pub(super) enum Phase {
 pub(super) struct Outlook {
     pub(super) run: Run,
     pub(super) phase: Phase,
-    /// Infinite if the worker is silent.
+    /// Infinite if the worker is silent, or its heartbeats no longer list the attempt.
     pub(super) finish_ms: f64,
 }
 
@@ -101,10 +101,14 @@ impl Scheduler {
         for run in session.waiting() {
             if last.is_none_or(|(job, _)| job != run.job) {
                 let job = self.jobs.get(&run.job);
-                last = job.map(|it| (it.id, (it.start_ms_on(session), self.run_ms(session, it))));
+                last = job.map(|job| {
+                    let times = (job.start_ms_on(session), self.run_ms(session, job));
+                    (job.id, (times, self.hold_limit(session, job)))
+                });
             }
-            if let Some((_, (start_ms, run_ms))) = last {
-                let finish_ms = free.finish_ms(start_ms, run_ms);
+            if let Some((_, ((start_ms, run_ms), limit))) = last {
+                let held_ms = limit.exceeded_ms(run, self.now).unwrap_or(0.0);
+                let finish_ms = free.finish_ms(start_ms, run_ms).max(OVERDUE_REST * held_ms);
                 free.occupy_until(finish_ms);
                 each(Outlook {
                     run,
@@ -136,8 +140,10 @@ impl Scheduler {
         let progress = session
             .progress(run.attempt)
             .filter(|(_, at)| self.now.since(*at) <= PROGRESS_GRACE_MS.max(overdue_ms as u64));
-        let (phase, finish_ms) = if session.silence.is_some() {
+        let (phase, finish_ms) = if session.silence.is_some() || self.is_unconfirmed(job, run) {
             (Phase::Running { size: 1.0 }, f64::INFINITY)
+        } else if let Some(held_ms) = self.overheld_ms(session, job, run) {
+            (Phase::Overdue, OVERDUE_REST * held_ms)
         } else if job.needs_start_on(session) {
             (Phase::Waiting, delay_ms + job.start_ms_on(session) + run_ms)
         } else if progress.is_none() && elapsed_ms > overdue_ms {
@@ -217,7 +223,7 @@ impl Scheduler {
 
     fn find_horizon(&self, job: &Job, backlog: u64) -> Horizon {
         let is_available =
-            |it: &&Session| it.is_active() && !it.is_reserved() && self.may_run_now(it, job);
+            |session: &&Session| session.offers_all_slots() && self.may_run_now(session, job);
         let sample = self.sessions.values().filter(is_available).take(MAX_SAMPLE);
         let mut cost = 0;
         let workers: Vec<(FreeSlots, f64, f64)> = sample

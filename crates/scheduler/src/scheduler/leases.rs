@@ -1,7 +1,7 @@
 //! Leases on attempts: renewal, expiry, and revocation with or without blame.
 //!
-//! A revoked attempt is restored if its worker turns out to still hold it. A lease never extends itself: only
-//! the worker's list of held attempts renews it.
+//! An attempt that was taken from an absent worker is restored if the worker returns with it. Once the worker has been told
+//! to stop, it is not: a heartbeat that still lists the attempt has only crossed that message.
 
 use std::collections::BTreeSet;
 
@@ -275,6 +275,9 @@ impl Scheduler {
         let slot = batch.slot(attempt.index).filter(Slot::is_held)?;
         let (job, _) = batch.segment(attempt.index)?;
         batch.track(attempt.index);
+        if let Some(share) = session.shares.get_mut(&job) {
+            share.unproductive_since.get_or_insert(batch.sent);
+        }
         session.set_state(attempt, state);
         if let Some(job) = self.jobs.change(job) {
             job.pending_shards
@@ -285,8 +288,8 @@ impl Scheduler {
     }
 
     /// Handles a worker that has a revoked attempt, or one that its ticket proves to be number `number`. It
-    /// keeps the attempt if no other worker has the shard or if it is further along; a draining worker keeps
-    /// only started ones. A finished result is awaited and gets a disposition.
+    /// keeps the attempt if no other worker has the shard or if it has begun, and other workers keep theirs if those have a slot.
+    /// A draining worker keeps only started ones. A finished result is awaited and gets a disposition.
     pub(super) fn return_attempt(&mut self, holder: Holder, stage: Stage, number: u32) {
         let is_draining = self
             .sessions
@@ -309,7 +312,7 @@ impl Scheduler {
             Claim::With(others) => {
                 self.hold(holder, stage);
                 for other in others {
-                    if !self.is_running(other) {
+                    if other.session == holder.session || !self.is_running(other) {
                         self.take_back(other);
                         self.revoke(other);
                     }
@@ -382,11 +385,12 @@ impl Scheduler {
 
     /// Tells the worker to stop an attempt.
     pub(super) fn revoke(&mut self, holder: Holder) {
-        let is_connected = self
-            .sessions
-            .get(&holder.session)
-            .is_some_and(|session| session.is_connected);
-        if is_connected {
+        let state = self.find(holder).map(|(_, slot)| slot.state);
+        let session = self.sessions.get_mut_unmarked(holder.session);
+        if let Some(session) = session.filter(|session| session.is_connected) {
+            if state == Some(SlotState::Taken) {
+                session.set_state(holder.attempt, SlotState::Late);
+            }
             let range = AttemptRange::one(holder.attempt);
             self.outbox.revoke(holder.session, range);
         }
@@ -397,8 +401,8 @@ impl Scheduler {
     }
 
     fn is_running(&self, holder: Holder) -> bool {
-        self.find(holder)
-            .is_some_and(|(_, slot)| slot.running_since().is_some())
+        let session = self.sessions.get(&holder.session);
+        session.is_some_and(|session| session.running().contains(&holder.attempt))
     }
 
     pub(super) fn find(&self, holder: Holder) -> Option<(JobId, Slot)> {

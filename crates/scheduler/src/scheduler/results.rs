@@ -180,12 +180,13 @@ impl IncomingResults<'_> {
                     stats.has_failures |= !row.result.has_returned();
                     if slot.is_tracked && slot.is_held() && row.result.has_returned() {
                         let observed_ms = self.session.elapsed_ms(attempt, self.now);
+                        let reported_ms = row.result.duration_ms().min(self.now.since(batch.sent));
                         let others = job.pending_shards.holders(slot.shard).iter();
                         self.races
                             .extend(others.filter(|it| **it != holder).map(|loser| Race {
                                 job: job_id,
                                 winner: holder,
-                                winner_ms: row.result.duration_ms().max(observed_ms) as f64,
+                                winner_ms: reported_ms.max(observed_ms) as f64,
                                 loser: *loser,
                             }));
                     }
@@ -306,6 +307,7 @@ impl IncomingResults<'_> {
             }
             if let Some(share) = self.session.shares.get_mut(id) {
                 share.results += stats.rows;
+                share.unproductive_since = None;
                 share.speed.note(shard_us, stats.rows);
             }
         }

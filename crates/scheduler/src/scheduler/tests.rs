@@ -29,6 +29,7 @@ mod draining;
 mod failures;
 mod groups;
 mod happy_path;
+mod hold_limit;
 mod hostile;
 mod late_results;
 mod lending;

@@ -39,6 +39,8 @@ pub(crate) struct Run {
     pub(crate) attempt: AttemptId,
     pub(crate) job: JobId,
     pub(crate) slot: Slot,
+    /// The time of the assignment, which nothing that the worker does can change.
+    pub(crate) sent: Millis,
     /// Run time so far, in milliseconds.
     pub(crate) run_ms: u64,
     /// The rest of the round trip of an attempt that was just sent.
@@ -51,6 +53,7 @@ impl Run {
             attempt,
             slot: batch.slot(attempt.index).filter(Slot::is_held)?,
             job: batch.segment(attempt.index)?.0,
+            sent: batch.sent,
             run_ms: now.since(start),
             starts_in_ms: start.since(now),
         })

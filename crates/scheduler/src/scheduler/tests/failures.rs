@@ -61,7 +61,7 @@ fn a_failed_shard_waits_for_a_busy_worker_that_has_not_tried_it() {
     bench.submit(1, 1);
     let first = bench.given(alice);
     let bob = bench.join(2, 1);
-    bench.submit(2, 1);
+    bench.submit_with(2, 1, |job| job.policy.speculation = false);
     assert_eq!(bench.given(bob).len(), 1);
     bench.step(Event::Credit {
         session: bob,

@@ -34,7 +34,7 @@ fn heartbeat_renews_only_listed_attempts() {
 fn the_first_result_wins_whoever_it_is_from() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 2);
-    let job = bench.submit(1, 2);
+    let job = bench.submit_with(1, 2, |job| job.policy.speculation = false);
     let late = bench.given(alice);
     let bob = bench.join(2, 2);
     bench.wait(LEASE_MS);
@@ -273,48 +273,36 @@ fn leaving_worker_has_its_shards_reassigned() {
 fn resumed_running_attempt_revokes_unstarted_replacement() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
-    bench.submit(1, 1);
+    bench.submit(1, 4);
     let given = bench.given(alice);
+    bench.step(Event::WorkerSilent { session: alice });
     let bob = bench.join(2, 1);
+    let replacements = bench.given(bob);
+    assert_eq!(shards(&replacements), [0, 1]);
     bench.step(Event::WorkerDetached { session: alice });
-    bench.wait(LEASE_MS);
-    let replacement = bench.given_ever(bob);
-    assert_eq!(shards(&replacement), [0]);
-    let held = bench.listed(&given, Stage::Running);
-    bench.step(resumed(1, held));
-    bench.step(Event::TicketProved {
-        session: alice,
-        nonce: given[0].nonce,
-        jobs: bench.ticket(&given),
-    });
-    assert_eq!(bench.revoked(bob), [replacement[0].range()]);
+    bench.resume(1, &given, Stage::Running);
+    assert_eq!(bench.revoked(bob), [replacements[1].range()]);
     assert_eq!(bench.revoked(alice), []);
-    let in_flight: Vec<u32> = bench
-        .scheduler
-        .workers()
-        .iter()
-        .map(|worker| worker.in_flight)
-        .collect();
-    assert_eq!(in_flight, [1, 0]);
+    assert_eq!(bench.held(bob), replacements[..1]);
+    assert_eq!(bench.held(alice)[..2], given);
     bench.results(alice, &given);
-    assert_eq!(bench.delta().end, Some(JobEnd::Reduced));
+    assert_eq!(Vec::from_iter(bench.delta().completed), [0, 1]);
 }
 
 #[test]
-fn expired_attempt_with_replacement_is_restored_only_if_started() {
+fn expired_attempt_stays_revoked_when_a_heartbeat_lists_it() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
-    bench.submit(1, 1);
+    bench.submit_with(1, 1, |job| job.policy.speculation = false);
     let given = bench.given(alice);
     let bob = bench.join(2, 1);
     bench.wait(LEASE_MS);
     let replacement = bench.given(bob);
-    bench.beat(bob, &replacement, Stage::Running);
-    bench.beat(alice, &given, Stage::Queued);
-    assert_eq!(bench.revoked(alice), [given[0].range()]);
-    bench.beat(alice, &given, Stage::Running);
-    assert_eq!(bench.revoked(alice), [], "both run, the first result wins");
-    assert_eq!(bench.revoked(bob), []);
+    for stage in [Stage::Queued, Stage::Running] {
+        bench.beat(alice, &given, stage);
+        assert_eq!(bench.revoked(alice), [given[0].range()]);
+        assert_eq!(bench.held(bob), replacement);
+    }
 }
 
 #[test]
@@ -425,7 +413,7 @@ fn failure_resent_with_a_ticket_counts_once() {
 fn server_stall_defers_lease_expiry() {
     let mut bench = Bench::new();
     let alice = bench.join(1, 1);
-    bench.submit(1, 1);
+    bench.submit_with(1, 1, |job| job.policy.speculation = false);
     let given = bench.given(alice);
     bench.wait(60_000);
     bench.beat(alice, &given, Stage::Running);

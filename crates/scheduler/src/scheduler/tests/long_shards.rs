@@ -32,21 +32,19 @@ fn program(bench: &mut Bench, rule: CheckRule) -> JobId {
 }
 
 #[test]
-fn a_shard_is_no_straggler_while_its_progress_rises() {
+fn rising_progress_delays_a_copy_until_the_hold_limit() {
     let (mut bench, alice, held, bob) = straggling();
     for progress in 1..=20 {
         update(&mut bench, alice, held[0], progress, false);
-        bench.wait(15_000);
+        bench.wait(250);
     }
     assert_eq!(bench.given_ever(bob), []);
     assert_eq!(
         Vec::from_iter(bench.scheduler.reported_progress().into_values()),
         [0.002]
     );
-    for _ in 0..4 {
-        update(&mut bench, alice, held[0], 20, false);
-        bench.wait(15_000);
-    }
+    update(&mut bench, alice, held[0], 9_000, false);
+    bench.wait(1_000);
     assert_eq!(shards(&bench.given_ever(bob)), [19]);
 }
 

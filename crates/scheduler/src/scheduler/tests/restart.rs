@@ -223,9 +223,12 @@ fn a_worker_that_returns_after_the_reclaim_time_still_counts() {
     bench.step(resumed(1, held));
     let alice = session(1);
     bench.prove(alice, &old);
-    assert_eq!(bench.revoked(bob), [replacements[0].range()]);
+    assert_eq!(bench.revoked(bob), [], "a claim stops no running attempt");
     bench.results(alice, &old);
-    assert!(bench.delta().completed.contains(2));
+    let delta = bench.delta();
+    assert!(delta.completed.contains(2));
+    bench.commit(&delta);
+    assert_eq!(bench.revoked(bob), [replacements[0].range()]);
     bench.wait(LEASE_MS);
     assert!(!shards(&bench.given_ever(alice)).contains(&2));
 }

@@ -167,7 +167,7 @@ fn unfrozen_page_no_longer_counts_as_lost() {
     bench.beat(alice, &given, Stage::Running);
     bench.wait(LEASE_MS);
     bench.beat(alice, &given, Stage::Running);
-    assert_eq!(bench.held(alice), given, "it keeps it");
+    assert_eq!(shards(&bench.held(alice)), [0], "it runs the shard again");
     vanish(&mut bench, alice);
     for name in [2, 3] {
         assert_eq!(bench.deltas(), []);

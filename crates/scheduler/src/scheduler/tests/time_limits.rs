@@ -1,12 +1,13 @@
 use super::*;
 
-/// A job of one shard with a time limit of a second, which `alice` has; `bob` is idle.
+/// A job of one shard with a time limit of a second and without copies, which `alice` has; `bob` is idle.
 fn limited(
     change: impl FnOnce(&mut JobOutline),
 ) -> (Bench, WorkerSessionId, Vec<Given>, WorkerSessionId) {
     let mut bench = Bench::new();
     bench.submit_with(1, 1, |outline| {
         outline.timeout_ms = 1_000;
+        outline.policy.speculation = false;
         change(outline);
     });
     let alice = bench.join(1, 1);
