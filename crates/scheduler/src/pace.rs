@@ -2,7 +2,8 @@
 //!
 //! Both factors are learned from observed times, as logarithms. Size and *spread* are the median and the median deviation
 //! of the latest results, so a surprise that most workers share is the workload's doing. Slowness is a Kalman filter of
-//! the rest, in which a result counts for less the more shards differ.
+//! the rest, in which a result counts for less the more shards differ. The filter also learns how fast speeds change in
+//! this fleet, so after a surprise it doubts the workers that it has not seen for a while.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -14,9 +15,16 @@ use crate::event::Environment;
 const FIRST_SIZE_MS: f64 = 100.0;
 /// Results from which size and spread are taken.
 const MEMORY: usize = 16;
-/// Standard deviations of log slowness: between workers, and of one worker from a shard to the next.
+/// Standard deviations of log slowness: between workers, and the most that an old estimate is doubted.
 const FLEET_SPREAD: f64 = 0.7;
-const DRIFT: f64 = 0.02;
+const MAX_ERROR: f64 = 1.5;
+/// The least standard deviations of log slowness from one round to the next, and of a measurement.
+const DRIFT: f64 = 0.07;
+const MIN_NOISE: f64 = 0.05;
+/// Share of an observed change of speed that other workers are expected to have too.
+const SHARED_CHANGE: f64 = 0.6;
+/// Error of a sudden slowdown as a share of its size, since two long shards look the same.
+const SLOWDOWN_ERROR: f64 = 0.6;
 /// Standard errors by which a worker's slowness may be overestimated.
 pub(crate) const CONFIDENCE: f64 = 2.0;
 /// Largest believed change of a worker's speed.
@@ -27,24 +35,33 @@ const JITTER: f64 = 0.15;
 const MIN_TELLING_MS: f64 = 2.0;
 /// Time outside the executor from which a shard can count as mostly transfer, in milliseconds.
 const MIN_TRANSFER_MS: f64 = 40.0;
-/// One more slot is due for a retest after this many of the worker's run times, so retests cost a fifth of one slot.
-const VALID_RUNS: f64 = 4.0;
 /// Share of compute time that copies may waste before shards get more time.
 const WASTE_SHARE: f64 = 0.01;
 /// Environments without jobs whose workloads are remembered.
 const MAX_DORMANT: usize = 256;
 
+/// How fast the speeds of workers change.
+#[derive(Debug, Clone, Copy, Default)]
+struct Drift {
+    /// The model's clock. In a round, each slot of the fleet returns one result on average.
+    rounds: f64,
+    /// Variance of log slowness that recent changes suggest for each round.
+    variance: f64,
+}
+
 /// A worker's slowness. It carries over from job to job.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Pace {
     log_slowness: f64,
+    /// Variance of the estimate when it was made.
     variance: f64,
+    /// The deviation of the last sample that the estimate has not absorbed.
+    residual: f64,
     /// The deviation of the last sample if it was an outlier, or 0. It counts until the next sample confirms or refutes it.
     outlier: f64,
     /// The time of the last result that was no outlier.
     steady_at: Millis,
-    /// The time of the last measurement, and the run time that it found.
-    measured: Option<(Millis, f64)>,
+    measured_in_round: Option<f64>,
 }
 
 impl Default for Pace {
@@ -52,22 +69,22 @@ impl Default for Pace {
         Self {
             log_slowness: 0.0,
             variance: FLEET_SPREAD * FLEET_SPREAD,
+            residual: 0.0,
             outlier: 0.0,
             steady_at: Millis(0),
-            measured: None,
+            measured_in_round: None,
         }
     }
 }
 
 impl Pace {
     pub(crate) const fn is_measured(&self) -> bool {
-        self.measured.is_some()
+        self.measured_in_round.is_some()
     }
 
-    /// Returns how many slots are due for a retest.
-    pub(crate) fn retests(&self, run_ms: f64, now: Millis) -> u32 {
-        let (at, then_ms) = self.measured.unwrap_or_default();
-        (now.since(at) as f64 / (VALID_RUNS * run_ms.min(then_ms))) as u32
+    fn current_variance(&self, drift: Drift) -> f64 {
+        let rounds = drift.rounds - self.measured_in_round.unwrap_or(drift.rounds);
+        (self.variance + (DRIFT.powi(2) + drift.variance) * rounds).min(MAX_ERROR.powi(2))
     }
 
     /// Whether another slot has kept the usual pace while a shard ran for `run_ms`.
@@ -75,30 +92,41 @@ impl Pace {
         (now.since(self.steady_at) as f64) < 0.95 * run_ms
     }
 
+    /// Learns from a result, and returns the square of the change of speed that it shows.
     fn note(
         &mut self,
         (deviation, run_ms): (f64, f64),
-        workload: &Workload,
-        bias: &mut f64,
+        spread: f64,
+        drift: Drift,
         now: Millis,
-    ) {
-        let earlier = std::mem::take(&mut self.outlier);
-        self.measured = Some((now, run_ms));
-        if deviation.abs() <= workload.tolerance() {
-            let variance = self.variance + DRIFT * DRIFT;
-            let gain = variance / (variance + workload.spread.powi(2));
-            let unit = workload.spread.hypot(DRIFT);
-            *bias += ((deviation / unit).clamp(-3.0, 3.0) - *bias) / MEMORY as f64;
-            self.log_slowness += gain * (deviation - *bias * unit);
-            (self.variance, self.steady_at) = ((1.0 - gain) * variance, now);
-        } else if deviation > 0.0 && self.was_steady_within(run_ms, now) {
+    ) -> f64 {
+        let earlier = std::mem::take(&mut self.residual);
+        (self.variance, self.outlier) = (self.current_variance(drift), 0.0);
+        self.measured_in_round = Some(drift.rounds);
+        let is_outlier = deviation.abs() > JITTER + 3.0 * (spread.powi(2) + self.variance).sqrt();
+        let is_slowdown = is_outlier && deviation > 0.0;
+        if is_slowdown && self.was_steady_within(run_ms, now) {
             // The shard was long.
-        } else if earlier * deviation > 0.0 {
-            self.log_slowness += deviation;
-            self.variance = (deviation / 2.0).powi(2);
-        } else {
-            self.outlier = deviation;
+            return 0.0;
         }
+        // The sizes of shards are independent, so a deviation that two results in a row share is the worker's.
+        let repeated = (earlier * deviation.signum()).clamp(0.0, deviation.abs());
+        if is_outlier && repeated < JITTER {
+            (self.outlier, self.residual) = (deviation, deviation);
+            return 0.0;
+        }
+        let noise = spread.powi(2) + MIN_NOISE.powi(2);
+        let change = (repeated.powi(2) - noise).max(0.0);
+        let variance = self.variance + change;
+        let gain = variance / (variance + noise);
+        self.log_slowness += gain * deviation;
+        (self.variance, self.residual) = ((1.0 - gain) * variance, (1.0 - gain) * deviation);
+        if is_slowdown {
+            self.variance = self.variance.max((SLOWDOWN_ERROR * deviation).powi(2));
+        } else if !is_outlier {
+            self.steady_at = now;
+        }
+        change
     }
 }
 
@@ -134,7 +162,7 @@ impl Workload {
 
     /// Largest log deviation of an ordinary sample.
     fn tolerance(&self) -> f64 {
-        JITTER + 3.0 * self.spread
+        JITTER + 2.0 * self.spread
     }
 
     /// Returns the run time beyond which a shard that should take `run_ms` is more likely stuck than long. Earlier long
@@ -188,12 +216,16 @@ pub(crate) struct RunModel {
     dormant: VecDeque<Environment>,
     /// Mean log slowness of recent results, which an unmeasured worker is assumed to have.
     typical: f64,
-    /// Mean recent deviation, in spreads. A job's short shards end first, so without it busy workers would seem to get
-    /// ever slower than idle ones.
-    bias: f64,
+    drift: Drift,
+    /// The slots of the fleet.
+    slots: u64,
 }
 
 impl RunModel {
+    pub(crate) const fn set_slots(&mut self, slots: u64) {
+        self.slots = slots;
+    }
+
     pub(crate) fn add_job(&mut self, environment: Environment) {
         let latest = self.dormant.back().map(|it| self.workloads[it].log_size);
         let workload = self.workloads.entry(environment).or_insert(Workload {
@@ -240,28 +272,36 @@ impl RunModel {
 
     /// Returns the mean time that a shard takes a slot of a worker, in milliseconds.
     pub(crate) fn run_ms(&self, environment: Environment, pace: &Pace) -> f64 {
-        let workload = self.workload(environment);
-        let skew = workload.spread.powi(2).min(2.0) / 2.0;
-        (workload.log_size + self.log_slowness(pace) + pace.outlier + skew).exp()
+        // A lead that chance explains would draw shards away from idle workers (James-Stein shrinkage).
+        let lead = self.typical - self.log_slowness(pace);
+        let chance = pace.current_variance(self.drift);
+        let doubt = if lead > 0.0 {
+            lead.min(chance / lead)
+        } else {
+            0.0
+        };
+        self.mean_ms(environment, self.log_slowness(pace) + doubt + pace.outlier)
     }
 
     /// Like [`RunModel::run_ms`], but one late result does not count, and slowness only beyond this many standard `errors`.
     pub(crate) fn optimistic_ms(&self, environment: Environment, pace: &Pace, errors: f64) -> f64 {
-        let pace = Pace {
-            log_slowness: self.least_log_slowness(pace, errors),
-            outlier: 0.0,
-            ..*pace
-        };
-        self.run_ms(environment, &pace)
+        self.mean_ms(environment, self.least_log_slowness(pace, errors))
+    }
+
+    fn mean_ms(&self, environment: Environment, log_slowness: f64) -> f64 {
+        let workload = self.workload(environment);
+        let skew = workload.spread.powi(2).min(2.0) / 2.0;
+        (workload.log_size + log_slowness + skew).exp()
     }
 
     fn least_log_slowness(&self, pace: &Pace, errors: f64) -> f64 {
-        let at_least = pace.log_slowness - errors * pace.variance.sqrt();
-        (pace.log_slowness + pace.outlier.min(0.0)).min(at_least.max(self.typical))
+        let log_slowness = self.log_slowness(pace);
+        let at_least = log_slowness - errors * pace.current_variance(self.drift).sqrt();
+        (log_slowness + pace.outlier.min(0.0)).min(at_least.max(self.typical))
     }
 
     pub(crate) fn typical_ms(&self, environment: Environment) -> f64 {
-        self.run_ms(environment, &Pace::default())
+        self.mean_ms(environment, self.typical)
     }
 
     /// Whether shards are so short that the number in a batch matters, and not the choice of worker.
@@ -305,12 +345,11 @@ impl RunModel {
         if run_ms >= MIN_TELLING_MS {
             let deviation = (log_time - pace.log_slowness - workload.log_size)
                 .clamp(-MAX_RATIO.ln(), MAX_RATIO.ln());
-            pace.note(
-                (deviation, run_ms),
-                &self.workloads[&environment],
-                &mut self.bias,
-                now,
-            );
+            let spread = workload.spread;
+            let change = pace.note((deviation, run_ms), spread, self.drift, now);
+            let share = 1.0 / self.slots.max(1) as f64;
+            self.drift.rounds += share;
+            self.drift.variance += share * (SHARED_CHANGE * change - self.drift.variance);
             if pace.steady_at == now {
                 self.typical += (pace.log_slowness - self.typical) / MEMORY as f64;
             }
@@ -324,20 +363,21 @@ impl RunModel {
         environment: Environment,
         (winner, winner_ms): (&Pace, f64),
         (loser, loser_ms, is_proven): (&mut Pace, f64, bool),
-        now: Millis,
     ) {
         let (workload, before) = (self.workload(environment), self.log_slowness(loser));
         let lead = (loser_ms / winner_ms.max(MIN_TELLING_MS)).ln();
         if lead > JITTER {
             let at_least = self.log_slowness(winner) + lead.min(MAX_RATIO.ln());
-            // A loser that was thought to be faster is assumed to be halfway.
+            // A loser that was thought to be faster is assumed to be about halfway.
             loser.log_slowness = if at_least > before {
-                at_least + 2_f64.ln()
+                at_least + 0.7
             } else {
                 before
             };
-            (loser.variance, loser.outlier) = (JITTER * JITTER, 0.0);
-            loser.measured = Some((now, 2.0 * loser_ms));
+            (loser.variance, loser.outlier, loser.residual) = (JITTER * JITTER, 0.0, 0.0);
+            loser.measured_in_round = Some(self.drift.rounds);
+            let change = (loser.log_slowness - before).powi(2);
+            self.drift.variance += SHARED_CHANGE * change / self.slots.max(1) as f64;
             return;
         }
         // If both were late, the shard is long or the loser slow too. A loser with other results shows which.
@@ -345,6 +385,7 @@ impl RunModel {
         let is_late = deviation > workload.tolerance();
         if is_late && !is_proven {
             loser.outlier = deviation.min(MAX_RATIO.ln());
+            loser.residual = loser.outlier;
         }
         let shard_ms = if is_late && is_proven { winner_ms } else { 0.0 };
         self.note_waste(environment, loser_ms, shard_ms);

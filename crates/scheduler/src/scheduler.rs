@@ -167,6 +167,7 @@ impl Scheduler {
         self.first_serial = self.nonces.peek().1;
         self.slot_uses.clear();
         self.note_stall();
+        self.model.set_slots(self.queues.slots);
         let new_job = if let Event::JobReady(outline) = &event {
             Some(outline.job)
         } else {

@@ -21,7 +21,7 @@ const WORKERS_PER_LOOK: usize = 16;
 const ATTEMPTS_PER_LOOK: usize = 128;
 
 /// A copy must save at least this share of the time that it costs, plus these milliseconds.
-pub(super) const COPY_MARGIN: (f64, f64) = (0.4, 50.0);
+const COPY_MARGIN: (f64, f64) = (0.2, 50.0);
 
 /// On a worker that has kept pace so far, an overdue shard is probably just long. One slot in this many may copy those.
 const SLOTS_PER_GUESS: u64 = 32;
@@ -47,8 +47,6 @@ struct Offer {
 struct JobScan {
     /// The takers that may still get a shard, quickest last.
     offers: Vec<Offer>,
-    /// The latest finish among the shards examined so far. Copying one that ends before it would gain nothing.
-    end_ms: f64,
     /// The number of overdue shards that may still be copied from workers that have results of the job.
     guesses: u64,
 }
@@ -172,7 +170,6 @@ impl Scheduler {
         offers.sort_by(|a, b| b.rank_ms.total_cmp(&a.rank_ms));
         JobScan {
             offers,
-            end_ms: 0.0,
             guesses: (1 + self.queues.slots_for(job) / SLOTS_PER_GUESS)
                 .saturating_sub(job.pending_shards.guesses()),
         }
@@ -195,7 +192,7 @@ impl Scheduler {
         let is_tail = job.may_copy() && job.pending_shards.remaining() == 0;
         let is_allowed = match takeover {
             Takeover::Move => self.is_revocable(job, holder, outlook),
-            Takeover::Copy => is_lost || (is_tail && outlook.finish_ms > scan.end_ms),
+            Takeover::Copy => is_lost || is_tail,
             Takeover::Guess => {
                 let session = &self.sessions[&holder.session];
                 let is_overheld = self.overheld_ms(session, job, outlook.run).is_some();
@@ -214,7 +211,6 @@ impl Scheduler {
             true => outlook.finish_ms - self.excess_ms(holder.session, job),
             false => outlook.finish_ms,
         };
-        let mut end_ms = outlook.finish_ms;
         for position in (0..scan.offers.len()).rev().take(self.config.looks) {
             let mut offer = scan.offers[position];
             let (taker, ready_ms, run_ms) = (
@@ -235,7 +231,6 @@ impl Scheduler {
                 scan.guesses = scan
                     .guesses
                     .saturating_sub((takeover == Takeover::Guess).into());
-                end_ms = finish_ms;
                 // Short shards may turn out long, so they queue only once the other takers' slots are full too.
                 offer.rank_ms = offer
                     .rank_ms
@@ -247,9 +242,6 @@ impl Scheduler {
                 scan.offers.insert(rank, offer);
                 break;
             }
-        }
-        if takeover != Takeover::Guess && end_ms.is_finite() {
-            scan.end_ms = scan.end_ms.max(end_ms);
         }
     }
 

@@ -94,7 +94,7 @@ impl Scheduler {
             let is_proven = loser.is_proven(race.job);
             let loser = (&mut loser.pace, run.run_ms as f64, is_proven);
             self.model
-                .note_race(job.environment, (&winner, race.winner_ms), loser, self.now);
+                .note_race(job.environment, (&winner, race.winner_ms), loser);
         }
     }
 

@@ -23,9 +23,11 @@ pub(super) const MARGIN_MS: f64 = 10.0;
 const MAX_ROUNDS: u64 = 32;
 /// Workers from which the horizon of a larger fleet is extrapolated. Session IDs are random, so the first are a sample.
 pub(super) const MAX_SAMPLE: usize = 128;
-/// The time that an overdue shard is expected to need, relative to its time so far. It justifies a copy on a worker
-/// whose shards take less than that time.
-const OVERDUE_REST: f64 = 1.4;
+/// The time that an overdue shard is expected to need, relative to its time so far. It justifies a copy even on a worker
+/// that seems slow, which is idle anyway and may have become faster.
+const OVERDUE_REST: f64 = 3.0;
+/// Workers that may be fast enough get shards once the horizon is beyond this many typical run times.
+const RETEST_ROUNDS: f64 = 1.25;
 /// Within its hold limit, a shard whose progress has risen this recently is not overdue, in milliseconds.
 const PROGRESS_GRACE_MS: u64 = 60_000;
 
@@ -124,16 +126,19 @@ impl Scheduler {
         let workload = self.model.workload(job.environment);
         // A doubt from an earlier job is reason to prefer other workers, but not to copy this one's shards.
         let is_proven = session.is_proven(job.id);
-        let errors = if is_proven { 0.0 } else { CONFIDENCE };
+        let errors = if is_proven { 0.5 } else { CONFIDENCE };
         let run_ms = self
             .model
             .optimistic_ms(job.environment, &session.pace, errors);
+        // A worker that only seemed fast is not late before a typical one would be.
+        let usual_ms = run_ms.max(self.model.typical_ms(job.environment));
+        let run_ms = if is_proven { run_ms } else { usual_ms };
         let (elapsed_ms, delay_ms) = (run.run_ms as f64, session.latency.delay_ms());
         let start_ms = (session.cold_slots(job.id).min(1) * job.start.unreported_ms()) as f64;
         let is_doubted = self.run_ms(session, job) > 2.0 * run_ms;
         let is_suspect = !is_proven && (is_doubted || session.busy_slots() > 1);
         let overdue_ms = match session.is_connected || !workload.is_measured() {
-            true => (workload.overdue_ms(run_ms, is_suspect) + delay_ms + 2.0 * start_ms)
+            true => (workload.overdue_ms(usual_ms, is_suspect) + delay_ms + 2.0 * start_ms)
                 .max(BATCH_TARGET_MS as f64),
             false => run_ms,
         };
@@ -198,11 +203,8 @@ impl Scheduler {
         let best_ms = self
             .model
             .optimistic_ms(job.environment, &session.pace, CONFIDENCE);
-        let retests = match job.may_copy() && 1.5 * typical_ms < horizon_ms {
-            true if delay_ms + best_ms <= until_ms => session.slots,
-            true => session.pace.retests(run_ms, self.now).min(session.slots),
-            false => 0,
-        };
+        let may_retest = job.may_copy() && RETEST_ROUNDS * typical_ms < horizon_ms;
+        let retests = session.slots * u32::from(may_retest && delay_ms + best_ms <= until_ms);
         let useful = u32::try_from(useful).unwrap_or(u32::MAX);
         useful.max(retests.saturating_sub(session.held()))
     }

@@ -8,7 +8,6 @@ use shared::ids::JobId;
 use shared::limits::REVOKED_GRACE_MS;
 
 use super::Scheduler;
-use super::balance::COPY_MARGIN;
 use super::forecast::{MARGIN, MAX_SAMPLE, Outlook, Phase};
 use crate::event::SpareSlots;
 use crate::job::Job;
@@ -19,6 +18,8 @@ use crate::timers::Timer;
 const HANDOVER_MS: f64 = 200.0;
 /// A node does not claim shards for this long after releasing some, in milliseconds.
 const LENT_MS: u64 = 1_000;
+/// A running shard moves only if that saves this share of its new run time, since its work so far is lost.
+const RESTART_MARGIN: f64 = 0.4;
 /// Run times that differ by up to this factor count as those of similar devices.
 const SIMILAR: f64 = 1.5;
 /// Beyond this factor, a shard is more likely long than its device slow. It also limits the work that a wrong guess loses.
@@ -122,7 +123,7 @@ impl Scheduler {
                         && self.is_revocable(job, holder, outlook)
                 }
                 Phase::Running { size } => {
-                    let is_slower = outlook.finish_ms > remote_ms(COPY_MARGIN.0, size);
+                    let is_slower = outlook.finish_ms > remote_ms(RESTART_MARGIN, size);
                     job.may_copy() && (is_slower || self.is_outrun(job, outlook, spare))
                 }
                 Phase::Overdue => false,

@@ -11,14 +11,15 @@ pub(crate) fn draw(seed: u64, index: u64) -> f64 {
     ShardRandom::new(shard_state(seed, index)).next_f64()
 }
 
-/// Returns the time of a job with one more device, as a multiple of the time without it, and a description.
-fn lengthening(seed: u64) -> (f64, String) {
+/// Returns the time of a job with one more device, as a multiple of the time without it, and a description. Shards
+/// differ from their mean by up to a share that is drawn from `jitter`.
+fn lengthening(seed: u64, max_devices: f64, jitter: (f64, f64)) -> (f64, String) {
     let mut random = ShardRandom::new(shard_state(seed, u64::MAX));
     let mut between = |low: f64, high: f64| low * (high / low).powf(random.next_f64());
-    let count = between(10.0, 1_000.0) as usize;
+    let count = between(10.0, max_devices) as usize;
     let (run, rounds) = (between(0.01, 600.0), between(5.0, 15.0));
     let start = [0.0, 1.0][seed as usize % 2];
-    let jitter = between(0.01, 0.3);
+    let jitter = between(jitter.0, jitter.1);
     let span = start + rounds * run;
     let mut joins_at = Vec::new();
     let devices = (0..=count).map(|index| {
@@ -69,12 +70,30 @@ fn lengthening(seed: u64) -> (f64, String) {
     (with / without, text)
 }
 
+/// Describes the jobs that one more device lengthens by a tenth or more.
+fn lengthened(fleets: u64, max_devices: f64, jitter: (f64, f64)) -> Vec<String> {
+    let all = (0..fleets).map(|seed| lengthening(seed, max_devices, jitter));
+    let slower = all.filter(|(ratio, _)| *ratio >= 1.1);
+    slower.map(|(_, text)| text).collect()
+}
+
+fn fleets_or(default: u64) -> u64 {
+    std::env::var("FLEETS").map_or(default, |text| text.parse().expect("FLEETS is a number"))
+}
+
 #[test]
 fn one_more_device_lengthens_99_of_100_jobs_by_under_a_tenth() {
-    let fleets = std::env::var("FLEETS").map_or(DEFAULT_FLEETS, |it| it.parse().unwrap());
-    let slower = (0..fleets)
-        .map(lengthening)
-        .filter(|(ratio, _)| *ratio >= 1.1);
-    let slower: Vec<String> = slower.map(|(_, text)| text).collect();
+    let fleets = fleets_or(DEFAULT_FLEETS);
+    let slower = lengthened(fleets, 1_000.0, (0.01, 0.3));
     assert!(slower.len() as u64 <= fleets / 100, "{slower:#?}");
+}
+
+/// The longest shards take 4 to 19 times as long as the shortest. The goal is 1 job in 100, and this limit is what the
+/// scheduler reaches.
+#[test]
+fn one_more_device_rarely_lengthens_a_job_of_uneven_shards_by_a_tenth() {
+    let fleets = fleets_or(100);
+    let slower = lengthened(fleets, 40.0, (0.6, 0.9));
+    println!("{} of {fleets} jobs", slower.len());
+    assert!(slower.len() as u64 <= 5 * fleets / 100, "{slower:#?}");
 }

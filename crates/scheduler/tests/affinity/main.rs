@@ -5,6 +5,7 @@ mod device;
 mod fleets;
 mod scripts;
 mod simulation;
+mod uneven;
 mod visits;
 
 use simulation::{DeviceSpec, JobSpec, Outcome, Scenario, simulate};

@@ -1,0 +1,211 @@
+//! Efficiency of a script's maps when both the calls and the devices differ, and when speeds change.
+
+use super::fleets::draw;
+use super::simulation::{DeviceSpec, Dynamics, JobSpec, STATIC, Scenario, simulate_with};
+
+const ROUND_TRIP: f64 = 0.06;
+const SLOTS: usize = 2;
+const EVEN: [f64; 8] = [1.0; 8];
+const SPREAD: [f64; 8] = [1.0, 1.3, 1.7, 2.2, 3.0, 4.0, 6.0, 10.0];
+
+/// The run times of a map's calls in seconds, and the slowness of each device during it.
+#[derive(Clone)]
+struct Map {
+    calls: Vec<f64>,
+    slowness: Vec<f64>,
+}
+
+impl Map {
+    fn new(calls: Vec<f64>, slowness: &[f64]) -> Self {
+        let slowness = slowness.to_vec();
+        Self { calls, slowness }
+    }
+
+    /// Gives each call, in order, to the slot that would finish it first. That takes knowledge of the future.
+    fn ideal(&self) -> f64 {
+        let mut free = vec![0.0; SLOTS * self.slowness.len()];
+        for seconds in &self.calls {
+            let finish = |slot: usize| (slot, free[slot] + seconds * self.slowness[slot / SLOTS]);
+            let finishes = (0..free.len()).map(finish);
+            let (slot, at) = finishes
+                .min_by(|a, b| a.1.total_cmp(&b.1))
+                .expect("there are slots");
+            free[slot] = at;
+        }
+        free.into_iter().fold(0.0, f64::max) + 2.0 * ROUND_TRIP
+    }
+
+    /// Like `ideal`, for a scheduler that knows every speed and the mean call, but no call's length. It plans again
+    /// whenever a call ends, pays nothing for messages meanwhile, and makes no copies.
+    fn without_foresight(&self) -> f64 {
+        let slots = SLOTS * self.slowness.len();
+        let mean_call = mean(&self.calls);
+        let usual = |slot: usize| mean_call * self.slowness[slot / SLOTS];
+        let (mut ends, mut expected) = (vec![0.0; slots], vec![0.0_f64; slots]);
+        let (mut now, mut next) = (0.0, 0);
+        while next < self.calls.len() {
+            let free_at = |slot: usize| {
+                if ends[slot] <= now {
+                    now
+                } else {
+                    expected[slot].max(now)
+                }
+            };
+            let mut plan: Vec<f64> = (0..slots).map(free_at).collect();
+            for _ in 0..self.calls.len() - next {
+                let finishes = (0..slots).map(|slot| (slot, plan[slot] + usual(slot)));
+                let (slot, at) = finishes
+                    .min_by(|a, b| a.1.total_cmp(&b.1))
+                    .expect("there are slots");
+                plan[slot] = at;
+                if ends[slot] <= now {
+                    ends[slot] = now + self.calls[next] * self.slowness[slot / SLOTS];
+                    (expected[slot], next) = (at, next + 1);
+                }
+            }
+            let later = ends.iter().copied().filter(|end| *end > now);
+            now = later.fold(f64::INFINITY, f64::min);
+        }
+        ends.into_iter().fold(0.0, f64::max) + 2.0 * ROUND_TRIP
+    }
+}
+
+/// Runs the stages one after another in a warm session, and returns the efficiency of each.
+fn efficiencies<const STAGES: usize>(seed: u64, stages: [Vec<Map>; STAGES]) -> [f64; STAGES] {
+    let devices = stages[0][0].slowness.len();
+    let warm_up = Map::new(vec![1.0; 4 * SLOTS * devices], &vec![1.0; devices]);
+    let maps = [vec![warm_up], stages.concat()].concat();
+    let device = DeviceSpec {
+        speed: 1.0,
+        slots: SLOTS as u16,
+        executors: SLOTS,
+        leaves_at: None,
+    };
+    let jobs = maps.iter().map(|map| JobSpec {
+        owner: 0,
+        priority: 1,
+        shards: map.calls.len() as u64,
+        run: 1.0,
+        start: 1.0,
+        submitted_at: 0.1,
+    });
+    let scenario = Scenario {
+        devices: vec![device; devices],
+        jobs: jobs.collect(),
+        round_trip: ROUND_TRIP,
+        transfer: 0.0,
+        limit: 1e6,
+    };
+    // The seed rotates the devices, because their order breaks ties.
+    let factor = &|device: usize, job: usize, shard: u64| {
+        let overhead = 0.005 + 0.02 * draw(seed + (1_000 * job + 50 * device) as u64, shard);
+        let slowness = maps[job].slowness[(device + seed as usize) % devices];
+        maps[job].calls[shard as usize] * slowness
+            + overhead * maps[job].calls[shard as usize].min(1.0)
+    };
+    let dynamics = Dynamics {
+        is_sequence: true,
+        is_session: true,
+        factor,
+        ..STATIC
+    };
+    let ended_at = simulate_with(&scenario, dynamics).ended_at;
+    let mut last = 0;
+    stages.map(|stage| {
+        let began = ended_at[last].expect("the job ends");
+        last += stage.len();
+        stage.iter().map(Map::ideal).sum::<f64>() / (ended_at[last].expect("the job ends") - began)
+    })
+}
+
+/// The short calls arrive in chunks of 0.2 s, as the Python client sends them.
+fn slow_calls_among_fast_ones() -> Vec<Map> {
+    let calls = [vec![0.2; 60], vec![2.0; 48], vec![0.2; 20]].concat();
+    vec![Map::new(calls, &EVEN)]
+}
+
+fn every_device_differs(seed: u64, slowness: &[f64]) -> Vec<Map> {
+    let calls = |map: u64| (0..40).map(move |call| 0.3 + 0.9 * draw(seed, 40 * map + call));
+    Vec::from_iter((0..5).map(|map| Map::new(calls(map).collect(), slowness)))
+}
+
+fn devices_change_speed() -> Vec<Map> {
+    let before = [1.0, 1.0, 1.0, 1.0, 1.0, 3.0, 3.0, 3.0];
+    let after = [3.0, 3.0, 3.0, 1.0, 1.0, 1.0, 1.0, 1.0];
+    let rounds = [before, after].map(|slowness| vec![Map::new(vec![1.0; 10], &slowness); 6]);
+    rounds.concat()
+}
+
+/// Returns three stages on a random fleet. Each has other calls, and a third of the devices change speed between them.
+fn random_stages(seed: u64) -> [Vec<Map>; 3] {
+    let mut draws = 0;
+    let mut between = |low: f64, high: f64| {
+        draws += 1;
+        low * (high / low).powf(draw(seed, draws))
+    };
+    let (devices, slowest) = (between(4.0, 24.0) as usize, between(2.0, 12.0));
+    let mut slowness = vec![1.0; devices];
+    [0, 1, 2].map(|stage| {
+        for factor in &mut slowness {
+            if stage == 0 || between(1.0, 8.0) < 2.0 {
+                *factor = between(1.0, slowest);
+            }
+        }
+        let calls = (between(0.5, 6.0) * (SLOTS * devices) as f64) as usize;
+        let (shortest, ratio) = (between(0.2, 3.0), between(1.0, 10.0));
+        let maps = (0..5).map(|_| {
+            let calls = (0..calls).map(|_| between(shortest, ratio * shortest));
+            Map::new(calls.collect(), &slowness)
+        });
+        maps.collect()
+    })
+}
+
+fn mean(values: &[f64]) -> f64 {
+    values.iter().sum::<f64>() / values.len() as f64
+}
+
+#[test]
+fn estimates_recover_from_what_earlier_maps_taught() {
+    let runs = (0..16).map(|seed| {
+        let differing = every_device_differs(seed, &SPREAD);
+        efficiencies(
+            seed,
+            [
+                slow_calls_among_fast_ones(),
+                differing,
+                devices_change_speed(),
+            ],
+        )
+    });
+    let runs: Vec<[f64; 3]> = runs.collect();
+    let means = [0, 1, 2].map(|stage| mean(&Vec::from_iter(runs.iter().map(|run| run[stage]))));
+    println!("efficiencies: {means:.3?}");
+    assert!(
+        means[0] >= 0.9 && means[1] >= 0.78 && means[2] >= 0.75,
+        "{means:?}"
+    );
+}
+
+#[test]
+fn random_fleets_with_changing_speeds_stay_efficient() {
+    let runs = (0..16).flat_map(|seed| efficiencies(seed, random_stages(seed)));
+    let efficiency = mean(&Vec::from_iter(runs));
+    println!("efficiency: {efficiency:.3}");
+    assert!(efficiency >= 0.84, "{efficiency}");
+}
+
+#[test]
+fn learned_speeds_come_close_to_known_ones() {
+    let runs = (0..16).map(|seed| {
+        let maps = every_device_differs(seed, &SPREAD);
+        let total = |time: fn(&Map) -> f64| maps.iter().map(time).sum::<f64>();
+        let reference = total(Map::ideal) / total(Map::without_foresight);
+        let [_, learned] = efficiencies(seed, [every_device_differs(seed + 100, &SPREAD), maps]);
+        (learned, reference)
+    });
+    let (learned, reference): (Vec<f64>, Vec<f64>) = runs.unzip();
+    let (learned, reference) = (mean(&learned), mean(&reference));
+    println!("efficiency: {learned:.3}, with known speeds: {reference:.3}");
+    assert!(learned >= 0.9 * reference, "{learned} {reference}");
+}
