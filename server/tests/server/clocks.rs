@@ -67,6 +67,21 @@ impl Machine {
         self.database().execute_batch(&sql).unwrap();
     }
 
+    /// Makes a job fail, which starts a sweep at once. No worker can take the job, and the database rejects its pause.
+    async fn start_sweep(&self, server: &Process) {
+        let mut request = shards(1);
+        request["requires"] = json!({"group": "nobody"});
+        let job = server.client.submit("/api/jobs/run-js", &request).await;
+        let id = job.replace('-', "");
+        let trigger = format!(
+            "CREATE TRIGGER refusal_{id} BEFORE UPDATE ON job_states WHEN new.job = x'{id}' AND new.outcome IS NULL \
+             BEGIN SELECT RAISE(ABORT, 'refused by a test'); END"
+        );
+        self.database().execute_batch(&trigger).unwrap();
+        let pause = format!("/api/jobs/{job}/pause");
+        server.client.post(&pause, &json!({})).await;
+    }
+
     /// Waits until a sweep has deleted the row of [`Self::put_bait`].
     async fn swept(&self) {
         let count = || -> u64 {
@@ -237,7 +252,7 @@ async fn clock_jump_while_running_affects_only_displayed_times() {
         assert_eq!(worker.welcome().unknown, []);
 
         machine.put_bait(&cancelled);
-        cancel_one(&server, &mut spare).await;
+        machine.start_sweep(&server).await;
         machine.swept().await;
         for job in &kept {
             server.client.job(job).await;
