@@ -48,10 +48,9 @@ use tokio::task::JoinHandle;
 
 use crate::dispatch::capacity::{FrameBudget, JobQuota, in_time};
 use crate::dispatch::effects::EffectRunner;
-use crate::dispatch::mailbox::Message;
 use crate::limits::sockets::MAX_MAILBOX_MESSAGES;
 use backlog::Backlog;
-use dispatcher::Dispatcher;
+use dispatcher::{Dispatcher, Message};
 use worker::device_of;
 
 use crate::auth::admin_actions::Dismissed;

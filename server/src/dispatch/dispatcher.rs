@@ -22,7 +22,9 @@ use super::recorder::{RecordedJob, Recorder};
 use super::silence::SilenceDetector;
 use crate::devices::Devices;
 use crate::dispatch::effects::{Commit, EffectRunner};
-use crate::dispatch::mailbox::{LiveJob, Message, Unsettled};
+use crate::dispatch::mailbox::{self, LiveJob, Unsettled};
+
+pub(super) type Message = mailbox::Message<Dispatcher>;
 
 pub(super) struct Dispatcher {
     pub(super) scheduler: Scheduler,

@@ -13,16 +13,15 @@ use store::StoredJob;
 use store::nodes::{ChangeFeed, NodeId, SharedJobEnd};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-use super::dispatcher::Dispatcher;
 use super::job_status;
 use super::ready::ReadyJob;
 use super::worker::{Join, Report};
 use crate::auth::admin_actions::Dismissed;
 
-/// A message to the dispatcher.
-pub(super) enum Message {
+/// A message to the dispatcher, whose type is `D`.
+pub(super) enum Message<D> {
     /// A closure that reads the dispatcher's state, and sends its own reply.
-    Query(Box<dyn FnOnce(&mut Dispatcher) + Send>),
+    Query(Box<dyn FnOnce(&mut D) + Send>),
     Submit(Box<ReadyJob>, oneshot::Sender<JobView>),
     Control(JobId, Command, oneshot::Sender<Option<u64>>),
     CancelAll(

@@ -11,8 +11,7 @@ use shared::ids::{ClientSessionId, Digest32, JobId, WorkerId, WorkerSessionId};
 use shared::job::{Capacity, SharedText};
 use store::{ListedCheckpoint, NewLines, TimelineKey};
 
-use super::dispatcher::Dispatcher;
-use super::mailbox::Message;
+use super::dispatcher::{Dispatcher, Message};
 use super::{
     CheckpointRequest, ClusterSnapshot, Dispatch, Due, EventPage, LiveJob, LiveWorker, Overloaded,
     Refreshed, ShardsSnapshot, Watch,

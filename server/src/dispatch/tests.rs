@@ -19,7 +19,7 @@ use super::{Dispatch, DispatchParts, Join, Overloaded, ReadyJob, Report};
 use crate::auth::admin_actions::AdminActions;
 use crate::config::blobs::StorageSettings;
 use crate::dispatch::capacity::{JOB_KIB, MAX_JOBS_KIB};
-use crate::dispatch::mailbox::Message;
+use crate::dispatch::dispatcher::Message;
 use crate::dispatch::outbox::outbox;
 use crate::dispatch::settings::EventSettings;
 use crate::dispatch::signer::Signer;

@@ -1,4 +1,4 @@
-//! What the API and the workers read about jobs and workers.
+//! Views of jobs and workers, for the API and for the workers themselves.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
