@@ -4,6 +4,7 @@ import importlib.metadata
 import json
 import os
 import random
+import re
 import sqlite3
 import stat
 import subprocess
@@ -80,11 +81,12 @@ def command(*options):
 
 
 def run(directory, text, *options, status=0):
-    """Returns the script's JSON output, and its standard error."""
+    """Returns the script's JSON output, and its standard error without the notices of waits, which depend on timing."""
     (directory / "sweep.py").write_text(text)
     done = subprocess.run(command(*options), cwd=directory, capture_output=True, text=True, timeout=200, check=False)
     assert done.returncode == status, done.stderr
-    return json.loads(done.stdout.splitlines()[-1]) if done.stdout else None, done.stderr
+    errors = re.sub(r"(?m)^\S+ is (loading|waiting) .* \(http://\S+\)\n", "", done.stderr)
+    return json.loads(done.stdout.splitlines()[-1]) if done.stdout else None, errors
 
 
 def draws(items, body="pass", chunksize=1):
