@@ -69,8 +69,9 @@ impl Machine {
 
     /// Makes a job fail, which starts a sweep at once. No worker can take the job, and the database rejects its pause.
     async fn start_sweep(&self, server: &Process) {
-        let mut request = shards(1);
-        request["requires"] = json!({"group": "nobody"});
+        let (group, mut request) = (json!({"group": "nobody"}), shards(1));
+        server.client.post("/api/invites/worker", &group).await;
+        request["requires"] = group;
         let job = server.client.submit("/api/jobs/run-js", &request).await;
         let id = job.replace('-', "");
         let trigger = format!(
