@@ -12,7 +12,6 @@ import encodings.idna  # noqa: F401 (the first connection would otherwise import
 import os
 import sys
 import threading
-from collections.abc import Iterator
 
 #: A fork goes ahead after this long, because the thread that holds the lock might be waiting for the forking one.
 _MAX_WAIT_SECONDS = 5.0
@@ -20,11 +19,9 @@ _MAX_WAIT_SECONDS = 5.0
 _lock = threading.RLock()
 
 
-@contextlib.contextmanager
-def no_fork() -> Iterator[None]:
+def no_fork() -> contextlib.AbstractContextManager[object]:
     """Delays a fork by another thread until the block has ended."""
-    with _lock:
-        yield
+    return _lock
 
 
 def _before_fork() -> None:

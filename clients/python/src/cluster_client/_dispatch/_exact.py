@@ -116,8 +116,7 @@ class ExactTasks:
 
     def is_current(self) -> bool:
         """Whether the caller still has the directory and the settings that the factory has recorded."""
-        state = Snapshot(self._options.variables, self._pool.generation)
-        return self.directory == working_directory() and self._state.matches(state)
+        return self.directory == working_directory() and self._state.is_current()
 
     def packer(self, function: Callable[..., Any]) -> Packer:
         self._is_local = self._refuses_pickles and pickles_results([function])

@@ -13,7 +13,7 @@ _CATEGORIES = ("LC_COLLATE", "LC_MONETARY", "LC_NUMERIC", "LC_TIME")
 _CORES = os.cpu_count()
 
 
-def read(_: object, *, sends_arguments: bool, generation: int) -> dict[str, Any]:
+def read(*, sends_arguments: bool, generation: int) -> dict[str, Any]:
     """Pools that use a session one after the other differ in their `generation`."""
     categories = [it for it in _CATEGORIES if not is_c_locale(locale.setlocale(getattr(locale, it)))]
     return {

@@ -22,41 +22,35 @@ from ._environment import Environment, Variables
 from ._logs import Logs
 
 _ATOMS = (str, int, float, bool, type(None))
+#: The settings that are read differently here than on devices, by the name of their module.
+_READERS: dict[str, Callable[[Any], Values]] = {
+    "time": _time_zone.read,
+    "logging": functools.partial(_logs.read, kind=logging.Handler),
+}
 
 
-class Snapshot:
+class _Reading:
     """The settings of the modules that this process has imported, as the submitting thread sees them."""
 
-    def __init__(self, variables: Variables, generation: int = 0) -> None:
+    def __init__(self, variables: Variables, generation: int) -> None:
         self.environment = Environment(variables)
         #: Messages about settings that will not apply, each with a module whose users it concerns.
         self.problems: list[tuple[str, str]] = []
-        readers: dict[str, Callable[[Any], Values]] = {
-            "os": lambda _: self.environment.sent,
-            "builtins": functools.partial(_facts.read, sends_arguments=ARGUMENTS in variables, generation=generation),
-            "time": _time_zone.read,
-            "logging": functools.partial(_logs.read, kind=logging.Handler),
+        self.settings: dict[str, Values] = {
+            "os": self.environment.sent,
+            "builtins": _facts.read(sends_arguments=ARGUMENTS in variables, generation=generation),
         }
-        settings: dict[str, Values] = {}
         for name in imported_settings():
+            if name in self.settings:
+                continue
             try:
-                values = readers.get(name, setting_of(name).read)(sys.modules[name])
+                values = (_READERS.get(name) or setting_of(name).read)(sys.modules[name])
             except Exception as error:  # Another thread is importing the module, or its internals have changed.
                 self._report(name, f"Cannot read the {setting_of(name).title} for devices: {error!r}")
             else:  # A library's settings may hold any object.
-                settings[name] = values if name in SETTINGS else dict(self._portable(name, values))
-        if _relies_on_floating_point_errors(settings):
+                self.settings[name] = values if name in SETTINGS else dict(self._portable(name, values))
+        if _relies_on_floating_point_errors(self.settings):
             self.problems += [(name, _floating_point.EXPLANATION) for name in _floating_point.PACKAGES]
-        file = io.BytesIO()
-        pickler = pickle.Pickler(file, 5)
-        pickler.fast = True  # Without references to earlier objects, equal settings give equal bytes.
-        pickler.dump(settings)
-        #: The input of `_settings.Settings`, and its hash.
-        self.payload, self.key, shared = _prepared(file.getvalue())
-        self.logs = Logs(shared["logging"])
-
-    def matches(self, other: Snapshot) -> bool:
-        return (self.key, self.problems, self.environment.names) == (other.key, other.problems, other.environment.names)
 
     def _portable(self, module: str, values: Values) -> Iterator[tuple[str, Any]]:
         for name, value in values.items():
@@ -69,8 +63,35 @@ class Snapshot:
         self.problems.append((module, f"{text}. If calls depend on that, set it in initializer="))
 
 
+class Snapshot:
+    """The caller's settings in the form that devices get."""
+
+    def __init__(self, variables: Variables, generation: int = 0) -> None:
+        self._variables, self._generation = variables, generation
+        reading = _Reading(variables, generation)
+        self.environment, self.problems = reading.environment, reading.problems
+        file = io.BytesIO()
+        pickler = pickle.Pickler(file, 5)
+        pickler.fast = True  # Without references to earlier objects, equal settings give equal bytes.
+        pickler.dump(reading.settings)
+        #: The input of `_settings.Settings`, and its hash.
+        self.payload, self.key, self._settings = _prepared(file.getvalue())
+        self.logs = Logs(self._settings["logging"])
+
+    def is_current(self) -> bool:
+        """Whether the submitting thread still has these settings."""
+        now = _Reading(self._variables, self._generation)
+        return (
+            now.settings == self._settings
+            # Equal dicts may differ in their order, and the first matching filter counts.
+            and list(now.settings.get("warnings", ())) == list(self._settings.get("warnings", ()))
+            and (now.problems, now.environment.names) == (self.problems, self.environment.names)
+        )
+
+
 def _relies_on_floating_point_errors(settings: dict[str, Values]) -> bool:
-    modes = settings.get("numpy", {})
+    if not (modes := settings.get("numpy")):
+        return False
     is_raised = any(it[:3] == ("error", None, (("builtins", "RuntimeWarning"),)) for it in settings.get("warnings", ()))
     return _floating_point.is_changed(modes.items()) or (is_raised and "warn" in modes.values())
 
