@@ -236,8 +236,10 @@ export class Cluster {
     const source = await sourceOf(fn, uses, call, isSeeded(options));
     const seeding = isSeeded(options) ? { seedByItem: true } : {};
     const draft = new Draft(this.#http, { name: nameOf(fn), ...withRequiredGroup(fields), ...seeding }, signal);
-    await draft.setSource(source);
-    await draft.addFiles(files);
+    await this.#http.waitForQuota(signal, async () => {
+      await draft.setSource(source);
+      await draft.addFiles(files);
+    });
     return draft;
   }
 }

@@ -169,6 +169,26 @@ export class Http {
     return isComplete;
   }
 
+  /** Runs `store`, which uploads or submits calls, again and again until the storage quota has space for them. */
+  async waitForQuota<T>(signal: AbortSignal | undefined, store: () => Promise<T>): Promise<T> {
+    const backoff = new Backoff(this.retryMs);
+    try {
+      for (;;) {
+        try {
+          return await store();
+        } catch (error) {
+          if (!(error instanceof RefusedError) || error.status !== 507 || error.retryAfterMs === undefined) throw error;
+          const pause = backoff.next(error.retryAfterMs);
+          if (pause === null) throw error;
+          this.notices.set(backoff, { waiting: `space on the server. ${error.message}` });
+          await sleep(pause, signal);
+        }
+      }
+    } finally {
+      this.notices.clear(backoff);
+    }
+  }
+
   /** Runs `attempt`, and retries transient errors with backoff. */
   async #retry<T>(request: Request, attempt: () => Promise<T>): Promise<T> {
     const backoff = new Backoff(this.#hasResponded ? this.retryMs : FIRST_CONTACT_MS);

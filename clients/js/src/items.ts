@@ -59,7 +59,7 @@ export async function partsOf(
 ): Promise<Part[]> {
   const files = new Map(programFiles);
   const store = async (buffers: readonly Bytes[]): Promise<string[]> => {
-    const hashes = await storeAll(http, buffers, signal);
+    const hashes = await http.waitForQuota(signal, () => storeAll(http, buffers, signal));
     for (const [index, bytes] of buffers.entries()) files.set(String(hashes[index]), bytes);
     return hashes;
   };

@@ -97,9 +97,8 @@ export class Session {
     const { submission, signal } = request;
     this.script.throwIfCancelled();
     const previous = this.#queue;
-    const job = unlessAborted(previous, signal).then(() =>
-      withFiles(this.#http, submission, signal, () => this.#submit(request)),
-    );
+    const submit = (): Promise<CallJob> => withFiles(this.#http, submission, signal, () => this.#submit(request));
+    const job = unlessAborted(previous, signal).then(() => this.#http.waitForQuota(signal, submit));
     this.#queue = Promise.allSettled([previous, job]).then(() => undefined);
     return job;
   }

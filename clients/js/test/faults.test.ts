@@ -23,6 +23,19 @@ void test('a rejected argument fails only its own call', async (t) => {
   assert.deepEqual(outcomes, ['done', 'done', 413, 'done']);
 });
 
+void test('calls wait for a full quota, but fail if an argument can never fit', async (t) => {
+  const full = new Set(['PUT', 'POST']);
+  const { cluster } = await broken(t, ({ id, items }, response) => {
+    echo({ id, items: items.map(() => 'done'), after: 0 }, response);
+  }, ({ method, body }, response) => {
+    if (method === 'PUT' && body.length > 30_000) json(response, { error: 'Larger than the quota.' }, 507);
+    else if (full.delete(method)) json(response, { error: 'The quota is full.' }, 507, { 'retry-after': '0' });
+  });
+  assert.equal(await cluster.submit(same, new Uint8Array(20_000)), 'done');
+  assert.equal(full.size, 0);
+  await assert.rejects(cluster.submit(same, new Uint8Array(40_000)), { status: 507 });
+});
+
 void test('an invalid certificate is not retried', async (t) => {
   const cause = Object.assign(new Error('certificate has expired'), { code: 'CERT_HAS_EXPIRED' });
   const fetched = t.mock.method(globalThis, 'fetch', () => Promise.reject(new TypeError('fetch failed', { cause })));

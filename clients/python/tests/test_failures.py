@@ -103,6 +103,18 @@ def test_permanent_errors_are_not_retried(state: server.State) -> None:
     assert len(state.requests) == 3
 
 
+def test_calls_wait_while_the_quota_has_no_space_for_their_files_or_their_job(state: server.State) -> None:
+    state.faults = [(request, (507, {"retry-after": "0"})) for request in ("PUT", "PUT", "POST /api/calls")]
+    assert list(Cluster().map(len, [bytes(200_000)])) == [200_000]
+    assert not state.faults
+
+
+def test_wait_for_the_quota_ends_with_the_retry_period(state: server.State) -> None:
+    state.faults = [("POST /api/calls", (507, {"retry-after": "1"}))]
+    with pytest.raises(Refused, match="status 507 of the tests"):
+        Cluster(retry_seconds=0).submit(square, 1).result()
+
+
 def test_server_that_never_responded_is_soon_unreachable(monkeypatch: pytest.MonkeyPatch) -> None:
     pauses: list[float] = []
     clock = SimpleNamespace(monotonic=lambda: sum(pauses), sleep=pauses.append)

@@ -69,6 +69,8 @@ pub(crate) enum ApiError {
     MissingFiles(Vec<Digest32>),
     /// The storage quota is reached.
     Exhausted(Exhausted),
+    /// An upload would not fit into the storage quota even if nothing else were stored.
+    LargerThanQuota(Exhausted),
     /// A request with the same `Idempotency-Key` is in progress.
     InProgress,
     /// The `Idempotency-Key` was used for a different request.
@@ -265,7 +267,7 @@ impl ApiError {
                     missing.len()
                 ),
             ),
-            Self::Exhausted(why) => (
+            Self::Exhausted(why) | Self::LargerThanQuota(why) => (
                 StatusCode::INSUFFICIENT_STORAGE,
                 "urn:cluster:problem:insufficient-storage",
                 "Insufficient storage",
@@ -410,7 +412,11 @@ impl ApiError {
         }
         let is_passing = matches!(
             self,
-            Self::InProgress | Self::TooManySockets | Self::Overloaded(_) | Self::Store(_)
+            Self::InProgress
+                | Self::TooManySockets
+                | Self::Overloaded(_)
+                | Self::Store(_)
+                | Self::Exhausted(_)
         );
         is_passing.then_some(SHORT_PAUSE)
     }
@@ -502,6 +508,7 @@ impl From<BlobError> for ApiError {
                 max: usize::try_from(max).unwrap_or(usize::MAX),
             },
             BlobError::Exhausted(why) => Self::Exhausted(why),
+            BlobError::LargerThanQuota(why) => Self::LargerThanQuota(why),
             BlobError::Missing(missing) => Self::MissingFiles(missing),
             BlobError::TooManyFiles { max } => Self::BadRequest(format!(
                 "The items reference more than {max} files; split them into several datasets."

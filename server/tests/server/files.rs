@@ -134,7 +134,9 @@ async fn rejected_uploads_leave_no_files() {
     for text in [b"1", b"2", b"3", b"4"] {
         assert_eq!(put(client, &path_of(text), text).await.status, 201);
     }
-    let full = put(client, &path_of(b"5"), b"5").await.error(507);
+    let full = put(client, &path_of(b"5"), b"5").await;
+    assert!(full.header("retry-after").is_some());
+    let full = full.error(507);
     assert!(full.contains("STORAGE_MAX_BYTES"), "{full}");
     assert_eq!(client.get(&path_of(b"1")).await.text, "1");
 }

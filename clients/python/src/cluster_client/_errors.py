@@ -77,6 +77,8 @@ class Refused(ClusterError):
         self.status = status
         # The JSON body of the response.
         self.body: Mapping[str, Any] = body or {}
+        #: The header `Retry-After`, which the server sends if the same request may succeed later.
+        self.retry_after: str | None = None
 
 
 class KeyRefused(Refused, PermissionError):

@@ -34,13 +34,12 @@ impl BlobStore {
         bytes: u64,
     ) -> Result<Option<FileDraft>, BlobError> {
         let account = draft.draft.reservation.account.clone();
-        let could_fit = self.budget.could_take(in_blocks(bytes), &account);
         let began = Instant::now();
         let mut idle_polls = 0;
         while began.elapsed() <= MAX_WAIT {
             let reserved;
             (reserved, draft) = blocking(move || Ok((draft.expect(bytes), draft))).await?;
-            if !(could_fit && matches!(reserved, Err(BlobError::Exhausted(_)))) {
+            if !matches!(reserved, Err(BlobError::Exhausted(_))) {
                 return reserved.map(|()| Some(draft));
             }
             if idle_polls == MAX_IDLE_POLLS {

@@ -12,8 +12,12 @@ use crate::StoreError;
 pub enum BlobError {
     #[error("the file exceeds the limit of {max} bytes")]
     TooLarge { max: u64 },
+    /// The blob does not fit now, but would once enough space has been freed.
     #[error(transparent)]
     Exhausted(#[from] Exhausted),
+    /// The blob would not fit even if nothing else were stored.
+    #[error(transparent)]
+    LargerThanQuota(Exhausted),
     /// The hashes of files that are referred to but not stored.
     #[error("{} files are missing", .0.len())]
     Missing(Vec<Digest32>),

@@ -45,12 +45,20 @@ impl Reservation {
         let mut more = needed.next_multiple_of(STEP_BYTES);
         if self.storage.take(more, &self.account).is_err() {
             more = needed;
-            match self.storage.waiting_for_space.try_acquire() {
+            let reserved = match self.storage.waiting_for_space.try_acquire() {
                 Ok(_waits) => self
                     .runtime
-                    .block_on(self.storage.reserve_or_evict(more, &self.account))?,
-                Err(_) => self.storage.take(more, &self.account)?,
-            }
+                    .block_on(self.storage.reserve_or_evict(more, &self.account)),
+                Err(_) => self.storage.take(more, &self.account).map_err(Into::into),
+            };
+            reserved.map_err(|error| match error {
+                BlobError::Exhausted(why)
+                    if !self.storage.budget.could_take(bytes, &self.account) =>
+                {
+                    BlobError::LargerThanQuota(why)
+                }
+                error => error,
+            })?;
         }
         self.add(more);
         Ok(())

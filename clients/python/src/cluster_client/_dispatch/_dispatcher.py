@@ -20,6 +20,7 @@ from .._errors import ClusterError, JobFailed, Refused, Unreachable
 from .._job import ended_early
 from .._storage import UploadFailed
 from .._task import Outcome, Postponed, RunAgain
+from .._transport._api import is_quota_full
 from .._transport._results import Line, Restorer
 from . import _exit
 from ._accepted import AcceptedJob
@@ -320,10 +321,17 @@ class Dispatcher:
         batch = follower.batch
         job, blobs = batch.job()
         likely_missing = [it for it in batch.item_blobs.values() if not callable(it.content)]
-        env = batch.env
+        env, backoff = batch.env, self._api.backoff()
         del batch  # The arguments are freed once the server has accepted the job.
         post = partial(self._streams.submit, follower, receive=self._receive)
-        self._uploads.submit(job, blobs, post, env, likely_missing)
+        while True:
+            try:
+                return self._uploads.submit(job, blobs, post, env, likely_missing)
+            except (Refused, UploadFailed) as failure:
+                error = failure.error if isinstance(failure, UploadFailed) else failure
+                if not (is_quota_full(error) and follower.batch) or all(map(Task.done, follower.batch.tasks)):
+                    raise
+                backoff.wait(error)
 
     # Receiving
 

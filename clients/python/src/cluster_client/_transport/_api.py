@@ -103,11 +103,7 @@ class ApiClient:
             if response.status < 400:
                 self.outages.clear()
                 return response
-            retry_after = response.headers.get("retry-after")
-            rejection = error_of(self.http.url, response.status, response.body)
-            if not is_transient(response.status, response.headers):
-                raise rejection
-            backoff.wait(rejection, retry_after)
+            self._wait_or_raise(backoff, response.status, response.headers, response.body)
 
     def stream(
         self,
@@ -130,13 +126,18 @@ class ApiClient:
         if stream.status < 400:
             self.outages.clear()
             return stream
-        rejection = error_of(self.http.url, stream.status, stream.read())
+        content = stream.read()
         stream.close()
-        retry_after = stream.headers.get("retry-after")
-        if not is_transient(stream.status, stream.headers):
-            raise rejection
-        backoff.wait(rejection, retry_after)
+        self._wait_or_raise(backoff, stream.status, stream.headers, content)
         return None
+
+    def _wait_or_raise(self, backoff: Backoff, status: int, headers: Message, content: bytes) -> None:
+        """Handles an error response. Returns when the request should be repeated."""
+        rejection = error_of(self.http.url, status, content)
+        rejection.retry_after = headers.get("retry-after")
+        if not is_transient(status, headers):
+            raise rejection
+        backoff.wait(rejection)
 
     def backoff(self, until: float | None = None) -> Backoff:
         """Returns a new backoff for one request. `until` is a deadline in `time.monotonic()` seconds."""
@@ -163,12 +164,13 @@ class Backoff:
         self._first_failure: float | None = None
         self._reported: int | None = None
 
-    def wait(self, error: Exception, retry_after: str | None = None) -> None:
-        """Waits before the next attempt, for at least the seconds in the `Retry-After` value `retry_after`.
+    def wait(self, error: Exception) -> None:
+        """Waits before the next attempt, for at least as long as the server's `Retry-After` has asked.
 
         Raises `error` if the retry period is over, or TimeoutError if the caller's deadline is.
         """
         self._api.check_server()
+        retry_after = error.retry_after if isinstance(error, Refused) else None
         requested = float(retry_after) if retry_after and retry_after.isdigit() else 0.0
         # Jitter, so that clients that lost the same server do not all return at once.
         pause = max(requested, self._next * random.uniform(0.5, 1))
@@ -205,7 +207,12 @@ def is_transient(status: int, headers: Message) -> bool:
     return status in _TRANSIENT_STATUSES or (status == 409 and "retry-after" in headers)
 
 
-def error_of(url: str, status: int, content: bytes) -> ClusterError:
+def is_quota_full(error: Exception) -> bool:
+    """Whether the server has rejected something that would fit once enough of its storage is freed."""
+    return isinstance(error, Refused) and error.status == 507 and error.retry_after is not None
+
+
+def error_of(url: str, status: int, content: bytes) -> Refused:
     """Builds the exception for an error response."""
     try:
         body = json.loads(content)
