@@ -223,6 +223,8 @@ class Handler(BaseHTTPRequestHandler):
             return self._calls(body)
         if found := re.fullmatch(r"/api/jobs/(\d+)", path):
             return 200, {"status": state.jobs[int(found[1])].status or "running", **state.progress, **state.status}
+        if found := re.fullmatch(r"/api/jobs/(\d+)/shards", path):
+            return 200, {"map": {"shardsPerCell": 1, "done": [1] * len(state.jobs[int(found[1])].results)}}
         if found := re.match(r"/api/jobs/(\d+)/logs\?after=(\d+)", self.path):  # Even with `follow`, it ends at once.
             lines = state.jobs[int(found[1])].logs[int(found[2]) :]
             return 200, "".join(f"{json.dumps(it)}\n" for it in lines).encode()
@@ -282,7 +284,7 @@ class Handler(BaseHTTPRequestHandler):
                 if sent.get(name, {"started": 0}) != progress:
                     sent[name] = progress
                     lines.append({"jobId": name, "progress": {**progress, "completed": len(job.results)}})
-                lines += [{"jobId": name, **line} for line in job.results[seq:]]
+                lines += [{"jobId": name, **line} for line in job.results[max(seq, job.received) :]]
                 followed[name] = len(job.results)
                 if job.status:
                     lines.append({"jobId": name, "end": {"status": job.status, "abandoned": job.is_abandoned}})

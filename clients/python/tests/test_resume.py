@@ -17,7 +17,7 @@ from test_hybrid import sides
 from cluster_client import ClusterExecutor
 from cluster_client._resume import _store
 from cluster_client._resume._inputs import conditions_of
-from cluster_client._resume._store import FILE_NAME, Label, Store
+from cluster_client._resume._store import FILE_NAME, LARGE_DIRECTORY, Label, Store
 
 MODEL = "OFFSET = 1\n\ndef scale(number):\n    return 2 * number + OFFSET\n"
 SCRIPT = """
@@ -305,19 +305,64 @@ def test_trust_never_weakens(earlier, now, is_reused):
     assert not now or not set(conditions_of(now, "a")) <= set(conditions_of(now, "another server"))
 
 
-def test_results_that_a_killed_run_has_missed_are_fetched(project, state):
-    (project / "sweep.py").write_text(draws(list(range(6))))
-    state.set(permits=0)
+def kill_after_submitting(project, state, script, received=0):
+    """Kills a run once the server has its job, and the run has acknowledged this many results."""
+    (project / "sweep.py").write_text(script)
+    state.set(permits=received)
     with subprocess.Popen(command(), cwd=project) as first:
         until(lambda: list((project.parent / "store").glob("*.run")) and count_rows(project, "jobs"))
+        until(lambda: state.jobs[0].received == received)
         first.kill()
+
+
+def resume(project):
+    return subprocess.Popen(command("--resume"), cwd=project, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+
+
+def test_job_of_a_killed_run_is_picked_up_and_no_call_is_sent_again(project, state):
+    kill_after_submitting(project, state, draws(list(range(6))))
     state.set(permits=4)
     until(lambda: len(state.jobs[0].results) == 4)
-    with subprocess.Popen(command("--resume"), cwd=project, stderr=subprocess.PIPE, text=True) as second:
+    with resume(project) as second:
+        assert second.stderr.readline() == "note: picking up the job 0 of the earlier run, which is still running\n"
+        state.set(permits=None)
+        output, errors = second.communicate(timeout=200)
+    assert ([number for number, _ in json.loads(output)], errors) == (list(range(6)), "Reused 6 of 6 calls\n")
+    assert [job.is_released for job in state.jobs] == [True]
+    assert count_rows(project, "jobs") == 0 and not list((project.parent / "store").glob("*.run"))
+
+
+def test_calls_that_a_picked_up_job_does_not_deliver_are_computed(project, state):
+    kill_after_submitting(project, state, draws(list(range(3))))
+    with resume(project) as second:
+        assert second.stderr.readline().startswith("note: picking up the job 0")
+        state.set(permits=1)
+        until(lambda: state.jobs[0].results)
+        state.jobs[0].is_cancelled = True
+        state.set(permits=None)
+        output, errors = second.communicate(timeout=200)
+    assert [number for number, _ in json.loads(output)] == [0, 1, 2] and "Reused 1 of 3 calls" in errors
+
+
+def test_call_that_failed_before_the_kill_does_not_wait_for_the_rest_of_its_job(project, state):
+    script = draws([], "1 / number").partition("    print(json")[0] + "    results = pool.map(draw, [0, 1])\n"
+    kill_after_submitting(project, state, script, received=1)
+    with resume(project) as second:
+        until(lambda: len(state.jobs) == 2)
+        is_cancelled = state.jobs[0].is_cancelled
+        state.set(permits=None)
+        second.communicate(timeout=200)
+    assert (is_cancelled, [len(job.items) for job in state.jobs]) == (False, [2, 1])
+
+
+def test_left_job_is_cancelled_if_the_edited_script_does_not_need_it(project, state):
+    kill_after_submitting(project, state, draws([1, 2]))
+    (project / "sweep.py").write_text(draws([1, 2], "number += 1"))
+    with resume(project) as second:
         until(lambda: state.jobs[0].is_released)
         state.set(permits=None)
-        assert second.communicate(timeout=200)[1].startswith("Reused 4 of 6 calls")
-    assert count_rows(project, "jobs") == 0 and not list((project.parent / "store").glob("*.run"))
+        output, _ = second.communicate(timeout=200)
+    assert [number for number, _ in json.loads(output)] == [2, 3]
 
 
 def test_jobs_of_a_live_run_are_left_alone(project, state):
@@ -379,7 +424,7 @@ def replace_directory(path):
     [
         (damage_header, "not a database"),
         (execute("UPDATE results SET message = zeroblob(length(message))"), "damaged"),
-        (execute("PRAGMA user_version = 2"), "newer version"),
+        (execute("PRAGMA user_version = 3"), "newer version"),
         (replace_directory, "File exists"),
     ],
 )
@@ -392,16 +437,37 @@ def test_unusable_store_gives_one_note_and_the_script_computes(project, change, 
     assert summary.startswith("Reused 0 of 2") and [number for number, _ in second] == [1, 2] and second != first
 
 
-def test_full_store_evicts_earlier_runs_and_then_says_so_once(tmp_path, monkeypatch, capsys):
+def test_store_of_format_1_is_migrated_and_its_results_are_reused(project):
+    first, _ = run(project, draws([1, 2]))
+    downgrade = "DROP INDEX results_in_files; ALTER TABLE results DROP COLUMN file_bytes; PRAGMA user_version = 1"
+    execute(downgrade)(project.parent / "store" / FILE_NAME)
+    assert run(project, draws([1, 2]), "--resume") == (first, "Reused 2 of 2 calls\n")
+
+
+def test_large_result_is_reused_unless_its_file_is_damaged_or_missing(project):
+    script = draws([1, 2, 3], "number = os.urandom(1 << 20).hex()").replace("import json", "import os, json")
+    first, _ = run(project, script)
+    damaged, missing, _ = sorted((project.parent / "store" / LARGE_DIRECTORY).iterdir())
+    damaged.write_bytes(damaged.read_bytes().replace(b"aa", b"bb"))
+    missing.unlink()
+    second, errors = run(project, script, "--resume")
+    assert errors.startswith("Reused 1 of 3 calls")
+    assert [one == other for one, other in zip(first, second)] == [False, False, True]
+
+
+@pytest.mark.parametrize("large_bytes", [1 << 20, 1 << 10], ids=["in the database", "in files"])
+def test_full_store_evicts_earlier_runs_and_then_says_so_once(tmp_path, monkeypatch, capsys, large_bytes):
     monkeypatch.setattr(_store, "_MAX_BYTES", 1 << 20)
+    monkeypatch.setattr(_store, "_LARGE_BYTES", large_bytes)
     kept = []
     for scope, count in ("earlier", 1), ("now", 4):
         store = Store(tmp_path)
         store.begin_scope(scope, "program", "f()", {})
-        kept += [store.keep(Label(scope, [], bytes([n + 1]) * 16), bytes(400_000)) for n in range(count)]
+        kept += [bool(store.keep(Label(scope, [], bytes([n + 1]) * 16), bytes(400_000))) for n in range(count)]
         sizes = len(store.index("earlier", [])), len(store.index("now", []))
         store.close()
     assert (kept, sizes) == ([True, True, True, False, False], (0, 2))
+    assert len(list(tmp_path.glob(f"{LARGE_DIRECTORY}/*"))) == (2 if large_bytes < 400_000 else 0)
     assert capsys.readouterr().err.count("has reached its limit of 1 MiB") == 1
 
 

@@ -96,6 +96,7 @@ class Dispatcher:
         """Sends tasks without counting them as calls of the script."""
         local: list[Task] = []
         stored: list[Task] = []
+        held: list[Task] = []
         with self._lock:
             for task in tasks:
                 if task.done():
@@ -107,12 +108,37 @@ class Dispatcher:
                     self._awaited.add(task)
                 if task.is_stored:
                     stored.append(task)
+                elif task.earlier:
+                    held.append(task)
                 else:
                     (local if task.request and task.request.is_local else self._queue).append(task)
             self._wake()
         self._stored.complete_soon(stored)
+        for task in held:
+            assert task.earlier
+            task.earlier.ended.add_done_callback(partial(self._when_earlier_ended, task))
         for task in local:
             self._run_locally(task, None)
+
+    def _when_earlier_ended(self, task: Task, _: object) -> None:
+        self._stored.run_soon([partial(task.context.run, self._take_earlier, task)])
+
+    def _take_earlier(self, task: Task) -> None:
+        """Gives a task the outcomes of an earlier run's job, and sends the calls that have not succeeded there."""
+        earlier, request, task.earlier = task.earlier, task.request, None
+        if task.done() or earlier is None or request is None:
+            return
+        found = earlier.outcomes()
+        outcomes = [found.get(position, (None, Postponed())) for position in range(len(request.parts) - 1)]
+        task.is_stored = len(found) == len(outcomes)
+        if task.is_stored:
+            task.request = None
+            if task.start():
+                task.complete(outcomes)
+        elif not (found and self._split(task, outcomes)):
+            with self._lock:
+                self._queue.append(task)
+                self._wake()
 
     def wait_until_accepted(self, task: Task) -> None:
         """Waits until the server has accepted the task's job, or raises the error with which it was rejected."""
@@ -389,6 +415,7 @@ class Dispatcher:
         try:
             if task.start() and line["hasReferences"] and "value" in line:
                 line["value"] = restorer.value(line["value"])
+            line["digest"] = restorer.digest_of(line.get("value"))
         except Exception as error:
             line["unreadable"] = error
         # Acknowledge before completing the task, because the program may exit as soon as it is done.

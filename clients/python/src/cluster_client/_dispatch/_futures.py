@@ -50,6 +50,15 @@ class Submitted(NamedTuple):
     calls: int = 1
 
 
+class EarlierAttempt(NamedTuple):
+    """The items of a killed run that are still computing all calls of a task."""
+
+    #: Done when all of them have ended.
+    ended: Future[Any]
+    #: Reads the successful outcomes by their positions in the request, and gives them their effects.
+    outcomes: Callable[[], dict[int, Outcome]]
+
+
 class Task(CallFuture):
     """The future of one request. Unless it is `submitted`, its result is the list of its calls' outcomes.
 
@@ -82,8 +91,10 @@ class Task(CallFuture):
         self.script: Script | None = None
         #: The stored outcomes of calls that were left out of the request, by their positions in the result.
         self.reused: dict[int, Outcome] = {}
-        #: Whether `reused` has all outcomes, so that there is nothing to send.
+        #: Whether all outcomes come from an earlier run, so that there is nothing to send.
         self.is_stored = False
+        #: Until this attempt has ended, the task is not sent.
+        self.earlier: EarlierAttempt | None = None
         self._is_started = False
 
     def start(self) -> bool:

@@ -53,8 +53,8 @@ class ExactReader:
         """`checks` read the sections of their names before anything else, and may raise `RunAgain`."""
         self._code, self._calls, self._reporting, self.files, self._checks = code, calls, reporting, files, checks
         self.name = code.name
-        #: Gets each message of a device that has had its effects, with the outcomes.
-        self.on_read: Callable[[bytes, Sequence[Outcome]], None] | None = None
+        #: Gets each result of a device that has had its effects, with the outcomes.
+        self.on_read: Callable[[Line, Sequence[Outcome]], None] | None = None
         #: Learns of an attempt that has output, log records or files, even if it is discarded.
         self.on_effects: Callable[[], None] | None = None
 
@@ -66,7 +66,7 @@ class ExactReader:
             if error is not None and _is_fault_of_device(error):
                 mention_hybrid(error)
         if self.on_read:
-            self.on_read(line["value"], message.outcomes)
+            self.on_read(line, message.outcomes)
         return message.outcomes
 
     def read_stored(self, content: bytes, calls: int, wanted: Set[int]) -> dict[int, Outcome]:
@@ -146,7 +146,7 @@ class TentativeResult:
     def __init__(self, reader: ExactReader, line: Line) -> None:
         began = time.thread_time()
         self._reader, self._message = reader, reader.decode(line)
-        self._content = line["value"] if reader.on_read else b""
+        self._line = line if reader.on_read else {}
         if reader.on_effects and _has_effects(self._message):
             reader.on_effects()
         self.values = [value for value, _ in self._message.outcomes]
@@ -162,7 +162,7 @@ class TentativeResult:
             if self.objection or all(error is None for _, error in self._message.outcomes):
                 self._reader.show(self._message)
         if self._reader.on_read and not self.objection:
-            self._reader.on_read(self._content, self._message.outcomes)
+            self._reader.on_read(self._line, self._message.outcomes)
         return self._message.outcomes
 
 

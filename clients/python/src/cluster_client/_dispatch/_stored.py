@@ -1,10 +1,11 @@
-"""Completes the tasks whose outcomes are all known from an earlier run."""
+"""Completes the tasks whose outcomes are known from an earlier run."""
 
 from __future__ import annotations
 
 import threading
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 
 from ._futures import Task
 
@@ -14,13 +15,18 @@ class StoredTasks:
 
     def __init__(self) -> None:
         self._lock = threading.RLock()
-        self._tasks: deque[Task] = deque()
+        self._callbacks: deque[Callable[[], None]] = deque()
         self._is_running = False
 
     def complete_soon(self, tasks: Sequence[Task]) -> None:
+        self.run_soon([partial(_complete, task) for task in tasks])
+
+    def run_soon(self, callbacks: Sequence[Callable[[], None]]) -> None:
+        if not callbacks:
+            return
         with self._lock:
-            self._tasks += tasks
-            if self._is_running or not self._tasks:
+            self._callbacks += callbacks
+            if self._is_running:
                 return
             self._is_running = True
         try:
@@ -31,9 +37,13 @@ class StoredTasks:
     def _run(self) -> None:
         while True:
             with self._lock:
-                self._is_running = bool(self._tasks)
+                self._is_running = bool(self._callbacks)
                 if not self._is_running:
                     return
-                task = self._tasks.popleft()
-            if task.start():
-                task.context.run(task.complete, [])
+                callback = self._callbacks.popleft()
+            callback()
+
+
+def _complete(task: Task) -> None:
+    if task.start():
+        task.context.run(task.complete, [])

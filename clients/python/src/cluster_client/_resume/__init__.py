@@ -4,5 +4,5 @@ A result is found by two hashes. Its *scope* (`_inputs`) covers all that the cal
 the code to the shared files. Its *key* covers the arguments of one call, and the number of equal calls before it.
 
 `_tasks` looks calls up before they are sent, and keeps what comes back. `_store` holds the devices' messages as they
-have arrived, so a reused result passes through the codec again. `_left_jobs` fetches what a killed run has missed.
+have arrived, so a reused result passes through the codec again. `_left_jobs` picks up the jobs of a killed run.
 """

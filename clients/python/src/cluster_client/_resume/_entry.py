@@ -13,14 +13,24 @@ from .._files._sharing import ItemFiles
 from .._forking import no_fork
 from .._task import Outcome
 from ._keeper import Keeper, Receipt
-from ._store import KEY_BYTES, Label
+from ._store import KEY_BYTES, Label, Places, Store
 
 #: The condition that marks a message as a pickle. It is not in the message, because a device chooses those bytes.
 _IS_LOCAL = "computed on this machine"
 
 
-def stored_outcomes(label: Label, message: bytes, reader: ExactReader, wanted: Set[int]) -> dict[int, Outcome]:
-    """Reads a message of either side, and returns those of the wanted outcomes that can be reused."""
+def stored_outcomes(store: Store, places: Places, new_reader: Callable[[], ExactReader]) -> dict[int, Outcome]:
+    """Reads the results that can be reused, by the positions of their calls, and gives them their effects."""
+    outcomes: dict[int, Outcome] = {}
+    for number, positions in places.items():
+        if stored := store.message(number):
+            usable = _usable_outcomes(*stored, new_reader(), positions.keys())
+            outcomes |= {positions[position]: outcome for position, outcome in usable.items()}
+    return outcomes
+
+
+def _usable_outcomes(label: Label, message: bytes, reader: ExactReader, wanted: Set[int]) -> dict[int, Outcome]:
+    """Reads the wanted positions of a message, which may come from a device or from a local process."""
     if _IS_LOCAL not in label.conditions:
         return reader.read_stored(message, len(label.keys) // KEY_BYTES, wanted)
     try:
@@ -47,10 +57,8 @@ class StoreEntry:
     text: str = ""
 
     def stored(self, reader: ExactReader) -> Outcome | None:
-        outcome = None
-        for number, positions in self.keeper.find(self.label.scope, self.label.conditions, [self.label.keys]).items():
-            if stored := self.keeper.store.message(number):
-                outcome = next(iter(stored_outcomes(*stored, reader, positions.keys()).values()), None)
+        places = self.keeper.find(self.label.scope, self.label.conditions, [self.label.keys])
+        outcome = stored_outcomes(self.keeper.store, places, lambda: reader).get(0)
         self.keeper.count(self.weight, self.weight if outcome else 0)
         return outcome
 

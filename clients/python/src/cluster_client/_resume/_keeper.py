@@ -20,9 +20,10 @@ from .._packages._resolver import Offer
 from .._pickling._fingerprint import Fingerprint, digest_of
 from .._task import Outcome
 from .._transport._api import ApiClient
+from .._transport._results import Line
 from ._inputs import Inputs
-from ._left_jobs import collect_left_jobs
-from ._store import KEY_BYTES, NO_KEY, Label, Store, default_directory
+from ._left_jobs import LeftJobs
+from ._store import KEY_BYTES, NO_KEY, Label, Places, Store, default_directory
 
 _MAX_REASONS = 3
 #: Takes the place of a function's name in the record of a server's packages.
@@ -39,6 +40,8 @@ Resume = bool | str | os.PathLike[str] | Keeping
 
 _lock = threading.RLock()
 _stores: dict[Path, Store] = {}
+#: The left jobs of this program, by the store that lists them and the address of their server.
+_left_jobs: dict[tuple[Store, str], LeftJobs] = {}
 #: For each scope, the hashes of the calls that this process has submitted, and how often it has repeated each. These
 #: are not one executor's counts, because a program may open one for each replicate.
 _submissions: dict[str, tuple[set[bytes], Counter[bytes]]] = defaultdict(lambda: (set(), Counter()))
@@ -51,6 +54,8 @@ def _after_fork() -> None:
     _is_forked = True
     for store in _stores.values():
         store.disown()
+    for jobs in _left_jobs.values():
+        atexit.unregister(jobs.close)
 
 
 if sys.platform != "win32":
@@ -78,14 +83,13 @@ class Receipt:
     #: The number of the program's calls that each call of the task stands for.
     weight: int = 1
 
-    def __call__(self, message: bytes, outcomes: Sequence[Outcome]) -> None:
+    def __call__(self, line: Line, outcomes: Sequence[Outcome]) -> None:
         keys, failed = bytearray(self.label.keys), [n for n, (_, error) in enumerate(outcomes) if error is not None]
         for position in failed:
             keys[position * KEY_BYTES : (position + 1) * KEY_BYTES] = NO_KEY
         if len(failed) < len(outcomes) and self.is_current():
-            self.keeper.keep(
-                self.label._replace(keys=bytes(keys)), message, (len(outcomes) - len(failed)) * self.weight
-            )
+            label, calls = self.label._replace(keys=bytes(keys)), (len(outcomes) - len(failed)) * self.weight
+            self.keeper.keep(label, line["value"], calls, line.get("digest"))
 
 
 class Keeper:
@@ -101,6 +105,7 @@ class Keeper:
         self.scopes_with_effects: set[str] = set()
         #: The `time.monotonic()` before which no inputs are looked up.
         self.paused_until = 0.0
+        self.left_jobs: LeftJobs | None = None
         self._program = os.path.realpath(sys.argv[0]) if sys.argv and sys.argv[0] else ""
         self._calls = self._reused_calls = 0
         self._scopes: set[str] = set()
@@ -119,8 +124,10 @@ class Keeper:
     def begin(self, function: str, inputs: Inputs, conditions: Sequence[str], api: ApiClient) -> None:
         """Prepares for calls with these inputs."""
         with _lock:
-            if self.reuses and not self._scopes:
-                collect_left_jobs(self.store, api, self._program)
+            if self.reuses and self.left_jobs is None:
+                if (place := (self.store, api.http.url)) not in _left_jobs:
+                    _left_jobs[place] = LeftJobs(self.store, api, self._program)
+                self.left_jobs = _left_jobs[place]
             if self.reuses and (inputs.scope, *conditions) not in self._indexes:
                 index = self._indexes[(inputs.scope, *conditions)] = self.store.index(inputs.scope, conditions)
                 if not index and len(self._reasons) < _MAX_REASONS:
@@ -162,9 +169,9 @@ class Keeper:
                 seen.add(key)
         return keys
 
-    def find(self, scope: str, conditions: Sequence[str], keys: Sequence[bytes]) -> dict[int, dict[int, int]]:
-        """Returns the messages that answer some of the keys, each with the key's position for the call's in it."""
-        found: dict[int, dict[int, int]] = defaultdict(dict)
+    def find(self, scope: str, conditions: Sequence[str], keys: Sequence[bytes]) -> Places:
+        """Finds the stored results of some keys. Each key is found only once."""
+        found: Places = defaultdict(dict)
         index = self._indexes.get((scope, *conditions))
         for position, key in enumerate(keys if index else ()):
             if index and (place := index.pop(key, None)):
@@ -180,8 +187,8 @@ class Keeper:
             )
         self.scopes_with_effects.add(scope)
 
-    def keep(self, label: Label, message: bytes, calls: int) -> None:
-        if self.store.keep(label, message):
+    def keep(self, label: Label, message: bytes, calls: int, digest: str | None = None) -> None:
+        if self.store.keep(label, message, digest):
             with _lock:
                 self.kept_calls += calls
 
@@ -210,6 +217,8 @@ class Keeper:
         receipts = (getattr(task.reader, "on_read", None) for task in tasks)
         labels = [it.label if isinstance(it, Receipt) and it.is_current() else None for it in receipts]
         self.store.add_job(job, server, self._program, labels)
+        if self.left_jobs:
+            self.left_jobs.own_job_accepted()
 
     def retired(self, job: str) -> None:
         self.store.remove_job(job)

@@ -1,56 +1,254 @@
-"""The jobs that a killed run has left on the server."""
+"""The jobs that killed runs of this program have left on the server.
+
+Their results go to the store as they arrive. A call that one of them is still computing waits for it, instead of being
+sent again. Once this run has a job of its own, the left jobs that no call waits for are cancelled.
+"""
 
 from __future__ import annotations
 
+import atexit
 import contextlib
 import json
+import threading
 import time
-from collections.abc import Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Sequence
+from concurrent.futures import Future, InvalidStateError
+from dataclasses import dataclass, field
+from functools import partial
 
-from .._dispatch._releases import CLEANUP_SECONDS, JSON
-from .._errors import ClusterError
+from .._dispatch._progress import write_line
+from .._dispatch._releases import JSON, Releases
+from .._errors import ClusterError, OutOfTime, Unreachable
 from .._transport._api import ApiClient
-from .._transport._results import Restorer, call_lines
-from ._store import Label, Store
+from .._transport._reasons import reason_in
+from .._transport._results import Line, Restorer, call_lines
+from ._store import Label, Places, Store
 
 #: The server sends finished results at once, so a pause of this length means that there are no more.
 _PAUSE_SECONDS = 2.0
+#: After its first job, a run has this long to submit the calls for which the left jobs are worth keeping.
+_GRACE_SECONDS = 2.0
 _MAX_JOBS_PER_REQUEST = 256
 
 
-def collect_left_jobs(store: Store, api: ApiClient, program: str) -> None:
-    """Keeps their finished results, and then ends the jobs. If the server is away, they stay for a later run."""
-    jobs = list(store.left_jobs(api.http.url, program).items())
-    with contextlib.suppress(ClusterError, OSError):
+@dataclass(eq=False)
+class _Job:
+    id: str
+    #: The items whose results have not arrived, by index.
+    items: dict[int, _Item] = field(default_factory=dict)
+    size: int = 0
+    #: The `seq` of the latest result, and the number of finished items that the server has reported first.
+    seq: int = 0
+    completed: int | None = None
+    #: The reason why nothing runs.
+    waiting: str | None = None
+    #: The number of tasks that wait for some of its items.
+    waiters: int = 0
+    #: Whether the server has accepted a request that follows the job, and has been asked for its finished items.
+    is_followed: bool = False
+    is_checked: bool = False
+
+
+@dataclass(eq=False, slots=True)
+class _Item:
+    job: _Job
+    label: Label
+    #: The number of its message in the store, if it has one.
+    message: int | None = None
+    #: None once the item has ended.
+    claims: list[_Claim] | None = field(default_factory=list)
+
+
+class _Claim(Future[Places]):
+    """The wait of one task. Its result says where the store has the outcomes."""
+
+    def __init__(self, places: Sequence[tuple[_Item, int]]) -> None:
+        """`places` has the item of each call, and the call's position in it."""
+        super().__init__()
+        self._places = places
+        self.open_items = {item for item, _ in places if item.claims is not None}
+        self.jobs = {item.job for item in self.open_items}
+
+    def resolve(self) -> None:
+        found: Places = defaultdict(dict)
+        for position, (item, position_in_item) in enumerate(self._places):
+            if item.message is not None:
+                found[item.message][position_in_item] = position
+        with contextlib.suppress(InvalidStateError):  # The task was cancelled.
+            self.set_result(found)
+
+
+class LeftJobs:
+    """Thread-safe. If the server is away, the jobs stay in the store for a later run."""
+
+    def __init__(self, store: Store, api: ApiClient, program: str) -> None:
+        """Returns when the results that are finished now are in the store."""
+        self._store, self._api, self._releases = store, api, Releases(api.http)
+        self._changed = threading.Condition()
+        self._jobs: dict[str, _Job] = {}
+        self._has_own_job = self._is_past_grace = self._has_noted = False
+        self._latest_result_at = time.monotonic()
+        for name, labels in store.left_jobs(api.http.url, program).items():
+            job = self._jobs[name] = _Job(name, size=len(labels))
+            job.items = {index: _Item(job, label) for index, label in enumerate(labels) if label}
+        jobs = list(self._jobs.values())
         for start in range(0, len(jobs), _MAX_JOBS_PER_REQUEST):
-            some = dict(jobs[start : start + _MAX_JOBS_PER_REQUEST])
-            if not _keep_finished(store, api, some):
-                return
-            api.http.request("POST", "/api/calls", json.dumps({"release": [*some]}).encode(), JSON, CLEANUP_SECONDS)
-            for job in some:
-                store.remove_job(job)
+            group = jobs[start : start + _MAX_JOBS_PER_REQUEST]
+            threading.Thread(target=self._follow, args=[group], name="cluster-left-jobs", daemon=True).start()
+        with self._changed:
+            while not self._is_caught_up() and (left := self._latest_result_at + _PAUSE_SECONDS - time.monotonic()) > 0:
+                self._changed.wait(left)
+            #: The item that computes each key of a scope, and the key's position in it.
+            self._places = {
+                (item.label.scope, key): (item, position)
+                for job in self._jobs.values()
+                for item in job.items.values()
+                for position, key in enumerate(item.label.key_list())
+            }
+        atexit.register(self.close)
 
+    def _is_caught_up(self) -> bool:
+        return all(job.completed is not None and job.seq >= job.completed for job in self._jobs.values())
 
-def _keep_finished(store: Store, api: ApiClient, jobs: Mapping[str, Sequence[Label | None]]) -> bool:
-    """Returns False if the server has rejected the request."""
-    body = json.dumps({"follow": dict.fromkeys(jobs, 0)}).encode()
-    received, completed, unread = dict.fromkeys(jobs, 0), dict[str, int](), set(jobs)
-    with contextlib.closing(api.http.stream("/api/calls", _PAUSE_SECONDS, None, body, JSON)) as stream:
-        if stream.status != 200:
-            return False
-        latest = time.monotonic()
-        for line in call_lines(stream):
-            job = line.get("jobId", "")
-            if "index" in line and job in jobs:
-                label = jobs[job][line["index"]]
-                message = Restorer(api, line.get("buffers", ())).value(line.get("value"))
-                if label and isinstance(message, bytes):
-                    store.keep(label, message)
-                received[job], latest = line["seq"], time.monotonic()
-            elif "progress" in line:
-                completed.setdefault(job, line["progress"].get("completed", 0))
-            if "end" in line or (job in completed and received[job] >= completed[job]):
-                unread.discard(job)
-            if not unread or time.monotonic() > latest + _PAUSE_SECONDS:
-                break
-    return True
+    def claim(self, scope: str, conditions: Sequence[str], keys: Sequence[bytes]) -> Future[Places] | None:
+        """Returns None unless left jobs compute all of the keys. Cancel the future when it is no longer needed."""
+        if not self._places or not all((scope, key) in self._places for key in keys):
+            return None
+        places = [self._places.pop((scope, key)) for key in keys]
+        items = {item for item, _ in places}
+        if not all(item.job.is_followed and set(conditions) <= set(item.label.conditions) for item in items):
+            return None
+        for job in {item.job for item in items}:
+            self._drop_delivered_items(job)
+        with self._changed:
+            claim = _Claim(places)
+            for item in claim.open_items:
+                assert item.claims is not None
+                item.claims.append(claim)
+            for job in claim.jobs:
+                job.waiters += 1
+                self._note(job)
+            is_resolved = not claim.open_items
+        claim.add_done_callback(partial(self._end_claim, claim.jobs))
+        if is_resolved:
+            claim.resolve()
+        return claim
+
+    def _note(self, job: _Job) -> None:
+        if not self._has_noted:
+            self._has_noted = True
+            state = job.waiting or "still running"
+            write_line(f"note: picking up the job {job.id} of the earlier run, which is {state}")
+
+    def _drop_delivered_items(self, job: _Job) -> None:
+        """The server has deleted the results that the killed run had received, so those that it failed to keep, such
+        as errors, would never arrive. The shard map shows which items have finished.
+        """
+        if job.is_checked or not job.items:
+            return
+        job.is_checked = True
+        with contextlib.suppress(ClusterError, OutOfTime, LookupError, TypeError):
+            cells = self._api.get(f"/api/jobs/{job.id}/shards", until=time.monotonic())["map"]
+            width = cells["shardsPerCell"]
+            for cell, finished in enumerate(cells["done"]):
+                if finished == len(indexes := range(cell * width, min((cell + 1) * width, job.size))):
+                    self._end_items(job, indexes)
+
+    def own_job_accepted(self) -> None:
+        with self._changed:
+            is_first, self._has_own_job = not self._has_own_job, True
+        if is_first and self._jobs:
+            timer = threading.Timer(_GRACE_SECONDS, self._end_grace)
+            timer.daemon = True
+            timer.start()
+
+    def _end_grace(self) -> None:
+        self._is_past_grace = True
+        for job in list(self._jobs.values()):
+            self._release_if_unwanted(job)
+
+    def _end_claim(self, jobs: set[_Job], _: object) -> None:
+        for job in jobs:
+            with self._changed:
+                job.waiters -= 1
+            self._release_if_unwanted(job)
+
+    def _release_if_unwanted(self, job: _Job) -> None:
+        if self._is_past_grace and not job.waiters:
+            self._release(job)
+
+    def close(self) -> None:
+        """Cancels the jobs that are still running, as the end of a program does with its own."""
+        for job in list(self._jobs.values()):
+            self._release(job)
+        self._releases.flush()
+
+    def _release(self, job: _Job) -> None:
+        if job.is_followed and job.id in self._jobs:
+            self._releases.release(job.id, is_urgent=True)
+            self._store.remove_job(job.id)
+        self._forget(job)
+
+    def _forget(self, job: _Job) -> None:
+        with self._changed:
+            self._jobs.pop(job.id, None)
+            self._changed.notify_all()
+        self._end_items(job, list(job.items))
+
+    def _end_items(self, job: _Job, indexes: Sequence[int], message: int | None = None) -> None:
+        resolved = []
+        with self._changed:
+            for item in filter(None, (job.items.pop(index, None) for index in indexes)):
+                claims, item.claims, item.message = item.claims or [], None, message
+                for claim in claims:
+                    claim.open_items.remove(item)
+                resolved += [claim for claim in claims if not claim.open_items]
+        for claim in resolved:
+            claim.resolve()
+
+    def _follow(self, group: Sequence[_Job]) -> None:
+        """Reads the results of some jobs until they end. An outage is waited out only if some call needs them."""
+        backoff = self._api.backoff()
+        try:
+            while jobs := [job for job in group if job.id in self._jobs]:
+                retries = backoff if any(job.waiters for job in jobs) else self._api.backoff(time.monotonic())
+                body = json.dumps({"follow": {job.id: job.seq for job in jobs}}).encode()
+                if stream := self._api.stream("/api/calls", retries, None, body, JSON):
+                    for job in jobs:
+                        job.is_followed = True
+                    with contextlib.closing(stream):
+                        for line in call_lines(stream):
+                            self._receive(line)
+                            backoff.extend()
+                    if any(job.id in self._jobs for job in jobs):
+                        backoff.wait(Unreachable(f"{self._api.http.url} stopped sending the results of calls"))
+        except (ClusterError, OSError, OutOfTime):  # The waiting calls are sent, and report the error.
+            pass
+        finally:
+            for job in group:
+                self._forget(job)
+
+    def _receive(self, line: Line) -> None:
+        if (job := self._jobs.get(line.get("jobId", ""))) is None:
+            return
+        if "index" in line:
+            self._keep(job, line)
+        elif "progress" in line:
+            job.waiting = reason_in(line["progress"])
+            job.completed = line["progress"].get("completed", 0) if job.completed is None else job.completed
+        elif "end" in line:
+            self._release(job)
+        with self._changed:
+            self._changed.notify_all()
+
+    def _keep(self, job: _Job, line: Line) -> None:
+        restorer, number = Restorer(self._api, line.get("buffers", ())), None
+        if item := job.items.get(line["index"]):
+            with contextlib.suppress(ClusterError, ValueError, TypeError):  # The device's result is malformed.
+                message = restorer.value(line.get("value"))
+                if isinstance(message, bytes):
+                    number = self._store.keep(item.label, message, restorer.digest_of(message))
+        self._releases.acknowledge(job.id, line["seq"], line["size"] + restorer.downloaded)
+        job.seq, self._latest_result_at = line["seq"], time.monotonic()
+        self._end_items(job, [line["index"]], number)

@@ -1,9 +1,10 @@
-"""The SQLite database of kept results. `docs/LONG_RUNS.md` states its limits, and `docs/DURABILITY.md` its format."""
+"""The SQLite database of kept results. The guide to long runs states its limits."""
 
 from __future__ import annotations
 
 import atexit
 import contextlib
+import hashlib
 import json
 import os
 import shutil
@@ -22,7 +23,7 @@ from .._forking import no_fork
 if TYPE_CHECKING:
     import sqlite3
 
-FILE_NAME, FORMAT = "results.sqlite", 1
+FILE_NAME, LARGE_DIRECTORY = "results.sqlite", "large"
 KEY_BYTES = 16
 #: Takes the place of the key of a call that has not succeeded.
 NO_KEY = bytes(KEY_BYTES)
@@ -30,10 +31,12 @@ _MAX_BYTES = 4 << 30
 _MAX_AGE_SECONDS = 30 * 24 * 3600
 #: How long a write waits for that of another run.
 _BUSY_SECONDS = 30.0
-#: Each page takes several system calls to write, which dominate for large results. Each commit writes a few pages.
+#: Each page takes several system calls to write, which dominate for medium results. Each commit writes a few pages.
 _PAGE_BYTES = 16 << 10
+#: A message of this size gets a file of its own, because SQLite would write it twice, at four times the CPU time.
+_LARGE_BYTES = 1 << 20
 _SIZE_PRAGMAS = ("page_count", "freelist_count", "page_size")
-_SCHEMA = (
+_FORMAT_1 = (
     "CREATE TABLE scopes (scope TEXT PRIMARY KEY, program TEXT, function TEXT, parts TEXT, used_at REAL)",
     "CREATE INDEX scopes_by_use ON scopes (used_at)",
     "CREATE INDEX scopes_by_function ON scopes (program, function, used_at)",
@@ -41,8 +44,14 @@ _SCHEMA = (
         conditions TEXT, keys BLOB, checksum INTEGER, message BLOB)""",
     "CREATE INDEX results_by_scope ON results (scope)",
     "CREATE TABLE jobs (job TEXT PRIMARY KEY, run TEXT, server TEXT, program TEXT, items TEXT, created_at REAL)",
-    f"PRAGMA user_version = {FORMAT}",
 )
+_FORMAT_2 = (
+    # A row with `file_bytes` has the SHA-256 of its message in place of the message, whose file is named by the `id`.
+    "ALTER TABLE results ADD COLUMN file_bytes INTEGER",
+    "CREATE INDEX results_in_files ON results (file_bytes) WHERE file_bytes IS NOT NULL",
+)
+#: The statements that lead to each format from the one before.
+_MIGRATIONS = (_FORMAT_1, _FORMAT_2)
 
 
 class Label(NamedTuple):
@@ -52,6 +61,13 @@ class Label(NamedTuple):
     conditions: Sequence[str]
     #: One key for each call, joined.
     keys: bytes
+
+    def key_list(self) -> list[bytes]:
+        return [self.keys[start : start + KEY_BYTES] for start in range(0, len(self.keys), KEY_BYTES)]
+
+
+#: The stored messages that answer some calls. Each number has the position of each such call, by that in the message.
+Places = dict[int, dict[int, int]]
 
 
 def default_directory() -> Path:
@@ -80,6 +96,8 @@ class Store:
         self._presence: sqlite3.Connection | None = None
         self._removed_jobs: list[str] = []
         self._max_bytes = 0
+        #: The size of the large messages, as of this run's last write or eviction of one.
+        self._file_bytes = 0
         self._is_closed = self._is_full = False
 
     @contextlib.contextmanager
@@ -111,7 +129,7 @@ class Store:
             path.touch(mode=0o600)
         database = self._database = sqlite3.connect(path, timeout=_BUSY_SECONDS, check_same_thread=False)
         atexit.register(self.close)
-        if (version := database.execute("PRAGMA user_version").fetchone()[0]) > FORMAT:
+        if (version := database.execute("PRAGMA user_version").fetchone()[0]) > len(_MIGRATIONS):
             raise OSError(f"a newer version of cluster-client has written it, in format {version}")
         # Without syncing, a power failure may lose the last results, but leaves the database intact.
         database.executescript("PRAGMA foreign_keys = ON; PRAGMA synchronous = NORMAL")
@@ -119,16 +137,19 @@ class Store:
         _use_write_ahead_log(database)
         with database:
             database.execute("BEGIN IMMEDIATE")
-            for statement in () if database.execute("PRAGMA user_version").fetchone()[0] else _SCHEMA:
-                database.execute(statement)
+            version = database.execute("PRAGMA user_version").fetchone()[0]  # Another run may have migrated it.
+            for number, statements in enumerate(_MIGRATIONS[version:], version + 1):
+                for statement in (*statements, f"PRAGMA user_version = {number}"):
+                    database.execute(statement)
             expiry = time.time() - _MAX_AGE_SECONDS
             database.execute("DELETE FROM scopes WHERE used_at < ?", [expiry])
             database.execute("DELETE FROM jobs WHERE created_at < ?", [expiry])
+            self._delete_unlisted_files(database)
         for file in self._directory.glob("*.run"):
             with contextlib.suppress(OSError):
                 if file.stat().st_mtime < expiry:
                     self._remove_if_ended(file.stem)
-        self._max_bytes = min(_MAX_BYTES, _size_of(database) + shutil.disk_usage(self._directory).free // 2)
+        self._max_bytes = min(_MAX_BYTES, self._size(database) + shutil.disk_usage(self._directory).free // 2)
         return database
 
     def close(self) -> None:
@@ -165,27 +186,57 @@ class Store:
                 return dict(json.loads(parts))
         return None
 
-    def keep(self, label: Label, message: bytes) -> bool:
-        """Returns whether the message was stored."""
+    def keep(self, label: Label, message: bytes, digest: str | None = None) -> int | None:
+        """Returns the number of the message, or None if it was not stored. `digest` is its SHA-256, if known."""
+        is_large = len(message) >= _LARGE_BYTES
+        content = (digest or hashlib.sha256(message).hexdigest()).encode() if is_large else message
         with self._guarded(), self._open as database:
             if not self._make_space(database, len(message) + len(label.keys)):
-                return False
-            conditions = json.dumps(label.conditions)
+                return None
+            checksum, file_bytes = _checksum(label, content), len(message) if is_large else None
             added = database.execute(
-                "INSERT INTO results SELECT NULL, scope, ?, ?, ?, ? FROM scopes WHERE scope = ?",
-                [conditions, label.keys, _checksum(label, message), message, label.scope],
+                "INSERT INTO results SELECT NULL, scope, ?, ?, ?, ?, ? FROM scopes WHERE scope = ?",
+                [json.dumps(label.conditions), label.keys, checksum, content, file_bytes, label.scope],
             )
-            return added.rowcount > 0
-        return False
+            if added.rowcount <= 0:
+                return None
+            if is_large:  # The file is whole before its row is committed.
+                (self._directory / LARGE_DIRECTORY).mkdir(mode=0o700, exist_ok=True)
+                self._file_of(added.lastrowid).write_bytes(message)
+                self._count_file_bytes(database)
+            return added.lastrowid
+        return None
 
     def _make_space(self, database: sqlite3.Connection, size: int) -> bool:
         """Evicts the scopes that were used longest ago, but none that has been used since this run began."""
         oldest = "SELECT scope FROM scopes WHERE used_at < ? ORDER BY used_at LIMIT 1"
-        while not self._is_full and _size_of(database) + size > self._max_bytes:
-            if not database.execute(f"DELETE FROM scopes WHERE scope = ({oldest})", [self._opened_at]).rowcount:
+        while not self._is_full and self._size(database) + size > self._max_bytes:
+            if database.execute(f"DELETE FROM scopes WHERE scope = ({oldest})", [self._opened_at]).rowcount:
+                self._delete_unlisted_files(database)
+            else:
                 self._is_full = True
                 self._note(f"has reached its limit of {self._max_bytes >> 20:,} MiB")
         return not self._is_full
+
+    def _size(self, database: sqlite3.Connection) -> int:
+        pages, free, size = (database.execute(f"PRAGMA {name}").fetchone()[0] for name in _SIZE_PRAGMAS)
+        return int((pages - free) * size) + self._file_bytes
+
+    def _file_of(self, number: int | None) -> Path:
+        return self._directory / LARGE_DIRECTORY / f"{number}.message"
+
+    def _count_file_bytes(self, database: sqlite3.Connection) -> None:
+        query = "SELECT total(file_bytes) FROM results WHERE file_bytes IS NOT NULL"
+        self._file_bytes = int(database.execute(query).fetchone()[0])
+
+    def _delete_unlisted_files(self, database: sqlite3.Connection) -> None:
+        """Call this within a write transaction, so that no other run is between writing a file and committing it."""
+        rows = database.execute("SELECT id FROM results WHERE file_bytes IS NOT NULL")
+        listed = {self._file_of(number) for (number,) in rows}
+        for path in set((self._directory / LARGE_DIRECTORY).glob("*.message")) - listed:
+            with contextlib.suppress(OSError):  # On Windows, another run may be reading it.
+                path.unlink()
+        self._count_file_bytes(database)
 
     def index(self, scope: str, conditions: Sequence[str]) -> dict[bytes, tuple[int, int]]:
         """The message and the position in it for each key. The latest result that meets the conditions counts."""
@@ -194,19 +245,25 @@ class Store:
             query = "SELECT id, conditions, keys FROM results WHERE scope = ? ORDER BY id"
             for number, met, keys in self._open.execute(query, [scope]):
                 if not conditions or set(conditions) <= set(json.loads(met)):
-                    starts = enumerate(range(0, len(keys), KEY_BYTES))
-                    found.update({keys[start : start + KEY_BYTES]: (number, position) for position, start in starts})
+                    positions = enumerate(Label(scope, (), keys).key_list())
+                    found.update({key: (number, position) for position, key in positions})
         return found
 
     def message(self, number: int) -> tuple[Label, bytes] | None:
-        """Returns None if the message has been evicted."""
+        """Returns None if the message has been evicted, or if a power failure has lost some of its file."""
         with self._guarded():
-            query = "SELECT scope, conditions, keys, checksum, message FROM results WHERE id = ?"
-            for scope, conditions, keys, checksum, message in self._open.execute(query, [number]).fetchall():
+            query = "SELECT scope, conditions, keys, checksum, message, file_bytes FROM results WHERE id = ?"
+            for scope, conditions, keys, checksum, content, file_bytes in self._open.execute(
+                query, [number]
+            ).fetchall():
                 label = Label(scope, json.loads(conditions), keys)
-                if checksum != _checksum(label, message):
+                if checksum != _checksum(label, content):
                     raise OSError("it is damaged")
-                return label, message
+                if file_bytes is None:
+                    return label, content
+                with contextlib.suppress(FileNotFoundError):
+                    message = self._file_of(number).read_bytes()
+                    return (label, message) if hashlib.sha256(message).hexdigest().encode() == content else None
         return None
 
     # Jobs
@@ -279,11 +336,6 @@ def _use_write_ahead_log(database: sqlite3.Connection) -> None:
             if "locked" not in str(error) or time.monotonic() > deadline:
                 raise
             time.sleep(0.01)
-
-
-def _size_of(database: sqlite3.Connection) -> int:
-    pages, free, size = (database.execute(f"PRAGMA {it}").fetchone()[0] for it in _SIZE_PRAGMAS)
-    return int((pages - free) * size)
 
 
 def _checksum(label: Label, message: bytes) -> int:

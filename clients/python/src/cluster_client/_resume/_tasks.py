@@ -8,7 +8,7 @@ from functools import partial
 from typing import NamedTuple
 
 from .._dispatch._exact import ExactTasks, KeptCall, PoolState
-from .._dispatch._futures import Submitted, Task
+from .._dispatch._futures import EarlierAttempt, Submitted, Task
 from .._dispatch._request import Request
 from .._dispatch._seeds import RandomStream
 from .._dispatch._sending import Sending
@@ -24,7 +24,7 @@ from .._transport._api import ApiClient
 from ._entry import StoreEntry, stored_outcomes
 from ._inputs import conditions_of, inputs_of
 from ._keeper import Keeper
-from ._store import KEY_BYTES, Label
+from ._store import KEY_BYTES, Label, Places
 
 _MAX_FINGERPRINTS = 64
 #: After the server has failed to list its packages, a hybrid run keeps nothing for this long, instead of waiting again.
@@ -84,13 +84,15 @@ class KeptTasks(ExactTasks):
         # Seeded numbers follow the chunk, so each of its calls depends on the others.
         chunk = digest_of(it.encode() for it in (repr(stream), *(it.text for it in calls))) if stream else ""
         keys = self._keeper.keys(scope.digest, chunk + callee.text, [call.text for call in calls])
-        reused = self._reused(name, scope, parts, keys, is_whole=stream is not None)
+        places = self._keeper.find(scope.digest, self._conditions, keys)
+        reused = self._read(name, scope, parts, places, is_whole=stream is not None) if places else {}
         self._keeper.count(len(calls) * weight, len(reused) * weight)
         if len(reused) < len(calls):
             if reused:
                 missing = [position for position in range(len(calls)) if position not in reused]
                 parts, keys = (callee, *(calls[n] for n in missing)), [keys[n] for n in missing]
             task = self._kept(name, scope, parts, b"".join(keys), stream, submitted, is_divisible=single is not None)
+            self._wait_for_left_jobs(task, scope, parts, keys, is_whole=stream is not None or single is None)
         else:
             reader, _ = self._reader(name, definitions, parts)
             task = Task(Request(self.sending, name, definitions, parts), reader, submitted)
@@ -165,21 +167,33 @@ class KeptTasks(ExactTasks):
             return _Scope(definitions, None, None)
         return self._scope
 
-    def _reused(
-        self, name: str, scope: _Scope, parts: Sequence[Part], keys: Sequence[bytes], *, is_whole: bool
+    def _read(
+        self, name: str, scope: _Scope, parts: Sequence[Part], places: Places, *, is_whole: bool
     ) -> dict[int, Outcome]:
         """Reads the stored results, by the positions of their calls. With `is_whole`, returns all or none."""
+        calls = len(parts) - 1
+        if is_whole and sum(map(len, places.values())) < calls:
+            return {}
+        found = stored_outcomes(self._keeper.store, places, lambda: self._reader(name, scope.definitions, parts)[0])
+        return {} if is_whole and len(found) < calls else found
+
+    def _wait_for_left_jobs(
+        self, task: Task, scope: _Scope, parts: Sequence[Part], keys: Sequence[bytes], *, is_whole: bool
+    ) -> None:
+        """Holds a task back if a killed run's jobs are computing its calls. A hybrid run never waits for devices."""
         assert scope.digest
-        found = self._keeper.find(scope.digest, self._conditions, keys)
-        reused: dict[int, Outcome] = {}
-        if is_whole and sum(map(len, found.values())) < len(keys):
-            return reused
-        for number, positions in found.items():
-            if stored := self._keeper.store.message(number):
-                reader, _ = self._reader(name, scope.definitions, parts)
-                outcomes = stored_outcomes(*stored, reader, positions.keys())
-                reused |= {positions[position]: it for position, it in outcomes.items()}
-        return {} if is_whole and len(reused) < len(keys) else reused
+        left_jobs = None if self._pool.is_hybrid or task.done() else self._keeper.left_jobs
+        if left_jobs is None or (claim := left_jobs.claim(scope.digest, self._conditions, keys)) is None:
+            return
+        name, weight = task.name, task.calls // len(keys)
+
+        def outcomes() -> dict[int, Outcome]:
+            found = self._read(name, scope, parts, claim.result(), is_whole=is_whole)
+            self._keeper.count(0, len(found) * weight)
+            return found
+
+        task.earlier = EarlierAttempt(claim, outcomes)
+        task.add_done_callback(lambda _: claim.cancel())
 
 
 def _is_current_on_device(finder: Finder, shared: str | None, files: ItemFiles) -> bool:

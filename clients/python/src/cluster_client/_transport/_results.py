@@ -142,6 +142,10 @@ class Restorer:
         """The bytes of all files so far."""
         return _MAX_FILE_BYTES - self._remaining
 
+    def digest_of(self, value: object) -> str | None:
+        """The verified SHA-256 of a value that is the content of a downloaded file."""
+        return next((digest for digest, content in self._files.items() if content and content is value), None)
+
     def value(self, value: Any) -> Any:
         try:
             return self._value(value, is_from_file=False)
