@@ -1,9 +1,10 @@
 //! The run-time model: a shard takes its workload's *size* times its worker's *slowness*.
 //!
-//! Both factors are learned from observed times, as logarithms. Size and *spread* are the median and the median deviation
-//! of the latest results, so a surprise that most workers share is the workload's doing. Slowness is a Kalman filter of
-//! the rest, in which a result counts for less the more shards differ. The filter also learns how fast speeds change in
-//! this fleet, so after a surprise it doubts the workers that it has not seen for a while.
+//! Both factors are learned from observed times, as logarithms. Size is the median of the latest results, so a surprise
+//! that most workers share is the workload's doing. The *spread* of sizes comes from consecutive results of one worker,
+//! which wrong estimates of slowness cannot inflate. Slowness is a Kalman filter of the rest, in which a result counts
+//! for less the more shards differ. The filter also learns how fast speeds change in this fleet, so after a surprise it
+//! doubts the workers that it has not seen for a while.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -25,6 +26,8 @@ const MIN_NOISE: f64 = 0.05;
 const SHARED_CHANGE: f64 = 0.6;
 /// Error of a sudden slowdown as a share of its size, since two long shards look the same.
 const SLOWDOWN_ERROR: f64 = 0.6;
+/// Error of the slowdown that a lost race suggests, as a share of its size.
+const RACE_ERROR: f64 = 0.4;
 /// Standard errors by which a worker's slowness may be overestimated.
 pub(crate) const CONFIDENCE: f64 = 2.0;
 /// Largest believed change of a worker's speed.
@@ -62,6 +65,8 @@ pub(crate) struct Pace {
     /// The time of the last result that was no outlier.
     steady_at: Millis,
     measured_in_round: Option<f64>,
+    /// The environment and the log run time of the last result.
+    latest: Option<(Environment, f64)>,
 }
 
 impl Default for Pace {
@@ -73,6 +78,7 @@ impl Default for Pace {
             outlier: 0.0,
             steady_at: Millis(0),
             measured_in_round: None,
+            latest: None,
         }
     }
 }
@@ -116,7 +122,7 @@ impl Pace {
             return 0.0;
         }
         let noise = spread.powi(2) + MIN_NOISE.powi(2);
-        let change = (repeated.powi(2) - noise).max(0.0);
+        let change = (repeated.powi(2) - 1.4 * noise).max(0.0);
         let variance = self.variance + change;
         let gain = variance / (variance + noise);
         self.log_slowness += gain * deviation;
@@ -135,6 +141,8 @@ impl Pace {
 pub(crate) struct Workload {
     /// Log sizes of the latest results since the environment last had no job. Earlier ones may be of another function.
     samples: VecDeque<f64>,
+    /// The latest differences between the log run times of two consecutive results of one worker, without their signs.
+    steps: VecDeque<f64>,
     log_size: f64,
     /// The size is from results, if only of earlier jobs.
     pub(crate) has_history: bool,
@@ -162,7 +170,7 @@ impl Workload {
 
     /// Largest log deviation of an ordinary sample.
     fn tolerance(&self) -> f64 {
-        JITTER + 2.0 * self.spread
+        JITTER + 1.75 * self.spread
     }
 
     /// Returns the run time beyond which a shard that should take `run_ms` is more likely stuck than long. Earlier long
@@ -180,32 +188,49 @@ impl Workload {
         4.0 * self.longest_ms
     }
 
-    /// Returns the expected total time of a shard that should take `run_ms` and has run for `elapsed_ms`.
-    pub(crate) fn total_ms(&self, run_ms: f64, elapsed_ms: f64) -> f64 {
-        let spread = if self.is_measured() { self.spread } else { 1.0 };
-        let overrun_ms = elapsed_ms - run_ms;
-        run_ms.max(elapsed_ms + overrun_ms.max(spread * elapsed_ms))
+    /// Returns the share of its own run time that a copy must be forecast to save. Forecasts of uneven shards are vague.
+    pub(crate) fn copy_margin(&self) -> f64 {
+        0.15 + 0.6 * self.spread.powi(2)
     }
 
-    fn note_size(&mut self, log_size: f64) {
+    /// Returns the logarithm of the mean size divided by the median size.
+    fn skew(&self) -> f64 {
+        self.spread.powi(2).min(2.0) / 2.0
+    }
+
+    fn note_size(&mut self, log_size: f64, step: Option<f64>) {
         self.has_history = true;
-        self.samples.truncate(MEMORY - 1);
-        self.samples.push_front(log_size);
-        let mut values = [0.0; MEMORY];
-        let values = &mut values[..self.samples.len()];
-        values.copy_from_slice(self.samples.make_contiguous());
-        self.log_size = median(values);
-        for value in &mut *values {
-            *value = (*value - self.log_size).abs();
+        for (latest, value) in [(&mut self.samples, Some(log_size)), (&mut self.steps, step)] {
+            if let Some(value) = value {
+                latest.truncate(MEMORY - 1);
+                latest.push_front(value);
+            }
         }
+        self.log_size = median(self.samples.iter().copied());
         // The factor gives the standard deviation of a normal distribution.
-        self.spread = 1.48 * median(values);
+        let deviations = self.samples.iter().map(|size| (size - self.log_size).abs());
+        self.spread = 1.48 * median(deviations);
+        if self.steps.len() >= 2 {
+            // The factor would be 1.05 for a normal distribution. The rest allows for the error of so few steps.
+            self.spread = self.spread.min(1.35 * median(self.steps.iter().copied()));
+        }
     }
 }
 
-fn median(values: &mut [f64]) -> f64 {
-    values.sort_unstable_by(f64::total_cmp);
-    values[(values.len() - 1) / 2].midpoint(values[values.len() / 2])
+/// Returns the median of 1 to `MEMORY` values.
+fn median(values: impl ExactSizeIterator<Item = f64>) -> f64 {
+    let mut buffer = [0.0; MEMORY];
+    let sorted = &mut buffer[..values.len()];
+    for (place, value) in sorted.iter_mut().zip(values) {
+        *place = value;
+    }
+    sorted.sort_unstable_by(f64::total_cmp);
+    sorted[(sorted.len() - 1) / 2].midpoint(sorted[sorted.len() / 2])
+}
+
+/// Approximates the mean of a standard normal variable that is known to exceed `bound`, to within 0.1.
+fn mean_beyond(bound: f64) -> f64 {
+    bound.midpoint((bound * bound + 2.55).sqrt()) * (bound.min(0.0) / 2.0).exp()
 }
 
 /// The workloads of all environments.
@@ -230,6 +255,7 @@ impl RunModel {
         let latest = self.dormant.back().map(|it| self.workloads[it].log_size);
         let workload = self.workloads.entry(environment).or_insert(Workload {
             samples: VecDeque::new(),
+            steps: VecDeque::new(),
             log_size: latest
                 .unwrap_or(f64::MIN)
                 .max(FIRST_SIZE_MS.ln() - self.typical),
@@ -290,8 +316,30 @@ impl RunModel {
 
     fn mean_ms(&self, environment: Environment, log_slowness: f64) -> f64 {
         let workload = self.workload(environment);
-        let skew = workload.spread.powi(2).min(2.0) / 2.0;
-        (workload.log_size + log_slowness + skew).exp()
+        (workload.log_size + log_slowness + workload.skew()).exp()
+    }
+
+    /// Returns the expected total time of a shard that has run for `elapsed_ms`, and its size as a multiple of the mean.
+    /// Shard and worker share the blame for a long run in proportion to their uncertainties, and only the shard's part
+    /// would slow a copy down. `errors` is as for [`RunModel::optimistic_ms`].
+    pub(crate) fn total_and_size(
+        &self,
+        environment: Environment,
+        pace: &Pace,
+        errors: f64,
+        elapsed_ms: f64,
+    ) -> (f64, f64) {
+        let workload = self.workload(environment);
+        let of_shard = workload.spread.powi(2) + MIN_NOISE.powi(2);
+        // Where shards are alike, a long run is left to the rules for overdue shards, which limit their waste.
+        let of_worker = (1.25 * pace.current_variance(self.drift)).min(1.6 * of_shard);
+        let log_usual = workload.log_size + self.least_log_slowness(pace, errors);
+        let deviation = (of_shard + of_worker).sqrt();
+        let bound = (elapsed_ms.max(0.001).ln() - log_usual) / deviation;
+        let excess = deviation * mean_beyond(bound);
+        let total_ms = (log_usual + excess + 0.5 * workload.skew()).exp();
+        let log_size = excess * of_shard / (of_shard + of_worker) - 0.3 * workload.skew();
+        (total_ms, log_size.exp())
     }
 
     fn least_log_slowness(&self, pace: &Pace, errors: f64) -> f64 {
@@ -341,7 +389,10 @@ impl RunModel {
         workload.transfer_bound +=
             (f64::from(is_transfer) - workload.transfer_bound) / MEMORY as f64;
         let log_time = run_ms.max(0.001).ln();
-        workload.note_size(log_time - least);
+        let previous = pace.latest.replace((environment, log_time));
+        let previous = previous.filter(|(earlier, _)| *earlier == environment);
+        let step = previous.map(|(_, earlier)| (log_time - earlier).abs());
+        workload.note_size(log_time - least, step);
         if run_ms >= MIN_TELLING_MS {
             let deviation = (log_time - pace.log_slowness - workload.log_size)
                 .clamp(-MAX_RATIO.ln(), MAX_RATIO.ln());
@@ -370,11 +421,12 @@ impl RunModel {
             let at_least = self.log_slowness(winner) + lead.min(MAX_RATIO.ln());
             // A loser that was thought to be faster is assumed to be about halfway.
             loser.log_slowness = if at_least > before {
-                at_least + 0.7
+                at_least + 0.8
             } else {
                 before
             };
-            (loser.variance, loser.outlier, loser.residual) = (JITTER * JITTER, 0.0, 0.0);
+            loser.variance = JITTER.powi(2) + (RACE_ERROR * (at_least - before).max(0.0)).powi(2);
+            (loser.outlier, loser.residual) = (0.0, 0.0);
             loser.measured_in_round = Some(self.drift.rounds);
             let change = (loser.log_slowness - before).powi(2);
             self.drift.variance += SHARED_CHANGE * change / self.slots.max(1) as f64;

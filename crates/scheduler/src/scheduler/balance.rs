@@ -20,8 +20,8 @@ use crate::timers::Timer;
 const WORKERS_PER_LOOK: usize = 16;
 const ATTEMPTS_PER_LOOK: usize = 128;
 
-/// A copy must save at least this share of the time that it costs, plus these milliseconds.
-const COPY_MARGIN: (f64, f64) = (0.2, 50.0);
+/// A copy must save these milliseconds, in addition to its workload's margin.
+const COPY_MARGIN_MS: f64 = 50.0;
 
 /// On a worker that has kept pace so far, an overdue shard is probably just long. One slot in this many may copy those.
 const SLOTS_PER_GUESS: u64 = 32;
@@ -205,7 +205,10 @@ impl Scheduler {
         let (margin, margin_ms) = if takeover == Takeover::Move {
             (MARGIN, MARGIN_MS)
         } else {
-            COPY_MARGIN
+            (
+                self.model.workload(job.environment).copy_margin(),
+                COPY_MARGIN_MS,
+            )
         };
         let to_beat_ms = match takeover == Takeover::Move && job.is_checked() {
             true => outlook.finish_ms - self.excess_ms(holder.session, job),

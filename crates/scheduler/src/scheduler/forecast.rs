@@ -26,8 +26,11 @@ pub(super) const MAX_SAMPLE: usize = 128;
 /// The time that an overdue shard is expected to need, relative to its time so far. It justifies a copy even on a worker
 /// that seems slow, which is idle anyway and may have become faster.
 const OVERDUE_REST: f64 = 3.0;
-/// Workers that may be fast enough get shards once the horizon is beyond this many typical run times.
-const RETEST_ROUNDS: f64 = 1.25;
+/// Workers that may be fast enough get shards once the horizon is beyond this many run times of the quickest worker. A
+/// shard that has run for this many typical run times shows that its worker has not become fast.
+const RETEST_ROUNDS: f64 = 1.5;
+/// Standard errors by which the slowness of a worker is still doubted once it has shown its speed in a job.
+const PROVEN_CONFIDENCE: f64 = 0.3;
 /// Within its hold limit, a shard whose progress has risen this recently is not overdue, in milliseconds.
 const PROGRESS_GRACE_MS: u64 = 60_000;
 
@@ -126,12 +129,17 @@ impl Scheduler {
         let workload = self.model.workload(job.environment);
         // A doubt from an earlier job is reason to prefer other workers, but not to copy this one's shards.
         let is_proven = session.is_proven(job.id);
-        let errors = if is_proven { 0.5 } else { CONFIDENCE };
+        let errors = if is_proven {
+            PROVEN_CONFIDENCE
+        } else {
+            CONFIDENCE
+        };
         let run_ms = self
             .model
             .optimistic_ms(job.environment, &session.pace, errors);
         // A worker that only seemed fast is not late before a typical one would be.
-        let usual_ms = run_ms.max(self.model.typical_ms(job.environment));
+        let typical_ms = self.model.typical_ms(job.environment);
+        let usual_ms = run_ms.max(typical_ms);
         let run_ms = if is_proven { run_ms } else { usual_ms };
         let (elapsed_ms, delay_ms) = (run.run_ms as f64, session.latency.delay_ms());
         let start_ms = (session.cold_slots(job.id).min(1) * job.start.unreported_ms()) as f64;
@@ -154,14 +162,31 @@ impl Scheduler {
         } else if progress.is_none() && elapsed_ms > overdue_ms {
             (Phase::Overdue, OVERDUE_REST * elapsed_ms)
         } else {
-            let total_ms = match progress {
-                Some((done @ 1.., _)) => elapsed_ms * f64::from(FULL_PROGRESS) / f64::from(done),
-                Some(_) | None => workload
-                    .total_ms(run_ms, elapsed_ms - start_ms)
-                    .max(elapsed_ms),
+            let with_size = |total_ms: f64| (total_ms, total_ms / run_ms);
+            let (total_ms, size) = match progress {
+                Some((done @ 1.., _)) => {
+                    with_size(elapsed_ms * f64::from(FULL_PROGRESS) / f64::from(done))
+                }
+                // Before a job's first result, a shard is as likely to be in its first half as in its second.
+                _ if !workload.is_measured() => {
+                    with_size(run_ms.max(2.0 * (elapsed_ms - start_ms)).max(elapsed_ms))
+                }
+                _ => {
+                    let is_still_slow = elapsed_ms > RETEST_ROUNDS * typical_ms;
+                    let errors = if is_still_slow {
+                        PROVEN_CONFIDENCE
+                    } else {
+                        errors
+                    };
+                    self.model.total_and_size(
+                        job.environment,
+                        &session.pace,
+                        errors,
+                        elapsed_ms - start_ms,
+                    )
+                }
             };
-            let size = total_ms / run_ms;
-            let left_ms = run.starts_in_ms as f64 + total_ms - elapsed_ms;
+            let left_ms = run.starts_in_ms as f64 + (total_ms - elapsed_ms).max(0.0);
             (Phase::Running { size }, left_ms)
         };
         Outlook {
@@ -203,7 +228,8 @@ impl Scheduler {
         let best_ms = self
             .model
             .optimistic_ms(job.environment, &session.pace, CONFIDENCE);
-        let may_retest = job.may_copy() && RETEST_ROUNDS * typical_ms < horizon_ms;
+        let quickest_ms = job.horizon.map_or(0, |horizon| horizon.quickest_ms) as f64;
+        let may_retest = job.may_copy() && RETEST_ROUNDS * typical_ms.min(quickest_ms) < horizon_ms;
         let retests = session.slots * u32::from(may_retest && delay_ms + best_ms <= until_ms);
         let useful = u32::try_from(useful).unwrap_or(u32::MAX);
         useful.max(retests.saturating_sub(session.held()))
@@ -258,8 +284,10 @@ impl Scheduler {
                 &mut early
             }) = middle;
         }
+        let run_times = workers.iter().map(|(.., run_ms)| *run_ms as u64);
         Horizon {
             at: self.now.plus(late),
+            quickest_ms: run_times.min().unwrap_or(0),
             backlog,
             valid_until: rested_at(
                 self.now,

@@ -167,7 +167,7 @@ fn mean(values: &[f64]) -> f64 {
 
 #[test]
 fn estimates_recover_from_what_earlier_maps_taught() {
-    let runs = (0..16).map(|seed| {
+    let runs = (0..32).map(|seed| {
         let differing = every_device_differs(seed, &SPREAD);
         efficiencies(
             seed,
@@ -182,7 +182,7 @@ fn estimates_recover_from_what_earlier_maps_taught() {
     let means = [0, 1, 2].map(|stage| mean(&Vec::from_iter(runs.iter().map(|run| run[stage]))));
     println!("efficiencies: {means:.3?}");
     assert!(
-        means[0] >= 0.9 && means[1] >= 0.78 && means[2] >= 0.75,
+        means[0] >= 0.9 && means[1] >= 0.85 && means[2] >= 0.8,
         "{means:?}"
     );
 }
