@@ -51,14 +51,12 @@ impl Reservation {
                     .block_on(self.storage.reserve_or_evict(more, &self.account)),
                 Err(_) => self.storage.take(more, &self.account).map_err(Into::into),
             };
-            reserved.map_err(|error| match error {
-                BlobError::Exhausted(why)
-                    if !self.storage.budget.could_take(bytes, &self.account) =>
-                {
-                    BlobError::LargerThanQuota(why)
-                }
-                error => error,
-            })?;
+            if let Err(BlobError::Exhausted(why)) = reserved
+                && !self.storage.budget.could_take(bytes, &self.account)
+            {
+                return Err(BlobError::LargerThanQuota(why));
+            }
+            reserved?;
         }
         self.add(more);
         Ok(())
