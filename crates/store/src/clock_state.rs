@@ -1,10 +1,11 @@
-//! The schedule for saving the persistent clocks ([`OwnTimes`]), and their resumption at start.
+//! The row of the persistent clocks ([`OwnTimes`]): when it is saved, and how the clocks resume from it at start.
 //!
 //! They are mostly saved with other writes, at no extra cost.
 
 use shared::time::{Millis, UnixMillis};
 
 use crate::clock::{Clock, OwnTimes};
+use crate::sql::{Sql, SqlResult};
 
 /// The minimum time since the last save before the clocks are saved again, in milliseconds.
 #[derive(Debug, Clone, Copy)]
@@ -29,35 +30,51 @@ impl ClockSaver {
         Self { clock, saved: None }
     }
 
-    /// Saves the clocks through `write` if `interval` has passed since the last save.
-    pub(super) fn save<E>(
-        &mut self,
-        interval: SaveInterval,
-        write: impl FnOnce(OwnTimes) -> Result<(), E>,
-    ) -> Result<(), E> {
+    /// Saves the clocks if `interval` has passed since the last save.
+    pub(super) fn save(&mut self, interval: SaveInterval, db: &mut dyn Sql) -> SqlResult<()> {
         let now = self.clock.mono();
         let is_new = |saved| now.since(saved) < interval as u64;
         if self.saved.is_some_and(is_new) {
             return Ok(());
         }
-        write(self.clock.own_times())?;
+        // Another node may have saved later readings.
+        let readings = match db.is_shared() {
+            true => {
+                "running_ms = greatest(own_times.running_ms, $1), signing_ms = greatest(own_times.signing_ms, $2)"
+            }
+            false => "running_ms = $1, signing_ms = $2",
+        };
+        let sql = format!(
+            "INSERT INTO own_times (id, running_ms, signing_ms) VALUES (1, $1, $2) \
+             ON CONFLICT (id) DO UPDATE SET {readings}"
+        );
+        let OwnTimes { running, signing } = self.clock.own_times();
+        db.execute(&sql, &[&running.0, &signing.0])?;
         self.saved = Some(now);
         Ok(())
     }
 }
 
 /// Resumes the clocks from their saved readings. Without any, they start from wall time, except that running time
-/// starts no later than `last_end`, the end of the latest job: the last moment known to have passed.
-pub(super) fn resume<E>(
-    saved: Option<OwnTimes>,
-    last_end: impl FnOnce() -> Result<Option<UnixMillis>, E>,
-) -> Result<Clock, E> {
+/// starts no later than the end of the latest job, which is the last moment known to have passed.
+pub(super) fn resume(db: &mut dyn Sql) -> SqlResult<Clock> {
+    let sql = "SELECT running_ms, signing_ms FROM own_times WHERE id = 1";
+    let saved = db.first(sql, &[], |row| {
+        Ok(OwnTimes {
+            running: row.time("running_ms")?,
+            signing: row.time("signing_ms")?,
+        })
+    })?;
     if let Some(saved) = saved {
         return Ok(Clock::resume(saved));
     }
+    let sql = "SELECT max(ended_ms) AS last_end FROM job_states WHERE outcome IS NOT NULL";
+    let last_end = db.first(sql, &[], |row| row.get::<Option<u64>>("last_end"))?;
     let wall = Clock::start().wall();
     Ok(Clock::resume(OwnTimes {
-        running: last_end()?.map_or(wall, |end| wall.min(end)),
+        running: last_end
+            .flatten()
+            .map_or(wall, |end| wall.min(UnixMillis(end))),
         signing: wall,
     }))
 }

@@ -6,7 +6,6 @@
 mod address;
 mod archive;
 mod change_feed;
-mod clock_state;
 mod common_settings;
 mod connect;
 mod connection;
@@ -36,7 +35,7 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 
-use crate::clock_state::ClockSaver;
+use crate::clock_state::{self, ClockSaver};
 use crate::data_dir::DataDir;
 use crate::error::StoreFuture;
 use crate::nodes::NodeId;
@@ -76,7 +75,7 @@ impl PostgresStore {
         let mut connection = database.connect_checked()?;
         schema::check_version(&mut connection)?;
         schema::migrate(&mut connection)?;
-        let clock = clock_state::resume(&mut connection)?;
+        let clock = clock_state::resume(&mut connection).map_err(errors::PostgresError::from)?;
         node::enter(&mut connection, node, of_dir, clock, schema::VERSION)?;
         writer::prepare(&mut connection, node)?;
         let doorbell = database.doorbell();

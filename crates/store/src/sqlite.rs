@@ -7,7 +7,6 @@ mod archive;
 mod arrivals;
 pub mod backup;
 mod batch;
-mod clock_state;
 mod context;
 mod deltas;
 mod errors;
@@ -33,7 +32,7 @@ use std::time::Duration;
 use rusqlite::Connection;
 
 use crate::Store;
-use crate::clock_state::ClockSaver;
+use crate::clock_state::{self, ClockSaver};
 use crate::data_dir::DataDir;
 use crate::error::StoreFuture;
 use crate::pool::Pool;
@@ -71,7 +70,8 @@ impl SqliteStore {
         })?;
         let mut connection = connect(&path)?;
         schema::migrate(&mut connection)?;
-        let clock = clock_state::resume(&connection)?;
+        let clock =
+            clock_state::resume(&mut sql::Db(&connection)).map_err(rusqlite::Error::from)?;
         let guard = FileGuard::of(directory).map_err(|cause| directory.unusable(cause))?;
         let readers = Pool::new(Readers {
             path,

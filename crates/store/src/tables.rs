@@ -1,6 +1,6 @@
 //! Store traits whose SQL is the same in both databases, implemented once for every [`SqlStore`].
 //!
-//! Jobs are not among them: SQLite serves one node and PostgreSQL many, so they keep shards in different tables.
+//! Jobs share only a part: SQLite serves one node and PostgreSQL many, so they keep shards in different tables.
 
 mod admin_actions;
 mod backend;
@@ -14,6 +14,7 @@ mod files;
 pub(crate) mod idempotency;
 mod invites;
 mod job_list;
+pub(crate) mod jobs;
 mod keys;
 pub(crate) mod list_columns;
 mod logs;

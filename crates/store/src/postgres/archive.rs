@@ -11,9 +11,9 @@ use super::ranges;
 use super::usage::ROW_OVERHEAD_BYTES;
 use crate::archive::{ArchiveStore, JobRemoval, Reopening};
 use crate::error::StoreFuture;
-use crate::outcomes::{REDUCED, REMOVED};
+use crate::outcomes::REMOVED;
 use crate::sql::number;
-use crate::tables::{blob_refs, deletion};
+use crate::tables::{blob_refs, deletion, jobs};
 
 impl ArchiveStore for PostgresStore {
     fn remove_job(&self, id: JobId) -> StoreFuture<JobRemoval> {
@@ -52,15 +52,8 @@ pub(super) fn failed_shards(
 fn reopen(context: &mut WriteContext<'_>, id: JobId) -> Result<Reopening, PostgresError> {
     let connection = &mut *context.connection;
     let key = id.as_bytes().as_slice();
-    let sql = "SELECT outcome FROM job_states WHERE job = $1 AND outcome IS DISTINCT FROM $2";
-    let outcome = connection.first(sql, &[&key, &REMOVED], |row| {
-        row.value::<Option<i16>>("outcome")
-    })?;
-    match outcome {
-        None => return Ok(Reopening::Unknown),
-        Some(None) => return Ok(Reopening::Unfinished),
-        Some(Some(REDUCED)) => {}
-        Some(Some(_)) => return Ok(Reopening::NothingFailed),
+    if let Some(refusal) = jobs::refusal_to_reopen(connection, id)? {
+        return Ok(refusal);
     }
     let failed = failed_shards(connection, id)?;
     let Some(stored) = job(connection, id)?.filter(|_| !failed.is_empty()) else {

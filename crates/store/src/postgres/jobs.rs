@@ -2,29 +2,25 @@
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Delta, Share};
-use shared::api::TaskBrief;
 use shared::ids::{JobId, ShardIndex};
-use shared::job::{JobSpec, OnShardError};
+use shared::job::OnShardError;
 use shared::wire::ShardResult;
-use tokio_postgres::Row;
 
 use super::connection::{Columns, PgConnection};
 use super::errors::PostgresError;
 use super::handle::{PostgresStore, WriteContext};
 use super::parts::{self, Part};
-use super::rows;
-use crate::error::{StoreError, StoreFuture, corrupt};
+use super::{ranges, rows};
+use crate::error::{StoreError, StoreFuture};
 use crate::jobs::{
-    Arrival, Done, EndedJob, EndedJobs, JobStore, NewJob, Outcome, OwnPart, Progress, StoredJob,
-    UnfinishedJob,
+    Arrival, Done, EndedJob, EndedJobs, JobStore, NewJob, OwnPart, StoredJob, UnfinishedJob,
 };
 use crate::nodes::{Mark, NodeId};
-use crate::outcomes;
 use crate::outcomes::REMOVED;
 use crate::ranges::between;
-use crate::records::{decode_spec, decode_state};
-use crate::sql::number;
-use crate::tables::{blob_refs, idempotency, programs, receipts};
+use crate::sql::{Row, Sql, SqlResult};
+use crate::tables::jobs::{self, ENDED_COLUMNS};
+use crate::tables::{SqlStore, programs};
 
 impl JobStore for PostgresStore {
     fn insert_job(&self, job: NewJob) -> StoreFuture<()> {
@@ -50,30 +46,15 @@ impl JobStore for PostgresStore {
     }
 
     fn note_workers(&self, job: JobId, workers: u64) -> StoreFuture<()> {
-        self.write(move |context| {
-            // The count starts again after a restart, so keep the maximum.
-            let sql = "UPDATE job_states SET workers = greatest(workers, $2) WHERE job = $1";
-            let key = job.as_bytes().as_slice();
-            context.connection.execute(sql, &[&key, &number(workers)])?;
-            Ok(())
-        })
+        self.update(move |tx| jobs::note_workers(tx.db, job, workers))
     }
 
     fn owner(&self, job: JobId) -> StoreFuture<Option<String>> {
-        self.read(move |connection| {
-            let sql = "SELECT owner FROM jobs JOIN job_states ON job = id \
-                       WHERE id = $1 AND outcome IS DISTINCT FROM $2";
-            connection.first(sql, &[&job.as_bytes().as_slice(), &REMOVED], |row| {
-                row.value("owner")
-            })
-        })
+        self.query(move |db| jobs::owner(db, job))
     }
 
     fn private_to(&self, job: JobId) -> StoreFuture<Option<String>> {
-        self.read(move |connection| {
-            let sql = "SELECT owner FROM jobs WHERE id = $1 AND private <> 0";
-            connection.first(sql, &[&job.as_bytes().as_slice()], |row| row.value("owner"))
-        })
+        self.query(move |db| jobs::private_to(db, job))
     }
 
     fn unfinished_jobs(&self) -> StoreFuture<Vec<UnfinishedJob>> {
@@ -82,29 +63,23 @@ impl JobStore for PostgresStore {
     }
 
     fn ended_jobs(&self, newest: usize) -> StoreFuture<EndedJobs> {
-        self.read(move |connection| ended_jobs(connection, newest))
+        self.query(move |db| jobs::ended_jobs(db, ("job_states", "ended_ms"), newest))
     }
 }
 
 pub(super) fn insert(context: &mut WriteContext<'_>, job: &NewJob) -> Result<(), PostgresError> {
-    let (id, created) = (job.job.as_bytes().as_slice(), number(job.created_at.0));
-    let node = context.node.0.as_slice();
-    let connection = &mut *context.connection;
-    programs::insert_job(connection, job)?;
+    let (id, created) = (job.job.as_bytes(), job.created_at.0);
+    let db: &mut dyn Sql = &mut *context.connection;
+    programs::insert_job(db, job)?;
     let total = job.spec.plan().total_shards();
-    let (mark, total) = (number(job.high_water.min(total)), number(total));
+    let mark = job.high_water.min(total);
     let sql = "INSERT INTO job_states (job, updated_ms, seq, free, completed, failed_shards) \
                VALUES ($1, $2, 0, int8multirange(int8range($3, $4)), 0, 0)";
-    connection.execute(sql, &[&id, &created, &mark, &total])?;
+    db.execute(sql, &[id, &created, &mark, &total])?;
     let sql = "INSERT INTO job_parts (job, node, seq, updated_ms, open) \
                VALUES ($1, $2, 0, $3, int8multirange(int8range(0, $4)))";
-    connection.execute(sql, &[&id, &node, &created, &mark])?;
-    blob_refs::hold(connection, job.job, &job.spec)?;
-    receipts::insert(connection, job, context.running)?;
-    match &job.idempotency {
-        Some(record) => Ok(idempotency::keep(connection, record, context.running)?),
-        None => Ok(()),
-    }
+    db.execute(sql, &[id, &context.node.0, &created, &mark])?;
+    Ok(jobs::insert_dependents(db, job, context.running)?)
 }
 
 /// The columns for [`stored_job`]. Counts include all nodes' parts, but the reducer state does not.
@@ -125,9 +100,8 @@ pub(super) fn job(
     let sql = format!(
         "SELECT {JOB_COLUMNS} FROM {JOB_TABLES} WHERE id = $1 AND outcome IS DISTINCT FROM $2"
     );
-    let id = job.as_bytes().as_slice();
-    let found = connection.first(&sql, &[&id, &REMOVED], stored_job)?;
-    let Some(mut stored) = found else {
+    let db: &mut dyn Sql = connection;
+    let Some(mut stored) = db.first(&sql, &[job.as_bytes(), &REMOVED], stored_job)? else {
         return Ok(None);
     };
     let on_error = stored.spec.policy().on_shard_error;
@@ -185,14 +159,15 @@ pub(super) fn unfinished_job(
         "SELECT {JOB_COLUMNS}, s.seq AS first, completed AS before, failed_shards AS failed_before \
                        FROM {JOB_TABLES} WHERE id = $1 AND outcome IS NULL"
     );
-    let found = connection.first(&sql, &[&job.as_bytes().as_slice()], |row| {
+    let db: &mut dyn Sql = connection;
+    let found = db.first(&sql, &[job.as_bytes()], |row| {
         let before = Part {
-            seq: row.count("first")?,
-            completed: row.count("before")?,
-            failed: row.count("failed_before")?,
+            seq: row.get("first")?,
+            completed: row.get("before")?,
+            failed: row.get("failed_before")?,
             ..Part::default()
         };
-        Ok((stored_job(row)?, row.set("free")?, before))
+        Ok((stored_job(row)?, free_shards(row)?, before))
     })?;
     let Some((mut stored, free, mut before)) = found else {
         return Ok(None);
@@ -230,25 +205,6 @@ pub(super) fn unfinished_job(
     }))
 }
 
-fn ended_jobs(connection: &mut PgConnection, newest: usize) -> Result<EndedJobs, PostgresError> {
-    let mut ended = EndedJobs::default();
-    let sql = "SELECT outcome, count(*) AS jobs, sum(completed)::bigint AS completed FROM job_states \
-               WHERE outcome IS NOT NULL AND outcome <> $1 GROUP BY outcome";
-    let counts = connection.all(sql, &[&REMOVED], |row| {
-        let outcome: i16 = row.value("outcome")?;
-        Ok((outcome, row.count("jobs")?, row.count("completed")?))
-    })?;
-    for (outcome, jobs, completed) in counts {
-        ended.count(outcome, jobs, completed)?;
-    }
-    let sql = "SELECT id, created_ms, updated_ms, ended_ms, spec, owner, completed, failed_shards, outcome \
-               FROM job_states JOIN jobs ON id = job WHERE outcome IS NOT NULL AND outcome <> $1 \
-               ORDER BY ended_ms DESC LIMIT $2";
-    let most = i64::try_from(newest).unwrap_or(i64::MAX);
-    ended.newest = connection.all(sql, &[&REMOVED, &most], ended_job)?;
-    Ok(ended)
-}
-
 /// Returns the jobs that have ended since the poll at `since`, possibly with a few that were reported before.
 pub(super) fn ended_since(
     connection: &mut PgConnection,
@@ -258,72 +214,24 @@ pub(super) fn ended_since(
         return Ok(Vec::new());
     }
     // The bound on `ended_ms`, an hour before the latest end, only serves to use the index.
-    let sql = "SELECT id, created_ms, updated_ms, ended_ms, spec, owner, completed, failed_shards, outcome \
-               FROM job_states JOIN jobs ON id = job WHERE outcome IS NOT NULL AND outcome <> $1 \
-               AND ended_ms > (SELECT max(ended_ms) - 3600000 FROM job_states WHERE outcome IS NOT NULL) \
-               AND changed >= $2::text::xid8 ORDER BY ended_ms";
-    connection.all(sql, &[&REMOVED, &since.0.to_string()], ended_job)
+    let sql = format!(
+        "SELECT {ENDED_COLUMNS} FROM job_states JOIN jobs ON id = job WHERE outcome IS NOT NULL AND outcome <> $1 \
+         AND ended_ms > (SELECT max(ended_ms) - 3600000 FROM job_states WHERE outcome IS NOT NULL) \
+         AND changed >= $2::text::xid8 ORDER BY ended_ms"
+    );
+    let db: &mut dyn Sql = connection;
+    Ok(db.all(&sql, &[&REMOVED, &since.0.to_string()], jobs::ended_job)?)
 }
 
-fn ended_job(row: &Row) -> Result<EndedJob, PostgresError> {
-    let spec: JobSpec = decode_spec(row.try_get("spec")?)?;
-    Ok(EndedJob {
-        job: JobId::from_bytes(row.id("id")?),
-        created_at: row.time("created_ms")?,
-        ended_at: row.time("updated_ms")?,
-        kept_from: row.time("ended_ms")?,
-        name: spec.program().map(|program| program.name.clone()),
-        private_to: spec
-            .access()
-            .is_private
-            .then(|| row.value("owner"))
-            .transpose()?,
-        task: TaskBrief::from(&spec),
-        plan: spec.plan(),
-        completed: row.count("completed")?,
-        failed_shards: row.count("failed_shards")?,
-        ending: outcomes::ending(row.value("outcome")?)?,
+fn free_shards(row: &Row<'_>) -> SqlResult<RangeSetBlaze<u64>> {
+    Ok(ranges::from_text(&row.get::<String>("free")?)?)
+}
+
+fn stored_job(row: &Row<'_>) -> SqlResult<StoredJob> {
+    jobs::stored_job(row, |total| {
+        // Every shard before the trailing free range may have been assigned.
+        let last = free_shards(row)?.ranges().next_back();
+        let last = last.filter(|range| range.end() + 1 == total);
+        Ok(last.map_or(total, |range| *range.start()))
     })
-}
-
-fn stored_job(row: &Row) -> Result<StoredJob, PostgresError> {
-    let state: Option<&[u8]> = row.try_get("reducer_state")?;
-    let checks: Option<&[u8]> = row.try_get("checks")?;
-    let workers: Option<i64> = row.value("workers")?;
-    let spec = programs::whole_spec(row.try_get("spec")?, row.try_get("code")?)?;
-    let total = spec.plan().total_shards();
-    // Every shard before the trailing free range may have been assigned.
-    let free = row.set("free")?;
-    let last = free.ranges().next_back();
-    let last = last.filter(|range| range.end() + 1 == total);
-    let high_water = last.map_or(total, |range| *range.start());
-    Ok(StoredJob {
-        job: JobId::from_bytes(row.id("id")?),
-        owner: row.value("owner")?,
-        created_at: row.time("created_ms")?,
-        updated_at: row.time("updated_ms")?,
-        spec,
-        progress: Progress {
-            seq: row.count("seq")?,
-            completed: row.count("completed")?,
-            failed_shards: row.count("failed_shards")?,
-            skipped: RangeSetBlaze::new(),
-            reducer_state: state.map(decode_state).transpose()?,
-            high_water,
-            is_paused: row.value("paused")?,
-        },
-        outcome: outcome(row)?,
-        checked: match checks {
-            None => None,
-            Some(json) => Some(serde_json::from_slice(json).map_err(corrupt)?),
-        },
-        workers: workers.map(i64::unsigned_abs),
-    })
-}
-
-fn outcome(row: &Row) -> Result<Option<Outcome>, PostgresError> {
-    let error: Option<Vec<u8>> = row.value("error")?;
-    let error = error.map(String::from_utf8).transpose().map_err(corrupt)?;
-    let outcome = outcomes::read(row.value("outcome")?, row.try_get("result")?, error);
-    Ok(outcome?)
 }

@@ -15,7 +15,6 @@ use crate::error::StoreError;
 use crate::jobs::Sharing;
 use crate::merged_deltas::{Found, MergedDeltas};
 use crate::nodes::NodeId;
-use crate::postgres::clock_state;
 use crate::queue::Write;
 use crate::sweeper::Sweeper;
 use crate::tables::WorkerIds;
@@ -203,7 +202,8 @@ impl Writer {
                 sharing.over = parts::over(&mut self.connection, job)?;
             }
         }
-        clock_state::save(&mut self.times, SaveInterval::Beside, &mut self.connection)?;
+        self.times
+            .save(SaveInterval::Beside, &mut self.connection)?;
         Ok(outcomes)
     }
 
@@ -220,8 +220,7 @@ impl Writer {
     /// Saves the clocks if due. After a failure they are saved later, or with the next write.
     fn save_clocks(&mut self, interval: SaveInterval) {
         let saved = self.reconnect();
-        let saved =
-            saved.and_then(|()| clock_state::save(&mut self.times, interval, &mut self.connection));
+        let saved = saved.and_then(|()| Ok(self.times.save(interval, &mut self.connection)?));
         if let Err(error) = saved {
             tracing::debug!(%error, "cannot save the clocks");
         }
@@ -272,7 +271,9 @@ impl Transactor<Postgres> for Writer {
             return outcome;
         }
         let written = self.transaction(|writer| {
-            clock_state::save(&mut writer.times, SaveInterval::Now, &mut writer.connection)
+            Ok(writer
+                .times
+                .save(SaveInterval::Now, &mut writer.connection)?)
         });
         let written = written.map_err(|error| self.failed(&error, 0));
         self.health.note(written.clone());

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use range_set_blaze::RangeSetBlaze;
-use rusqlite::{Connection, OptionalExtension, Transaction, params};
+use rusqlite::{Connection, Transaction, params};
 use shared::ids::JobId;
 
 use super::handle::SqliteStore;
@@ -14,9 +14,9 @@ use super::{arrivals, sweep, usage};
 use crate::archive::{ArchiveStore, JobRemoval, Reopening};
 use crate::error::StoreFuture;
 use crate::jobs::UnfinishedJob;
-use crate::outcomes::{REDUCED, REMOVED};
+use crate::outcomes::REMOVED;
 use crate::ranges;
-use crate::tables::{blob_refs, deletion};
+use crate::tables::{blob_refs, deletion, jobs};
 
 /// After this time, or an error, the sweeper deletes the remaining rows of a deleted job.
 const MAX_DELETION_TIME: Duration = Duration::from_secs(10);
@@ -92,18 +92,11 @@ fn reopen(
     failed: &RangeSetBlaze<u64>,
     now: u64,
 ) -> rusqlite::Result<Reopening> {
-    let outcome: Option<Option<i16>> = transaction
-        .prepare_cached("SELECT outcome FROM job_states WHERE job = ?1 AND outcome IS NOT ?2")?
-        .query_row(params![id.as_bytes(), REMOVED], |row| row.get(0))
-        .optional()?;
-    match outcome {
-        None => return Ok(Reopening::Unknown),
-        Some(None) => return Ok(Reopening::Unfinished),
-        Some(Some(REDUCED)) if !failed.is_empty() => {}
-        Some(Some(_)) => return Ok(Reopening::NothingFailed),
+    if let Some(refusal) = jobs::refusal_to_reopen(&mut Db(transaction), id)? {
+        return Ok(refusal);
     }
-    let Some(stored) = job(transaction, id)? else {
-        return Ok(Reopening::Unknown);
+    let Some(stored) = job(transaction, id)?.filter(|_| !failed.is_empty()) else {
+        return Ok(Reopening::NothingFailed);
     };
     if !blob_refs::all_exist(&mut Db(transaction), &stored.spec)? {
         return Ok(Reopening::DataGone);

@@ -7,8 +7,8 @@ use crate::clock_state::{ClockSaver, SaveInterval};
 use crate::jobs::Sharing;
 use crate::merged_deltas::MergedDeltas;
 use crate::queue::Write;
-use crate::sqlite::clock_state;
 use crate::sqlite::context::{Sqlite, WriteContext};
+use crate::sqlite::sql::Db;
 use crate::tables::WorkerIds;
 use crate::writer::CommitOutcome;
 
@@ -63,7 +63,8 @@ impl WriterState {
             });
         }
         self.deltas.write(&transaction, folds, (now, running))?;
-        clock_state::save(&mut self.times, SaveInterval::Beside, &transaction)?;
+        self.times
+            .save(SaveInterval::Beside, &mut Db(&transaction))?;
         transaction.commit()?;
         Ok(outcomes)
     }

@@ -9,9 +9,9 @@ use super::shrink;
 use crate::clock_state::SaveInterval;
 use crate::error::StoreError;
 use crate::queue::{Queue, Write};
-use crate::sqlite::clock_state;
 use crate::sqlite::context::Sqlite;
 use crate::sqlite::file_guard::{FileError, FileGuard};
+use crate::sqlite::sql::Db;
 use crate::sweeper::Sweeper;
 use crate::write_health::Health;
 use crate::writer;
@@ -53,8 +53,11 @@ impl Writer {
         if self.guard.check().is_err() {
             return;
         }
-        if let Err(error) =
-            clock_state::save(&mut self.writer_state.times, interval, &self.connection)
+        if let Err(error) = self
+            .writer_state
+            .times
+            .save(interval, &mut Db(&self.connection))
+            .map_err(rusqlite::Error::from)
         {
             tracing::debug!(%error, "cannot save the clocks");
         }

@@ -1,0 +1,143 @@
+//! The queries and row mappings of jobs that both databases share. Each database keeps a job's shards in its own way.
+
+use range_set_blaze::RangeSetBlaze;
+use shared::api::TaskBrief;
+use shared::ids::JobId;
+use shared::job::JobSpec;
+use shared::time::UnixMillis;
+
+use super::{blob_refs, idempotency, programs, receipts};
+use crate::archive::Reopening;
+use crate::jobs::{EndedJob, EndedJobs, NewJob, Progress, StoredJob};
+use crate::outcomes::{self, REDUCED, REMOVED};
+use crate::records::{decode_spec, decode_state};
+use crate::sql::{Row, Sql, SqlResult};
+
+/// The columns that [`ended_job`] reads.
+pub(crate) const ENDED_COLUMNS: &str =
+    "id, created_ms, updated_ms, ended_ms, spec, owner, completed, failed_shards, outcome";
+
+/// Inserts the rows that refer to a new job. `running` is the current running time.
+pub(crate) fn insert_dependents(
+    db: &mut dyn Sql,
+    job: &NewJob,
+    running: UnixMillis,
+) -> SqlResult<()> {
+    blob_refs::hold(db, job.job, &job.spec)?;
+    receipts::insert(db, job, running)?;
+    let record = job.idempotency.as_ref();
+    record.map_or(Ok(()), |record| idempotency::keep(db, record, running))
+}
+
+pub(crate) fn note_workers(db: &mut dyn Sql, job: JobId, workers: u64) -> SqlResult<()> {
+    // The count starts again after a restart, so keep the maximum.
+    let sql = "UPDATE job_states SET workers = greatest(coalesce(workers, 0), $2) WHERE job = $1";
+    db.execute(sql, &[job.as_bytes(), &workers]).map(drop)
+}
+
+pub(crate) fn owner(db: &mut dyn Sql, job: JobId) -> SqlResult<Option<String>> {
+    let sql = "SELECT owner FROM jobs JOIN job_states ON job = id WHERE id = $1 AND outcome IS DISTINCT FROM $2";
+    db.first(sql, &[job.as_bytes(), &REMOVED], |row| row.get("owner"))
+}
+
+pub(crate) fn private_to(db: &mut dyn Sql, job: JobId) -> SqlResult<Option<String>> {
+    let sql = "SELECT owner FROM jobs WHERE id = $1 AND private <> 0";
+    db.first(sql, &[job.as_bytes()], |row| row.get("owner"))
+}
+
+/// Returns the reason why the outcome of a job rules out a retry of its failed shards, if it does.
+pub(crate) fn refusal_to_reopen(db: &mut dyn Sql, job: JobId) -> SqlResult<Option<Reopening>> {
+    let sql = "SELECT outcome FROM job_states WHERE job = $1 AND outcome IS DISTINCT FROM $2";
+    let outcome: Option<Option<i16>> =
+        db.first(sql, &[job.as_bytes(), &REMOVED], |row| row.get("outcome"))?;
+    Ok(match outcome {
+        None => Some(Reopening::Unknown),
+        Some(None) => Some(Reopening::Unfinished),
+        Some(Some(REDUCED)) => None,
+        Some(Some(_)) => Some(Reopening::NothingFailed),
+    })
+}
+
+/// Returns the query that counts the ended jobs in `states`, which is the table `job_states` with any hint for an index.
+pub(crate) fn ended_counts_sql(states: &str) -> String {
+    format!(
+        "SELECT outcome, count(*) AS jobs, CAST(sum(completed) AS bigint) AS completed FROM {states} \
+         WHERE outcome IS NOT NULL AND outcome <> {REMOVED} GROUP BY outcome"
+    )
+}
+
+/// Returns the query for the `$1` ended jobs that have the highest values in the column `order`.
+pub(crate) fn ended_newest_sql(states: &str, order: &str) -> String {
+    format!(
+        "SELECT {ENDED_COLUMNS} FROM {states} JOIN jobs ON id = job \
+         WHERE outcome IS NOT NULL AND outcome <> {REMOVED} ORDER BY {order} DESC LIMIT $1"
+    )
+}
+
+/// Counts the ended jobs, and lists the `newest`. `states` and `order` must suit the database's index.
+pub(crate) fn ended_jobs(
+    db: &mut dyn Sql,
+    (states, order): (&str, &str),
+    newest: usize,
+) -> SqlResult<EndedJobs> {
+    let mut ended = EndedJobs::default();
+    db.for_each(&ended_counts_sql(states), &[], &mut |row| {
+        Ok(ended.count(row.get("outcome")?, row.get("jobs")?, row.get("completed")?)?)
+    })?;
+    ended.newest = db.all(&ended_newest_sql(states, order), &[&newest], ended_job)?;
+    Ok(ended)
+}
+
+pub(crate) fn ended_job(row: &Row<'_>) -> SqlResult<EndedJob> {
+    let spec: JobSpec = decode_spec(&row.get::<Vec<u8>>("spec")?)?;
+    let owner = spec.access().is_private.then(|| row.get("owner"));
+    Ok(EndedJob {
+        job: JobId::from_bytes(row.get("id")?),
+        created_at: row.time("created_ms")?,
+        ended_at: row.time("updated_ms")?,
+        kept_from: row.time("ended_ms")?,
+        name: spec.program().map(|program| program.name.clone()),
+        private_to: owner.transpose()?,
+        task: TaskBrief::from(&spec),
+        plan: spec.plan(),
+        completed: row.get("completed")?,
+        failed_shards: row.get("failed_shards")?,
+        ending: outcomes::ending(row.get("outcome")?)?,
+    })
+}
+
+/// Reads a job without its skipped shards. `high_water` gets the job's number of shards.
+pub(crate) fn stored_job(
+    row: &Row<'_>,
+    high_water: impl FnOnce(u64) -> SqlResult<u64>,
+) -> SqlResult<StoredJob> {
+    let bytes = |column| row.get::<Option<Vec<u8>>>(column);
+    let spec = programs::whole_spec(&row.get::<Vec<u8>>("spec")?, bytes("code")?.as_deref())?;
+    let checks = row.text("checks")?;
+    Ok(StoredJob {
+        job: JobId::from_bytes(row.get("id")?),
+        owner: row.get("owner")?,
+        created_at: row.time("created_ms")?,
+        updated_at: row.time("updated_ms")?,
+        progress: Progress {
+            seq: row.get("seq")?,
+            completed: row.get("completed")?,
+            failed_shards: row.get("failed_shards")?,
+            skipped: RangeSetBlaze::new(),
+            reducer_state: bytes("reducer_state")?
+                .as_deref()
+                .map(decode_state)
+                .transpose()?,
+            high_water: high_water(spec.plan().total_shards())?,
+            is_paused: row.get("paused")?,
+        },
+        spec,
+        outcome: outcomes::read(
+            row.get("outcome")?,
+            bytes("result")?.as_deref(),
+            row.text("error")?,
+        )?,
+        checked: checks.as_deref().map(serde_json::from_str).transpose()?,
+        workers: row.get("workers")?,
+    })
+}
