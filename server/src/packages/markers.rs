@@ -1,22 +1,17 @@
 //! PEP 508 environment markers, evaluated for the Python that devices run.
 
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
 use pep440_rs::{Version, VersionSpecifier};
 
 /// The values that `platform` and `sys` report in the Pyodide that devices run.
-const ENVIRONMENT: [(&str, &str); 12] = [
-    ("extra", ""),
-    ("implementation_name", "cpython"),
-    ("implementation_version", "3.14.2"),
-    ("os_name", "posix"),
-    ("platform_machine", "wasm32"),
-    ("platform_python_implementation", "CPython"),
-    ("platform_release", "5.0.3"),
-    ("platform_system", "Emscripten"),
-    ("platform_version", "#1"),
-    ("python_full_version", "3.14.2"),
-    ("python_version", "3.14"),
-    ("sys_platform", "emscripten"),
-];
+static ENVIRONMENT: LazyLock<BTreeMap<&str, &str>> = LazyLock::new(|| {
+    let text = include_str!("../../../clients/python/src/cluster_client/_packages/markers.json");
+    let mut values: BTreeMap<_, _> = serde_json::from_str(text).expect("the tests parse it");
+    values.insert("extra", "");
+    values
+});
 const OPERATORS: [&str; 10] = [
     "===", "==", "!=", "<=", ">=", "~=", "<", ">", "in", "not in",
 ];
@@ -72,7 +67,7 @@ impl<'a> Parser<'a> {
             self.rest = rest;
             return Some(text);
         }
-        let (_, value) = ENVIRONMENT.into_iter().find(|(name, _)| self.take(name))?;
+        let (_, value) = ENVIRONMENT.iter().find(|(name, _)| self.take(name))?;
         Some(value)
     }
 }

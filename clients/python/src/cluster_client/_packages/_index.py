@@ -18,13 +18,9 @@ import weakref
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from ._pip import DOWNLOAD, index_failure
 from ._wheels import Wheel, normalized, read_wheel
 
-_DOWNLOAD = (
-    *("-m", "pip", "download", "--quiet", "--no-deps", "--disable-pip-version-check", "--no-input"),
-    "--only-binary=:all:",
-    *("--platform=pyemscripten_2026_0_wasm32", "--implementation=cp", "--python-version=3.14", "--abi=cp314"),
-)
 _NOT_FOUND = re.compile(r"No matching distribution found for ([\w.-]+)")
 #: After this long pip may run again, because the network or the index may have recovered.
 _FAILURE_SECONDS = 300.0
@@ -49,18 +45,6 @@ def _python_with_pip() -> list[str]:
     return [sys.executable]
 
 
-def _index_failure(log: Path, name: str) -> str:
-    """Returns the index failure in pip's log, or "". pip itself reports it only as "no matching distribution"."""
-    text = log.read_text("utf-8", "replace") if log.exists() else ""
-    # The package that pip did not find is the last that it looked for.
-    text = text.rpartition(" to search for versions of ")[2]
-    failure = re.search(r"Could not fetch URL (\S+: (?!404 ).*) - skipping", text)
-    file = rf"(Found|Skipping) link.*/{name.replace('-', '[-_.]')}-\d[^/]*\.(whl|tar|zip)"
-    if failure is None or re.search(file, text, re.IGNORECASE):
-        return ""
-    return f"the package index failed at {failure[1]}"
-
-
 class Index:
     """A cache of the wheels that pip has downloaded, and of its failures."""
 
@@ -77,7 +61,7 @@ class Index:
         while untried := {name: it for name, texts in wanted.items() if (it := self._untried(texts))}:
             directory = temporary_directory(self)
             log = directory / "pip.log"
-            command = [*_python_with_pip(), *_DOWNLOAD, f"--log={log}", f"--dest={directory}", "--", *untried.values()]
+            command = [*_python_with_pip(), *DOWNLOAD, f"--log={log}", f"--dest={directory}", "--", *untried.values()]
             done = subprocess.run(command, capture_output=True, errors="replace", check=False)
             if done.returncode == 0:
                 self.wheels += map(read_wheel, sorted(directory.glob("*.whl")))
@@ -86,9 +70,11 @@ class Index:
             errors = done.stderr.strip()
             found = _NOT_FOUND.search(errors)
             missing = normalized(found[1]) if found else ""
-            if missing in untried and not (errors := _index_failure(log, missing)):
-                self.failures[untried[missing]] = ""
-                continue
+            if missing in untried:
+                if (failure := index_failure(log, missing)) is None:
+                    self.failures[untried[missing]] = ""
+                    continue
+                errors = f"the package index failed at {failure}"
             for name in untried:
                 problem = f"pip cannot get {wanted[name][-1]}: {errors}"
                 if "No module named pip" in errors:

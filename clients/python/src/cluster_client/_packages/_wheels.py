@@ -4,27 +4,18 @@ from __future__ import annotations
 
 import email.parser
 import importlib
+import json
 import re
 import zipfile
 from collections.abc import Iterable, Mapping, Sequence
+from importlib import resources
 from pathlib import Path
 from typing import Any, NamedTuple
 
 from .._errors import CannotTravel
 
-_MARKERS = {
-    "implementation_name": "cpython",
-    "implementation_version": "3.14.2",
-    "os_name": "posix",
-    "platform_machine": "wasm32",
-    "platform_python_implementation": "CPython",
-    "platform_release": "5.0.3",
-    "platform_system": "Emscripten",
-    "platform_version": "#1",
-    "python_full_version": "3.14.2",
-    "python_version": "3.14",
-    "sys_platform": "emscripten",
-}
+#: The values of PEP 508 markers on devices. The server and the command line read the same file.
+_MARKERS = json.loads(resources.files(__package__).joinpath("markers.json").read_text("utf-8"))
 _NAME = re.compile(r"\s*([A-Za-z0-9][\w.-]*)\s*(?:\[([^]]*)\])?")
 _REQUIRES = re.compile(rb"(?im)^(Requires-Dist:[^@;\r\n]*)(?:@ *\S+)?([^\r\n]*)")
 

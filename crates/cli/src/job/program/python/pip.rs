@@ -8,11 +8,15 @@ use serde::Deserialize;
 use serde_json::json;
 use tempfile::TempDir;
 
-use super::script_metadata::PYTHON;
 use crate::local::engine;
 use crate::terminal::failure::Failure;
 
 const SCRIPT: &str = include_str!("pip_wheels.py");
+/// The Python client's module `_pip`, which the script imports, and its values of markers on devices.
+const PIP_MODULE: &str =
+    include_str!("../../../../../../clients/python/src/cluster_client/_packages/_pip.py");
+const MARKERS: &str =
+    include_str!("../../../../../../clients/python/src/cluster_client/_packages/markers.json");
 
 /// Declared dependencies, divided by where they come from.
 #[derive(Default, Deserialize)]
@@ -46,7 +50,10 @@ pub(super) fn resolve(
         ))
     };
     let directory = TempDir::new().map_err(|error| failed(&error))?;
-    let request = json!({"requirements": requirements, "available": available, "python": PYTHON});
+    std::fs::write(directory.path().join("_pip.py"), PIP_MODULE).map_err(|error| failed(&error))?;
+    let markers: serde_json::Value =
+        serde_json::from_str(MARKERS).map_err(|error| failed(&error))?;
+    let request = json!({"requirements": requirements, "available": available, "markers": markers});
     // The working directory is on the module path, so it must not be the user's.
     let mut python = python_with_pip(directory.path()).map_err(|error| failed(&error))?;
     let output = python.args(["-c", SCRIPT, &request.to_string()]).output();

@@ -8,53 +8,36 @@ from __future__ import annotations
 
 import email
 import json
-import re
 import subprocess
 import sys
 import zipfile
 from email.message import Message
 from pathlib import Path
 
+from _pip import DOWNLOAD, index_failure, is_listed
 from pip._vendor.packaging.requirements import Requirement
 from pip._vendor.packaging.utils import canonicalize_name
 
 REQUEST = json.loads(sys.argv[1])
-VERSION = '.'.join(map(str, REQUEST['python']))
-DEVICES = {
-    'implementation_name': 'cpython',
-    'implementation_version': VERSION,
-    'os_name': 'posix',
-    'platform_machine': 'wasm32',
-    'platform_python_implementation': 'CPython',
-    'platform_release': '5.0.3',
-    'platform_system': 'Emscripten',
-    'platform_version': '#1',
-    'python_full_version': VERSION,
-    'python_version': VERSION.rpartition('.')[0],
-    'sys_platform': 'emscripten',
-}
 
 
-def explain(name: str, wanted: str, errors: str, log: str) -> str:
-    """pip finds "no matching distribution" also if the index fails, which only its log tells."""
+def explain(name: str, wanted: str, errors: str, log: Path) -> str:
     if 'No matching distribution' not in errors:
         return f'pip cannot get {wanted}: {" ".join(errors.splitlines()[-3:])}'
-    if re.search(rf'(Found|Skipping) link.*/{name.replace("-", "[-_.]")}-\d[^/]*\.(whl|tar|zip)', log, re.IGNORECASE):
+    if is_listed(log, name):
         return f'pip found no wheel of {wanted} that runs in browsers'
-    if failure := re.search(r'Could not fetch URL (\S+: (?!404 ).*) - skipping', log):
-        return f'pip cannot read the package index at {failure[1]}'
+    if failure := index_failure(log, name):
+        return f'pip cannot read the package index at {failure}'
     return f'the package index does not have {wanted}'
 
 
 def download(name: str, versions: str) -> Message:
     """Downloads one wheel, and returns its metadata."""
-    target = ['--only-binary=:all:', f'--python-version={VERSION}', '--platform=pyemscripten_2026_0_wasm32']
-    pip = [sys.executable, '-m', 'pip', '--disable-pip-version-check', '--no-input', 'download', '--no-deps', *target]
     log = Path(f'{name}.log')
-    done = subprocess.run([*pip, f'--log={log}', f'--dest={name}', name + versions], capture_output=True, check=False)
+    command = [sys.executable, *DOWNLOAD, f'--log={log}', f'--dest={name}', name + versions]
+    done = subprocess.run(command, capture_output=True, check=False)
     if done.returncode != 0:
-        text = log.read_text('utf-8', 'replace') if log.exists() else ''
-        sys.exit(explain(name, name + versions, done.stderr.decode(errors='replace'), text))
+        sys.exit(explain(name, name + versions, done.stderr.decode(errors='replace'), log))
     with zipfile.ZipFile(next(Path(name).glob('*.whl'))) as wheel:
         path = next(it for it in wheel.namelist() if it.endswith('.dist-info/METADATA') and it.count('/') == 1)
         return email.message_from_string(wheel.read(path).decode(errors='replace'))
@@ -67,7 +50,7 @@ def resolve() -> list[str]:
     followed = set()
     left = set()
     for requirement, asked_extra in pending:
-        if requirement.marker and not requirement.marker.evaluate({**DEVICES, 'extra': asked_extra}):
+        if requirement.marker and not requirement.marker.evaluate({**REQUEST['markers'], 'extra': asked_extra}):
             continue
         if requirement.url:
             sys.exit(f'{requirement} names a URL, which is not supported')

@@ -4,7 +4,7 @@ use pep440_rs::{Version, VersionSpecifiers};
 use serde::Deserialize;
 
 /// The version of Python on devices.
-pub(super) const PYTHON: [u64; 3] = [3, 14, 2];
+const PYTHON: [u64; 3] = [3, 14, 2];
 
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
