@@ -14,6 +14,7 @@ pub(crate) mod live_output;
 mod logged_notes;
 mod node_only;
 pub(crate) mod outcome;
+pub(crate) mod polling;
 pub(crate) mod program;
 mod project;
 pub(crate) mod resume;

@@ -1,12 +1,14 @@
 //! Notes about why a job is blocked.
 
+use shared::api::ControlState;
+
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
 
 /// The job's `waiting` value when no worker is connected.
 const NO_WORKER: &str = "no worker";
 /// Stands in for the `waiting` of a paused job, which has none.
-pub(crate) const PAUSED: &str = "`cluster resume`, because it is paused";
+const PAUSED: &str = "`cluster resume`, because it is paused";
 
 /// Reports each reason for waiting, also one that returns.
 #[derive(Debug, Default)]
@@ -22,8 +24,15 @@ impl BlockedNotice {
         self.reported.is_some()
     }
 
-    /// Prints a note if the reason has changed. `waiting` and `is_loading` come from the job's state.
-    pub(crate) fn report(&mut self, waiting: Option<&str>, is_loading: bool, progress: &Progress) {
+    /// Prints a note if the reason has changed. The other arguments come from the job's state.
+    pub(crate) fn report(
+        &mut self,
+        progress: &Progress,
+        control_state: ControlState,
+        waiting: Option<&str>,
+        is_loading: bool,
+    ) {
+        let waiting = waiting.or((control_state == ControlState::Paused).then_some(PAUSED));
         if self.reported.as_deref() == waiting {
             return;
         }

@@ -1,15 +1,16 @@
-//! Job status polling for `run`, `map` and `results`.
+//! The wait for a job in `run`, `map` and `results`.
 
 use std::sync::Arc;
 use std::thread;
 
-use sdk::{CallError, Client};
+use sdk::Client;
 use shared::api::{ControlState, ItemError, JobState, JobStatus, TaskView};
 
-use crate::connection::outage::{Outage, POLL_FOREVER};
-use crate::job::blocked::{BlockedNotice, PAUSED};
+use crate::connection::outage::POLL_FOREVER;
+use crate::job::blocked::BlockedNotice;
 use crate::job::live_output::LiveOutput;
 use crate::job::node_only;
+use crate::job::polling::{self, OnOutage};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
@@ -22,10 +23,7 @@ pub(crate) fn until_ended(
 ) -> Result<(JobState, LiveOutput), Failure> {
     let progress = Arc::new(Progress::of(unit));
     let live = LiveOutput::new(client, job, &progress);
-    let mut outage = Outage::default();
-    let ended = watch(client, job, &progress, &live, |response| {
-        outage.observe(client, &progress, response);
-    });
+    let ended = watch(client, job, &progress, &live, OnOutage::Report);
     progress.clear();
     let state = ended?.ok_or_else(|| Failure::message("The job does not end"))?;
     live.finish();
@@ -76,8 +74,7 @@ pub(crate) fn show_progress(client: &Client, job: &str, progress: &Arc<Progress>
     let live = LiveOutput::new(client, job, progress);
     let shown = live.clone();
     let (client, job, progress) = (client.clone(), job.to_owned(), Arc::clone(progress));
-    // Errors are ignored here, because reading the results reports server problems.
-    thread::spawn(move || watch(&client, &job, &progress, &shown, |_| ()));
+    thread::spawn(move || watch(&client, &job, &progress, &shown, OnOutage::Ignore));
     live
 }
 
@@ -86,18 +83,16 @@ fn watch(
     job: &str,
     progress: &Progress,
     live: &LiveOutput,
-    mut observe: impl FnMut(Result<(), &CallError>),
+    on_outage: OnOutage,
 ) -> Result<Option<JobState>, Failure> {
     let mut blocked = BlockedNotice::default();
     let mut is_explained = false;
-    client.watch(job, POLL_FOREVER, |state: Result<&JobState, &CallError>| {
-        observe(state.map(drop));
-        let Ok(state) = state else { return Ok(false) };
-        let is_paused = state.control_state == ControlState::Paused;
-        let waiting = state.waiting.as_deref().or(is_paused.then_some(PAUSED));
-        blocked.report(waiting, state.loading.is_some(), progress);
+    let options = (POLL_FOREVER, on_outage);
+    polling::until_ended(client, job, options, progress, |state: &JobState| {
+        let (waiting, is_loading) = (state.waiting.as_deref(), state.loading.is_some());
+        blocked.report(progress, state.control_state, waiting, is_loading);
         live.start(state);
-        if waiting.is_some() {
+        if blocked.is_blocked() {
             progress.reset_estimate();
         }
         if let TaskView::RunJs(task) = &state.task {
@@ -111,6 +106,5 @@ fn watch(
             }
             progress.advance(task.shards, state.progress);
         }
-        Ok(state.status.is_final())
     })
 }

@@ -1,15 +1,16 @@
-//! Job status polling for `submit`, `run-js` and `watch`, with the output lines of the first release.
+//! The wait for a job in `submit`, `run-js` and `watch`, with the output lines of the first release.
 
 use std::time::Duration;
 
 use sdk::views::{CreatedView, JobView, RunView, WithJson};
-use sdk::{CallError, Client, PollOptions};
+use sdk::{Client, PollOptions};
 use shared::api::{ControlState, ExecutionModel, JobStatus};
 
-use crate::connection::outage::{FOREVER, Outage};
+use crate::connection::outage::FOREVER;
 use crate::connection::settings;
 use crate::flags;
-use crate::job::blocked::{BlockedNotice, PAUSED};
+use crate::job::blocked::BlockedNotice;
+use crate::job::polling::{self, OnOutage};
 use crate::job::run_notes;
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::progress::Progress;
@@ -28,8 +29,7 @@ pub(crate) struct Wait {
     has_default_limit: bool,
     /// Whether to print only the job's final state, as JSON.
     is_json: bool,
-    /// Whether the server has responded before, in which case an outage is retried.
-    has_responded: bool,
+    on_outage: OnOutage,
 }
 
 #[derive(Debug, clap::Args)]
@@ -63,7 +63,7 @@ impl Wait {
             },
             has_default_limit: typed.is_none(),
             is_json: args.json,
-            has_responded: true,
+            on_outage: OnOutage::Report,
         })
     }
 
@@ -77,7 +77,7 @@ impl Wait {
             },
             has_default_limit: false,
             is_json,
-            has_responded: false,
+            on_outage: OnOutage::FailAtFirst,
         }
     }
 
@@ -104,7 +104,7 @@ pub(crate) fn for_result(
 }
 
 /// Prints each change of a job, then its result.
-pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), Failure> {
+pub(crate) fn follow(client: &Client, job: &str, wait: Wait) -> Result<(), Failure> {
     let is_watched = output::is_interactive();
     if is_watched {
         interrupt::end_with(format!("The job goes on. {}", next_steps(client, job)))?;
@@ -112,21 +112,29 @@ pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), F
     let progress = Progress::new();
     let (mut seen, mut blocked) = (None, BlockedNotice::default());
     let ended = loop {
-        let ended = watch(client, job, &mut wait, &progress, |state, wait| {
-            if state.status.is_final() {
-                progress.clear();
-            }
-            progress.suspend(|| print_changes(state, &mut seen, wait));
-            if !state.status.is_final() {
-                // Scripts expect no further lines, so they only get one where the wait might never end.
-                if is_watched || wait.poll.limit == FOREVER {
-                    let paused = (state.control_state == ControlState::Paused).then_some(PAUSED);
-                    let reason = state.waiting.as_deref().or(paused);
-                    blocked.report(reason, state.loading.is_some(), &progress);
+        let options = (wait.poll, wait.on_outage);
+        let ended = polling::until_ended(
+            client,
+            job,
+            options,
+            &progress,
+            |state: &WithJson<JobView>| {
+                let state = &state.parsed;
+                if state.status.is_final() {
+                    progress.clear();
                 }
-                progress.show(state);
-            }
-        });
+                progress.suspend(|| print_changes(state, &mut seen, wait));
+                if !state.status.is_final() {
+                    // Scripts expect no further lines, so they only get one where the wait might never end.
+                    if is_watched || wait.poll.limit == FOREVER {
+                        let (waiting, is_loading) =
+                            (state.waiting.as_deref(), state.loading.is_some());
+                        blocked.report(&progress, state.control_state, waiting, is_loading);
+                    }
+                    progress.show(state);
+                }
+            },
+        );
         let is_held_up = is_watched && wait.has_default_limit && blocked.is_blocked();
         if !matches!(ended, Ok(None)) || !is_held_up {
             break ended;
@@ -144,54 +152,6 @@ pub(crate) fn follow(client: &Client, job: &str, mut wait: Wait) -> Result<(), F
     output::out(&format!("Result: {}", output::result_text(state.result())));
     run_notes::report(client, job, &state);
     Ok(())
-}
-
-/// Works like [`until_ended`], but fails if a server that has never responded is unreachable.
-fn watch(
-    client: &Client,
-    job: &str,
-    wait: &mut Wait,
-    progress: &Progress,
-    mut on_state: impl FnMut(&JobView, Wait),
-) -> Result<Option<WithJson<JobView>>, Failure> {
-    let mut outage = Outage::default();
-    client.watch(
-        job,
-        wait.poll,
-        |state: Result<&WithJson<JobView>, &CallError>| {
-            interrupt::check()?;
-            if let Err(error @ CallError::Unreachable(_)) = state
-                && !wait.has_responded
-            {
-                let text = output::one_line(&error.to_string());
-                return Err(Failure::WithReason(Reason::Unreachable, text));
-            }
-            let Some(state) = outage.observe(client, progress, state) else {
-                return Ok(false);
-            };
-            wait.has_responded = true;
-            on_state(&state.parsed, *wait);
-            Ok(state.parsed.status.is_final())
-        },
-    )
-}
-
-/// Waits for a job to end, passing each state to `on_state`. Returns the final state; `None` on timeout. Fails after
-/// Ctrl-C if [`interrupt::notice`] was called.
-pub(crate) fn until_ended(
-    client: &Client,
-    job: &str,
-    poll: PollOptions,
-    progress: &Progress,
-    mut on_state: impl FnMut(&JobView),
-) -> Result<Option<WithJson<JobView>>, Failure> {
-    let mut wait = Wait {
-        poll,
-        has_default_limit: false,
-        is_json: false,
-        has_responded: true,
-    };
-    watch(client, job, &mut wait, progress, |state, _| on_state(state))
 }
 
 fn failed(state: &JobView) -> String {

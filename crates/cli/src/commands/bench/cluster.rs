@@ -11,7 +11,7 @@ use shared::reduce::Parameter;
 
 use super::job::{Job, Outcome, Side};
 use super::options::Options;
-use crate::job::waiting;
+use crate::job::polling::{self, OnOutage};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
@@ -84,7 +84,8 @@ impl Cluster {
         progress: &Progress,
     ) -> Result<WithJson<JobView>, Failure> {
         let mut waiting = String::new();
-        let on_state = |state: &JobView| {
+        let on_state = |state: &WithJson<JobView>| {
+            let state = &state.parsed;
             let blocked = state.waiting.as_ref();
             waiting = blocked.map_or_else(String::new, |what| format!(", waiting: {what}"));
             let status = match state.task.shards {
@@ -93,7 +94,8 @@ impl Cluster {
             };
             progress.say(&format!("cluster {name}: {status}{waiting}"));
         };
-        let ended = waiting::until_ended(&self.client, id, self.poll, progress, on_state)?;
+        let options = (self.poll, OnOutage::Report);
+        let ended = polling::until_ended(&self.client, id, options, progress, on_state)?;
         ended.ok_or_else(|| {
             let limit = self.poll.limit.as_millis();
             let waiting = output::one_line(&waiting);

@@ -1,0 +1,68 @@
+//! The loop that polls a job until it ends, through outages of the server.
+
+use sdk::views::{JobView, WithJson};
+use sdk::{CallError, Client, PollOptions};
+use serde::de::DeserializeOwned;
+use shared::api::{JobState, JobStatus};
+
+use crate::connection::outage::Outage;
+use crate::terminal::failure::{Failure, Reason};
+use crate::terminal::progress::Progress;
+use crate::terminal::{interrupt, output};
+
+/// A job's state, in one of the forms in which commands read it.
+pub(crate) trait PolledState: DeserializeOwned {
+    fn status(&self) -> JobStatus;
+}
+
+impl PolledState for JobState {
+    fn status(&self) -> JobStatus {
+        self.status
+    }
+}
+
+impl PolledState for WithJson<JobView> {
+    fn status(&self) -> JobStatus {
+        self.parsed.status
+    }
+}
+
+/// What to do about an outage of the server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum OnOutage {
+    /// Say so, and wait.
+    Report,
+    /// The same, but fail if the server has never responded, because its address may be wrong.
+    FailAtFirst,
+    /// Wait silently, because another request reports it.
+    Ignore,
+}
+
+/// Passes each state of a job to `on_state`, and returns the final one; `None` on timeout. Fails after Ctrl-C if
+/// [`interrupt::notice`] was called.
+pub(crate) fn until_ended<S: PolledState>(
+    client: &Client,
+    job: &str,
+    (poll, mut on_outage): (PollOptions, OnOutage),
+    progress: &Progress,
+    mut on_state: impl FnMut(&S),
+) -> Result<Option<S>, Failure> {
+    let mut outage = Outage::default();
+    client.watch(job, poll, |response: Result<&S, &CallError>| {
+        interrupt::check()?;
+        let state = match (response, on_outage) {
+            (Err(error @ CallError::Unreachable(_)), OnOutage::FailAtFirst) => {
+                let text = output::one_line(&error.to_string());
+                return Err(Failure::WithReason(Reason::Unreachable, text));
+            }
+            (_, OnOutage::Ignore) => response.ok(),
+            _ => outage.observe(client, progress, response),
+        };
+        let Some(state) = state else { return Ok(false) };
+        if on_outage == OnOutage::FailAtFirst {
+            on_outage = OnOutage::Report;
+        }
+        on_state(state);
+        Ok(state.status().is_final())
+    })
+}
