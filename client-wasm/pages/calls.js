@@ -1,18 +1,10 @@
 // API requests, polling and event streams.
 
-/** @typedef {import('{{sibling:parts.js}}').Host} Host */
+import { ApiError, explain, sendRequest } from '{{sibling:requests.js}}';
 
-/** An error response of the server, with its status and message. */
-export class ApiError extends Error {
-  /**
-   * @param {number} status
-   * @param {string} text
-   */
-  constructor(status, text) {
-    super(text);
-    this.status = status;
-  }
-}
+export { ApiError, explain };
+
+/** @typedef {import('{{sibling:parts.js}}').Host} Host */
 
 /** The polling interval if there is no event stream. */
 const POLL_MS = 2000;
@@ -22,21 +14,21 @@ const ENDED_POLL_MS = 5000;
 const SILENCE_MS = 5000;
 
 /**
- * Sends a request to a path below `api/`, and returns the response. Throws a `ApiError`, or the error of `fetch`.
+ * Sends a request to a path below `api/`, and returns the response. Throws an `ApiError`, or the error of `fetch`.
  * @param {Host} host
  * @param {string} path
  * @param {RequestInit} [more]
  * @param {Record<string, string>} [headers]
  */
 export const ask = async (host, path, more = {}, headers = {}) => {
-  const init = { cache: /** @type {RequestCache} */ ('no-store'), signal: host.signal, ...more };
-  const response = await fetch(new Request(`api/${path}`, { ...init, headers: { 'x-client-token': host.key, ...headers } }));
-  if (response.ok) return response;
-  const { error } = await response.json().catch(() => ({}));
-  const apiError = new ApiError(response.status, error ?? `The server responded with status ${response.status}.`);
-  // The Rust side then asks for the key again, and keeps the user's input.
-  if (response.status === 401) dispatchEvent(new CustomEvent('refused', { detail: 'This key is no longer accepted.' }));
-  throw apiError;
+  try {
+    return await sendRequest(host.key, `api/${path}`, { signal: host.signal, ...more, headers });
+  } catch (thrown) {
+    // The Rust side then asks for the key again, and keeps the user's input.
+    const isRefused = thrown instanceof ApiError && thrown.status === 401;
+    if (isRefused) dispatchEvent(new CustomEvent('refused', { detail: 'This key is no longer accepted.' }));
+    throw thrown;
+  }
 };
 
 /**
@@ -46,7 +38,7 @@ export const ask = async (host, path, more = {}, headers = {}) => {
 export const may = (role) => [role, 'admin'].includes(document.body.dataset.role ?? '');
 
 /**
- * Whether that key may pause, stop, retry or delete a job.
+ * Whether that key may pause, cancel, retry or delete a job.
  * @param {{ key?: string }} job
  */
 export const mayControl = ({ key }) => may(key === document.body.dataset.keyName ? 'submit' : 'admin');
@@ -72,12 +64,6 @@ export const call = async (host, path, method = 'GET', body) => {
   if (!Number.isNaN(date)) ahead = date - Date.now();
   return response.status === 204 ? null : response.json();
 };
-
-/**
- * Returns the message to show for a failed request.
- * @param {unknown} thrown
- */
-export const explain = (thrown) => (thrown instanceof ApiError ? thrown.message : 'The server cannot be reached.');
 
 /**
  * Resolves after `ms`, or as soon as the view is closed.

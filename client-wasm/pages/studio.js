@@ -8,6 +8,7 @@ const MODULES = [
   [() => import('{{later:copy-result.js}}'), 'copyResult'],
   [() => import('{{later:blobs.js}}'), 'readBlob'],
   [() => import('{{later:dom.js}}'), 'confirmed'],
+  [() => import('{{later:requests.js}}'), 'sendRequest'],
 ];
 
 /**

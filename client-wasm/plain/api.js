@@ -1,6 +1,7 @@
 // What a description alone cannot do: find a route, copy a command, and ask the server from here.
 
-import { ask, explain } from '{{sibling:session.js}}';
+import { ask } from '{{sibling:session.js}}';
+import { explain } from '{{sibling:requests.js}}';
 import { copy } from '{{sibling:copying.js}}';
 import { make, put } from '{{sibling:dom.js}}';
 import { findable } from '{{sibling:finding.js}}';

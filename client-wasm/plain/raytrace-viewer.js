@@ -1,7 +1,8 @@
 // The viewer: the picture of any job whose shards return tiles, found by the job's id.
 
 import { Picture, paintJob } from '{{sibling:picture.js}}';
-import { Refusal, ask, close, explain, whenOpen } from '{{sibling:session.js}}';
+import { ApiError, explain } from '{{sibling:requests.js}}';
+import { ask, close, whenOpen } from '{{sibling:session.js}}';
 
 const INTERVAL_MS = 700;
 
@@ -12,7 +13,7 @@ const picture = new Picture(element('picture'));
 let watched = null;
 
 const tell = ({ status, error, task: { shards } }) => {
-  if (!shards) throw new Refusal(400, 'This is not a sharded job.');
+  if (!shards) throw new ApiError(400, 'This is not a sharded job.');
   element('progress').max = shards.total;
   element('progress').value = shards.completed;
   element('standing').textContent =
@@ -38,9 +39,9 @@ const watch = async (id) => {
       return await paintJob({ id, picture, ask, tell: isWatched, place: mine });
     } catch (thrown) {
       if (watched !== mine) return undefined;
-      if (thrown instanceof Refusal && thrown.status === 401) return close();
+      if (thrown instanceof ApiError && thrown.status === 401) return close();
       element('watch-error').textContent = explain(thrown);
-      if (thrown instanceof Refusal && thrown.status < 500 && thrown.status !== 429) return undefined;
+      if (thrown instanceof ApiError && thrown.status < 500 && thrown.status !== 429) return undefined;
     }
     await wait();
   }

@@ -3,18 +3,11 @@
 //
 // A page of this kind has `#closed` with the form `#sign-in`, and `#open` with everything else.
 
+import { ApiError, explain, sendRequest } from '{{sibling:requests.js}}';
+
 const KEY = 'cluster_client_token';
 
 const element = (id) => document.getElementById(id);
-
-/** A refusal of the server, with its text. */
-export class Refusal extends Error {
-  constructor(status, text, hint) {
-    super(text);
-    this.status = status;
-    this.hint = hint;
-  }
-}
 
 // Storage may be blocked; then the key lasts until the page is left.
 let key = (() => {
@@ -34,23 +27,8 @@ const keep = (value) => {
   } catch {}
 };
 
-/** The answer to a path of the API. Throws a `Refusal`, or what `fetch` throws. */
-export const ask = async (path) => {
-  const answer = await fetch(`api/${path}`, {
-    headers: { 'x-client-token': key },
-    cache: 'no-store',
-  });
-  if (answer.ok) return answer;
-  const { error, hint } = await answer.json().catch(() => ({}));
-  throw new Refusal(answer.status, error ?? `The server responded with status ${answer.status}.`, hint);
-};
-
-/** Its JSON. */
-export const get = async (path) => (await ask(path)).json();
-
-/** What to tell a person of something that was thrown. */
-export const explain = (thrown) =>
-  thrown instanceof Refusal ? thrown.message : 'The server cannot be reached.';
+/** Returns the response to a path of the API. Throws an `ApiError`, or the error of `fetch`. */
+export const ask = (path) => sendRequest(key, `api/${path}`);
 
 const show = (isOpen) => {
   element('open').hidden = !isOpen;
@@ -69,9 +47,9 @@ export const close = (hint = 'This key is not accepted.') => {
 export const whenOpen = (opened) => {
   const attempt = async () => {
     try {
-      document.body.dataset.role = (await get('auth/check')).role ?? 'admin';
+      document.body.dataset.role = (await (await ask('auth/check')).json()).role ?? 'admin';
     } catch (thrown) {
-      if (thrown instanceof Refusal && thrown.status === 401) return close(thrown.hint);
+      if (thrown instanceof ApiError && thrown.status === 401) return close(thrown.message);
       show(false);
       element('key-error').textContent = explain(thrown);
       return;

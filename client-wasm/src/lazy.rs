@@ -6,8 +6,12 @@ use wasm_bindgen_futures::{JsFuture, spawn_local};
 
 /// Calls the JavaScript function `name`; `None` if it fails to load, or throws.
 pub(crate) async fn call_lazy(name: &str, arguments: &[JsValue]) -> Option<JsValue> {
-    let called = call(name, arguments).ok()?;
-    JsFuture::from(called).await.ok()
+    try_lazy(name, arguments).await.ok()
+}
+
+/// Like [`call_lazy`], but returns what was thrown.
+pub(crate) async fn try_lazy(name: &str, arguments: &[JsValue]) -> Result<JsValue, JsValue> {
+    JsFuture::from(call(name, arguments)?).await
 }
 
 /// Calls the JavaScript function `name` in the background, and ignores failure.

@@ -1,15 +1,13 @@
-//! A single API request: its key, its body and its errors.
+//! A single API request, which `pages/requests.js` sends.
 
-use serde::Deserialize;
+use js_sys::{Error, Object, Reflect};
 use serde::de::DeserializeOwned;
 use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
-use web_sys::{AbortSignal, Request, RequestInit, Response};
+use web_sys::{AbortSignal, RequestInit, Response};
 
+use crate::lazy::try_lazy;
 use crate::state::Key;
-
-/// The message for a 401 response without a hint.
-const NOT_ACCEPTED: &str = "This key is not accepted.";
 
 #[derive(Debug)]
 pub(crate) enum CallError {
@@ -93,60 +91,33 @@ pub(super) async fn send_as(
     path: &str,
     body: Option<Body>,
 ) -> Result<Response, CallError> {
-    let request = request(method, caller, path, body).map_err(|_| {
-        // The browser rejects a key with characters that are invalid in a header.
-        CallError::Unauthorized("This is not a valid API key.".to_owned())
-    })?;
-    let window = web_sys::window().ok_or(CallError::Unreachable)?;
-    let response = JsFuture::from(window.fetch_with_request(&request)).await;
-    let response: Response = response
-        .map_err(|_| CallError::Unreachable)?
-        .unchecked_into();
-    match response.status() {
-        200..=299 => Ok(response),
-        status => Err(error_from(status, text_of(&response).await)),
-    }
-}
-
-/// The fields of [`shared::api::Problem`] that are shown.
-#[derive(Deserialize)]
-struct ErrorBody {
-    error: String,
-    hint: Option<String>,
-}
-
-fn error_from(status: u16, body: Option<String>) -> CallError {
-    let parsed: Option<ErrorBody> = body.and_then(|body| serde_json::from_str(&body).ok());
-    let (text, hint) = parsed.map_or_else(
-        || (format!("The server responded with status {status}."), None),
-        |parsed| (parsed.error, parsed.hint),
-    );
-    match status {
-        401 => CallError::Unauthorized(hint.unwrap_or_else(|| NOT_ACCEPTED.to_owned())),
-        _ => CallError::Rejected { status, text },
-    }
-}
-
-fn request(
-    method: &str,
-    caller: Caller<'_>,
-    path: &str,
-    body: Option<Body>,
-) -> Result<Request, JsValue> {
     let init = RequestInit::new();
     init.set_signal(caller.signal.as_ref());
     init.set_method(method);
-    if let Some(body) = &body {
-        init.set_body(&body.value);
+    if let Some(Body { value, kind }) = body {
+        init.set_body(&value);
+        if let Some(kind) = kind {
+            let headers = Object::new();
+            Reflect::set(&headers, &"content-type".into(), &kind.into()).map_err(error_from)?;
+            init.set_headers(&headers);
+        }
     }
-    let request = Request::new_with_str_and_init(path, &init)?;
-    let headers = request.headers();
-    // `Authorization` is left to a reverse proxy that requires a login.
-    headers.set("x-client-token", &caller.key.0)?;
-    if let Some(kind) = body.and_then(|body| body.kind) {
-        headers.set("content-type", kind)?;
+    let arguments = [caller.key.0.as_str().into(), path.into(), init.into()];
+    let response = try_lazy("sendRequest", &arguments).await;
+    response.map(JsCast::unchecked_into).map_err(error_from)
+}
+
+/// Converts what `sendRequest` has thrown. Only an `ApiError` has a status.
+fn error_from(thrown: JsValue) -> CallError {
+    let status = Reflect::get(&thrown, &"status".into());
+    let Some(status) = status.ok().and_then(|status| status.as_f64()) else {
+        return CallError::Unreachable;
+    };
+    let text = thrown.unchecked_into::<Error>().message().into();
+    match status as u16 {
+        401 => CallError::Unauthorized(text),
+        status => CallError::Rejected { status, text },
     }
-    Ok(request)
 }
 
 async fn text_of(response: &Response) -> Option<String> {

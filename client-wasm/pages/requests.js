@@ -1,0 +1,42 @@
+// @ts-check
+// A request to the API, with its key and its errors. Scripts and Rust (`src/api/call.rs`) both send theirs here.
+
+/** An error response of the server, with its status and message. */
+export class ApiError extends Error {
+  /**
+   * @param {number} status
+   * @param {string} text
+   */
+  constructor(status, text) {
+    super(text);
+    this.status = status;
+  }
+}
+
+/**
+ * Sends a request to a path below the page's base URL, and returns a response with a status of 2xx. Throws an
+ * `ApiError`, or the error of `fetch`.
+ * @param {string} key
+ * @param {string} path
+ * @param {RequestInit} [init]
+ */
+export const sendRequest = async (key, path, init = {}) => {
+  const request = new Request(path, { cache: 'no-store', ...init });
+  try {
+    // `Authorization` is left to a reverse proxy that requires a login.
+    request.headers.set('x-client-token', key);
+  } catch {
+    throw new ApiError(401, 'This is not a valid API key.');
+  }
+  const response = await fetch(request);
+  if (response.ok) return response;
+  const { error, hint } = await response.json().catch(() => ({}));
+  if (response.status === 401) throw new ApiError(401, hint ?? 'This key is not accepted.');
+  throw new ApiError(response.status, error ?? `The server responded with status ${response.status}.`);
+};
+
+/**
+ * Returns the message to show for a failed request.
+ * @param {unknown} thrown
+ */
+export const explain = (thrown) => (thrown instanceof ApiError ? thrown.message : 'The server cannot be reached.');
