@@ -169,7 +169,8 @@ impl Dispatch {
         job: JobId,
         command: Command,
     ) -> Result<Option<u64>, Overloaded> {
-        if command != Command::Cancel && self.backlog.borrow().is_too_large {
+        if matches!(command, Command::Pause | Command::Resume) && self.backlog.borrow().is_too_large
+        {
             return Err(Overloaded::Store);
         }
         self.ask(|reply| Message::Control(job, command, reply))
