@@ -94,21 +94,6 @@ pub fn trivial_kernel() -> Kernel {
     })
 }
 
-/// Returns the native equivalent of `examples/pi-sharded.js`.
-pub fn pi_kernel() -> Kernel {
-    Arc::new(|run, shard| {
-        let started = Instant::now();
-        let (offset, units) = run
-            .brain(shard)
-            .map_or((0, 0), |brain| (brain.offset, brain.units));
-        let hits = crate::kernels::pi_hits(offset, units);
-        returned(
-            format!(r#"{{"hits":{hits},"samples":{units}}}"#),
-            started.elapsed(),
-        )
-    })
-}
-
 /// Runs a worker until `stop` is cancelled, then leaves. It reconnects by itself, so only invalid options are an error.
 pub async fn run_worker(
     options: WorkerOptions,
