@@ -45,7 +45,7 @@ const scriptRow = (script) => {
     cursor: `${Date.parse(script.createdAt)}-${id}`,
     path: `sessions/${id}`,
     view: `scripts/${id}`,
-    state: failure || (status === 'cancelled' ? 'stopped' : status),
+    state: failure || status,
     isOver: status === 'done' || status === 'cancelled',
     finished: status === 'running' ? (done + raised) / Math.max(1, submitted) : undefined,
     counts: counts.filter(Boolean).join(', '),

@@ -12,7 +12,7 @@ const PAGE = 25;
 const TYPING_MS = 300;
 
 const FILTERS = [
-  ['', 'All'], ['unfinished', 'Active'], ['paused', 'Paused'], ['done', 'Done'], ['failed', 'Failed'], ['cancelled', 'Stopped'],
+  ['', 'All'], ['unfinished', 'Active'], ['paused', 'Paused'], ['done', 'Done'], ['failed', 'Failed'], ['cancelled', 'Cancelled'],
 ];
 
 const isOver = (/** @type {any} */ job) => job.isOver;
@@ -34,12 +34,12 @@ const ACTIONS = [
   { id: 'resume', name: 'Resume', can: (/** @type {any} */ job) => !isOver(job) && job.controlState === 'paused' },
   {
     id: 'cancel',
-    name: 'Stop',
+    name: 'Cancel',
     can: (/** @type {any} */ job) => !isOver(job),
     loss: (/** @type {any[]} */ jobs) => {
-      const done = jobs.reduce((sum, job) => sum + (job.task.shards?.completed ?? 0), 0);
+      const done = jobs.reduce((sum, job) => sum + (job.task.items ? 0 : job.task.shards?.completed ?? 0), 0);
       const lost = done > 0 ? ` ${counted(done, 'shard')} that ${done === 1 ? 'is' : 'are'} done will give no result.` : '';
-      return `A stopped job cannot be resumed.${lost}`;
+      return `A cancelled job cannot be resumed.${lost}`;
     },
   },
   { id: 'retry', name: 'Retry failed shards', can: (/** @type {any} */ job) => isOver(job) && !job.sessionId && job.task.shards?.failed > 0 },

@@ -57,13 +57,13 @@ export const left = (ms) => {
 };
 
 /**
- * Returns a job's status in one or two words.
+ * Returns a job's status in one or two words. It refines `JobStatus::word` of `shared`, whose words are those of the API.
  * @param {{ status: string, controlState: string, waiting?: string, task?: any }} job
  */
 export const statusOf = ({ status, controlState, waiting, task }) => {
   const { total, failed } = task?.shards ?? {};
   if (status === 'done' && failed > 0) return failed === total ? 'failed' : 'partly failed';
-  if (status === 'failed' && controlState === 'cancelled') return 'stopped';
+  if (controlState === 'cancelled') return controlState;
   if (status === 'running' || status === 'queued') return controlState === 'paused' ? 'paused' : waiting ? 'waiting' : status;
   return status;
 };

@@ -75,7 +75,7 @@ pub(crate) async fn post_job_action(
     let path = match action {
         JobAction::Pause => "pause",
         JobAction::Resume => "resume",
-        JobAction::Stop => "cancel",
+        JobAction::Cancel => "cancel",
         JobAction::Retry => "retry",
     };
     let path = format!("api/jobs/{id}/{path}");

@@ -39,7 +39,7 @@ pub fn status(job: &FollowedJob) -> String {
     match state.status {
         JobStatus::Queued | JobStatus::Running => unfinished_status(state, job.shards()),
         JobStatus::Failed if state.control_state == ControlState::Cancelled => {
-            "Stopped by a client.".to_owned()
+            "Cancelled.".to_owned()
         }
         JobStatus::Failed => "Failed.".to_owned(),
         JobStatus::Done if job.has_only_failures() => {
@@ -328,7 +328,7 @@ mod tests {
         assert_eq!(status_of(json!({"status": "failed"})), "Failed.");
         assert_eq!(
             status_of(json!({"status": "failed", "controlState": "cancelled"})),
-            "Stopped by a client."
+            "Cancelled."
         );
         assert!(status_of(json!({"status": "done"})).starts_with("Done."));
     }

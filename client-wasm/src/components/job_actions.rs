@@ -17,8 +17,8 @@ use crate::route::Route;
 use crate::state::{FollowedJob, JobAction, Key, Outcome, State};
 use crate::store::Store;
 
-const STOP: &str = "Stop";
-const STOP_FOR_GOOD: &str = "Really stop?";
+const CANCEL: &str = "Cancel";
+const CONFIRM_CANCEL: &str = "Really cancel?";
 const NOT_COPIED: &str = "It could not be copied. Reload the page.";
 
 #[derive(Debug, Clone, Copy)]
@@ -52,17 +52,17 @@ pub(crate) fn JobActions() -> impl IntoView {
             is_busy.try_set(false);
         });
     };
-    let stop = move || {
+    let cancel = move || {
         if is_confirming_stop.get_untracked() {
-            act(Action::Job(JobAction::Stop));
+            act(Action::Job(JobAction::Cancel));
         }
         is_confirming_stop.update(|it| *it = !*it);
     };
-    let stop_label = text(move || {
+    let cancel_label = text(move || {
         let label = if is_confirming_stop.get() {
-            STOP_FOR_GOOD
+            CONFIRM_CANCEL
         } else {
-            STOP
+            CANCEL
         };
         Some(label.to_owned())
     });
@@ -79,7 +79,7 @@ pub(crate) fn JobActions() -> impl IntoView {
     let buttons: Vec<AnyView> = [
         ("pause", label("Pause"), Action::Job(JobAction::Pause)),
         ("resume", label("Resume"), Action::Job(JobAction::Resume)),
-        ("stop", stop_label, Action::Job(JobAction::Stop)),
+        ("stop", cancel_label, Action::Job(JobAction::Cancel)),
         (
             "retry",
             label("Retry failed shards"),
@@ -102,7 +102,7 @@ pub(crate) fn JobActions() -> impl IntoView {
     .into_iter()
     .map(|(id, label, action)| {
         let press = move |_| match action {
-            Action::Job(JobAction::Stop) => stop(),
+            Action::Job(JobAction::Cancel) => cancel(),
             Action::Job(JobAction::Pause | JobAction::Resume | JobAction::Retry)
             | Action::Save | Action::Copy | Action::SaveResults(_) => {
                 act(action);
@@ -143,7 +143,7 @@ fn hidden_unless_available(store: Store, action: Action) -> Text {
     let can: fn(&State) -> Option<String> = match action {
         Action::Job(JobAction::Pause) => |state| can(state, JobAction::Pause),
         Action::Job(JobAction::Resume) => |state| can(state, JobAction::Resume),
-        Action::Job(JobAction::Stop) => |state| can(state, JobAction::Stop),
+        Action::Job(JobAction::Cancel) => |state| can(state, JobAction::Cancel),
         Action::Job(JobAction::Retry) => |state| can(state, JobAction::Retry),
         Action::Save => |state| state.job.as_ref()?.has_file().then(String::new),
         Action::Copy => |state| {

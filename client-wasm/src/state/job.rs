@@ -53,7 +53,7 @@ pub enum JobAction {
     Pause,
     Resume,
     /// Cancel the job.
-    Stop,
+    Cancel,
     /// Run the failed shards again.
     Retry,
 }
@@ -333,7 +333,7 @@ impl FollowedJob {
             JobAction::Pause
         };
         let hold = state.is_sharded().then_some(hold);
-        hold.into_iter().chain([JobAction::Stop]).collect()
+        hold.into_iter().chain([JobAction::Cancel]).collect()
     }
 }
 
@@ -459,13 +459,13 @@ mod tests {
     #[test]
     fn unfinished_jobs_can_stop_and_sharded_ones_can_pause() {
         let actions = |changes| followed([(0, snapshot(changes))]).actions();
-        assert_eq!(actions(json!({})), [JobAction::Pause, JobAction::Stop]);
+        assert_eq!(actions(json!({})), [JobAction::Pause, JobAction::Cancel]);
         assert_eq!(
             actions(json!({"controlState": "paused"})),
-            [JobAction::Resume, JobAction::Stop]
+            [JobAction::Resume, JobAction::Cancel]
         );
         let single = json!({"executionModel": "single", "task": {"op": "add", "a": 1, "b": 2}});
-        assert_eq!(actions(single), [JobAction::Stop]);
+        assert_eq!(actions(single), [JobAction::Cancel]);
         assert_eq!(actions(json!({"status": "failed"})), []);
         assert_eq!(followed([]).actions(), [], "nothing is known of it");
     }

@@ -43,6 +43,18 @@ impl JobStatus {
         }
     }
 
+    /// Returns the word by which lists show a job. `statusOf` in the dashboard's `words.js` follows the same rule.
+    pub const fn word(self, control_state: ControlState) -> &'static str {
+        match (self, control_state) {
+            (_, ControlState::Cancelled) => "cancelled",
+            (Self::Queued | Self::Running, ControlState::Paused) => "paused",
+            (Self::Queued, _) => "queued",
+            (Self::Running, _) => "running",
+            (Self::Done, _) => "done",
+            (Self::Failed, _) => "failed",
+        }
+    }
+
     pub const fn is_final(self) -> bool {
         match self {
             Self::Queued | Self::Running => false,

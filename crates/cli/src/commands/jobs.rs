@@ -4,7 +4,7 @@ use std::io::IsTerminal;
 
 use sdk::views::{JobMetricsView, JobView};
 use sdk::{CallError, JobAction};
-use shared::api::{ControlState, IsoTime, JobStatus, ScriptReport, SessionStatus};
+use shared::api::{IsoTime, ScriptReport, SessionStatus};
 
 use crate::connection::settings;
 use crate::connection::settings::{JobArgs, ServerArgs};
@@ -114,7 +114,7 @@ pub(super) fn stop_all(server: &ServerArgs) -> Result<(), Failure> {
 fn list_columns(job: &JobView) -> Vec<String> {
     vec![
         job.job_id.clone(),
-        state_cell(job.status, job.control_state),
+        job.status.word(job.control_state).to_owned(),
         shards_cell(job.task.shards.map(|it| (it.completed, it.total))),
         since_cell(job.created_at),
         job.task.name.clone().unwrap_or_default(),
@@ -128,18 +128,11 @@ fn list_columns(job: &JobView) -> Vec<String> {
 fn metrics_columns(job: &JobMetricsView) -> Vec<String> {
     vec![
         job.job_id.clone(),
-        state_cell(job.status, job.control_state),
+        job.status.word(job.control_state).to_owned(),
         shards_cell(job.completed_shards.zip(job.total_shards)),
         since_cell(Some(job.created_at)),
         listing::time_left_cell(job.time_left_ms),
     ]
-}
-
-fn state_cell(status: JobStatus, control_state: ControlState) -> String {
-    match control_state {
-        ControlState::Running => output::api_name(status),
-        ControlState::Paused | ControlState::Cancelled => output::api_name(control_state),
-    }
 }
 
 fn shards_cell(shards: Option<(u64, u64)>) -> String {

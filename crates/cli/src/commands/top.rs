@@ -103,9 +103,8 @@ fn page(
 
 fn job_row(job: &JobView) -> Vec<String> {
     let state = match &job.waiting {
-        _ if job.control_state == ControlState::Paused => "paused".to_owned(),
-        Some(waiting) => format!("waits: {waiting}"),
-        None => output::api_name(job.status),
+        Some(waiting) if job.control_state == ControlState::Running => format!("waits: {waiting}"),
+        Some(_) | None => job.status.word(job.control_state).to_owned(),
     };
     let (done, failed) = match job.task.shards {
         Some(it) => (

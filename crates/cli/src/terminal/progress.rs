@@ -207,11 +207,10 @@ impl Progress {
 /// Returns the status to show for a job without shards.
 fn status_text(state: &JobView) -> String {
     match (state.status, state.control_state) {
-        (JobStatus::Queued | JobStatus::Running, ControlState::Paused) => "paused".to_owned(),
         (JobStatus::Queued, ControlState::Running) if state.waiting.is_none() => {
             "queued: all devices are busy with other jobs".to_owned()
         }
-        (status, _) => output::api_name(status),
+        (status, control_state) => status.word(control_state).to_owned(),
     }
 }
 

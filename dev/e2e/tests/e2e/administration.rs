@@ -53,7 +53,7 @@ async fn new_key_runs_jobs_on_a_new_group_and_sees_only_its_role() -> Result<()>
     ada.fill("#purpose", "A <b>study</b>").await?;
     ada.click("#run-items").await?;
     shows(&ada, "#job-audience", "Only devices of the group lab").await?;
-    assert_eq!(texts(&ada, "#stop:not([hidden])").await?, ["Stop"]);
+    assert_eq!(texts(&ada, "#stop:not([hidden])").await?, ["Cancel"]);
     let private = shown_job(&ada).await?;
     let task = &api.job(&private)?["task"];
     let options = ["group", "private", "verifyOn", "purpose"].map(|name| &task[name]);

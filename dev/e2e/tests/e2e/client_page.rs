@@ -351,7 +351,7 @@ async fn paused_and_stopped_job_keeps_its_partial_result() -> Result<()> {
     page.wait_until("document.querySelector('#job-status').innerText === 'Running.'")
         .await?;
     page.click("#stop").await?;
-    assert_eq!(page.text("#stop").await?, "Really stop?");
+    assert_eq!(page.text("#stop").await?, "Really cancel?");
     page.click("#stop").await?;
     page.wait_until("document.querySelector('#job-panel').dataset.status === 'failed'")
         .await?;
@@ -378,7 +378,7 @@ async fn paused_and_stopped_job_keeps_its_partial_result() -> Result<()> {
         .await?;
     let row = format!("document.querySelector(\"{earlier}\").closest('tr').innerText");
     let row = page.evaluate(&row).await?.to_string();
-    assert!(row.contains("stopped"), "{row}");
+    assert!(row.contains("cancelled"), "{row}");
     page.click(&earlier).await?;
     page.wait_until("document.querySelector('#partial dd')")
         .await?;

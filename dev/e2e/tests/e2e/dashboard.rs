@@ -183,7 +183,7 @@ async fn job_list_searches_stops_and_deletes_jobs() -> Result<()> {
     page.click("#jobs tbody [type=checkbox]").await?;
     page.click("#cancel-chosen").await?;
     page.click("dialog [value=yes]").await?;
-    shows(&page, "#jobs tbody .state", "stopped").await?;
+    shows(&page, "#jobs tbody .state", "cancelled").await?;
     page.click("#jobs tbody [type=checkbox]").await?;
     page.click("#delete-chosen").await?;
     shows(&page, "dialog", "Their results are deleted").await?;
