@@ -28,8 +28,12 @@ const SHARED_CHANGE: f64 = 0.6;
 const SLOWDOWN_ERROR: f64 = 0.6;
 /// Error of the slowdown that a lost race suggests, as a share of its size.
 const RACE_ERROR: f64 = 0.4;
-/// Standard errors by which a worker's slowness may be overestimated.
-pub(crate) const CONFIDENCE: f64 = 2.0;
+/// Standard errors by which a worker's slowness may be overestimated, before and after it has shown its speed in a job.
+const CONFIDENCE: f64 = 2.0;
+const PROVEN_CONFIDENCE: f64 = 0.3;
+/// Until then, it may also be only this many times as slow as a typical worker, whatever its estimate. Two long shards in a
+/// row would otherwise leave it out of all later jobs.
+const MAX_UNPROVEN_RATIO: f64 = 5.0;
 /// Largest believed change of a worker's speed.
 const MAX_RATIO: f64 = 32.0;
 /// Log deviation that is ordinary even where all shards are alike.
@@ -144,6 +148,8 @@ pub(crate) struct Workload {
     /// The latest differences between the log run times of two consecutive results of one worker, without their signs.
     steps: VecDeque<f64>,
     log_size: f64,
+    /// The round in which `samples` began.
+    since_round: f64,
     /// The size is from results, if only of earlier jobs.
     pub(crate) has_history: bool,
     /// Standard deviation of log run times that slowness does not explain.
@@ -188,9 +194,10 @@ impl Workload {
         4.0 * self.longest_ms
     }
 
-    /// Returns the share of its own run time that a copy must be forecast to save. Forecasts of uneven shards are vague.
+    /// Returns the share of its own run time that a copy must be forecast to save. Where shards differ somewhat, even a
+    /// forecast tie is worth a copy. Where they differ widely, the estimates of slowness are too vague for that.
     pub(crate) fn copy_margin(&self) -> f64 {
-        0.15 + 0.6 * self.spread.powi(2)
+        0.15 - self.spread + 1.3 * self.spread.powi(2)
     }
 
     /// Returns the logarithm of the mean size divided by the median size.
@@ -259,6 +266,7 @@ impl RunModel {
             log_size: latest
                 .unwrap_or(f64::MIN)
                 .max(FIRST_SIZE_MS.ln() - self.typical),
+            since_round: 0.0,
             has_history: false,
             spread: 0.0,
             waste_ms: 0.0,
@@ -269,6 +277,7 @@ impl RunModel {
         workload.jobs += 1;
         if workload.jobs == 1 {
             workload.samples.clear();
+            workload.since_round = self.drift.rounds;
             self.dormant.retain(|it| *it != environment);
         }
     }
@@ -306,12 +315,21 @@ impl RunModel {
         } else {
             0.0
         };
-        self.mean_ms(environment, self.log_slowness(pace) + doubt + pace.outlier)
+        let log_slowness = self.log_slowness(pace) + doubt + pace.outlier;
+        self.mean_ms(
+            environment,
+            log_slowness.min(self.most_log_slowness(environment, pace)),
+        )
     }
 
-    /// Like [`RunModel::run_ms`], but one late result does not count, and slowness only beyond this many standard `errors`.
-    pub(crate) fn optimistic_ms(&self, environment: Environment, pace: &Pace, errors: f64) -> f64 {
-        self.mean_ms(environment, self.least_log_slowness(pace, errors))
+    /// Like [`RunModel::run_ms`], but one late result does not count, and neither does slowness that is in doubt.
+    pub(crate) fn optimistic_ms(
+        &self,
+        environment: Environment,
+        pace: &Pace,
+        is_proven: bool,
+    ) -> f64 {
+        self.mean_ms(environment, self.least_log_slowness(pace, is_proven))
     }
 
     fn mean_ms(&self, environment: Environment, log_slowness: f64) -> f64 {
@@ -321,19 +339,19 @@ impl RunModel {
 
     /// Returns the expected total time of a shard that has run for `elapsed_ms`, and its size as a multiple of the mean.
     /// Shard and worker share the blame for a long run in proportion to their uncertainties, and only the shard's part
-    /// would slow a copy down. `errors` is as for [`RunModel::optimistic_ms`].
+    /// would slow a copy down.
     pub(crate) fn total_and_size(
         &self,
         environment: Environment,
         pace: &Pace,
-        errors: f64,
+        is_proven: bool,
         elapsed_ms: f64,
     ) -> (f64, f64) {
         let workload = self.workload(environment);
         let of_shard = workload.spread.powi(2) + MIN_NOISE.powi(2);
         // Where shards are alike, a long run is left to the rules for overdue shards, which limit their waste.
         let of_worker = (1.25 * pace.current_variance(self.drift)).min(1.6 * of_shard);
-        let log_usual = workload.log_size + self.least_log_slowness(pace, errors);
+        let log_usual = workload.log_size + self.least_log_slowness(pace, is_proven);
         let deviation = (of_shard + of_worker).sqrt();
         let bound = (elapsed_ms.max(0.001).ln() - log_usual) / deviation;
         let excess = deviation * mean_beyond(bound);
@@ -342,10 +360,27 @@ impl RunModel {
         (total_ms, log_size.exp())
     }
 
-    fn least_log_slowness(&self, pace: &Pace, errors: f64) -> f64 {
+    fn least_log_slowness(&self, pace: &Pace, is_proven: bool) -> f64 {
         let log_slowness = self.log_slowness(pace);
-        let at_least = log_slowness - errors * pace.current_variance(self.drift).sqrt();
+        let error = pace.current_variance(self.drift).sqrt();
+        let at_least = match is_proven {
+            true => log_slowness - PROVEN_CONFIDENCE * error,
+            false => log_slowness.min(self.typical + MAX_UNPROVEN_RATIO.ln()) - CONFIDENCE * error,
+        };
         (log_slowness + pace.outlier.min(0.0)).min(at_least.max(self.typical))
+    }
+
+    /// Returns twice the slowness that a worker's latest result allows by the current size. When shards become longer,
+    /// the workers that report first seem slow until the size has followed.
+    fn most_log_slowness(&self, environment: Environment, pace: &Pace) -> f64 {
+        let workload = self.workload(environment);
+        let is_current = pace.measured_in_round > Some(workload.since_round);
+        match pace.latest {
+            Some((earlier, log_time)) if earlier == environment && is_current => {
+                (log_time - workload.log_size + workload.tolerance()).max(self.typical) + 0.7
+            }
+            Some(_) | None => f64::INFINITY,
+        }
     }
 
     pub(crate) fn typical_ms(&self, environment: Environment) -> f64 {
@@ -372,13 +407,15 @@ impl RunModel {
         (shards, run_ms, compute_ms): (u64, f64, f64),
         now: Millis,
     ) {
-        pace.log_slowness = self.log_slowness(pace);
+        pace.log_slowness = self
+            .log_slowness(pace)
+            .min(self.most_log_slowness(environment, pace));
         let least = self.least_log_slowness(
             &Pace {
                 outlier: 0.0,
                 ..*pace
             },
-            CONFIDENCE,
+            false,
         );
         let workload = self.workload_mut(environment);
         workload.waste_ms -= WASTE_SHARE * shards as f64 * run_ms;
@@ -426,7 +463,7 @@ impl RunModel {
                 before
             };
             loser.variance = JITTER.powi(2) + (RACE_ERROR * (at_least - before).max(0.0)).powi(2);
-            (loser.outlier, loser.residual) = (0.0, 0.0);
+            (loser.outlier, loser.residual, loser.latest) = (0.0, 0.0, None);
             loser.measured_in_round = Some(self.drift.rounds);
             let change = (loser.log_slowness - before).powi(2);
             self.drift.variance += SHARED_CHANGE * change / self.slots.max(1) as f64;

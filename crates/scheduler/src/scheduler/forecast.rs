@@ -11,7 +11,6 @@ use shared::wire::FULL_PROGRESS;
 use super::Scheduler;
 use crate::event::JobKind;
 use crate::job::{Horizon, Job};
-use crate::pace::CONFIDENCE;
 use crate::session::{Run, Session};
 
 /// Estimates that differ by less than this share of a run time count as equal.
@@ -29,8 +28,6 @@ const OVERDUE_REST: f64 = 3.0;
 /// Workers that may be fast enough get shards once the horizon is beyond this many run times of the quickest worker. A
 /// shard that has run for this many typical run times shows that its worker has not become fast.
 const RETEST_ROUNDS: f64 = 1.5;
-/// Standard errors by which the slowness of a worker is still doubted once it has shown its speed in a job.
-const PROVEN_CONFIDENCE: f64 = 0.3;
 /// Within its hold limit, a shard whose progress has risen this recently is not overdue, in milliseconds.
 const PROGRESS_GRACE_MS: u64 = 60_000;
 
@@ -129,14 +126,9 @@ impl Scheduler {
         let workload = self.model.workload(job.environment);
         // A doubt from an earlier job is reason to prefer other workers, but not to copy this one's shards.
         let is_proven = session.is_proven(job.id);
-        let errors = if is_proven {
-            PROVEN_CONFIDENCE
-        } else {
-            CONFIDENCE
-        };
         let run_ms = self
             .model
-            .optimistic_ms(job.environment, &session.pace, errors);
+            .optimistic_ms(job.environment, &session.pace, is_proven);
         // A worker that only seemed fast is not late before a typical one would be.
         let typical_ms = self.model.typical_ms(job.environment);
         let usual_ms = run_ms.max(typical_ms);
@@ -172,16 +164,11 @@ impl Scheduler {
                     with_size(run_ms.max(2.0 * (elapsed_ms - start_ms)).max(elapsed_ms))
                 }
                 _ => {
-                    let is_still_slow = elapsed_ms > RETEST_ROUNDS * typical_ms;
-                    let errors = if is_still_slow {
-                        PROVEN_CONFIDENCE
-                    } else {
-                        errors
-                    };
+                    let has_shown_speed = is_proven || elapsed_ms > RETEST_ROUNDS * typical_ms;
                     self.model.total_and_size(
                         job.environment,
                         &session.pace,
-                        errors,
+                        has_shown_speed,
                         elapsed_ms - start_ms,
                     )
                 }
@@ -227,7 +214,7 @@ impl Scheduler {
         // A worker that gets nothing can never show that it is faster. A copy makes up for a failed retest.
         let best_ms = self
             .model
-            .optimistic_ms(job.environment, &session.pace, CONFIDENCE);
+            .optimistic_ms(job.environment, &session.pace, false);
         let quickest_ms = job.horizon.map_or(0, |horizon| horizon.quickest_ms) as f64;
         let may_retest = job.may_copy() && RETEST_ROUNDS * typical_ms.min(quickest_ms) < horizon_ms;
         let retests = session.slots * u32::from(may_retest && delay_ms + best_ms <= until_ms);

@@ -88,12 +88,12 @@ fn one_more_device_lengthens_99_of_100_jobs_by_under_a_tenth() {
     assert!(slower.len() as u64 <= fleets / 100, "{slower:#?}");
 }
 
-/// The longest shards take 4 to 19 times as long as the shortest. The goal is 1 job in 100, and this limit is what the
-/// scheduler reaches.
+/// The longest shards take 4 to 19 times as long as the shortest. About 1 job in 100 is lengthened, and the limit
+/// allows for the chance in a sample of that size.
 #[test]
 fn one_more_device_rarely_lengthens_a_job_of_uneven_shards_by_a_tenth() {
     let fleets = fleets_or(100);
     let slower = lengthened(fleets, 40.0, (0.6, 0.9));
     println!("{} of {fleets} jobs", slower.len());
-    assert!(slower.len() as u64 <= 5 * fleets / 100, "{slower:#?}");
+    assert!(slower.len() as u64 <= 2 * fleets / 100, "{slower:#?}");
 }

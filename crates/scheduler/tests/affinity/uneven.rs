@@ -70,32 +70,37 @@ impl Map {
     }
 }
 
-/// Runs the stages one after another in a warm session, and returns the efficiency of each.
-fn efficiencies<const STAGES: usize>(seed: u64, stages: [Vec<Map>; STAGES]) -> [f64; STAGES] {
-    let devices = stages[0][0].slowness.len();
-    let warm_up = Map::new(vec![1.0; 4 * SLOTS * devices], &vec![1.0; devices]);
-    let maps = [vec![warm_up], stages.concat()].concat();
+/// Returns equal devices, and jobs with these numbers of shards and times of submission.
+fn scenario(devices: usize, jobs: impl IntoIterator<Item = (usize, f64)>) -> Scenario {
     let device = DeviceSpec {
         speed: 1.0,
         slots: SLOTS as u16,
         executors: SLOTS,
         leaves_at: None,
     };
-    let jobs = maps.iter().map(|map| JobSpec {
+    let jobs = jobs.into_iter().map(|(shards, submitted_at)| JobSpec {
         owner: 0,
         priority: 1,
-        shards: map.calls.len() as u64,
+        shards: shards as u64,
         run: 1.0,
         start: 1.0,
-        submitted_at: 0.1,
+        submitted_at,
     });
-    let scenario = Scenario {
+    Scenario {
         devices: vec![device; devices],
         jobs: jobs.collect(),
         round_trip: ROUND_TRIP,
         transfer: 0.0,
         limit: 1e6,
-    };
+    }
+}
+
+/// Runs the stages one after another in a warm session, and returns the efficiency of each.
+fn efficiencies<const STAGES: usize>(seed: u64, stages: [Vec<Map>; STAGES]) -> [f64; STAGES] {
+    let devices = stages[0][0].slowness.len();
+    let warm_up = Map::new(vec![1.0; 4 * SLOTS * devices], &vec![1.0; devices]);
+    let maps = [vec![warm_up], stages.concat()].concat();
+    let scenario = scenario(devices, maps.iter().map(|map| (map.calls.len(), 0.1)));
     // The seed rotates the devices, because their order breaks ties.
     let factor = &|device: usize, job: usize, shard: u64| {
         let overhead = 0.005 + 0.02 * draw(seed + (1_000 * job + 50 * device) as u64, shard);
@@ -118,10 +123,19 @@ fn efficiencies<const STAGES: usize>(seed: u64, stages: [Vec<Map>; STAGES]) -> [
     })
 }
 
-/// The short calls arrive in chunks of 0.2 s, as the Python client sends them.
+/// The Python client sends 4,000 short calls and 48 long ones in chunks that shrink towards the end. Three chunks end
+/// after a long call, and the other long calls then form a job of their own.
 fn slow_calls_among_fast_ones() -> Vec<Map> {
-    let calls = [vec![0.2; 60], vec![2.0; 48], vec![0.2; 20]].concat();
-    vec![Map::new(calls, &EVEN)]
+    let chunks = [
+        (0.02, 64),
+        (0.3, 150),
+        (2.0, 3),
+        (0.2, 30),
+        (0.05, 60),
+        (0.01, 130),
+    ];
+    let chunks = chunks.map(|(seconds, count)| vec![seconds; count]).concat();
+    vec![Map::new(chunks, &EVEN), Map::new(vec![2.0; 45], &EVEN)]
 }
 
 fn every_device_differs(seed: u64, slowness: &[f64]) -> Vec<Map> {
@@ -187,12 +201,41 @@ fn estimates_recover_from_what_earlier_maps_taught() {
     );
 }
 
+/// The jobs of the long calls arrive before that of the chunks has ended, so the size still is that of short calls.
+#[test]
+fn devices_that_first_meet_longer_calls_are_not_taken_for_slow_ones() {
+    let chunks = slow_calls_among_fast_ones().remove(0).calls;
+    let seconds = Vec::from_iter((0..16).map(|seed| {
+        let split_at = 14.9 + 0.005 * seed as f64;
+        let jobs = [
+            (64, 0.1),
+            (chunks.len(), 10.0),
+            (15, split_at),
+            (30, split_at + 0.1),
+        ];
+        let factor = &|device: usize, job: usize, shard: u64| {
+            let jitter = 1.0 + 0.02 * draw(seed + 50 * device as u64, shard);
+            jitter * [1.0, chunks[shard as usize], 2.0, 2.0][job]
+        };
+        let dynamics = Dynamics {
+            is_session: true,
+            factor,
+            ..STATIC
+        };
+        let ended_at = simulate_with(&scenario(EVEN.len(), jobs), dynamics).ended_at;
+        ended_at.into_iter().flatten().fold(0.0, f64::max) - split_at
+    }));
+    // The 45 calls need three rounds of 2 s.
+    let with_fourth_round = seconds.iter().filter(|seconds| **seconds > 7.0).count();
+    assert!(with_fourth_round <= 1, "{seconds:.1?}");
+}
+
 #[test]
 fn random_fleets_with_changing_speeds_stay_efficient() {
     let runs = (0..16).flat_map(|seed| efficiencies(seed, random_stages(seed)));
     let efficiency = mean(&Vec::from_iter(runs));
     println!("efficiency: {efficiency:.3}");
-    assert!(efficiency >= 0.84, "{efficiency}");
+    assert!(efficiency >= 0.86, "{efficiency}");
 }
 
 #[test]
@@ -207,5 +250,5 @@ fn learned_speeds_come_close_to_known_ones() {
     let (learned, reference): (Vec<f64>, Vec<f64>) = runs.unzip();
     let (learned, reference) = (mean(&learned), mean(&reference));
     println!("efficiency: {learned:.3}, with known speeds: {reference:.3}");
-    assert!(learned >= 0.9 * reference, "{learned} {reference}");
+    assert!(learned >= 0.95 * reference, "{learned} {reference}");
 }

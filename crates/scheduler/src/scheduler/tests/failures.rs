@@ -106,7 +106,7 @@ fn a_failed_shard_does_not_wait_for_workers_that_refuse_its_job() {
 /// Three workers are healthy, and one throws at once on every shard.
 #[test]
 fn broken_device_fails_no_shard_permanently() {
-    let shards = 3_000;
+    let shards = 3 * MAX_WAITING as u64;
     let mut bench = Bench::new();
     let sick = bench.join(1, 1);
     let healthy = [bench.join(2, 1), bench.join(3, 1), bench.join(4, 1)];
