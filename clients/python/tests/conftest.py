@@ -32,6 +32,8 @@ def pytest_collection_modifyitems(items):
     for item in items:
         if "science" in item.fixturenames:
             item.add_marker(pytest.mark.scientific)
+        if {"state", "account", "real_pool"}.intersection(item.fixturenames):
+            item.add_marker(pytest.mark.device)
 
 
 @pytest.fixture(autouse=True, scope="session")

@@ -53,13 +53,26 @@ async fn pass_python_files_but(ignored: &str) -> Result<()> {
 mod oldest_python {
     use super::*;
 
-    /// A Python process stands in for the devices, and the tests that need real ones are skipped.
     #[test]
-    fn python_client_suite_passes_without_a_browser() -> Result<()> {
+    fn python_tests_that_need_no_device_pass() -> Result<()> {
+        pass_without_a_browser("not device")
+    }
+
+    mod side_paths {
+        use super::*;
+
+        /// A Python process stands in for the devices, and the tests that need real ones are skipped.
+        #[test]
+        fn python_tests_pass_with_a_process_as_the_device() -> Result<()> {
+            pass_without_a_browser("device")
+        }
+    }
+
+    fn pass_without_a_browser(markers: &str) -> Result<()> {
         let environment = artifacts::oldest_python_client_directory(&artifacts::target_dir()?);
         let mut pytest = Command::new(environment.join("bin/pytest"));
         pytest
-            .args(["-m", MAIN_PATHS])
+            .args(["-m", &format!("{MAIN_PATHS} and {markers}")])
             .env_remove("CLUSTER_HOST")
             .current_dir(artifacts::root().join("clients/python"));
         pass(pytest, None)

@@ -118,6 +118,7 @@ const LONG_SIDE_PATHS: &[&str] = &[
     "e2e::browser",
     "e2e::client_file",
     "e2e::client_page",
+    "e2e::clients::oldest_python::side_paths",
     "e2e::clients::scientific::side_paths",
     "e2e::clients::slow",
     "e2e::contract_client",
@@ -166,7 +167,12 @@ const SMOKE: [&str; 3] = ["e2e::pi", "e2e::programs", "e2e::tutorial"];
 const NOT_QUICK: [&str; 2] = ["server::bad_input", "server::shares"];
 
 /// Randomised tests. They run briefly in their own tier, and again at full size in the full tier.
-const MODELS: [&str; 3] = ["scheduler::model", "joined", "e2e::crash"];
+const MODELS: [&str; 4] = [
+    "scheduler::model",
+    "scheduler::scheduler::tests::hostile",
+    "joined",
+    "e2e::crash",
+];
 
 pub(super) fn tier_of(test: &str) -> Tier {
     let is_side_path = is_in(test, &["e2e"]) && !is_in(test, &MAIN_PATHS);

@@ -7,6 +7,7 @@ use shared::wire::{ErrorText, ResultDetails};
 use super::*;
 use crate::model::jobs::lost_shard;
 use crate::model::rng::Rng;
+use crate::model::setting;
 
 const SEEDS: u64 = 300;
 const STEPS: u64 = 250;
@@ -310,8 +311,8 @@ impl Fuzzer {
 
 #[test]
 fn arbitrary_worker_messages_keep_state_and_sums_correct() {
-    let mut reduced = 0;
-    for seed in 0..SEEDS {
+    let (seeds, mut reduced) = (setting("MODEL_SCHEDULES", SEEDS), 0);
+    for seed in 0..seeds {
         let mut fuzzer = Fuzzer::new(seed);
         let jobs: Vec<(JobId, u64)> = (1..=JOBS)
             .map(|name| {
@@ -342,5 +343,5 @@ fn arbitrary_worker_messages_keep_state_and_sums_correct() {
             assert_eq!(sum, Some(expected), "seed {seed}, {shards} shards");
         }
     }
-    assert!(reduced > SEEDS * JOBS / 2, "{reduced} jobs have a sum");
+    assert!(reduced > seeds * JOBS / 2, "{reduced} jobs have a sum");
 }
