@@ -130,7 +130,8 @@ class Keeper:
                 self.left_jobs = _left_jobs[place]
             if self.reuses and (inputs.scope, *conditions) not in self._indexes:
                 index = self._indexes[(inputs.scope, *conditions)] = self.store.index(inputs.scope, conditions)
-                if not index and len(self._reasons) < _MAX_REASONS:
+                is_picked_up = self.left_jobs is not None and inputs.scope in self.left_jobs.scopes
+                if not (index or is_picked_up) and len(self._reasons) < _MAX_REASONS:
                     self.explain(self._reason_for_none(function, inputs, conditions))
             if inputs.scope not in self._scopes:
                 self._scopes.add(inputs.scope)

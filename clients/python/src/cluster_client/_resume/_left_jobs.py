@@ -9,6 +9,7 @@ from __future__ import annotations
 import atexit
 import contextlib
 import json
+import math
 import threading
 import time
 from collections import defaultdict
@@ -27,6 +28,8 @@ from ._store import Label, Places, Store
 
 #: The server sends finished results at once, so a pause of this length means that there are no more.
 _PAUSE_SECONDS = 2.0
+#: The time that the server gets for its first response.
+_RESPONSE_SECONDS = 10.0
 #: After its first job, a run has this long to submit the calls for which the left jobs are worth keeping.
 _GRACE_SECONDS = 2.0
 _MAX_JOBS_PER_REQUEST = 256
@@ -41,6 +44,8 @@ class _Job:
     #: The `seq` of the latest result, and the number of finished items that the server has reported first.
     seq: int = 0
     completed: int | None = None
+    #: The `time.monotonic()` until which more of its finished results may come.
+    expected_until: float = field(default_factory=lambda: time.monotonic() + _RESPONSE_SECONDS)
     #: The reason why nothing runs.
     waiting: str | None = None
     #: The number of tasks that wait for some of its items.
@@ -88,7 +93,6 @@ class LeftJobs:
         self._changed = threading.Condition()
         self._jobs: dict[str, _Job] = {}
         self._has_own_job = self._is_past_grace = self._has_noted = False
-        self._latest_result_at = time.monotonic()
         for name, labels in store.left_jobs(api.http.url, program).items():
             job = self._jobs[name] = _Job(name, size=len(labels))
             job.items = {index: _Item(job, label) for index, label in enumerate(labels) if label}
@@ -97,8 +101,8 @@ class LeftJobs:
             group = jobs[start : start + _MAX_JOBS_PER_REQUEST]
             threading.Thread(target=self._follow, args=[group], name="cluster-left-jobs", daemon=True).start()
         with self._changed:
-            while not self._is_caught_up() and (left := self._latest_result_at + _PAUSE_SECONDS - time.monotonic()) > 0:
-                self._changed.wait(left)
+            while not self._is_caught_up():
+                self._changed.wait(_PAUSE_SECONDS / 10)
             #: The item that computes each key of a scope, and the key's position in it.
             self._places = {
                 (item.label.scope, key): (item, position)
@@ -106,10 +110,14 @@ class LeftJobs:
                 for item in job.items.values()
                 for position, key in enumerate(item.label.key_list())
             }
+        #: The scopes of those keys.
+        self.scopes = {scope for scope, _ in self._places}
         atexit.register(self.close)
 
     def _is_caught_up(self) -> bool:
-        return all(job.completed is not None and job.seq >= job.completed for job in self._jobs.values())
+        jobs = self._jobs.values()
+        has_all = all(job.completed is not None and job.seq >= job.completed for job in jobs)
+        return has_all or all(job.expected_until < time.monotonic() for job in jobs)
 
     def claim(self, scope: str, conditions: Sequence[str], keys: Sequence[bytes]) -> Future[Places] | None:
         """Returns None unless left jobs compute all of the keys. Cancel the future when it is no longer needed."""
@@ -216,7 +224,7 @@ class LeftJobs:
                 body = json.dumps({"follow": {job.id: job.seq for job in jobs}}).encode()
                 if stream := self._api.stream("/api/calls", retries, None, body, JSON):
                     for job in jobs:
-                        job.is_followed = True
+                        job.is_followed, job.expected_until = True, time.monotonic() + _PAUSE_SECONDS
                     with contextlib.closing(stream):
                         for line in call_lines(stream):
                             self._receive(line)
@@ -244,11 +252,12 @@ class LeftJobs:
 
     def _keep(self, job: _Job, line: Line) -> None:
         restorer, number = Restorer(self._api, line.get("buffers", ())), None
+        job.expected_until = math.inf  # The download of a large result is no pause.
         if item := job.items.get(line["index"]):
             with contextlib.suppress(ClusterError, ValueError, TypeError):  # The device's result is malformed.
                 message = restorer.value(line.get("value"))
                 if isinstance(message, bytes):
                     number = self._store.keep(item.label, message, restorer.digest_of(message))
         self._releases.acknowledge(job.id, line["seq"], line["size"] + restorer.downloaded)
-        job.seq, self._latest_result_at = line["seq"], time.monotonic()
+        job.seq, job.expected_until = line["seq"], time.monotonic() + _PAUSE_SECONDS
         self._end_items(job, [line["index"]], number)
