@@ -144,6 +144,9 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self):
         self._respond(b"")
 
+    def do_DELETE(self):
+        self._respond(b"")
+
     def do_POST(self):
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
         self.state.received.append(len(body))
@@ -211,6 +214,10 @@ class Handler(BaseHTTPRequestHandler):
             return 200, {"workers": state.workers}
         if path.startswith("/api/files/") and self.command == "GET":
             return (200, state.files[path[11:]]) if path[11:] in state.files else (404, {"error": "Not found."})
+        if path.startswith("/api/files/") and self.command == "DELETE":
+            if any(path[11:] in json.dumps(job.items) for job in state.jobs if not job.status):
+                return 409, {"error": "The file is in use."}
+            return (200, {}) if state.files.pop(path[11:], None) else (404, {"error": "Not found."})
         if path.startswith("/api/files/"):
             state.files[hashlib.sha256(body).hexdigest()] = body
             return 201, {"hash": path[11:], "bytes": len(body)}

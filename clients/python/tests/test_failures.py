@@ -109,6 +109,22 @@ def test_calls_wait_while_the_quota_has_no_space_for_their_files_or_their_job(st
     assert not state.faults
 
 
+def test_full_quota_is_freed_of_the_arguments_of_finished_calls_only(state: server.State) -> None:
+    finished, unfinished, new = (bytes([number]) * 200_000 for number in range(3))
+    with Cluster() as cluster:
+        cluster.submit(len, finished).result()
+        state.set(permits=0)
+        futures = [cluster.submit(len, unfinished)]
+        state.wait_for(lambda: len(state.jobs) == 2)
+        state.faults = [("PUT", (507, {"retry-after": "0"}))]
+        futures.append(cluster.submit(len, new))
+        state.wait_for(lambda: len(state.jobs) == 3)
+        state.set(permits=None)
+        assert [future.result() for future in futures] == [200_000] * 2
+        assert [content in state.files.values() for content in (finished, unfinished, new)] == [False, True, True]
+        assert cluster.submit(len, finished).result() == 200_000
+
+
 def test_wait_for_the_quota_ends_with_the_retry_period(state: server.State) -> None:
     state.faults = [("POST /api/calls", (507, {"retry-after": "1"}))]
     with pytest.raises(Refused, match="status 507 of the tests"):

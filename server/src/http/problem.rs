@@ -271,7 +271,10 @@ impl ApiError {
                 StatusCode::INSUFFICIENT_STORAGE,
                 "urn:cluster:problem:insufficient-storage",
                 "Insufficient storage",
-                why.to_string(),
+                match matches!(self, Self::Exhausted(_)) {
+                    true => why.to_string(),
+                    false => format!("This upload would not fit even if nothing else were stored. {why}"),
+                },
             ),
             Self::InProgress => (
                 StatusCode::CONFLICT,

@@ -31,6 +31,8 @@ _READ_SECONDS = 3600
 # Small files are limited by round trips, and large ones by memory.
 _PARALLEL_UPLOADS, _PARALLEL_SMALL_UPLOADS, _SMALL_BYTES = 6, 32, 1 << 20
 _MAX_REMEMBERED = 100_000
+#: The most files that one attempt to free the quota tries to delete.
+_MAX_DELETIONS = 256
 
 
 @dataclass(frozen=True)
@@ -94,6 +96,8 @@ class Uploads:
         self._api, self._secrets = api, secrets
         self._scanned: dict[str, _Scanned] = {}
         self._sent: set[str] = set()
+        #: The hashes of the large arguments of calls, oldest first.
+        self._arguments: dict[str, None] = {}
         #: Calls that wait with the same large argument share one copy of it.
         self._blobs: weakref.WeakValueDictionary[str, Blob] = weakref.WeakValueDictionary()
         self._latest: weakref.WeakValueDictionary[int, Blob] = weakref.WeakValueDictionary()
@@ -155,11 +159,30 @@ class Uploads:
         for masked, original in originals.items():
             job = job.replace(original, masked)
         try:
-            self._send(safe[blob.hash] for blob in likely_missing)
+            arguments = [safe[blob.hash] for blob in likely_missing]
+            self._arguments |= dict.fromkeys(blob.hash for blob in arguments)
+            self._send(arguments)
             return self._submitted(partial(post, job), safe.values())
         except UploadFailed as failed:
             failed.hash = originals.get(failed.hash, failed.hash)
             raise
+
+    def delete_arguments(self, needed: Iterable[Blob]) -> bool:
+        """Frees the quota of the arguments of finished calls, which the server would keep for an hour. It refuses to
+        delete those of unfinished ones. Returns whether any was deleted.
+        """
+        kept = {self._scanned.get(blob.hash, blob).hash for blob in needed}
+        has_deleted = False
+        for digest in [digest for digest in [*self._arguments] if digest not in kept][:_MAX_DELETIONS]:
+            try:
+                self._api.request("DELETE", f"/api/files/{digest}")
+                has_deleted = True
+            except Refused as error:
+                if error.status == 409:
+                    continue
+            self._sent.discard(digest)
+            self._arguments.pop(digest, None)
+        return has_deleted
 
     def dataset(self, source: str | Path | Iterable[Any], reading: Mapping[str, str]) -> DataSet:
         """Creates a dataset from a file or from values."""
@@ -226,6 +249,7 @@ class Uploads:
         """Uploads the blobs that were not sent before, several at a time. Raises `UploadFailed`."""
         if len(self._sent) > _MAX_REMEMBERED:
             self._sent.clear()
+            self._arguments.clear()
         queue = list({it.hash: it for it in blobs if it.hash not in self._sent}.values())
         errors: list[Exception] = []
 

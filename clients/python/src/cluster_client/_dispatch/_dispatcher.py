@@ -20,7 +20,7 @@ from .._errors import ClusterError, JobFailed, Refused, Unreachable
 from .._job import ended_early
 from .._storage import UploadFailed
 from .._task import Outcome, Postponed, RunAgain
-from .._transport._api import is_quota_full
+from .._transport._api import Backoff, is_quota_full
 from .._transport._results import Line, Restorer
 from . import _exit
 from ._accepted import AcceptedJob
@@ -65,7 +65,7 @@ class Dispatcher:
         self._open: dict[Task, AcceptedJob | None] = {}
         self._awaited: set[Task] = set()
         self._in_flight = self._idle = 0
-        self._is_sending = self._is_cancelling = False
+        self._is_sending = self._is_cancelling = self._waits_for_quota = False
         self._jobs: dict[str, AcceptedJob] = {}
         self._releases = Releases(api.http)
         self._streams = Streams(api, self._lock, self._releases)
@@ -170,7 +170,7 @@ class Dispatcher:
         """Stops the unwanted jobs and deletes the finished ones, if the server responds soon."""
         with self._changed:
             # The id of a job that is being submitted is needed to stop it.
-            self._changed.wait_for(lambda: self._open or not self._is_sending, CLEANUP_SECONDS)
+            self._changed.wait_for(lambda: self._open or self._waits_for_quota or not self._is_sending, CLEANUP_SECONDS)
         self._releases.flush()
         self.script.close(self)
 
@@ -355,9 +355,21 @@ class Dispatcher:
                 return self._uploads.submit(job, blobs, post, env, likely_missing)
             except (Refused, UploadFailed) as failure:
                 error = failure.error if isinstance(failure, UploadFailed) else failure
-                if not (is_quota_full(error) and follower.batch) or all(map(Task.done, follower.batch.tasks)):
+                if not (is_quota_full(error) and follower.batch):
                     raise
-                backoff.wait(error)
+                if not self._uploads.delete_arguments(blobs):
+                    self._wait_for_quota(backoff, error)
+                if all(map(Task.done, follower.batch.tasks)):
+                    raise
+
+    def _wait_for_quota(self, backoff: Backoff, error: Exception) -> None:
+        with self._changed:
+            self._waits_for_quota = True
+            self._changed.notify_all()
+        try:
+            backoff.wait(error)
+        finally:
+            self._waits_for_quota = False
 
     # Receiving
 
