@@ -106,7 +106,7 @@ def test_script_runs_here_with_one_note_and_uploads_nothing(state, directory, mo
         state.faults = [("", None)] * 100
     body = """
         with multiprocessing.Pool(1) as pool:
-            while not any(name == "fleet" for name in sys.modules["cluster_client._replace"]._active[0].run._noted):
+            while "fleet" not in sys.modules["cluster_client._replace"]._active[0].run._shown_note_keys:
                 pool.apply(pause)
             print(pool.map(square, range(4)))
     """
@@ -144,7 +144,7 @@ def test_function_whose_devices_differ_stays_here_unless_that_is_expected(state,
     """
     body = """
         with multiprocessing.Pool(1) as pool:
-            noted = sys.modules["cluster_client._replace"]._active[0].run._noted
+            noted = sys.modules["cluster_client._replace"]._active[0].run._shown_note_keys
             for result in pool.imap(where, range(1000)):
                 if result["is_device"] or noted:
                     break
@@ -329,7 +329,7 @@ def test_result_with_a_temporary_path_of_the_device_is_not_accepted(state, direc
         with multiprocessing.Pool(1) as pool:
             for _ in range(100):
                 assert pool.map(scratch, range(10), 1) == list(range(10))
-                if sys.modules["cluster_client._replace"]._active[0].run._noted:
+                if sys.modules["cluster_client._replace"]._active[0].run._shown_note_keys:
                     break
     """
     _, messages = run(directory, body, "--hybrid", "--no-compare", definitions=definitions)

@@ -18,7 +18,7 @@ def test_durations_are_right_in_whatever_order_devices_start_a_batch(order):
     assert not slots
 
 
-def test_a_stuck_task_keeps_its_start_while_later_batches_end():
+def test_start_time_of_a_running_task_is_unchanged_when_a_later_task_finishes():
     slots = Slots(2)
     slots.add("stuck", 0)
     slots.add("later", 5)

@@ -93,7 +93,7 @@ def test_callables_that_only_rebuild_the_arguments_are_not_offered_to_devices():
 
 
 @pytest.mark.parametrize("number", [1, -1, True, "0", 0.0])
-def test_a_number_that_names_nothing_is_malformed(number):
+def test_result_with_an_invalid_function_index_is_rejected(number):
     forged = Encoder().message(["sent", number])
     with pytest.raises(ClusterError, match="unknown function or class"):
         _decoder.loads(forged, [Greedy, Setting], Policy(references=[linear]))

@@ -300,7 +300,7 @@ def test_run_with_redundancy_reuses_only_checked_results(project):
         ({"redundancy": "adaptive"}, {"redundancy": "quorum"}, False),
     ],
 )
-def test_trust_never_weakens(earlier, now, is_reused):
+def test_result_is_reused_only_if_its_group_and_redundancy_were_at_least_as_strict(earlier, now, is_reused):
     assert (set(conditions_of(now, "a")) <= set(conditions_of(earlier, "a"))) == is_reused
     assert not now or not set(conditions_of(now, "a")) <= set(conditions_of(now, "another server"))
 

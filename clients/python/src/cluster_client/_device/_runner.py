@@ -65,13 +65,13 @@ _BEGIN_CALL, _END_CALL = _hooks("begin_call"), _hooks("end_call")[::-1]
 _scopes: dict[str, tuple[Scope, int]] = {}
 _initialized: dict[str, tuple[Scope, list[Notice]]] = {}
 _tasks_started = 0
-_is_native = False
+_runs_on_callers_machine = False
 
 
 def run_natively() -> None:
     """Leaves out the concerns that stand in for the caller's machine, for a process that runs on it."""
-    global _CONCERNS, _BEGIN_CALL, _END_CALL, _is_native
-    _CONCERNS, _is_native = (_output, logs, MissingGlobals(), Settings()), True
+    global _CONCERNS, _BEGIN_CALL, _END_CALL, _runs_on_callers_machine
+    _CONCERNS, _runs_on_callers_machine = (_output, logs, MissingGlobals(), Settings()), True
     _BEGIN_CALL, _END_CALL = _hooks("begin_call"), _hooks("end_call")[::-1]
 
 
@@ -220,7 +220,7 @@ def _run_calls(
                     value = _unpickled(callee)(*arguments, **named)
             stage = "result"
             if item.args.get("pickles"):
-                value = (_pickled.pickled if _is_native else _pickled.packed)(value, classes, references)
+                value = (_pickled.pickled if _runs_on_callers_machine else _pickled.packed)(value, classes, references)
             values[position] = encoder.attempt(value)
         except MemoryError:
             raise  # Another device may have more memory.

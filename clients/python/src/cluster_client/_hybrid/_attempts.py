@@ -16,7 +16,7 @@ from .._errors import CannotTravel
 from .._forking import no_fork
 from .._restrictions import changes as restriction_changes
 from .._task import Outcome
-from ._calls import Shape, TaskCalls
+from ._calls import ItemFormat, TaskCalls
 from ._functions import Function, identities_of
 from ._host import HybridRun
 from ._lane import Lane
@@ -60,7 +60,7 @@ class Packing:
         self.run.prepare(tasks.sending)
         definitions = packer.definitions()
         tasks.check(definitions)
-        if calls.shape is Shape.JOBLIB:
+        if calls.item_format is ItemFormat.JOBLIB:
             check_scikit_learn(tasks.sending, packer.definitions)
         kept = tasks.kept_call(packer.name, definitions, parts, len(calls.items), earlier)
         new_attempt = partial(tasks.attempt, packer.name, definitions, parts, kept)
@@ -74,25 +74,25 @@ class PoolWork(Work):
     def __init__(self, lane: Lane, packing: Packing, function: Function, calls: TaskCalls, size: int = 0) -> None:
         super().__init__(function, len(calls.items), size)
         self.lane, self._packing, self._calls = lane, packing, calls
-        self._kept: KeptCall | None = None
+        self._store_entry: KeptCall | None = None
         self.wants_packing = packing.run.keeps_results
 
     def pack(self) -> Sendable:
-        sendable, kept = self._packing.pack(self._calls, self._kept)
-        if kept is not self._kept:
-            self.is_verified, self._kept = None, kept
+        sendable, kept = self._packing.pack(self._calls, self._store_entry)
+        if kept is not self._store_entry:
+            self.is_verified, self._store_entry = None, kept
             self.is_packed_early = self not in self.lane.forecast.local
         return sendable
 
     def start(self) -> None:
         """Delivers the task's result if an earlier run has kept it, and otherwise adds the task to the lane."""
-        if (outcome := self._stored()) is None:
+        if (outcome := self._stored_outcome()) is None:
             self.lane.add(self)
         elif self.claim():
             self.lane.has_reused = True
             self.deliver([outcome])
 
-    def _stored(self) -> Outcome | None:
+    def _stored_outcome(self) -> Outcome | None:
         if not self._packing.run.reuses_results or self.function.lacks_stored_results:
             return None
         try:
@@ -121,8 +121,8 @@ class PoolWork(Work):
 
     def end_local(self, result: Any, error: BaseException | None) -> bool:
         """See `Lane.end_local`."""
-        if error is None and self._kept and self.is_verified and self.is_verified():
-            self._kept.keep_local([self._calls.value_of(result)])
+        if error is None and self._store_entry and self.is_verified and self.is_verified():
+            self._store_entry.keep_local([self._calls.value_of(result)])
         return self.lane.end_local(self, partial(self._copied_values, result), error)
 
     def _copied_values(self, result: Any) -> Sequence[Any]:

@@ -14,7 +14,7 @@ from .._errors import CannotTravel, ClusterError
 from .._pickling._program import name_of
 
 
-class Shape(enum.Enum):
+class ItemFormat(enum.Enum):
     """The form of a task's items. Its result is the list of their values, except for `SINGLE`."""
 
     #: One item, which is `(args, kwargs)`.
@@ -27,25 +27,25 @@ class Shape(enum.Enum):
     JOBLIB = enum.auto()
 
 
-_POOL_MAPPERS = {"mapstar": Shape.MAP, "starmapstar": Shape.STARMAP}
+_POOL_MAPPERS = {"mapstar": ItemFormat.MAP, "starmapstar": ItemFormat.STARMAP}
 _POOL_MODULES = ("multiprocessing.pool", "multiprocess.pool")
 
 
 class TaskCalls(NamedTuple):
     function: Any
     items: Sequence[Any]
-    shape: Shape
+    item_format: ItemFormat
 
     def for_devices(self) -> tuple[Any, tuple[Any, ...], Mapping[str, Any]]:
         """Returns the task as one call, so that a chunk holds an object that its calls share only once."""
-        if self.shape is Shape.JOBLIB:
+        if self.item_format is ItemFormat.JOBLIB:
             batch, calls = joblib_batch(self.items, nesting_level=1)
             return batch, (calls,), {}
-        if self.shape is Shape.SINGLE:
+        if self.item_format is ItemFormat.SINGLE:
             return self.function, tuple(self.items[0][0]), self.items[0][1]
-        if self.shape is Shape.STARMAP and any(iter(item) is item for item in self.items):
+        if self.item_format is ItemFormat.STARMAP and any(iter(item) is item for item in self.items):
             raise CannotTravel("its arguments are iterators, which can be read only once. Pass tuples")
-        arguments = [(item,) if self.shape is Shape.MAP else tuple(item) for item in self.items]
+        arguments = [(item,) if self.item_format is ItemFormat.MAP else tuple(item) for item in self.items]
         if self._is_unwrapped:
             return self.function, arguments[0], {}
         chunk = partial(call_each)
@@ -55,7 +55,7 @@ class TaskCalls(NamedTuple):
     @property
     def _is_unwrapped(self) -> bool:
         """Whether devices get the only call of a chunk by itself, which gives clearer messages."""
-        return self.shape in (Shape.MAP, Shape.STARMAP) and len(self.items) == 1
+        return self.item_format in (ItemFormat.MAP, ItemFormat.STARMAP) and len(self.items) == 1
 
     def value_of(self, result: Any) -> Any:
         """Converts the task's result to the value of the call that `for_devices` returns."""
@@ -65,24 +65,24 @@ class TaskCalls(NamedTuple):
         """The inverse of `value_of`. Raises if a device's value is not a list with one value for each call."""
         if self._is_unwrapped:
             return [value]
-        if self.shape is not Shape.SINGLE and (type(value) is not list or len(value) != len(self.items)):
+        if self.item_format is not ItemFormat.SINGLE and (type(value) is not list or len(value) != len(self.items)):
             raise ClusterError("A device returned a malformed result")
         return value
 
 
 def calls_in(function: Any, args: Any, kwargs: Mapping[str, Any]) -> TaskCalls:
     """Looks through the wrappers that pools put around the program's function."""
-    calls = TaskCalls(function, [(args, kwargs)], Shape.SINGLE)
+    calls = TaskCalls(function, [(args, kwargs)], ItemFormat.SINGLE)
     if type(function) is FunctionType:
         if function.__module__ in _POOL_MODULES and function.__name__ in _POOL_MAPPERS:
             calls = TaskCalls(args[0][0], args[0][1], _POOL_MAPPERS[function.__name__])
     elif type(function) is partial:
         if _is_named(function.func, "_process_chunk", ("concurrent", "loky", "joblib")):
-            calls = TaskCalls(function.args[0], args[0], Shape.STARMAP)
+            calls = TaskCalls(function.args[0], args[0], ItemFormat.STARMAP)
     elif type(function).__module__.startswith("joblib."):
         batch = getattr(function, "func", function)  # Some backends wrap the batch to capture its traceback.
         if type(batch).__name__ == "BatchedCalls" and batch.items:
-            return TaskCalls(batch.items[0][0], batch.items, Shape.JOBLIB)
+            return TaskCalls(batch.items[0][0], batch.items, ItemFormat.JOBLIB)
     return _without_pathos(calls)
 
 
@@ -91,10 +91,10 @@ def _without_pathos(calls: TaskCalls) -> TaskCalls:
     if not _is_named(calls.function, "starargs.<locals>.<lambda>", ("pathos",)):
         return calls
     function = calls.function.__closure__[0].cell_contents
-    if calls.shape is Shape.MAP:
-        return TaskCalls(function, calls.items, Shape.STARMAP)
-    if calls.shape is Shape.SINGLE and len(calls.items[0][0]) == 1:
-        return TaskCalls(function, [(calls.items[0][0][0], {})], Shape.SINGLE)
+    if calls.item_format is ItemFormat.MAP:
+        return TaskCalls(function, calls.items, ItemFormat.STARMAP)
+    if calls.item_format is ItemFormat.SINGLE and len(calls.items[0][0]) == 1:
+        return TaskCalls(function, [(calls.items[0][0][0], {})], ItemFormat.SINGLE)
     return calls
 
 

@@ -10,11 +10,11 @@ from ._functions import Function
 from ._work import Sendable, Work
 
 #: Two calls, because one may be a special case such as zero. Once a function has passed, each new pool compares one.
-_FIRST_SAMPLES = 2
+_SAMPLES_OF_NEW_CODE = 2
 #: A call whose result differs from the local one is run this often on devices before it counts as deterministic.
 #: If it has a rare outcome with probability p, that shows only here with probability p(1 - p)^101, which is below
 #: 0.4 % for every p, and so below 1 % for two samples.
-_RERUNS = 100
+_MAX_DEVICE_RERUNS = 100
 
 
 class Sample:
@@ -27,44 +27,46 @@ class Sample:
         #: A copy of the local values, once the task has ended here.
         self.local: Sequence[Any] | None = None
         #: Whether the sample proves nothing, because it has failed on either side.
-        self.is_void = False
+        self.is_inconclusive = False
         #: The devices' values that have not been compared yet.
         self.remote: list[Sequence[Any]] = []
         self.started_runs = 0
-        self._first: Sequence[Any] | None = None
-        self._reruns = 0
+        self._first_device_values: Sequence[Any] | None = None
+        self._device_reruns = 0
         #: The fields in which devices differ from this machine, and have not yet differed from each other.
-        self._suspects: dict[Field, str] = {}
+        self._unexplained_differences: dict[Field, str] = {}
 
     @property
     def has_passed(self) -> bool:
-        return self._first is not None and not self._suspects
+        return self._first_device_values is not None and not self._unexplained_differences
 
     @property
     def is_refuted(self) -> bool:
-        return self._reruns >= _RERUNS and bool(self._suspects)
+        return self._device_reruns >= _MAX_DEVICE_RERUNS and bool(self._unexplained_differences)
 
     @property
     def difference(self) -> str | None:
         """The first difference that has repeated itself on a device."""
-        return next(iter(self._suspects.values()), None) if self._reruns else None
+        return next(iter(self._unexplained_differences.values()), None) if self._device_reruns else None
 
     def missing_runs(self) -> int:
-        """The device runs to start now. They double in each round, since most random results show at once."""
-        wanted = min(2 * self._reruns + 2, _RERUNS) if self._suspects else 0
+        """Returns how many more times to run the task on devices. That doubles, since randomness shows early."""
+        wanted = min(2 * self._device_reruns + 2, _MAX_DEVICE_RERUNS) if self._unexplained_differences else 0
         return 1 + wanted - self.started_runs
 
     def compare(self, random_fields: set[Field]) -> None:
         """Compares the values that have arrived, and adds to `random_fields`. The values' own `__eq__` may raise."""
         while self.local is not None and self.remote:
             values = self.remote.pop(0)
-            if self._first is None:
-                self._first, self._suspects = values, _differences(self.local, values)
+            if self._first_device_values is None:
+                self._first_device_values, self._unexplained_differences = values, _differences(self.local, values)
             else:
-                self._reruns += 1
-                random_fields.update(_differences(self._first, values))
-            self._suspects = {
-                field: text for field, text in self._suspects.items() if not _overlaps(field, random_fields)
+                self._device_reruns += 1
+                random_fields.update(_differences(self._first_device_values, values))
+            self._unexplained_differences = {
+                field: text
+                for field, text in self._unexplained_differences.items()
+                if not _overlaps(field, random_fields)
             }
 
 
@@ -87,7 +89,7 @@ class Check:
         self.function, self._code = function, code
         self.random_fields = function.compared.get(code, set())
         self.samples: list[Sample] = []
-        self._missing_passes = (1 if code in function.compared else _FIRST_SAMPLES) if is_required else 0
+        self._missing_passes = (1 if code in function.compared else _SAMPLES_OF_NEW_CODE) if is_required else 0
 
     @property
     def has_passed(self) -> bool:
@@ -103,8 +105,8 @@ class Check:
 
     def conclude(self) -> None:
         """Counts the samples that have passed, and forgets them and the void ones."""
-        passed = sum(sample.has_passed and not sample.is_void for sample in self.samples)
-        self.samples = [sample for sample in self.samples if not (sample.has_passed or sample.is_void)]
+        passed = sum(sample.has_passed and not sample.is_inconclusive for sample in self.samples)
+        self.samples = [sample for sample in self.samples if not (sample.has_passed or sample.is_inconclusive)]
         self._missing_passes = max(self._missing_passes - passed, 0)
         if passed and self.has_passed:
             self.function.compared[self._code] = self.random_fields

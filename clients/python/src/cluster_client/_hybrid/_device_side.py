@@ -39,36 +39,36 @@ class DeviceSide:
         max_attempts: int | None = None,
     ) -> None:
         """`send` submits attempts. `max_attempts` limits those in flight."""
-        self._lane, self._host, self._send = lane, lane.host, send
-        self._compares, self._max_attempts = compares, max_attempts
+        self._lane, self._host, self._send_attempts = lane, lane.host, send
+        self._compares_results, self._max_attempts = compares, max_attempts
         self._checks: dict[Hashable, Check] = {}
         #: The attempts whose futures are done, with the time for which each has run. Other threads add to this.
-        self._ended: deque[tuple[Attempt, float]] = deque()
+        self._ended_attempts: deque[tuple[Attempt, float]] = deque()
         #: The attempts with a result that waits for its check.
-        self._held: list[Attempt] = []
-        self._unsent: list[Future[DeviceResult]] = []
+        self._awaiting_comparison: list[Attempt] = []
+        self._unsent_attempts: list[Future[DeviceResult]] = []
 
     @property
     def is_idle(self) -> bool:
-        return not (self._lane.entries or self._lane.forecast.remote or self._ended)
+        return not (self._lane.entries or self._lane.forecast.remote or self._ended_attempts)
 
     def step(self) -> None:
         """Does all that is possible now."""
         lane = self._lane
         lane.forecast.remote.capacity = self._host.slots or 0
-        while self._ended:
-            self._read(*self._ended.popleft())
-        self._compare()
-        self._accept_held()
+        while self._ended_attempts:
+            self._read_result(*self._ended_attempts.popleft())
+        self._compare_samples()
+        self._accept_compared_results()
         self._send_unpicklable()
         if self._host.slots:
             self._run_samples()
-            self._offer()
-            self._request_more()
+            self._offer_queued_tasks()
+            self._request_more_tasks()
         self._pack_local_tasks()
-        unsent, self._unsent = self._unsent, []
+        unsent, self._unsent_attempts = self._unsent_attempts, []
         if unsent:
-            self._send(unsent)
+            self._send_attempts(unsent)
 
     def close(self) -> None:
         """Stops all attempts, and reports the differences that were still being confirmed."""
@@ -77,7 +77,7 @@ class DeviceSide:
             for attempt in attempts:
                 self._lane.forecast.remote.remove(attempt, self._host.now())
         self._host.abandon([attempt.future for attempt in attempts if attempt.future])
-        self._ended.clear()
+        self._ended_attempts.clear()
         for work in (*self._lane.for_devices, *(attempt.work for attempt in attempts)):
             if error := self._pickling_error(work):
                 self._lane.drop(work)
@@ -93,7 +93,7 @@ class DeviceSide:
         limit = _TASKS_PER_SLOT * remote.capacity
         return len(remote) < (limit if self._max_attempts is None else min(limit, self._max_attempts))
 
-    def _offer(self) -> None:
+    def _offer_queued_tasks(self) -> None:
         lane, forecast = self._lane, self._lane.forecast
         offers: list[Attempt] = []
         with lane.lock:
@@ -103,7 +103,7 @@ class DeviceSide:
                 work = waiting.pop(position)
                 attempt = lane.queue[work].attempt = Attempt(work)
                 forecast.remote.add(attempt, now)
-                work.function.offered_at = now
+                work.function.last_sent_to_device_at = now
                 offers.append(attempt)
                 if len(offers) == _MAX_OFFERS:
                     self._host.wake()
@@ -122,34 +122,34 @@ class DeviceSide:
             work.claim()  # A future tells its waiters of the cancellation only now.
             self._lane.drop(work)
         elif work.function.stays_local and not self._pickling_error(work):
-            self._give_up(attempt, None)
+            self._leave_to_local_processes(attempt, None)
         elif self._is_wanted(attempt):
             try:
                 began = time.thread_time()
                 sendable = work.pack()
                 attempt.cpu_seconds = time.thread_time() - began
             except Exception as error:
-                self._give_up(attempt, error)
+                self._leave_to_local_processes(attempt, error)
                 return
             attempt.check = self._check_for(work, sendable)
             self._add_samples(attempt.check)  # They go first, because all other results wait for theirs.
-            self._start(attempt, sendable)
+            self._start_attempt(attempt, sendable)
 
-    def _start(self, attempt: Attempt, sendable: Sendable) -> None:
+    def _start_attempt(self, attempt: Attempt, sendable: Sendable) -> None:
         try:
             future = sendable.new_attempt()
         except Exception as error:
-            self._give_up(attempt, error)
+            self._leave_to_local_processes(attempt, error)
             return
         with self._lane.lock:
             if attempt not in self._lane.forecast.remote:  # A local process has taken the task meanwhile.
                 return
             attempt.future = future
-        future.add_done_callback(partial(self._on_done, attempt))
-        self._unsent.append(future)
+        future.add_done_callback(partial(self._on_attempt_done, attempt))
+        self._unsent_attempts.append(future)
 
-    def _on_done(self, attempt: Attempt, _: object) -> None:
-        self._ended.append((attempt, self._host.now()))
+    def _on_attempt_done(self, attempt: Attempt, _: object) -> None:
+        self._ended_attempts.append((attempt, self._host.now()))
         self._host.wake()
 
     def _send_unpicklable(self) -> None:
@@ -163,7 +163,7 @@ class DeviceSide:
                 lane.forecast.remote.add(attempt, self._host.now())
             self._pack_and_start(attempt)
 
-    def _request_more(self) -> None:
+    def _request_more_tasks(self) -> None:
         lane = self._lane
         with lane.lock:
             latest = next(reversed(lane.entries), None)
@@ -181,7 +181,7 @@ class DeviceSide:
         """
         lane = self._lane
         functions = {check.function for check in self._checks.values() if not check.function.has_failed_on_device}
-        if not (self._compares and functions):
+        if not (self._compares_results and functions):
             return
         with lane.lock:
             now, upcoming = self._host.now(), islice(lane.queue, 2 * lane.processes)
@@ -209,7 +209,7 @@ class DeviceSide:
         if (key := (work.function, sendable.code, sendable.variables)) not in self._checks:
             if len(self._checks) >= _MAX_CHECKS:
                 del self._checks[next(iter(self._checks))]
-            self._checks[key] = Check(work.function, sendable.code, is_required=self._compares)
+            self._checks[key] = Check(work.function, sendable.code, is_required=self._compares_results)
         return self._checks[key]
 
     def _add_samples(self, wanted: Check) -> None:
@@ -219,7 +219,7 @@ class DeviceSide:
             try:
                 sample.sendable = work.pack()
             except Exception as error:
-                self._give_up(Attempt(work, sample), error)
+                self._leave_to_local_processes(Attempt(work, sample), error)
                 continue
             check = self._check_for(work, sample.sendable)
             # After the local end, the program may have changed the arguments while they were being packed.
@@ -242,19 +242,19 @@ class DeviceSide:
         sample.started_runs += 1
         with self._lane.lock:
             self._lane.forecast.remote.add(attempt, self._host.now())
-        self._start(attempt, sample.sendable)
+        self._start_attempt(attempt, sample.sendable)
 
     def _run_samples(self) -> None:
         with self._lane.lock:
-            waiting = {attempt.check for attempt in (*self._lane.forecast.remote, *self._held)}
+            waiting = {attempt.check for attempt in (*self._lane.forecast.remote, *self._awaiting_comparison)}
         for check in list(self._checks.values()):
             if check in waiting:
                 self._add_samples(check)
             for sample in check.samples:
-                while not sample.is_void and sample.missing_runs() > 0 and self._has_capacity():
+                while not sample.is_inconclusive and sample.missing_runs() > 0 and self._has_capacity():
                     self._run_sample(sample.work, sample)
 
-    def _compare(self) -> None:
+    def _compare_samples(self) -> None:
         for check in self._checks.values():
             for sample in check.samples:
                 try:
@@ -265,7 +265,7 @@ class DeviceSide:
                 if sample.is_refuted:
                     check.function.is_banned = True
                     self._note_difference(sample)
-                sample.is_void |= check.function.is_banned
+                sample.is_inconclusive |= check.function.is_banned
             check.conclude()
 
     def _note_difference(self, sample: Sample) -> None:
@@ -274,7 +274,7 @@ class DeviceSide:
 
     # Receiving
 
-    def _read(self, attempt: Attempt, ended_at: float) -> None:
+    def _read_result(self, attempt: Attempt, ended_at: float) -> None:
         work, function = attempt.work, attempt.work.function
         assert attempt.future
         with self._lane.lock:
@@ -285,10 +285,10 @@ class DeviceSide:
             if not result.objection:
                 work.check(result.values)
         except BaseException as error:
-            self._give_up(attempt, error)
+            self._leave_to_local_processes(attempt, error)
             return
         if result.objection and not self._pickling_error(work):
-            self._give_up(attempt, result.objection)
+            self._leave_to_local_processes(attempt, result.objection)
             return
         with self._lane.lock:
             function.failures = 0
@@ -299,19 +299,19 @@ class DeviceSide:
         else:
             function.overhead.add((attempt.cpu_seconds + result.cpu_seconds) / work.calls)
             attempt.result = result
-            self._held.append(attempt)
+            self._awaiting_comparison.append(attempt)
 
-    def _accept_held(self) -> None:
-        held, self._held = self._held, []
+    def _accept_compared_results(self) -> None:
+        held, self._awaiting_comparison = self._awaiting_comparison, []
         for attempt in held:
             if attempt.work.function.is_banned and not self._pickling_error(attempt.work):
-                self._give_up(attempt, None)
+                self._leave_to_local_processes(attempt, None)
             elif attempt.check and attempt.check.has_passed:
-                self._accept(attempt)
+                self._accept_result(attempt)
             elif self._is_wanted(attempt):
-                self._held.append(attempt)
+                self._awaiting_comparison.append(attempt)
 
-    def _accept(self, attempt: Attempt) -> None:
+    def _accept_result(self, attempt: Attempt) -> None:
         lane, work = self._lane, attempt.work
         assert attempt.result
         with lane.lock:
@@ -327,7 +327,7 @@ class DeviceSide:
             outcomes = [(None, problem)] * work.calls
         error = next((error for _, error in outcomes if error is not None), None)
         if error is not None and not entry.pickling_error:  # Its files could not be written.
-            self._give_up(attempt, error)
+            self._leave_to_local_processes(attempt, error)
             return
         with lane.lock:
             if lane.entries.pop(work, None) is None:
@@ -337,7 +337,7 @@ class DeviceSide:
         work.deliver(outcomes)
         lane.wake_pool()
 
-    def _give_up(self, attempt: Attempt, cause: BaseException | str | None) -> None:
+    def _leave_to_local_processes(self, attempt: Attempt, cause: BaseException | str | None) -> None:
         """Leaves a task to the local processes. `cause` is None if the task itself is not the reason."""
         lane, work, sample = self._lane, attempt.work, attempt.sample
         reason = _reason_of(cause)
@@ -345,7 +345,7 @@ class DeviceSide:
             lane.forecast.remote.remove(attempt, self._host.now())
             entry = lane.entries.get(work) if sample else self._entry_of(attempt)
             if sample:
-                sample.is_void = True
+                sample.is_inconclusive = True
             elif entry:
                 entry.attempt = None
                 if work not in lane.queue and not entry.pickling_error:

@@ -21,54 +21,62 @@ from ._host import HybridRun
 from ._lane import Lane
 
 #: The attributes that the lane relies on. An executor of a Python that lacks one is left alone.
-_INTERNALS = ("_work_ids", "_pending_work_items", "_executor_manager_thread_wakeup", "_call_queue", "_max_workers")
+_REQUIRED_EXECUTOR_ATTRIBUTES = (
+    "_work_ids",
+    "_pending_work_items",
+    "_executor_manager_thread_wakeup",
+    "_call_queue",
+    "_max_workers",
+)
 
 
 def attach_to_executor(executor: Any, run: HybridRun, packing: Packing, max_attempts: int | None) -> Lane | None:
     """Returns the executor's lane. An executor that is reused, as loky's are, keeps it while the run is the same."""
-    if not all(hasattr(executor, name) for name in _INTERNALS):
+    if not all(hasattr(executor, name) for name in _REQUIRED_EXECUTOR_ATTRIBUTES):
         return None
     earlier = getattr(executor._work_ids.get, "__self__", None)
-    if isinstance(earlier, _Gate):
+    if isinstance(earlier, _WorkIdGate):
         if (earlier.run is run and not earlier.packing.is_outdated) or earlier.lane.entries:
             return earlier.lane
         earlier.is_replaced = True
-    return _Gate(executor, run, packing, max_attempts).lane
+    return _WorkIdGate(executor, run, packing, max_attempts).lane
 
 
-class _Gate:
+class _WorkIdGate:
     """Chooses the tasks that the manager thread gives to the processes. It must not keep the executor alive."""
 
     def __init__(self, executor: Any, run: HybridRun, packing: Packing, max_attempts: int | None) -> None:
         self.run, self.packing, self.is_replaced = run, packing, False
-        self._executor, self._ids = weakref.ref(executor), executor._work_ids
+        self._executor, self._work_id_queue = weakref.ref(executor), executor._work_ids
         self._wakeup = executor._executor_manager_thread_wakeup
-        self._manager: Any = None
+        self._manager_thread: Any = None
         #: The work ids of tasks that have ended without a process, each with the function that completes its future.
-        self._finished: deque[tuple[int, Callable[[], None]]] = deque()
+        self._pending_completions: deque[tuple[int, Callable[[], None]]] = deque()
         self.lane = run.new_lane(executor._max_workers, self.wake, self._has_ended, max_attempts)
-        self._ids.get, self._ids.get_nowait = self.get, self._get_for_cancelling
+        self._work_id_queue.get, self._work_id_queue.get_nowait = self.get, self._get_for_cancelling
         if type(executor).__module__.startswith("concurrent."):  # loky can pickle whatever devices could get.
             self._report_unpicklable = executor._call_queue._on_queue_feeder_error
             executor._call_queue._on_queue_feeder_error = self._on_unpicklable
 
     def _has_ended(self) -> bool:
-        is_unused = self._manager is None and self._executor() is None and self._ids.empty()
-        return self.is_replaced or is_unused or (self._manager is not None and not self._manager.is_alive())
+        is_unused = self._manager_thread is None and self._executor() is None and self._work_id_queue.empty()
+        return (
+            self.is_replaced or is_unused or (self._manager_thread is not None and not self._manager_thread.is_alive())
+        )
 
     def wake(self) -> None:
-        if threading.current_thread() is not self._manager:
+        if threading.current_thread() is not self._manager_thread:
             with contextlib.suppress(OSError, ValueError):  # The executor has shut down.
                 self._wakeup.wakeup()
 
     def finish(self, work_id: int, complete: Callable[[], None]) -> None:
         """Has the manager thread complete a future, because the program's callbacks run there one at a time."""
-        self._finished.append((work_id, complete))
+        self._pending_completions.append((work_id, complete))
         self.wake()
 
     def get(self, block: bool = False) -> int:  # noqa: ARG002
         """Returns the id of the next task for the processes, or raises `queue.Empty`."""
-        self._manager = threading.current_thread()
+        self._manager_thread = threading.current_thread()
         if executor := self._executor():  # loky's executors change their size.
             self.lane.forecast.local.capacity = executor._max_workers
         del executor
@@ -76,11 +84,11 @@ class _Gate:
             bypassing = self._read_submissions()
             work = self.lane.take() if bypassing is None else None
             # If `take` has only found cancelled tasks, it has made space for further ones.
-            if work or bypassing is not None or self.lane.queue or not self._ids.queue:
+            if work or bypassing is not None or self.lane.queue or not self._work_id_queue.queue:
                 break
-        while self._finished:
-            work_id, complete = self._finished.popleft()
-            self._manager.pending_work_items.pop(work_id, None)
+        while self._pending_completions:
+            work_id, complete = self._pending_completions.popleft()
+            self._manager_thread.pending_work_items.pop(work_id, None)
             with contextlib.suppress(InvalidStateError):
                 complete()
         if isinstance(work, _Work):
@@ -91,17 +99,17 @@ class _Gate:
 
     def _read_submissions(self) -> int | None:
         """Moves submitted tasks to the lane. Returns the id of one that bypasses it."""
-        while self._ids.queue:
-            work_id: int = self._ids.queue[0]
-            if (item := self._manager.pending_work_items.get(work_id)) is None:  # loky has killed its workers.
-                self._ids.queue.popleft()
+        while self._work_id_queue.queue:
+            work_id: int = self._work_id_queue.queue[0]
+            if (item := self._manager_thread.pending_work_items.get(work_id)) is None:  # loky has killed its workers.
+                self._work_id_queue.queue.popleft()
                 continue
             calls = calls_in(item.fn, item.args, item.kwargs)
             function = self.run.function(calls.function)
             # A cheap task can bypass the lane once that is empty.
             if self.lane.queue and (function.is_cheap(len(calls.items)) or self.lane.is_full(function)):
                 break
-            self._ids.queue.popleft()
+            self._work_id_queue.queue.popleft()
             if self.lane.bypass(function, len(calls.items)):
                 return work_id
             item.future = work = _Work(self, work_id, item.future, calls)
@@ -110,11 +118,11 @@ class _Gate:
 
     def _get_for_cancelling(self) -> int:
         """Stands for `get_nowait`, with which the manager thread discards the ids of the futures it has cancelled."""
-        self._ids.queue.clear()
+        self._work_id_queue.queue.clear()
         raise queue.Empty
 
     def _on_unpicklable(self, error: BaseException, call: Any) -> None:
-        item = self._manager.pending_work_items.get(getattr(call, "work_id", None))
+        item = self._manager_thread.pending_work_items.get(getattr(call, "work_id", None))
         if item and isinstance(item.future, _Work) and isinstance(error, PICKLING_ERRORS) and self.run.has_devices():
             self.lane.leave_to_devices(item.future, error)
         else:
@@ -125,7 +133,7 @@ class _Gate:
 class _Work(PoolWork):
     """A task of the executor. It also stands for the program's future in the executor's work item."""
 
-    def __init__(self, gate: _Gate, work_id: int, future: Future[Any], calls: TaskCalls) -> None:
+    def __init__(self, gate: _WorkIdGate, work_id: int, future: Future[Any], calls: TaskCalls) -> None:
         super().__init__(gate.lane, gate.packing, gate.run.function(calls.function), calls)
         self._gate, self.id, self._future = gate, work_id, future
         self._is_claimed: bool | None = None

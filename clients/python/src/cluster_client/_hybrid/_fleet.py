@@ -38,33 +38,33 @@ class Fleet:
         #: Whether the server has had a browser of its own on this machine, which would compete with local processes.
         self.has_own_browser = False
         self._shares_machine = False
-        self._is_known, self._is_needed, self._is_closed = threading.Event(), threading.Event(), threading.Event()
+        self._has_polled, self._wants_poll, self._is_closed = threading.Event(), threading.Event(), threading.Event()
 
     def run(self) -> None:
         """The body of the thread."""
         self._shares_machine = _is_this_machine(urlsplit(self._connection.api.http.url).hostname or "")
         while not self._is_closed.is_set():
-            self._is_needed.clear()
-            workers = self._poll()
+            self._wants_poll.clear()
+            workers = self._poll_workers()
             self._is_closed.wait(_POLL_SECONDS + workers * _SECONDS_PER_WORKER)
-            self._is_needed.wait()
+            self._wants_poll.wait()
 
     def keep_polling(self) -> None:
         """Asks for one more request, after the usual pause."""
-        self._is_needed.set()
+        self._wants_poll.set()
 
     def wait_until_known(self, seconds: float = _REQUEST_SECONDS) -> None:
-        self._is_known.wait(seconds)
+        self._has_polled.wait(seconds)
 
     def close(self) -> None:
         self._is_closed.set()
-        self._is_needed.set()
+        self._wants_poll.set()
 
-    def _poll(self) -> int:
+    def _poll_workers(self) -> int:
         """Returns the number of workers in the server's list."""
         problem = None
         try:
-            workers = self._workers()
+            workers = self._fetch_workers()
             self.has_own_browser |= any(map(self._is_own_browser, workers))
             usable = [worker for worker in workers if self._is_usable(worker)]
             slots = sum(int(worker["maxSlots"]) for worker in usable)
@@ -78,10 +78,10 @@ class Fleet:
                 f"No other device{f' of the group {group}' if group else ''} is connected. `cluster invite` adds one"
             )
         self._on_update(problem)
-        self._is_known.set()
+        self._has_polled.set()
         return len(workers)
 
-    def _workers(self) -> Any:
+    def _fetch_workers(self) -> Any:
         if self._connection.problem:
             raise self._connection.problem
         http = self._connection.api.http

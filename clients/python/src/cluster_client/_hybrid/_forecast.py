@@ -21,20 +21,23 @@ _UNMEASURED_SECONDS = 1.0
 #: Devices load Python and packages first, so they get a new function only if it has this much work in all.
 _WORTH_LOADING_SECONDS = 1.0
 #: A task must take this many times the CPU time that sending it costs.
-_MIN_GAIN = 4
+_MIN_TIME_PER_OVERHEAD = 4
 #: The assumed CPU time of sending one call, until there are this many measurements. The first ones include imports.
 _ASSUMED_OVERHEAD_SECONDS, _MIN_OVERHEADS = 50e-6, 5
 #: Devices get tasks that local processes would reach after this many times the devices' usual time. Taking them
 #: from the very end would be as fast, but ordered results would then arrive at the pace of this machine alone.
-_HEAD_START = 3
+_HEAD_START_FACTOR = 3
 #: Devices that have seemed too slow get one task after this long, to find out whether they still are.
 _RETRY_SECONDS = 2.0
 #: A device is overdue when it is late by this fraction of the task's local time.
-_GRACE = 0.5
+_OVERDUE_FRACTION = 0.5
 
 
 class Slots(Generic[_K]):
-    """The tasks that one side has. Neither side says when it starts one, so each end is taken to start the next."""
+    """The running and queued tasks of either the local pool or the devices.
+
+    Neither reports when a task starts, so a queued task is assumed to start when another one ends.
+    """
 
     def __init__(self, capacity: int) -> None:
         self.capacity = capacity
@@ -109,7 +112,7 @@ class Forecast(Generic[_K]):
         is_measured = len(function.overhead.latest) >= _MIN_OVERHEADS
         overhead = (is_measured and function.overhead.median()) or _ASSUMED_OVERHEAD_SECONDS
         shortest = _UNMEASURED_SECONDS if function.local.mean is None else CHEAP_SECONDS
-        return not function.stays_local and seconds >= max(shortest, _MIN_GAIN * overhead * work.calls)
+        return not function.stays_local and seconds >= max(shortest, _MIN_TIME_PER_OVERHEAD * overhead * work.calls)
 
     def next_offer(self, waiting: list[Work], now: float) -> int | None:
         """Chooses among tasks that are worth sending, in the order in which local processes would take them."""
@@ -120,12 +123,12 @@ class Forecast(Generic[_K]):
         function, local_end = work.function, self.local.seconds_until_free(last, seconds, now) + seconds
         if not function.remote.latest:
             return last if function.local_seconds + local_end >= _WORTH_LOADING_SECONDS else None
-        if self._remote_end(min(function.remote.latest) * work.calls, now) < local_end:
-            usual_end = self._remote_end((function.remote.median() or 0.0) * work.calls, now)
-            return min(last, math.ceil(_HEAD_START * usual_end / seconds) * processes)
-        return last if not self.remote and now >= function.offered_at + _RETRY_SECONDS else None
+        if self._seconds_until_remote_end(min(function.remote.latest) * work.calls, now) < local_end:
+            usual_end = self._seconds_until_remote_end((function.remote.median() or 0.0) * work.calls, now)
+            return min(last, math.ceil(_HEAD_START_FACTOR * usual_end / seconds) * processes)
+        return last if not self.remote and now >= function.last_sent_to_device_at + _RETRY_SECONDS else None
 
-    def _remote_end(self, seconds: float, now: float) -> float:
+    def _seconds_until_remote_end(self, seconds: float, now: float) -> float:
         """The time until devices would finish one more task, if each takes `seconds`."""
         return self.remote.seconds_until_free(0, seconds, now) + seconds
 
@@ -135,5 +138,5 @@ class Forecast(Generic[_K]):
         if usual is None or began is None:
             return None
         seconds, expected = self.local_seconds(work, now), began + usual * work.calls
-        deadline = expected + _GRACE * seconds
+        deadline = expected + _OVERDUE_FRACTION * seconds
         return deadline if expected < now + seconds and 0 < deadline - now <= work.function.saved_seconds else None

@@ -20,7 +20,7 @@ _MAX_FAILURES = 8
 _BYPASS_SLACK_SECONDS = 0.25
 _MAX_WRAPPERS = 8
 #: The attributes in which wrappers keep their function.
-_WRAPPED = ("__wrapped__", "f", "func")
+_WRAPPER_ATTRIBUTES = ("__wrapped__", "f", "func")
 
 
 class Durations:
@@ -63,7 +63,7 @@ class Function:
         #: The wall-clock time that devices have saved. Local processes may risk no more than that by waiting for them.
         self.saved_seconds = 0.0
         #: When a task was last sent to a device.
-        self.offered_at = -float("inf")
+        self.last_sent_to_device_at = -float("inf")
         #: The failures of devices since their last success.
         self.failures = 0
         #: Whether devices must not get the function, whatever their later results would be.
@@ -103,7 +103,9 @@ def unwrapped(function: Any) -> Any:
             function = function.func
         elif isinstance(function, MethodType):
             function = function.__func__
-        elif name := attributes and next((name for name in _WRAPPED if callable(attributes.get(name))), None):
+        elif name := attributes and next(
+            (name for name in _WRAPPER_ATTRIBUTES if callable(attributes.get(name))), None
+        ):
             function = attributes[name]
         else:
             break

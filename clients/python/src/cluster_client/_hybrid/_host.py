@@ -49,23 +49,23 @@ class HybridRun:
         self, connection: Connection, dispatcher: Dispatcher, fields: Mapping[str, Any], *, compares: bool
     ) -> None:
         """`dispatcher` sends the attempts. `fields` are those of their submissions."""
-        self.connection, self._dispatcher, self._compares = connection, dispatcher, compares
+        self.connection, self._dispatcher, self._compares_results = connection, dispatcher, compares
         self.fleet = Fleet(connection, fields, self._on_fleet_update)
         #: Set for a block with `progress=True`. An executor draws the bars of its maps itself.
         self.bar: RunBar | None = None
         #: Set for a run with a resume store.
         self.keeps_results = self.reuses_results = False
-        self._is_private, self._process = is_private(fields), os.getpid()
+        self._is_private, self._owner_process_id = is_private(fields), os.getpid()
         self._lock = threading.RLock()
-        self._sides: dict[Lane, DeviceSide] = {}
+        self._device_sides: dict[Lane, DeviceSide] = {}
         self._functions: dict[object, Function] = {}
-        self._calls = Counter[str]()
-        self._noted: set[object] = set()
-        self._has_news, self._has_closed = threading.Event(), threading.Event()
+        self._calls_by_side = Counter[str]()
+        self._shown_note_keys: set[object] = set()
+        self._wants_step, self._has_closed = threading.Event(), threading.Event()
         self._began_at: float | None = None
-        self._is_resting = self._is_closing = self._is_finished = self._has_sent = False
+        self._is_idle = self._is_closing = self._is_finished = self._has_sent = False
         #: The number of devices that have computed, if the server could tell at the end.
-        self._devices: int | None = None
+        self._used_device_count: int | None = None
         connection.finder.warns_of_versions = not compares  # A comparison shows whether they matter.
         connection.script.open(self)
         atexit.register(self.close)
@@ -75,7 +75,9 @@ class HybridRun:
     ) -> Lane:
         lane = Lane(self, processes, wake_pool, has_ended)
         with self._lock:
-            self._sides[lane] = DeviceSide(lane, self._send, compares=self._compares, max_attempts=max_attempts)
+            self._device_sides[lane] = DeviceSide(
+                lane, self._send_attempts, compares=self._compares_results, max_attempts=max_attempts
+            )
         return lane
 
     def function(self, callee: object, name: str | None = None) -> Function:
@@ -113,25 +115,30 @@ class HybridRun:
 
     def wake(self) -> None:
         if self._began_at is None:
-            self._start()
-        elif self.fleet.slots or self._is_resting:
-            self._has_news.set()
+            self._start_threads()
+        elif self.fleet.slots or self._is_idle:
+            self._wants_step.set()
 
     def abandon(self, attempts: Sequence[Future[DeviceResult]] | None = None) -> None:
         """Stops these attempts. Without any, the script was cancelled in the dashboard, which the next step handles."""
         if attempts is None:
-            self._has_news.set()
+            self._wants_step.set()
         elif attempts:
             self._dispatcher.abandon(cast("Sequence[Task]", attempts))
 
     def note(self, function: Function, kind: str, text: str) -> None:
-        self._note((function.name, kind), f"calls of {function.name} run on this machine{self._unkept}. Reason: {text}")
+        self._show_note_once(
+            (function.name, kind),
+            f"calls of {function.name} run on this machine{self._not_kept_clause}. Reason: {text}",
+        )
 
     def note_not_reused(self, function: Function, error: BaseException) -> None:
-        self._note((function.name, "reuse"), f"no results of {function.name} are reused. Reason: {summary_of(error)}")
+        self._show_note_once(
+            (function.name, "reuse"), f"no results of {function.name} are reused. Reason: {summary_of(error)}"
+        )
 
     @property
-    def _unkept(self) -> str:
+    def _not_kept_clause(self) -> str:
         return ", and their results are not kept" if self.reuses_results else ""
 
     def count_submitted(self, function: Function, calls: int) -> None:
@@ -147,7 +154,7 @@ class HybridRun:
             bar.advance(calls)
         if side:
             with self._lock:
-                self._calls[side] += calls
+                self._calls_by_side[side] += calls
 
     def running(self) -> Counter[str]:
         """The calls that run on either side, for the script's reports."""
@@ -155,38 +162,38 @@ class HybridRun:
 
     # The threads
 
-    def _start(self) -> None:
+    def _start_threads(self) -> None:
         with self._lock:
             if self._began_at is not None:
                 return
             self._began_at = self.now()
         try:
-            threading.Thread(target=self._run, name="cluster-hybrid", daemon=True).start()
+            threading.Thread(target=self._step_until_closed, name="cluster-hybrid", daemon=True).start()
             threading.Thread(target=self.fleet.run, name="cluster-fleet", daemon=True).start()
         except RuntimeError:  # The interpreter is exiting.
             self.fleet.slots = 0
 
     def _lanes(self) -> dict[Lane, DeviceSide]:
         with self._lock:
-            return dict(self._sides)
+            return dict(self._device_sides)
 
-    def _run(self) -> None:
+    def _step_until_closed(self) -> None:
         while not self._is_closing:
-            self._has_news.clear()
-            self._is_resting = True  # It is set first, so that a task that arrives during the step is not missed.
-            if self._step():
-                self._is_resting = False
+            self._wants_step.clear()
+            self._is_idle = True  # It is set first, so that a task that arrives during the step is not missed.
+            if self._step_lanes():
+                self._is_idle = False
                 self.fleet.keep_polling()
                 time.sleep(_MIN_STEP_SECONDS)
             elif bar := self.bar:
                 bar.close()
-            self._has_news.wait(_IDLE_STEP_SECONDS if self._is_resting else _STEP_SECONDS)
+            self._wants_step.wait(_IDLE_STEP_SECONDS if self._is_idle else _STEP_SECONDS)
         try:
             self._close_connection()
         finally:
             self._has_closed.set()
 
-    def _step(self) -> bool:
+    def _step_lanes(self) -> bool:
         """Returns whether any lane has open tasks."""
         is_busy = False
         for lane, side in self._lanes().items():
@@ -197,54 +204,54 @@ class HybridRun:
                 lane.fail_all(cancellation)
             try:
                 if lane.has_ended():
-                    self._end(lane)
+                    self._drop_tasks_and_close_lane(lane)
                     continue
                 side.step()
             except Exception:  # The local processes must go on, whatever is wrong on this side.
                 _log.exception("Devices no longer help this pool, because of an error in cluster_client")
-                self._end_side(lane)
+                self._close_device_side(lane)
             if not side.is_idle:
                 is_busy = True
                 lane.wake_pool()
         return is_busy
 
-    def _end(self, lane: Lane) -> None:
+    def _drop_tasks_and_close_lane(self, lane: Lane) -> None:
         with lane.lock:
             works = list(lane.entries)
         lane.drop(*works)
-        self._end_side(lane)
+        self._close_device_side(lane)
 
-    def _end_side(self, lane: Lane) -> None:
+    def _close_device_side(self, lane: Lane) -> None:
         with self._lock:
-            side = self._sides.pop(lane, None)
+            side = self._device_sides.pop(lane, None)
             lane.count_bypassed()
         if side:
             side.close()
             lane.wake_pool()
 
-    def _send(self, attempts: Sequence[Future[DeviceResult]]) -> None:
+    def _send_attempts(self, attempts: Sequence[Future[DeviceResult]]) -> None:
         self._has_sent = True
         self._dispatcher.enqueue(cast("Sequence[Task]", attempts))
 
     def _on_fleet_update(self, problem: str | None) -> None:
         if problem and not self._is_finished:
-            self._note("fleet", f"calls run on this machine only{self._unkept}. {problem}")
+            self._show_note_once("fleet", f"calls run on this machine only{self._not_kept_clause}. {problem}")
         if self.fleet.is_reachable and self.now() >= (self._began_at or 0) + _REPORT_AFTER_SECONDS:
             self.connection.script.accepted()
-        self._has_news.set()
+        self._wants_step.set()
 
     # The end
 
     def close(self) -> None:
         """Stops using devices, and prints how many calls each side has computed. Open pools go on by themselves."""
         with self._lock:
-            if self._is_closing or self._process != os.getpid():
+            if self._is_closing or self._owner_process_id != os.getpid():
                 return
-            for lane in self._sides:
+            for lane in self._device_sides:
                 lane.count_bypassed()
             self._is_closing = True
         atexit.unregister(self.close)
-        self._has_news.set()
+        self._wants_step.set()
         if self._began_at is not None:
             self.fleet.wait_until_known(_FIRST_ANSWER_SECONDS)
             self._has_closed.wait(_CLOSING_SECONDS if self.fleet.is_reachable else 0)
@@ -253,29 +260,35 @@ class HybridRun:
         if bar := self.bar:
             self.bar = None
             bar.close()
-        if total := self._calls.total():
+        if total := self._calls_by_side.total():
             with contextlib.suppress(AttributeError, OSError, ValueError):
                 sys.stdout.flush()  # In a log of both streams, the program's output comes first.
-            here, there, devices = self._calls[LOCAL], self._calls[DEVICES], self._devices or self.fleet.most_devices
+            here, there, devices = (
+                self._calls_by_side[LOCAL],
+                self._calls_by_side[DEVICES],
+                self._used_device_count or self.fleet.most_devices,
+            )
             where = f"{devices:,} device{'s' * (devices > 1)}" if there else "devices"
-            if not there and self.fleet.most_devices and not self._noted:
+            if not there and self.fleet.most_devices and not self._shown_note_keys:
                 where += " (they were still loading, or too slow)" if self._has_sent else " (too little work to send)"
             write_line(f"{total:,} call{'s' * (total > 1)}: {here:,} on this machine, {there:,} on {where}")
 
     def _close_connection(self) -> None:
         for lane in self._lanes():
-            (self._end if lane.has_ended() else self._end_side)(lane)
+            (self._drop_tasks_and_close_lane if lane.has_ended() else self._close_device_side)(lane)
         self._dispatcher.abandon()
         self._dispatcher.clean_up()
         self.connection.script.close(self)
         with contextlib.suppress(ClusterError, LookupError):
-            if self._calls[DEVICES] and self.fleet.most_devices > 1:
-                self._devices = sum(device["attempts"] > 0 for device in self.connection.script.timeline()["devices"])
+            if self._calls_by_side[DEVICES] and self.fleet.most_devices > 1:
+                self._used_device_count = sum(
+                    device["attempts"] > 0 for device in self.connection.script.timeline()["devices"]
+                )
         self.connection.api.http.close()
 
-    def _note(self, key: object, text: str) -> None:
+    def _show_note_once(self, key: object, text: str) -> None:
         with self._lock:
-            if key in self._noted or len(self._noted) >= _MAX_NOTES:
+            if key in self._shown_note_keys or len(self._shown_note_keys) >= _MAX_NOTES:
                 return
-            self._noted.add(key)
+            self._shown_note_keys.add(key)
         write_line("note: " + " ".join(advice(printable(text[:_MAX_NOTE_CHARACTERS])).splitlines()))

@@ -22,7 +22,7 @@ from ._work import DeviceResult, Work
 #: A pool's input is read this far ahead, which is about what the pipe of a standard pool holds.
 _AHEAD_TASKS, _AHEAD_BYTES = 1_000, 32 << 20
 #: A short queue has this many tasks for each process and slot.
-_SHORT_QUEUE = 4
+_SHORT_QUEUE_TASKS_PER_SLOT = 4
 
 
 class Host(Protocol):
@@ -59,7 +59,7 @@ class Attempt:
     """One run of a task on a device."""
 
     work: Work
-    #: Set if the run only serves a comparison.
+    #: Set if the result is only compared with the local one, and never returned to the program.
     sample: Sample | None = None
     #: These are set once the task is packed.
     future: Future[DeviceResult] | None = None
@@ -104,9 +104,9 @@ class Lane:
         self.request_more: Callable[[], object] | None = None
         #: Whether a task has had a stored result since the pool last reset this.
         self.has_reused = False
-        self._queued_bytes = self._local_ends = 0
-        self._bypassed = Counter[Function]()
-        self._alarm = -float("inf")
+        self._queued_bytes = self._ended_local_tasks = 0
+        self._bypassed_calls = Counter[Function]()
+        self._next_wake_at = -float("inf")
 
     @property
     def processes(self) -> int:
@@ -115,7 +115,7 @@ class Lane:
     @property
     def capacity(self) -> int:
         """The number of waiting tasks that the pool should provide, and that devices choose from."""
-        return max(_AHEAD_TASKS, _SHORT_QUEUE * (self.processes + (self.host.slots or 0)))
+        return max(_AHEAD_TASKS, _SHORT_QUEUE_TASKS_PER_SLOT * (self.processes + (self.host.slots or 0)))
 
     def is_full(self, function: Function, *, is_eager: bool = False) -> bool:
         """Whether the pool should wait before it adds a task of `function`.
@@ -127,7 +127,7 @@ class Lane:
         reads_ahead = is_eager or (slots and function.local.mean is not None)
         is_large = self._queued_bytes >= _AHEAD_BYTES and len(self.queue) > self.processes
         return is_large or len(self.queue) >= (
-            self.capacity if reads_ahead else _SHORT_QUEUE * (self.processes + slots)
+            self.capacity if reads_ahead else _SHORT_QUEUE_TASKS_PER_SLOT * (self.processes + slots)
         )
 
     def bypass(self, function: Function, calls: int) -> bool:
@@ -135,13 +135,13 @@ class Lane:
         if self.queue or not function.is_cheap(calls) or not function.take_bypass(self.host.now(), self.processes):
             return False
         with self.lock:
-            self._bypassed[function] += calls
+            self._bypassed_calls[function] += calls
         return True
 
     def count_bypassed(self) -> None:
         """Reports the calls that have bypassed the lane. Doing so for each would take as long as such a call."""
         with self.lock:
-            bypassed, self._bypassed = self._bypassed, Counter()
+            bypassed, self._bypassed_calls = self._bypassed_calls, Counter()
         for function, calls in bypassed.items():
             self.host.count_submitted(function, calls)
             self.host.count_ended(function, calls, LOCAL, None)
@@ -159,16 +159,16 @@ class Lane:
         while True:
             with self.lock:
                 now = self.host.now()
-                work, alarm = self._next_local(now)
-                attempts = self._take_over(work, now) if work else []
+                work, alarm = self._next_local_task(now)
+                attempts = self._take_from_device(work, now) if work else []
             self.host.abandon(attempts)
             if alarm is not None:
-                self.host.call_later(alarm - now, self._ring)
+                self.host.call_later(alarm - now, self._wake_for_deadline)
             if work is None or work.claim():
                 return work
             self.drop(work)
 
-    def _next_local(self, now: float) -> tuple[Work | None, float | None]:
+    def _next_local_task(self, now: float) -> tuple[Work | None, float | None]:
         """Returns the first task that is not better left to a device, and a new time at which to ask again."""
         local, slots, deadlines = self.forecast.local, self.host.slots, []
         # A spare task for each process avoids gaps, but near the end it could be the one that a device finishes first.
@@ -177,26 +177,26 @@ class Lane:
             return None, None
         chosen = None
         for work, entry in self.queue.items():
-            if (deadline := self._deadline(entry.attempt, now) if entry.attempt else None) is None:
+            if (deadline := self._wait_deadline(entry.attempt, now) if entry.attempt else None) is None:
                 chosen = work
                 break
             deadlines.append(deadline)
-        if not deadlines or now < self._alarm <= min(deadlines):
+        if not deadlines or now < self._next_wake_at <= min(deadlines):
             return chosen, None
-        self._alarm = min(deadlines)
-        return chosen, self._alarm
+        self._next_wake_at = min(deadlines)
+        return chosen, self._next_wake_at
 
-    def _ring(self) -> None:
-        self._alarm = -float("inf")
+    def _wake_for_deadline(self) -> None:
+        self._next_wake_at = -float("inf")
         self.wake_pool()
 
-    def _deadline(self, attempt: Attempt, now: float) -> float | None:
+    def _wait_deadline(self, attempt: Attempt, now: float) -> float | None:
         if attempt.wait is None and attempt.check and attempt.check.has_passed:
             until = self.forecast.wait_until(attempt.work, attempt, now)
             attempt.wait = None if until is None else (now, until)
         return attempt.wait[1] if attempt.wait and now < attempt.wait[1] else None
 
-    def _take_over(self, work: Work, now: float) -> list[Future[DeviceResult]]:
+    def _take_from_device(self, work: Work, now: float) -> list[Future[DeviceResult]]:
         function, attempt = work.function, self.queue[work].attempt
         self.dequeue(work)
         self.forecast.local.add(work, now)
@@ -223,8 +223,8 @@ class Lane:
             del self.entries[work]
             if (seconds := self.forecast.local.remove(work, self.host.now())) is not None:
                 # The time of a pool's first tasks includes the start of its processes.
-                function.local.add(seconds / work.calls, is_rough=self._local_ends < self.processes)
-                self._local_ends += 1
+                function.local.add(seconds / work.calls, is_rough=self._ended_local_tasks < self.processes)
+                self._ended_local_tasks += 1
                 function.local_seconds += seconds / self.processes
             if entry.objection and error is not None:  # The device was right to fail.
                 function.failures = max(function.failures - 1, 0)
@@ -236,7 +236,7 @@ class Lane:
             except Exception as problem:
                 function.is_banned = True
                 self.host.note(function, "failure", f"Its result cannot be copied for a comparison: {problem!r}")
-            sample.is_void |= sample.local is None
+            sample.is_inconclusive |= sample.local is None
         self.host.count_ended(function, work.calls, LOCAL, error)
         self.host.wake()
         return True
@@ -247,7 +247,7 @@ class Lane:
             if entry := self.entries.get(work):
                 self.forecast.local.remove(work, self.host.now())
                 if entry.sample:
-                    entry.sample.is_void = True
+                    entry.sample.is_inconclusive = True
                 self.entries[work] = Entry(pickling_error=error)
                 self.for_devices.append(work)
         self.host.wake()
@@ -264,7 +264,7 @@ class Lane:
                 self.dequeue(work)
                 self.forecast.local.remove(work, now)
                 if entry.sample:
-                    entry.sample.is_void = True
+                    entry.sample.is_inconclusive = True
                 if entry.attempt:
                     self.forecast.remote.remove(entry.attempt, now)
                     attempts += [entry.attempt.future] if entry.attempt.future else []

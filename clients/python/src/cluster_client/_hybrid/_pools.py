@@ -26,7 +26,15 @@ from ._work import Sendable
 #: `(job, index, function, args, kwargs)`
 _Task = tuple[int, int, Any, Any, Any]
 #: The attributes that the lane relies on. A pool of a Python that lacks one is left alone.
-_INTERNALS = ("_taskqueue", "_cache", "_outqueue", "_task_handler", "_result_handler", "_processes", "_map_async")
+_REQUIRED_POOL_ATTRIBUTES = (
+    "_taskqueue",
+    "_cache",
+    "_outqueue",
+    "_task_handler",
+    "_result_handler",
+    "_processes",
+    "_map_async",
+)
 _POLL_SECONDS = 0.25
 #: Without `chunksize`, a map is cut into this many chunks, or this many for each process and slot if that is more.
 _MIN_CHUNKS, _CHUNKS_PER_SLOT = 256, 16
@@ -36,15 +44,15 @@ _MIN_CHUNK_SECONDS, _MAX_REPEATED_BYTES = 0.25, 32 << 20
 
 def attach_to_pool(pool: Any, run: HybridRun, packing: Packing, max_attempts: int | None) -> Lane | None:
     """Returns the pool's new lane."""
-    if not all(hasattr(pool, name) for name in _INTERNALS):
+    if not all(hasattr(pool, name) for name in _REQUIRED_POOL_ATTRIBUTES):
         return None
-    pool._taskqueue = gate = _Gate(pool, run, packing, max_attempts)
+    pool._taskqueue = gate = _TaskQueueGate(pool, run, packing, max_attempts)
     # The pool must not refer to itself, because it is terminated when its last reference goes.
-    pool._map_async = _FinerChunks(weakref.ref(pool), gate)
+    pool._map_async = _MapWithFinerChunks(weakref.ref(pool), gate)
     return gate.lane
 
 
-class _Pickled(tuple[Any, ...]):
+class _PickledTask(tuple[Any, ...]):
     """A task that is pickled already. A worker that unpickles it gets the original."""
 
     content: bytes
@@ -54,7 +62,7 @@ class _Pickled(tuple[Any, ...]):
         return self.loads, (self.content,)
 
 
-class _Gate:
+class _TaskQueueGate:
     """Stands for a pool's `_taskqueue`. A thread reads the tasks into the lane, unless they are cheap."""
 
     def __init__(self, pool: Any, run: HybridRun, packing: Packing, max_attempts: int | None) -> None:
@@ -66,10 +74,10 @@ class _Gate:
         self.pickler: Any = getattr(reduction, "ForkingPickler", None)
         self.lane = run.new_lane(pool._processes, self.feed, self.has_ended, max_attempts)
         #: The inputs that the gate's thread has not finished reading.
-        self._inputs: deque[_Input] = deque()
-        self._feeding, self._has_input, self._may_read = threading.RLock(), threading.Event(), threading.Event()
+        self._inputs: deque[_TaskInput] = deque()
+        self._feed_lock, self._has_input, self._may_read = threading.RLock(), threading.Event(), threading.Event()
         #: The condition for which that thread waits before it reads on.
-        self._awaited: Callable[[], bool] | None = None
+        self._read_condition: Callable[[], bool] | None = None
         #: The keys under which the lane's own tasks are in the cache. The pool's jobs count from zero.
         self.keys = itertools.count(-1, -1)
         threading.Thread(target=self._read_inputs, name="cluster-pool-input", daemon=True).start()
@@ -78,22 +86,22 @@ class _Gate:
         return self.task_thread._state != "RUN" or not self._result_thread.is_alive()
 
     def put(self, sequence: tuple[Iterable[_Task], Callable[[int], None] | None]) -> None:
-        self._tasks.put((self._cheap_tasks(_Input(*sequence)), None))
+        self._tasks.put((self._cheap_tasks(_TaskInput(*sequence)), None))
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._tasks, name)  # Some programs read `qsize`.
 
     def feed(self) -> None:
         """Gives the pool the tasks that its processes should start."""
-        with self._feeding:
+        with self._feed_lock:
             while work := self.lane.take():
                 assert isinstance(work, _Work)
                 self.cache[work.key] = work
                 self._tasks.put(([work.local_task], None))
-        if (is_ready := self._awaited) and is_ready():
+        if (is_ready := self._read_condition) and is_ready():
             self._may_read.set()
 
-    def _cheap_tasks(self, tasks: _Input, is_returned: threading.Event | None = None) -> Iterator[_Task]:
+    def _cheap_tasks(self, tasks: _TaskInput, is_returned: threading.Event | None = None) -> Iterator[_Task]:
         """Runs in the pool's own thread, and yields tasks as long as they bypass the lane. The gate reads the rest.
 
         The gate's thread waits for `is_returned`, if it has lent the input.
@@ -117,10 +125,10 @@ class _Gate:
             self._has_input.wait(_POLL_SECONDS)
             self._has_input.clear()
             while self._inputs:
-                self._read(self._inputs[0])
+                self._read_into_lane(self._inputs[0])
                 self._inputs.popleft()
 
-    def _read(self, tasks: _Input) -> None:
+    def _read_into_lane(self, tasks: _TaskInput) -> None:
         for task in tasks:
             if self.has_ended():
                 return
@@ -137,18 +145,18 @@ class _Gate:
                 self.feed()
                 self._wait_until(partial(self._has_space, function, tasks))
 
-    def _has_space(self, function: Function, tasks: _Input) -> bool:
+    def _has_space(self, function: Function, tasks: _TaskInput) -> bool:
         return not self.lane.is_full(function, is_eager=tasks.is_single)
 
     def _wait_until(self, is_ready: Callable[[], bool]) -> None:
-        self._awaited = is_ready
+        self._read_condition = is_ready
         while not (is_ready() or self.has_ended()):
             self._may_read.wait(_POLL_SECONDS)
             self._may_read.clear()
-        self._awaited = None
+        self._read_condition = None
 
 
-class _Input:
+class _TaskInput:
     """The tasks of one call of a pool's method. The last one that was read can be put back."""
 
     def __init__(self, tasks: Iterable[_Task], set_length: Callable[[int], None] | None) -> None:
@@ -158,36 +166,36 @@ class _Input:
         self.is_single = isinstance(tasks, list)
         #: The input of `imap` and the arguments of `apply_async` may change once the pool has read them.
         self.is_volatile = set_length is not None or self.is_single
-        self.has_ended, self._count = False, 0
-        self._returned: list[_Task] = []
+        self.has_ended, self._read_task_count = False, 0
+        self._put_back_tasks: list[_Task] = []
 
-    def __iter__(self) -> _Input:
+    def __iter__(self) -> _TaskInput:
         return self
 
     def __next__(self) -> _Task:
-        if self._returned:
-            return self._returned.pop()
+        if self._put_back_tasks:
+            return self._put_back_tasks.pop()
         if (task := next(self._tasks, None)) is None:
             if self._set_length and not self.has_ended:
-                self._set_length(self._count)
+                self._set_length(self._read_task_count)
             self.has_ended = True
             raise StopIteration
-        self._count += 1
+        self._read_task_count += 1
         return task
 
     def put_back(self, task: _Task) -> None:
-        self._returned.append(task)
+        self._put_back_tasks.append(task)
 
 
 class _Work(PoolWork):
     """A task of the pool. While it is in the pool's cache, the result thread calls `_set` with its outcome."""
 
-    def __init__(self, gate: _Gate, task: _Task, calls: TaskCalls, *, is_volatile: bool) -> None:
+    def __init__(self, gate: _TaskQueueGate, task: _Task, calls: TaskCalls, *, is_volatile: bool) -> None:
         self._gate, self._job, self._index, self.key = gate, task[0], task[1], next(gate.keys)
         self.local_task: tuple[Any, ...] = (self.key, 0, *task[2:])
         content = self._pickled() if is_volatile else None
         if content is not None:
-            self.local_task = frozen = _Pickled(self.local_task)
+            self.local_task = frozen = _PickledTask(self.local_task)
             frozen.content, frozen.loads = content, gate.pickler.loads
         super().__init__(gate.lane, gate.packing, gate.run.function(calls.function), calls, len(content or b""))
 
@@ -205,7 +213,7 @@ class _Work(PoolWork):
 
     def pack(self) -> Sendable:
         sendable = super().pack()
-        if isinstance(self.local_task, _Pickled) and self._pickled() != self.local_task.content:
+        if isinstance(self.local_task, _PickledTask) and self._pickled() != self.local_task.content:
             raise CannotTravel("Its arguments have changed since it was submitted: pass a copy")
         return sendable
 
@@ -220,23 +228,23 @@ class _Work(PoolWork):
             is_wanted = self.end_local(result, None if is_success else result)
         gate.feed()
         if is_wanted:
-            self._finish(outcome)
+            self._set_pool_result(outcome)
 
-    def _finish(self, outcome: tuple[bool, Any]) -> None:
+    def _set_pool_result(self, outcome: tuple[bool, Any]) -> None:
         if (result := self._gate.cache.get(self._job)) is not None:
             result._set(self._index, outcome)
 
     def succeed(self, result: Any) -> None:
-        _Delivery(self._gate, lambda: self._finish((True, result)))
+        _ResultThreadCall(self._gate, lambda: self._set_pool_result((True, result)))
 
     def fail(self, error: BaseException) -> None:
-        _Delivery(self._gate, lambda: self._finish((False, error)))
+        _ResultThreadCall(self._gate, lambda: self._set_pool_result((False, error)))
 
 
-class _Delivery:
+class _ResultThreadCall:
     """Runs a function in the pool's result thread, where the program's callbacks run one at a time."""
 
-    def __init__(self, gate: _Gate, deliver: Callable[[], None]) -> None:
+    def __init__(self, gate: _TaskQueueGate, deliver: Callable[[], None]) -> None:
         self._cache, self._key, self._deliver = gate.cache, next(gate.keys), deliver
         if not gate.has_ended():
             self._cache[self._key] = self
@@ -247,10 +255,10 @@ class _Delivery:
         self._deliver()
 
 
-class _FinerChunks:
+class _MapWithFinerChunks:
     """Stands for a pool's `_map_async`. The standard four chunks for each process would leave little for devices."""
 
-    def __init__(self, pool: weakref.ref[Any], gate: _Gate) -> None:
+    def __init__(self, pool: weakref.ref[Any], gate: _TaskQueueGate) -> None:
         self._pool, self._gate = pool, gate
 
     def __call__(

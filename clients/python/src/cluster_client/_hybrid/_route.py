@@ -169,17 +169,19 @@ class HybridRoute:
     ) -> None:
         self._run = run
         self.processes: int = min(processes or loky().cpu_count(), max_in_flight or 1 << 30)
-        self._for_packed = LazyPool(self._new_executor)
-        self._for_unpacked = LazyPool(partial(self._new_executor, initializer=initializer, initargs=initargs))
-        self._changed = threading.Condition()
+        self._pool_for_packed_calls = LazyPool(self._new_executor)
+        self._pool_for_unpacked_calls = LazyPool(
+            partial(self._new_executor, initializer=initializer, initargs=initargs)
+        )
+        self._tasks_changed = threading.Condition()
         #: A task with a stored result has no work.
-        self._open: dict[Task, _Work | None] = {}
+        self._unfinished_tasks: dict[Task, _Work | None] = {}
         self._stored = StoredTasks()
-        self._awaited = 0
-        self._feeding, self._has_ended, self._is_unused = threading.RLock(), False, False
+        self._awaited_task_count = 0
+        self._feed_lock, self._has_ended, self._is_unused = threading.RLock(), False, False
         self._is_feeding = self._has_hooked_exit = False
         max_attempts = max_in_flight and max_in_flight - self.processes
-        self._lane = run.new_lane(self.processes, self._feed, self._check_ended, max_attempts)
+        self._lane = run.new_lane(self.processes, self._feed_local_processes, self._check_ended, max_attempts)
         _exit.register(self)
 
     def close_with(self, executor: object) -> None:
@@ -190,7 +192,7 @@ class HybridRoute:
         self._is_unused = True  # The run's thread does the rest, because this may run inside any lock.
 
     def _check_ended(self) -> bool:
-        if self._is_unused and not (self._open or self._has_ended):
+        if self._is_unused and not (self._unfinished_tasks or self._has_ended):
             threading.Thread(target=self.clean_up, name="cluster-hybrid-end", daemon=True).start()
             self._is_unused = False
         return self._has_ended
@@ -204,55 +206,63 @@ class HybridRoute:
         self._run.connection.script.check_not_cancelled()
         for task in tasks:
             work = _Work(self._run, task) if isinstance(task, _Task) else None
-            with self._changed:
-                self._open[task] = work
-                self._awaited += task.sending.is_awaited
+            with self._tasks_changed:
+                self._unfinished_tasks[task] = work
+                self._awaited_task_count += task.sending.is_awaited
             if work:
                 self._lane.add(work)
             else:
                 self._stored.complete_soon([task])
-            task.add_done_callback(partial(self._settled, is_awaited=task.sending.is_awaited))
-        self._feed()
-        if self._open and not self._has_hooked_exit:  # loky has just added its own exit hook.
+            task.add_done_callback(partial(self._on_task_done, is_awaited=task.sending.is_awaited))
+        self._feed_local_processes()
+        if self._unfinished_tasks and not self._has_hooked_exit:  # loky has just added its own exit hook.
             self._has_hooked_exit = True
             _exit.run_first(partial(_stop_unawaited, weakref.ref(self), os.getpid()))
 
-    def _settled(self, task: Future[Any], *, is_awaited: bool) -> None:
+    def _on_task_done(self, task: Future[Any], *, is_awaited: bool) -> None:
         assert isinstance(task, Task)
-        with self._changed:
-            work = self._open.pop(task)
+        with self._tasks_changed:
+            work = self._unfinished_tasks.pop(task)
         if work and work not in self._lane.forecast.local:  # A running call keeps its process until it ends.
             self._lane.drop(work)
-        with self._changed:
-            self._awaited -= is_awaited
-            self._changed.notify_all()
+        with self._tasks_changed:
+            self._awaited_task_count -= is_awaited
+            self._tasks_changed.notify_all()
 
-    def _feed(self) -> None:
-        with self._feeding:
+    def _feed_local_processes(self) -> None:
+        with self._feed_lock:
             if self._is_feeding:  # A call that fails at once gets here again, and must not recurse.
                 return
             self._is_feeding = True
             try:
                 while work := self._lane.take():
                     assert isinstance(work, _Work)
-                    self._start(work)
+                    self._start_locally(work)
             finally:
                 self._is_feeding = False
 
-    def _start(self, work: _Work) -> None:
+    def _start_locally(self, work: _Work) -> None:
         if not work.unpacked:
-            NativeRun(self._for_packed, work.task, work.request, work.factory.directory, partial(self._end, work))
+            NativeRun(
+                self._pool_for_packed_calls,
+                work.task,
+                work.request,
+                work.factory.directory,
+                partial(self._on_local_end, work),
+            )
             return
         try:
-            self._for_unpacked.submit(work.unpacked[0]).add_done_callback(partial(self._end_unpacked, work))
+            self._pool_for_unpacked_calls.submit(work.unpacked[0]).add_done_callback(
+                partial(self._on_unpacked_end, work)
+            )
         except Exception as error:
-            self._end(work, [], error)
+            self._on_local_end(work, [], error)
 
-    def _end_unpacked(self, work: _Work, future: Future[Any]) -> None:
+    def _on_unpacked_end(self, work: _Work, future: Future[Any]) -> None:
         error: Any = CancelledError() if future.cancelled() else future.exception()
-        self._end(work, [(None, error) if error else (future.result(), None)], None)
+        self._on_local_end(work, [(None, error) if error else (future.result(), None)], None)
 
-    def _end(self, work: _Work, outcomes: list[Outcome], error: BaseException | None) -> None:
+    def _on_local_end(self, work: _Work, outcomes: list[Outcome], error: BaseException | None) -> None:
         if work.task.done():
             self._lane.drop(work)
         raised = error or next((error for _, error in outcomes if error is not None), None)
@@ -260,30 +270,30 @@ class HybridRoute:
         if raised is None and work.kept and work.is_verified and work.is_verified():
             work.kept.keep_local(values)
         is_wanted = self._lane.end_local(work, partial(copy.deepcopy, values), raised)
-        self._feed()
+        self._feed_local_processes()
         if is_wanted and error:
             work.fail(error)
         elif is_wanted:
             work.deliver(outcomes)
 
     def wait(self) -> None:
-        wait_for(self._changed, lambda: not self._awaited)
+        wait_for(self._tasks_changed, lambda: not self._awaited_task_count)
 
     def cancel_waiting(self) -> None:
-        for task in reversed(self._tasks()):
+        for task in reversed(self._list_unfinished_tasks()):
             task.cancel()
 
     def abandon(self, tasks: Iterable[Task] | None = None) -> None:
         """Without `tasks`, this also kills the local processes that still run a call."""
-        for task in reversed(self._tasks() if tasks is None else list(tasks)):
+        for task in reversed(self._list_unfinished_tasks() if tasks is None else list(tasks)):
             if not task.cancel():
                 task.fail(CancelledError("The call was cancelled"))
         if tasks is None and self._lane.forecast.local:
             self._stop_processes(kill_workers=True)
 
-    def _tasks(self) -> list[Task]:
-        with self._changed:
-            return list(self._open)
+    def _list_unfinished_tasks(self) -> list[Task]:
+        with self._tasks_changed:
+            return list(self._unfinished_tasks)
 
     def clean_up(self) -> None:
         self._has_ended = True
@@ -296,7 +306,7 @@ class HybridRoute:
             self._run.close()
 
     def _stop_processes(self, *, kill_workers: bool) -> None:
-        for pool in (self._for_packed, self._for_unpacked):
+        for pool in (self._pool_for_packed_calls, self._pool_for_unpacked_calls):
             pool.shutdown(wait=True, kill_workers=kill_workers)
 
     def explain_timeout(self) -> str | None:
@@ -309,5 +319,5 @@ class HybridRoute:
 def _stop_unawaited(reference: weakref.ref[HybridRoute], process: int) -> None:
     """Kills the calls that the program does not wait for at its end, since loky would wait for them."""
     route = reference() if process == os.getpid() else None
-    if route and not any(task.sending.is_awaited for task in route._tasks()):
+    if route and not any(task.sending.is_awaited for task in route._list_unfinished_tasks()):
         route.abandon()

@@ -27,7 +27,7 @@ from ._store import KEY_BYTES, NO_KEY, Label, Places, Store, default_directory
 
 _MAX_REASONS = 3
 #: Takes the place of a function's name in the record of a server's packages.
-_OFFER = "/api/packages"
+_PACKAGES_RECORD_NAME = "/api/packages"
 
 
 class Keeping(enum.Enum):
@@ -44,7 +44,7 @@ _stores: dict[Path, Store] = {}
 _left_jobs: dict[tuple[Store, str], LeftJobs] = {}
 #: For each scope, the hashes of the calls that this process has submitted, and how often it has repeated each. These
 #: are not one executor's counts, because a program may open one for each replicate.
-_submissions: dict[str, tuple[set[bytes], Counter[bytes]]] = defaultdict(lambda: (set(), Counter()))
+_submitted_keys: dict[str, tuple[set[bytes], Counter[bytes]]] = defaultdict(lambda: (set(), Counter()))
 _is_forked = False
 
 
@@ -106,19 +106,19 @@ class Keeper:
         #: The `time.monotonic()` before which no inputs are looked up.
         self.paused_until = 0.0
         self.left_jobs: LeftJobs | None = None
-        self._program = os.path.realpath(sys.argv[0]) if sys.argv and sys.argv[0] else ""
-        self._calls = self._reused_calls = 0
-        self._scopes: set[str] = set()
-        self._indexes: dict[tuple[str, ...], dict[bytes, tuple[int, int]]] = {}
-        self._reasons: dict[str, None] = {}
+        self._program_path = os.path.realpath(sys.argv[0]) if sys.argv and sys.argv[0] else ""
+        self._unreported_calls = self._reused_calls = 0
+        self._begun_scopes: set[str] = set()
+        self._result_indexes: dict[tuple[str, ...], dict[bytes, tuple[int, int]]] = {}
+        self._reasons_for_computing: dict[str, None] = {}
 
     def remember_offer(self, server: str, offer: Offer) -> None:
         """Stores a server's packages as the parts of a scope that has no results."""
         parts = {field: json.dumps(value) for field, value in offer._asdict().items()}
-        self.store.begin_scope(digest_of([json.dumps([server, parts]).encode()]), server, _OFFER, parts)
+        self.store.begin_scope(digest_of([json.dumps([server, parts]).encode()]), server, _PACKAGES_RECORD_NAME, parts)
 
     def earlier_offer(self, server: str) -> Offer | None:
-        parts = self.store.earlier_parts(server, _OFFER) if self.reuses else None
+        parts = self.store.earlier_parts(server, _PACKAGES_RECORD_NAME) if self.reuses else None
         return Offer(**{field: json.loads(text) for field, text in parts.items()}) if parts else None
 
     def begin(self, function: str, inputs: Inputs, conditions: Sequence[str], api: ApiClient) -> None:
@@ -126,27 +126,27 @@ class Keeper:
         with _lock:
             if self.reuses and self.left_jobs is None:
                 if (place := (self.store, api.http.url)) not in _left_jobs:
-                    _left_jobs[place] = LeftJobs(self.store, api, self._program)
+                    _left_jobs[place] = LeftJobs(self.store, api, self._program_path)
                 self.left_jobs = _left_jobs[place]
-            if self.reuses and (inputs.scope, *conditions) not in self._indexes:
-                index = self._indexes[(inputs.scope, *conditions)] = self.store.index(inputs.scope, conditions)
+            if self.reuses and (inputs.scope, *conditions) not in self._result_indexes:
+                index = self._result_indexes[(inputs.scope, *conditions)] = self.store.index(inputs.scope, conditions)
                 is_picked_up = self.left_jobs is not None and inputs.scope in self.left_jobs.scopes
-                if not (index or is_picked_up) and len(self._reasons) < _MAX_REASONS:
-                    self.explain(self._reason_for_none(function, inputs, conditions))
-            if inputs.scope not in self._scopes:
-                self._scopes.add(inputs.scope)
-                self.store.begin_scope(inputs.scope, self._program, function, inputs.parts)
+                if not (index or is_picked_up) and len(self._reasons_for_computing) < _MAX_REASONS:
+                    self.explain(self._reason_for_no_results(function, inputs, conditions))
+            if inputs.scope not in self._begun_scopes:
+                self._begun_scopes.add(inputs.scope)
+                self.store.begin_scope(inputs.scope, self._program_path, function, inputs.parts)
 
     def explain(self, reason: str) -> None:
         """Adds a reason why calls are computed."""
         with _lock:
-            if len(self._reasons) < _MAX_REASONS:
-                self._reasons[reason] = None
+            if len(self._reasons_for_computing) < _MAX_REASONS:
+                self._reasons_for_computing[reason] = None
 
-    def _reason_for_none(self, function: str, inputs: Inputs, conditions: Sequence[str]) -> str:
+    def _reason_for_no_results(self, function: str, inputs: Inputs, conditions: Sequence[str]) -> str:
         if conditions and self.store.index(inputs.scope, ()):
             return f"the results of {function} were obtained without this run's group or redundancy"
-        if (earlier := self.store.earlier_parts(self._program, function)) is None:
+        if (earlier := self.store.earlier_parts(self._program_path, function)) is None:
             return f"no results of {function} were kept"
         changed = [name for name, digest in inputs.parts.items() if earlier.get(name) != digest]
         return f"{changed[0]} has changed" if changed else f"no results of {function} were kept for this code and data"
@@ -159,7 +159,7 @@ class Keeper:
             digest.update(text.encode())
             keys.append(digest.digest())
         with _lock:
-            seen, repeats = _submissions[scope]
+            seen, repeats = _submitted_keys[scope]
             if seen.isdisjoint(keys) and len(set(keys)) == len(keys):  # The usual case needs no loop in Python.
                 seen.update(keys)
                 return keys
@@ -173,7 +173,7 @@ class Keeper:
     def find(self, scope: str, conditions: Sequence[str], keys: Sequence[bytes]) -> Places:
         """Finds the stored results of some keys. Each key is found only once."""
         found: Places = defaultdict(dict)
-        index = self._indexes.get((scope, *conditions))
+        index = self._result_indexes.get((scope, *conditions))
         for position, key in enumerate(keys if index else ()):
             if index and (place := index.pop(key, None)):
                 found[place[0]][place[1]] = position
@@ -195,9 +195,9 @@ class Keeper:
 
     def count(self, calls: int, reused_calls: int) -> None:
         with _lock:
-            if self.reuses and not self._calls:
+            if self.reuses and not self._unreported_calls:
                 atexit.register(self.report)
-            self._calls += calls
+            self._unreported_calls += calls
             self._reused_calls += reused_calls
             self.kept_calls += reused_calls
 
@@ -206,8 +206,8 @@ class Keeper:
         if _is_forked or not self.reuses:
             return
         with _lock:
-            calls, reused, reasons = self._calls, self._reused_calls, [*self._reasons]
-            self._calls, self._reused_calls, self._reasons = 0, 0, {}
+            calls, reused, reasons = self._unreported_calls, self._reused_calls, [*self._reasons_for_computing]
+            self._unreported_calls, self._reused_calls, self._reasons_for_computing = 0, 0, {}
         atexit.unregister(self.report)
         reason = "; ".join(reasons) or "they are new, or had not succeeded"
         if calls:
@@ -217,7 +217,7 @@ class Keeper:
     def accepted(self, job: str, server: str, tasks: Sequence[Task]) -> None:
         receipts = (getattr(task.reader, "on_read", None) for task in tasks)
         labels = [it.label if isinstance(it, Receipt) and it.is_current() else None for it in receipts]
-        self.store.add_job(job, server, self._program, labels)
+        self.store.add_job(job, server, self._program_path, labels)
         if self.left_jobs:
             self.left_jobs.own_job_accepted()
 

@@ -36,28 +36,28 @@ _MAX_JOBS_PER_REQUEST = 256
 
 
 @dataclass(eq=False)
-class _Job:
+class _LeftJob:
     id: str
     #: The items whose results have not arrived, by index.
-    items: dict[int, _Item] = field(default_factory=dict)
+    items: dict[int, _LeftItem] = field(default_factory=dict)
     size: int = 0
     #: The `seq` of the latest result, and the number of finished items that the server has reported first.
-    seq: int = 0
-    completed: int | None = None
+    last_result_seq: int = 0
+    first_completed_count: int | None = None
     #: The `time.monotonic()` until which more of its finished results may come.
     expected_until: float = field(default_factory=lambda: time.monotonic() + _RESPONSE_SECONDS)
     #: The reason why nothing runs.
-    waiting: str | None = None
+    waiting_reason: str | None = None
     #: The number of tasks that wait for some of its items.
-    waiters: int = 0
+    waiting_tasks: int = 0
     #: Whether the server has accepted a request that follows the job, and has been asked for its finished items.
     is_followed: bool = False
     is_checked: bool = False
 
 
 @dataclass(eq=False, slots=True)
-class _Item:
-    job: _Job
+class _LeftItem:
+    job: _LeftJob
     label: Label
     #: The number of its message in the store, if it has one.
     message: int | None = None
@@ -68,7 +68,7 @@ class _Item:
 class _Claim(Future[Places]):
     """The wait of one task. Its result says where the store has the outcomes."""
 
-    def __init__(self, places: Sequence[tuple[_Item, int]]) -> None:
+    def __init__(self, places: Sequence[tuple[_LeftItem, int]]) -> None:
         """`places` has the item of each call, and the call's position in it."""
         super().__init__()
         self._places = places
@@ -90,66 +90,70 @@ class LeftJobs:
     def __init__(self, store: Store, api: ApiClient, program: str) -> None:
         """Returns when the results that are finished now are in the store."""
         self._store, self._api, self._releases = store, api, Releases(api.http)
-        self._changed = threading.Condition()
-        self._jobs: dict[str, _Job] = {}
-        self._has_own_job = self._is_past_grace = self._has_noted = False
+        self._jobs_changed = threading.Condition()
+        self._jobs: dict[str, _LeftJob] = {}
+        self._has_own_job = self._is_past_grace = self._has_announced = False
         for name, labels in store.left_jobs(api.http.url, program).items():
-            job = self._jobs[name] = _Job(name, size=len(labels))
-            job.items = {index: _Item(job, label) for index, label in enumerate(labels) if label}
+            job = self._jobs[name] = _LeftJob(name, size=len(labels))
+            job.items = {index: _LeftItem(job, label) for index, label in enumerate(labels) if label}
         jobs = list(self._jobs.values())
         for start in range(0, len(jobs), _MAX_JOBS_PER_REQUEST):
             group = jobs[start : start + _MAX_JOBS_PER_REQUEST]
-            threading.Thread(target=self._follow, args=[group], name="cluster-left-jobs", daemon=True).start()
-        with self._changed:
+            threading.Thread(target=self._follow_jobs, args=[group], name="cluster-left-jobs", daemon=True).start()
+        with self._jobs_changed:
             while not self._is_caught_up():
-                self._changed.wait(_PAUSE_SECONDS / 10)
+                self._jobs_changed.wait(_PAUSE_SECONDS / 10)
             #: The item that computes each key of a scope, and the key's position in it.
-            self._places = {
+            self._item_and_position_by_key = {
                 (item.label.scope, key): (item, position)
                 for job in self._jobs.values()
                 for item in job.items.values()
                 for position, key in enumerate(item.label.key_list())
             }
         #: The scopes of those keys.
-        self.scopes = {scope for scope, _ in self._places}
+        self.scopes = {scope for scope, _ in self._item_and_position_by_key}
         atexit.register(self.close)
 
     def _is_caught_up(self) -> bool:
         jobs = self._jobs.values()
-        has_all = all(job.completed is not None and job.seq >= job.completed for job in jobs)
+        has_all = all(
+            job.first_completed_count is not None and job.last_result_seq >= job.first_completed_count for job in jobs
+        )
         return has_all or all(job.expected_until < time.monotonic() for job in jobs)
 
     def claim(self, scope: str, conditions: Sequence[str], keys: Sequence[bytes]) -> Future[Places] | None:
         """Returns None unless left jobs compute all of the keys. Cancel the future when it is no longer needed."""
-        if not self._places or not all((scope, key) in self._places for key in keys):
+        if not self._item_and_position_by_key or not all(
+            (scope, key) in self._item_and_position_by_key for key in keys
+        ):
             return None
-        places = [self._places.pop((scope, key)) for key in keys]
+        places = [self._item_and_position_by_key.pop((scope, key)) for key in keys]
         items = {item for item, _ in places}
         if not all(item.job.is_followed and set(conditions) <= set(item.label.conditions) for item in items):
             return None
         for job in {item.job for item in items}:
             self._drop_delivered_items(job)
-        with self._changed:
+        with self._jobs_changed:
             claim = _Claim(places)
             for item in claim.open_items:
                 assert item.claims is not None
                 item.claims.append(claim)
             for job in claim.jobs:
-                job.waiters += 1
-                self._note(job)
+                job.waiting_tasks += 1
+                self._announce_once(job)
             is_resolved = not claim.open_items
         claim.add_done_callback(partial(self._end_claim, claim.jobs))
         if is_resolved:
             claim.resolve()
         return claim
 
-    def _note(self, job: _Job) -> None:
-        if not self._has_noted:
-            self._has_noted = True
-            state = job.waiting or "still running"
+    def _announce_once(self, job: _LeftJob) -> None:
+        if not self._has_announced:
+            self._has_announced = True
+            state = job.waiting_reason or "still running"
             write_line(f"note: picking up the job {job.id} of the earlier run, which is {state}")
 
-    def _drop_delivered_items(self, job: _Job) -> None:
+    def _drop_delivered_items(self, job: _LeftJob) -> None:
         """The server has deleted the results that the killed run had received, so those that it failed to keep, such
         as errors, would never arrive. The shard map shows which items have finished.
         """
@@ -164,7 +168,7 @@ class LeftJobs:
                     self._end_items(job, indexes)
 
     def own_job_accepted(self) -> None:
-        with self._changed:
+        with self._jobs_changed:
             is_first, self._has_own_job = not self._has_own_job, True
         if is_first and self._jobs:
             timer = threading.Timer(_GRACE_SECONDS, self._end_grace)
@@ -176,37 +180,37 @@ class LeftJobs:
         for job in list(self._jobs.values()):
             self._release_if_unwanted(job)
 
-    def _end_claim(self, jobs: set[_Job], _: object) -> None:
+    def _end_claim(self, jobs: set[_LeftJob], _: object) -> None:
         for job in jobs:
-            with self._changed:
-                job.waiters -= 1
+            with self._jobs_changed:
+                job.waiting_tasks -= 1
             self._release_if_unwanted(job)
 
-    def _release_if_unwanted(self, job: _Job) -> None:
-        if self._is_past_grace and not job.waiters:
-            self._release(job)
+    def _release_if_unwanted(self, job: _LeftJob) -> None:
+        if self._is_past_grace and not job.waiting_tasks:
+            self._cancel_and_delete(job)
 
     def close(self) -> None:
         """Cancels the jobs that are still running, as the end of a program does with its own."""
         for job in list(self._jobs.values()):
-            self._release(job)
+            self._cancel_and_delete(job)
         self._releases.flush()
 
-    def _release(self, job: _Job) -> None:
+    def _cancel_and_delete(self, job: _LeftJob) -> None:
         if job.is_followed and job.id in self._jobs:
             self._releases.release(job.id, is_urgent=True)
             self._store.remove_job(job.id)
-        self._forget(job)
+        self._stop_tracking(job)
 
-    def _forget(self, job: _Job) -> None:
-        with self._changed:
+    def _stop_tracking(self, job: _LeftJob) -> None:
+        with self._jobs_changed:
             self._jobs.pop(job.id, None)
-            self._changed.notify_all()
+            self._jobs_changed.notify_all()
         self._end_items(job, list(job.items))
 
-    def _end_items(self, job: _Job, indexes: Sequence[int], message: int | None = None) -> None:
+    def _end_items(self, job: _LeftJob, indexes: Sequence[int], message: int | None = None) -> None:
         resolved = []
-        with self._changed:
+        with self._jobs_changed:
             for item in filter(None, (job.items.pop(index, None) for index in indexes)):
                 claims, item.claims, item.message = item.claims or [], None, message
                 for claim in claims:
@@ -215,19 +219,19 @@ class LeftJobs:
         for claim in resolved:
             claim.resolve()
 
-    def _follow(self, group: Sequence[_Job]) -> None:
+    def _follow_jobs(self, group: Sequence[_LeftJob]) -> None:
         """Reads the results of some jobs until they end. An outage is waited out only if some call needs them."""
         backoff = self._api.backoff()
         try:
             while jobs := [job for job in group if job.id in self._jobs]:
-                retries = backoff if any(job.waiters for job in jobs) else self._api.backoff(time.monotonic())
-                body = json.dumps({"follow": {job.id: job.seq for job in jobs}}).encode()
+                retries = backoff if any(job.waiting_tasks for job in jobs) else self._api.backoff(time.monotonic())
+                body = json.dumps({"follow": {job.id: job.last_result_seq for job in jobs}}).encode()
                 if stream := self._api.stream("/api/calls", retries, None, body, JSON):
                     for job in jobs:
                         job.is_followed, job.expected_until = True, time.monotonic() + _PAUSE_SECONDS
                     with contextlib.closing(stream):
                         for line in call_lines(stream):
-                            self._receive(line)
+                            self._receive_line(line)
                             backoff.extend()
                     if any(job.id in self._jobs for job in jobs):
                         backoff.wait(Unreachable(f"{self._api.http.url} stopped sending the results of calls"))
@@ -235,22 +239,24 @@ class LeftJobs:
             pass
         finally:
             for job in group:
-                self._forget(job)
+                self._stop_tracking(job)
 
-    def _receive(self, line: Line) -> None:
+    def _receive_line(self, line: Line) -> None:
         if (job := self._jobs.get(line.get("jobId", ""))) is None:
             return
         if "index" in line:
-            self._keep(job, line)
+            self._store_result(job, line)
         elif "progress" in line:
-            job.waiting = reason_in(line["progress"])
-            job.completed = line["progress"].get("completed", 0) if job.completed is None else job.completed
+            job.waiting_reason = reason_in(line["progress"])
+            job.first_completed_count = (
+                line["progress"].get("completed", 0) if job.first_completed_count is None else job.first_completed_count
+            )
         elif "end" in line:
-            self._release(job)
-        with self._changed:
-            self._changed.notify_all()
+            self._cancel_and_delete(job)
+        with self._jobs_changed:
+            self._jobs_changed.notify_all()
 
-    def _keep(self, job: _Job, line: Line) -> None:
+    def _store_result(self, job: _LeftJob, line: Line) -> None:
         restorer, number = Restorer(self._api, line.get("buffers", ())), None
         job.expected_until = math.inf  # The download of a large result is no pause.
         if item := job.items.get(line["index"]):
@@ -259,5 +265,5 @@ class LeftJobs:
                 if isinstance(message, bytes):
                     number = self._store.keep(item.label, message, restorer.digest_of(message))
         self._releases.acknowledge(job.id, line["seq"], line["size"] + restorer.downloaded)
-        job.seq, job.expected_until = line["seq"], time.monotonic() + _PAUSE_SECONDS
+        job.last_result_seq, job.expected_until = line["seq"], time.monotonic() + _PAUSE_SECONDS
         self._end_items(job, [line["index"]], number)

@@ -59,7 +59,7 @@ class Label(NamedTuple):
 
     scope: str
     conditions: Sequence[str]
-    #: One key for each call, joined.
+    #: The keys of the calls, concatenated. Each has `KEY_BYTES`.
     keys: bytes
 
     def key_list(self) -> list[bytes]:
@@ -89,11 +89,11 @@ class Store:
     """
 
     def __init__(self, directory: Path) -> None:
-        self._directory, self._run, self._opened_at = directory, uuid.uuid4().hex, time.time()
+        self._directory, self._run_id, self._opened_at = directory, uuid.uuid4().hex, time.time()
         self._lock = threading.Lock()
         self._database: sqlite3.Connection | None = None
         #: Holds a lock on this run's own file, which tells other runs that its jobs are attended.
-        self._presence: sqlite3.Connection | None = None
+        self._run_lock: sqlite3.Connection | None = None
         self._removed_jobs: list[str] = []
         self._max_bytes = 0
         #: The size of the large messages, as of this run's last write or eviction of one.
@@ -101,20 +101,22 @@ class Store:
         self._is_closed = self._is_full = False
 
     @contextlib.contextmanager
-    def _guarded(self) -> Iterator[None]:
+    def _reporting_errors(self) -> Iterator[None]:
         with no_fork(), self._lock:  # A child that uses SQLite itself must not inherit one of its locks.
             try:
                 yield
             except Exception as error:
                 if not self._is_closed:
                     self._is_closed = True
-                    self._note(f"cannot be used ({error}). Free some space, delete it, or name another directory")
+                    self._report_problem(
+                        f"cannot be used ({error}). Free some space, delete it, or name another directory"
+                    )
 
-    def _note(self, problem: str) -> None:
+    def _report_problem(self, problem: str) -> None:
         write_line(f"note: further results are not kept, because {self._directory / FILE_NAME} {problem}")
 
     @property
-    def _open(self) -> sqlite3.Connection:
+    def _open_database(self) -> sqlite3.Connection:
         if self._is_closed:
             raise OSError("it is closed")
         self._database = self._database or self._connect()
@@ -149,7 +151,7 @@ class Store:
             with contextlib.suppress(OSError):
                 if file.stat().st_mtime < expiry:
                     self._remove_if_ended(file.stem)
-        self._max_bytes = min(_MAX_BYTES, self._size(database) + shutil.disk_usage(self._directory).free // 2)
+        self._max_bytes = min(_MAX_BYTES, self._used_bytes(database) + shutil.disk_usage(self._directory).free // 2)
         return database
 
     def close(self) -> None:
@@ -158,9 +160,9 @@ class Store:
             if self._database:
                 with contextlib.suppress(Exception), contextlib.closing(self._database), self._database as database:
                     self._delete_removed_jobs(database)
-            if self._presence:
-                self._presence.close()
-                self._presence_file(self._run).unlink()
+            if self._run_lock:
+                self._run_lock.close()
+                self._run_lock_file(self._run_id).unlink()
 
     def disown(self) -> None:
         """Stops a forked child from touching its parent's connections."""
@@ -171,7 +173,7 @@ class Store:
 
     def begin_scope(self, scope: str, program: str, function: str, parts: Mapping[str, str]) -> None:
         """Records that this run uses a scope, which protects its results from eviction."""
-        with self._guarded(), self._open as database:
+        with self._reporting_errors(), self._open_database as database:
             database.execute(
                 "INSERT INTO scopes VALUES (?, ?, ?, ?, ?) "
                 "ON CONFLICT (scope) DO UPDATE SET used_at = excluded.used_at",
@@ -180,9 +182,11 @@ class Store:
 
     def earlier_parts(self, program: str, function: str) -> Mapping[str, str] | None:
         """The parts of the scope in which an earlier run of the program has last called the function."""
-        with self._guarded():
+        with self._reporting_errors():
             query = "SELECT parts FROM scopes WHERE program = ? AND function = ? AND used_at < ? ORDER BY used_at DESC"
-            for (parts,) in self._open.execute(f"{query} LIMIT 1", [program, function, self._opened_at]).fetchall():
+            for (parts,) in self._open_database.execute(
+                f"{query} LIMIT 1", [program, function, self._opened_at]
+            ).fetchall():
                 return dict(json.loads(parts))
         return None
 
@@ -190,7 +194,7 @@ class Store:
         """Returns the number of the message, or None if it was not stored. `digest` is its SHA-256, if known."""
         is_large = len(message) >= _LARGE_BYTES
         content = (digest or hashlib.sha256(message).hexdigest()).encode() if is_large else message
-        with self._guarded(), self._open as database:
+        with self._reporting_errors(), self._open_database as database:
             if not self._make_space(database, len(message) + len(label.keys)):
                 return None
             checksum, file_bytes = _checksum(label, content), len(message) if is_large else None
@@ -210,15 +214,15 @@ class Store:
     def _make_space(self, database: sqlite3.Connection, size: int) -> bool:
         """Evicts the scopes that were used longest ago, but none that has been used since this run began."""
         oldest = "SELECT scope FROM scopes WHERE used_at < ? ORDER BY used_at LIMIT 1"
-        while not self._is_full and self._size(database) + size > self._max_bytes:
+        while not self._is_full and self._used_bytes(database) + size > self._max_bytes:
             if database.execute(f"DELETE FROM scopes WHERE scope = ({oldest})", [self._opened_at]).rowcount:
                 self._delete_unlisted_files(database)
             else:
                 self._is_full = True
-                self._note(f"has reached its limit of {self._max_bytes >> 20:,} MiB")
+                self._report_problem(f"has reached its limit of {self._max_bytes >> 20:,} MiB")
         return not self._is_full
 
-    def _size(self, database: sqlite3.Connection) -> int:
+    def _used_bytes(self, database: sqlite3.Connection) -> int:
         pages, free, size = (database.execute(f"PRAGMA {name}").fetchone()[0] for name in _SIZE_PRAGMAS)
         return int((pages - free) * size) + self._file_bytes
 
@@ -241,9 +245,9 @@ class Store:
     def index(self, scope: str, conditions: Sequence[str]) -> dict[bytes, tuple[int, int]]:
         """The message and the position in it for each key. The latest result that meets the conditions counts."""
         found: dict[bytes, tuple[int, int]] = {}
-        with self._guarded():
+        with self._reporting_errors():
             query = "SELECT id, conditions, keys FROM results WHERE scope = ? ORDER BY id"
-            for number, met, keys in self._open.execute(query, [scope]):
+            for number, met, keys in self._open_database.execute(query, [scope]):
                 if not conditions or set(conditions) <= set(json.loads(met)):
                     positions = enumerate(Label(scope, (), keys).key_list())
                     found.update({key: (number, position) for position, key in positions})
@@ -251,9 +255,9 @@ class Store:
 
     def message(self, number: int) -> tuple[Label, bytes] | None:
         """Returns None if the message has been evicted, or if a power failure has lost some of its file."""
-        with self._guarded():
+        with self._reporting_errors():
             query = "SELECT scope, conditions, keys, checksum, message, file_bytes FROM results WHERE id = ?"
-            for scope, conditions, keys, checksum, content, file_bytes in self._open.execute(
+            for scope, conditions, keys, checksum, content, file_bytes in self._open_database.execute(
                 query, [number]
             ).fetchall():
                 label = Label(scope, json.loads(conditions), keys)
@@ -271,9 +275,9 @@ class Store:
     def add_job(self, job: str, server: str, program: str, labels: Sequence[Label | None]) -> None:
         """Records the label of each item of a job, for the case that this run is killed."""
         items = json.dumps([it and (it.scope, it.conditions, it.keys.hex()) for it in labels])
-        with self._guarded(), self._open as database:
-            self._presence = self._presence or _locked(self._presence_file(self._run))
-            values = [job, self._run, server, program, items, time.time()]
+        with self._reporting_errors(), self._open_database as database:
+            self._run_lock = self._run_lock or _lock_file(self._run_lock_file(self._run_id))
+            values = [job, self._run_id, server, program, items, time.time()]
             database.execute("INSERT OR REPLACE INTO jobs VALUES (?, ?, ?, ?, ?, ?)", values)
             self._delete_removed_jobs(database)
 
@@ -287,14 +291,14 @@ class Store:
 
     def left_jobs(self, server: str, program: str) -> dict[str, list[Label | None]]:
         """The jobs of the program's runs that have ended without closing them."""
-        with self._guarded():
+        with self._reporting_errors():
             query = "SELECT job, run, items FROM jobs WHERE server = ? AND program = ?"
-            rows = self._open.execute(query, [server, program]).fetchall()
+            rows = self._open_database.execute(query, [server, program]).fetchall()
             ended = {run for run in {run for _, run, _ in rows} if self._remove_if_ended(run)}
             return {job: [*map(_label_of, json.loads(items))] for job, run, items in rows if run in ended}
         return {}
 
-    def _presence_file(self, run: str) -> Path:
+    def _run_lock_file(self, run: str) -> Path:
         return self._directory / f"{run}.run"
 
     def _remove_if_ended(self, run: str) -> bool:
@@ -302,14 +306,14 @@ class Store:
         import sqlite3
 
         try:
-            _locked(self._presence_file(run)).close()
+            _lock_file(self._run_lock_file(run)).close()
         except sqlite3.OperationalError:
             return False
-        self._presence_file(run).unlink(missing_ok=True)
+        self._run_lock_file(run).unlink(missing_ok=True)
         return True
 
 
-def _locked(path: Path) -> sqlite3.Connection:
+def _lock_file(path: Path) -> sqlite3.Connection:
     """Locks a file through SQLite, which does that on every platform. The lock ends with the process."""
     import sqlite3
 

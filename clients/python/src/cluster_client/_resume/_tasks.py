@@ -51,19 +51,19 @@ class KeptTasks(ExactTasks):
         self._conditions += ["compared with this machine"] if pool.is_compared else []
         self._scope: _Scope | None = None
         #: The latest definitions, without and with their fingerprint.
-        self._fingerprinted: tuple[Packed, Packed] | None = None
+        self._latest_definitions: tuple[Packed, Packed] | None = None
         pool.sharing.is_always_exact |= keeper.reuses
 
     def _pack_now(self, definitions: Sequence[object]) -> Packed:
         packed, known = super()._pack_now(definitions), self._keeper.fingerprints
-        if (latest := self._fingerprinted) and latest[0] is packed:
+        if (latest := self._latest_definitions) and latest[0] is packed:
             return latest[1]
         if (fingerprint := known.get(packed.key)) is None:
             if len(known) >= _MAX_FINGERPRINTS:
                 known.clear()
             with no_fork():
                 fingerprint = known[packed.key] = fingerprint_of(definitions)
-        latest = self._fingerprinted = packed, packed._replace(fingerprint=fingerprint)
+        latest = self._latest_definitions = packed, packed._replace(fingerprint=fingerprint)
         return latest[1]
 
     def task(
@@ -85,13 +85,15 @@ class KeptTasks(ExactTasks):
         chunk = digest_of(it.encode() for it in (repr(stream), *(it.text for it in calls))) if stream else ""
         keys = self._keeper.keys(scope.digest, chunk + callee.text, [call.text for call in calls])
         places = self._keeper.find(scope.digest, self._conditions, keys)
-        reused = self._read(name, scope, parts, places, is_whole=stream is not None) if places else {}
+        reused = self._read_stored(name, scope, parts, places, is_whole=stream is not None) if places else {}
         self._keeper.count(len(calls) * weight, len(reused) * weight)
         if len(reused) < len(calls):
             if reused:
                 missing = [position for position in range(len(calls)) if position not in reused]
                 parts, keys = (callee, *(calls[n] for n in missing)), [keys[n] for n in missing]
-            task = self._kept(name, scope, parts, b"".join(keys), stream, submitted, is_divisible=single is not None)
+            task = self._task_with_entry(
+                name, scope, parts, b"".join(keys), stream, submitted, is_divisible=single is not None
+            )
             self._wait_for_left_jobs(task, scope, parts, keys, is_whole=stream is not None or single is None)
         else:
             reader, _ = self._reader(name, definitions, parts)
@@ -100,7 +102,7 @@ class KeptTasks(ExactTasks):
         task.reused = reused
         return task
 
-    def _kept(
+    def _task_with_entry(
         self,
         name: str,
         scope: _Scope,
@@ -115,10 +117,10 @@ class KeptTasks(ExactTasks):
 
         def single(position: int) -> Task:
             key, alone = keys[position * KEY_BYTES : (position + 1) * KEY_BYTES], (parts[0], parts[position + 1])
-            return self._kept(name, scope, alone, key, stream and stream.for_call(position))
+            return self._task_with_entry(name, scope, alone, key, stream and stream.for_call(position))
 
         task = super().task(name, scope.definitions, parts, stream, submitted, single if is_divisible else None)
-        self._attach(task, self._entry(scope, keys, submitted.calls if submitted else 1))
+        self._attach(task, self._store_entry(scope, keys, submitted.calls if submitted else 1))
         return task
 
     def kept_call(
@@ -131,9 +133,9 @@ class KeptTasks(ExactTasks):
         if isinstance(earlier, StoreEntry) and (earlier.label.scope, earlier.text) == (scope.digest, text):
             return earlier
         [key] = self._keeper.keys(scope.digest, "", [text])
-        return self._entry(scope, key, weight, text)
+        return self._store_entry(scope, key, weight, text)
 
-    def _entry(self, scope: _Scope, keys: bytes, weight: int, text: str = "") -> StoreEntry:
+    def _store_entry(self, scope: _Scope, keys: bytes, weight: int, text: str = "") -> StoreEntry:
         assert scope.digest
         shared = scope.shared.digest if scope.shared else None
         is_exact = scope.shared is None or self._files.state(()).is_exact
@@ -167,7 +169,7 @@ class KeptTasks(ExactTasks):
             return _Scope(definitions, None, None)
         return self._scope
 
-    def _read(
+    def _read_stored(
         self, name: str, scope: _Scope, parts: Sequence[Part], places: Places, *, is_whole: bool
     ) -> dict[int, Outcome]:
         """Reads the stored results, by the positions of their calls. With `is_whole`, returns all or none."""
@@ -188,7 +190,7 @@ class KeptTasks(ExactTasks):
         name, weight = task.name, task.calls // len(keys)
 
         def outcomes() -> dict[int, Outcome]:
-            found = self._read(name, scope, parts, claim.result(), is_whole=is_whole)
+            found = self._read_stored(name, scope, parts, claim.result(), is_whole=is_whole)
             self._keeper.count(0, len(found) * weight)
             return found
 
