@@ -52,7 +52,7 @@ const MAX_DORMANT: usize = 256;
 struct Drift {
     /// The model's clock. In a round, each slot of the fleet returns one result on average.
     rounds: f64,
-    /// Variance of log slowness that recent changes suggest for each round.
+    /// The variance that an estimate of log slowness gains in each round, learned from recent changes of speed.
     variance: f64,
 }
 

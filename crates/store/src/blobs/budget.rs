@@ -122,7 +122,7 @@ impl Budget {
             ),
             None => (charged, Some(u64::MAX)),
         };
-        // The keys together are not charged for more than the whole database is.
+        // Scale the usage of each API key down, so that their sum does not exceed the size of the database.
         if charged > bytes {
             for own in by_key.values_mut() {
                 *own = (*own as f64 * bytes as f64 / charged as f64) as u64;

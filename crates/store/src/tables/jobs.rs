@@ -106,7 +106,8 @@ pub(crate) fn ended_job(row: &Row<'_>) -> SqlResult<EndedJob> {
     })
 }
 
-/// Reads a job without its skipped shards. `high_water` gets the job's number of shards.
+/// Reads a job without its skipped shards. `high_water` maps its number of shards to the index below which shards may
+/// have been assigned.
 pub(crate) fn stored_job(
     row: &Row<'_>,
     high_water: impl FnOnce(u64) -> SqlResult<u64>,
