@@ -36,7 +36,8 @@ pub(crate) enum SlotState {
     Disposed,
     /// Revoked, but its result still counts if it arrives first.
     Taken,
-    /// Like `Taken`, after a timeout or once the worker was told to stop. Listing it in a heartbeat does not restore it.
+    /// Revoked like `Taken`, but after a timeout or once the worker was told to stop. A heartbeat that still lists the
+    /// attempt does not restore it.
     Late,
     /// No result is expected any more.
     Over,

@@ -140,7 +140,7 @@ pub enum Event {
     Control { job: JobId, command: Command },
     /// The storage quota for program results was reached, or space was freed.
     ResultsFull(QuotaExceeded),
-    /// The jobs that no client waits for at present. They yield to their owners' other jobs.
+    /// The jobs that no client waits for at present. They get lower priority than their owners' other jobs.
     Unfollowed(Vec<JobId>),
     /// The time given by `next_deadline` has arrived.
     Tick,
@@ -227,7 +227,7 @@ pub enum Command {
     Resume,
     /// End without a result. No further result is folded.
     Cancel,
-    /// Like `Cancel`, because no client waits for the job any more.
+    /// Cancels the job like `Cancel`, because no client waits for it any more.
     Abandon,
 }
 

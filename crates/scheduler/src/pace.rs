@@ -16,23 +16,27 @@ use crate::event::Environment;
 const FIRST_SIZE_MS: f64 = 100.0;
 /// Results from which size and spread are taken.
 const MEMORY: usize = 16;
-/// Standard deviations of log slowness: between workers, and the most that an old estimate is doubted.
+/// The standard deviation of log slowness between workers, and the upper limit on the standard error of one worker's
+/// estimate as it ages.
 const FLEET_SPREAD: f64 = 0.7;
 const MAX_ERROR: f64 = 1.5;
-/// The least standard deviations of log slowness from one round to the next, and of a measurement.
+/// Lower limits on two standard deviations of log slowness: its drift per round, and the noise of one measurement.
 const DRIFT: f64 = 0.07;
 const MIN_NOISE: f64 = 0.05;
 /// Share of an observed change of speed that other workers are expected to have too.
 const SHARED_CHANGE: f64 = 0.6;
-/// Error of a sudden slowdown as a share of its size, since two long shards look the same.
+/// The standard error of a worker's estimate after a sudden slowdown, as a fraction of that slowdown. It is large
+/// because two long shards in a row look the same as a slowdown.
 const SLOWDOWN_ERROR: f64 = 0.6;
-/// Error of the slowdown that a lost race suggests, as a share of its size.
+/// The standard error of the slowdown that is inferred when another worker finishes the same shard first, as a fraction
+/// of that slowdown.
 const RACE_ERROR: f64 = 0.4;
-/// Standard errors by which a worker's slowness may be overestimated, before and after it has shown its speed in a job.
+/// The number of standard errors that an optimistic estimate subtracts from a worker's log slowness, before and after
+/// the worker has shown its speed in a job.
 const CONFIDENCE: f64 = 2.0;
 const PROVEN_CONFIDENCE: f64 = 0.3;
-/// Until then, it may also be only this many times as slow as a typical worker, whatever its estimate. Two long shards in a
-/// row would otherwise leave it out of all later jobs.
+/// Until a worker has shown its speed in a job, the optimistic estimate takes it to be at most this many times as slow as a
+/// typical worker. Two long shards in a row would otherwise leave it out of all later jobs.
 const MAX_UNPROVEN_RATIO: f64 = 5.0;
 /// Largest believed change of a worker's speed.
 const MAX_RATIO: f64 = 32.0;
@@ -60,9 +64,9 @@ struct Drift {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Pace {
     log_slowness: f64,
-    /// Variance of the estimate when it was made.
+    /// The variance of `log_slowness` at the time of its last update.
     variance: f64,
-    /// The deviation of the last sample that the estimate has not absorbed.
+    /// The part of the last result's deviation from the predicted log run time that `log_slowness` has not absorbed.
     residual: f64,
     /// The deviation of the last sample if it was an outlier, or 0. It counts until the next sample confirms or refutes it.
     outlier: f64,
@@ -102,7 +106,7 @@ impl Pace {
         (now.since(self.steady_at) as f64) < 0.95 * run_ms
     }
 
-    /// Learns from a result, and returns the square of the change of speed that it shows.
+    /// Updates the worker's slowness from one result. Returns the squared change of log slowness that the result shows.
     fn note(
         &mut self,
         (deviation, run_ms): (f64, f64),
@@ -119,7 +123,8 @@ impl Pace {
             // The shard was long.
             return 0.0;
         }
-        // The sizes of shards are independent, so a deviation that two results in a row share is the worker's.
+        // Shard sizes are independent, so a deviation that two results in a row share is attributed to the worker's
+        // speed.
         let repeated = (earlier * deviation.signum()).clamp(0.0, deviation.abs());
         if is_outlier && repeated < JITTER {
             (self.outlier, self.residual) = (deviation, deviation);
@@ -148,7 +153,7 @@ pub(crate) struct Workload {
     /// The latest differences between the log run times of two consecutive results of one worker, without their signs.
     steps: VecDeque<f64>,
     log_size: f64,
-    /// The round in which `samples` began.
+    /// The model's clock (`Drift::rounds`) when `samples` was last cleared.
     since_round: f64,
     /// The size is from results, if only of earlier jobs.
     pub(crate) has_history: bool,
@@ -189,13 +194,15 @@ impl Workload {
         }
     }
 
-    /// Returns the time that a shard gets before it is copied, because copies of shorter ones were wasted.
+    /// Returns the minimum time that a shard runs before it gets a speculative copy. It grows with the longest shard
+    /// that was copied in vain.
     pub(crate) fn backoff_ms(&self) -> f64 {
         4.0 * self.longest_ms
     }
 
-    /// Returns the share of its own run time that a copy must be forecast to save. Where shards differ somewhat, even a
-    /// forecast tie is worth a copy. Where they differ widely, the estimates of slowness are too vague for that.
+    /// Returns the saving that a speculative copy must be forecast to bring, as a fraction of its own run time. If
+    /// shard sizes vary a little, even a forecast tie is worth a copy. If they vary widely, the estimates of slowness
+    /// are too uncertain for that.
     pub(crate) fn copy_margin(&self) -> f64 {
         0.15 - self.spread + 1.3 * self.spread.powi(2)
     }
@@ -218,7 +225,8 @@ impl Workload {
         let deviations = self.samples.iter().map(|size| (size - self.log_size).abs());
         self.spread = 1.48 * median(deviations);
         if self.steps.len() >= 2 {
-            // The factor would be 1.05 for a normal distribution. The rest allows for the error of so few steps.
+            // For a normal distribution, 1.05 times the median step is the standard deviation. The larger factor allows
+            // for the sampling error of so few steps.
             self.spread = self.spread.min(1.35 * median(self.steps.iter().copied()));
         }
     }
@@ -249,7 +257,7 @@ pub(crate) struct RunModel {
     /// Mean log slowness of recent results, which an unmeasured worker is assumed to have.
     typical: f64,
     drift: Drift,
-    /// The slots of the fleet.
+    /// The total number of slots of all workers.
     slots: u64,
 }
 
@@ -307,7 +315,8 @@ impl RunModel {
 
     /// Returns the mean time that a shard takes a slot of a worker, in milliseconds.
     pub(crate) fn run_ms(&self, environment: Environment, pace: &Pace) -> f64 {
-        // A lead that chance explains would draw shards away from idle workers (James-Stein shrinkage).
+        // Shrink a fast worker's estimate towards the typical one (James-Stein shrinkage). Otherwise a lead that is
+        // only noise would draw shards away from idle workers.
         let lead = self.typical - self.log_slowness(pace);
         let chance = pace.current_variance(self.drift);
         let doubt = if lead > 0.0 {
@@ -322,7 +331,8 @@ impl RunModel {
         )
     }
 
-    /// Like [`RunModel::run_ms`], but one late result does not count, and neither does slowness that is in doubt.
+    /// Returns an optimistic run time of a shard on a worker. Unlike [`RunModel::run_ms`], it ignores a single late
+    /// result, and the uncertain part of the worker's slowness.
     pub(crate) fn optimistic_ms(
         &self,
         environment: Environment,
@@ -338,8 +348,8 @@ impl RunModel {
     }
 
     /// Returns the expected total time of a shard that has run for `elapsed_ms`, and its size as a multiple of the mean.
-    /// Shard and worker share the blame for a long run in proportion to their uncertainties, and only the shard's part
-    /// would slow a copy down.
+    /// A long run is attributed to the shard's size and the worker's slowness in proportion to their variances. Only the
+    /// shard's part would also slow down a copy on another worker.
     pub(crate) fn total_and_size(
         &self,
         environment: Environment,
@@ -349,7 +359,8 @@ impl RunModel {
     ) -> (f64, f64) {
         let workload = self.workload(environment);
         let of_shard = workload.spread.powi(2) + MIN_NOISE.powi(2);
-        // Where shards are alike, a long run is left to the rules for overdue shards, which limit their waste.
+        // Cap the worker's variance: if shards are alike, a long run is left to the rules for overdue shards, which
+        // limit the time wasted on copies.
         let of_worker = (1.25 * pace.current_variance(self.drift)).min(1.6 * of_shard);
         let log_usual = workload.log_size + self.least_log_slowness(pace, is_proven);
         let deviation = (of_shard + of_worker).sqrt();
@@ -370,8 +381,9 @@ impl RunModel {
         (log_slowness + pace.outlier.min(0.0)).min(at_least.max(self.typical))
     }
 
-    /// Returns twice the slowness that a worker's latest result allows by the current size. When shards become longer,
-    /// the workers that report first seem slow until the size has followed.
+    /// Returns an upper limit on a worker's log slowness: about twice the slowness that its latest result implies at
+    /// the current shard size. When shards become longer, the workers that report first seem slow until the size has
+    /// caught up.
     fn most_log_slowness(&self, environment: Environment, pace: &Pace) -> f64 {
         let workload = self.workload(environment);
         let is_current = pace.measured_in_round > Some(workload.since_round);
@@ -456,7 +468,8 @@ impl RunModel {
         let lead = (loser_ms / winner_ms.max(MIN_TELLING_MS)).ln();
         if lead > JITTER {
             let at_least = self.log_slowness(winner) + lead.min(MAX_RATIO.ln());
-            // A loser that was thought to be faster is assumed to be about halfway.
+            // If the loser is slower than estimated, assume that it was about halfway through the shard (0.8 is near ln
+            // 2).
             loser.log_slowness = if at_least > before {
                 at_least + 0.8
             } else {

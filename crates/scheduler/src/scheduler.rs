@@ -85,7 +85,7 @@ pub struct Scheduler {
     uncommitted: Uncommitted,
     /// Storage quota state. Affected jobs that store results wait.
     quota_exceeded: QuotaExceeded,
-    /// The jobs that yield to their owners' other jobs.
+    /// The jobs that no client waits for. They get lower priority than their owners' other jobs.
     unfollowed: BTreeSet<JobId>,
     queues: Queues,
     /// Scan cursors for jobs with suspect shards or requirements, workers to clear, and busy and idle ones.

@@ -72,7 +72,7 @@ pub trait BlobIndex {
     /// Deletes the rows of those `files` that nothing refers to, and returns them.
     fn remove_orphans(&self, files: Vec<Digest32>) -> StoreFuture<Vec<Stored>>;
 
-    /// Returns the space that is taken in the database.
+    /// Returns the bytes that are used in the database, per API key and for its file.
     fn job_usage(&self) -> StoreFuture<DatabaseUsage>;
 
     /// Lists all blobs, once for each owner.
@@ -88,7 +88,7 @@ pub trait BlobIndex {
 /// The bytes that jobs, results, checkpoints, logs, timelines, reports of scripts and idempotency records take.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DatabaseUsage {
-    /// The bytes of each key that has any.
+    /// The bytes that each API key is charged for. Keys without any are left out.
     pub by_key: BTreeMap<Arc<str>, u64>,
     /// The used size of the database's file, if that is on the local disk.
     pub file_bytes: Option<u64>,

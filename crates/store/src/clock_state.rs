@@ -1,6 +1,5 @@
-//! The row of the persistent clocks ([`OwnTimes`]): when it is saved, and how the clocks resume from it at start.
-//!
-//! They are mostly saved with other writes, at no extra cost.
+//! Saves the persistent clocks ([`OwnTimes`]) in their database row, and resumes them from it at start. They are mostly
+//! saved together with other writes, at no extra cost.
 
 use shared::time::{Millis, UnixMillis};
 
@@ -37,7 +36,7 @@ impl ClockSaver {
         if self.saved.is_some_and(is_new) {
             return Ok(());
         }
-        // Another node may have saved later readings.
+        // In a shared database, keep the later clock readings, because another node may have saved them.
         let readings = match db.is_shared() {
             true => {
                 "running_ms = greatest(own_times.running_ms, $1), signing_ms = greatest(own_times.signing_ms, $2)"

@@ -17,23 +17,23 @@ pub trait JobListStore {
     ) -> StoreFuture<Vec<JobHeader>>;
 }
 
-/// The jobs or scripts that a list reads.
+/// Selects whether a list reads all jobs or scripts, or only the unfinished ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ListScope {
     All,
-    /// Only those that may be unfinished, however many others are newer.
+    /// Only the jobs or scripts that may be unfinished, however many newer ones have ended.
     Unfinished,
 }
 
-/// The facts by which jobs are filtered.
+/// The short fields of a job that the job list filters by, without loading the whole job.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JobHeader {
     pub job: JobId,
     /// Empty if the job has no name.
     pub name: String,
-    /// The session of a job of calls.
+    /// The client session that submitted the job, if the job runs function calls.
     pub session: Option<ClientSessionId>,
-    /// Whether that session is in the viewer's list of scripts.
+    /// Whether the job's session appears in the viewer's list of scripts.
     pub is_in_listed_script: bool,
     /// `None` while the job is unfinished.
     pub ending: Option<Ending>,

@@ -101,7 +101,7 @@ impl<'d> MergedDelta<'d> {
         }
     }
 
-    /// Returns false if the job has failed, so that its results can never be read.
+    /// Whether the job's results may still be read, which is false once the job has failed.
     pub(super) const fn is_readable(&self) -> bool {
         !matches!(self.last.end, Some(JobEnd::Failed(_)))
     }

@@ -9,7 +9,8 @@ use crate::records::{decode_result, encode_result};
 pub(super) const SINGLE: i16 = 1;
 pub(super) const REDUCED: i16 = 2;
 pub(super) const FAILED: i16 = 3;
-/// Cancelled by an earlier release, which deleted the job's rows. The usage triggers charge no rows for this code.
+/// The outcome code of a job that an earlier release cancelled, deleting its rows. The usage triggers charge no rows
+/// for this code.
 const CANCELLED_WITHOUT_ROWS: i16 = 4;
 /// The job counts as deleted, and its remaining rows are being swept.
 pub(super) const REMOVED: i16 = 5;

@@ -1,4 +1,4 @@
-//! Scripts, as their clients report them. No result depends on a report.
+//! Storage of the progress reports that clients send about users' scripts. No job result depends on a report.
 
 use shared::api::SessionReport;
 use shared::ids::ClientSessionId;
@@ -37,7 +37,7 @@ impl NewReport {
     }
 }
 
-/// How much of each report is read.
+/// Selects whether a query reads only the summary of each script report, or all of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReportDetail {
     /// The [summary](SessionReport::summary), which takes under 1 KiB.

@@ -1,11 +1,12 @@
-//! The timelines of jobs and sessions. They are opaque here, and no result depends on them.
+//! Storage of the timelines of jobs and sessions. The store treats them as opaque bytes, and no job result depends on
+//! them.
 
 use serde::{Deserialize, Serialize};
 use shared::ids::{ClientSessionId, JobId};
 
 use crate::error::StoreFuture;
 
-/// The newest parts of a timeline that are kept.
+/// The most parts that are stored per timeline. The newest are kept.
 pub const MAX_TIMELINE_PARTS: usize = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -9,7 +9,7 @@ use crate::event::DeviceIdentity;
 /// The least timeout of an overdue shard's copy: this multiple of a typical run time, and at least `MIN_COPY_MS`.
 const COPY_FACTOR: u64 = 8;
 const MIN_COPY_MS: u64 = 5_000;
-/// A copy on a worker that is known to be faster gets this many times as long.
+/// The timeout of a copy is multiplied by this factor if its worker is known to be faster than the original's.
 const FASTER_FACTOR: u64 = 64;
 
 /// How an idle worker takes over a shard that another one holds.

@@ -20,7 +20,7 @@ use crate::timers::Timer;
 const WORKERS_PER_LOOK: usize = 16;
 const ATTEMPTS_PER_LOOK: usize = 128;
 
-/// A copy must save these milliseconds, in addition to its workload's margin.
+/// The time that a speculative copy must be forecast to save on top of `Workload::copy_margin`, in milliseconds.
 const COPY_MARGIN_MS: f64 = 50.0;
 
 /// On a worker that has kept pace so far, an overdue shard is probably just long. One slot in this many may copy those.

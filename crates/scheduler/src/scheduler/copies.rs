@@ -112,7 +112,8 @@ impl Scheduler {
                 else {
                     continue;
                 };
-                // The longer the original has been at it, the longer the copy gets, so some copy has time to finish.
+                // A copy gets at least as long as the original had run before it, so that successive copies get longer
+                // timeouts and one can finish.
                 let timeout_ms = job.pending_shards.copy_timeout_ms(shard, typical_ms as u64);
                 let timeout_ms = timeout_ms.max(run.sent.since(first.run.sent));
                 if first.finish_ms.is_finite()

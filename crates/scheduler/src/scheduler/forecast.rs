@@ -22,8 +22,8 @@ pub(super) const MARGIN_MS: f64 = 10.0;
 const MAX_ROUNDS: u64 = 32;
 /// Workers from which the horizon of a larger fleet is extrapolated. Session IDs are random, so the first are a sample.
 pub(super) const MAX_SAMPLE: usize = 128;
-/// The time that an overdue shard is expected to need, relative to its time so far. It justifies a copy even on a worker
-/// that seems slow, which is idle anyway and may have become faster.
+/// The time that an overdue shard is expected to need, as a multiple of its run time so far. The factor justifies a copy
+/// even on a worker that seems slow, which is idle anyway and may have become faster.
 const OVERDUE_REST: f64 = 3.0;
 /// Workers that may be fast enough get shards once the horizon is beyond this many run times of the quickest worker. A
 /// shard that has run for this many typical run times shows that its worker has not become fast.
@@ -46,7 +46,7 @@ pub(super) enum Phase {
 pub(super) struct Outlook {
     pub(super) run: Run,
     pub(super) phase: Phase,
-    /// Infinite if the worker is silent, or its heartbeats no longer list the attempt.
+    /// The forecast finish time. It is infinite if the worker is silent, or its heartbeats no longer list the attempt.
     pub(super) finish_ms: f64,
 }
 
@@ -129,7 +129,7 @@ impl Scheduler {
         let run_ms = self
             .model
             .optimistic_ms(job.environment, &session.pace, is_proven);
-        // A worker that only seemed fast is not late before a typical one would be.
+        // Until a worker has shown its speed in this job, expect it to be no faster than a typical worker.
         let typical_ms = self.model.typical_ms(job.environment);
         let usual_ms = run_ms.max(typical_ms);
         let run_ms = if is_proven { run_ms } else { usual_ms };

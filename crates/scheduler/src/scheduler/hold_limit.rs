@@ -10,7 +10,8 @@ use super::Scheduler;
 use crate::job::Job;
 use crate::session::{Run, Session};
 
-/// The limit is `SLACK_MS` plus `FACTOR` times the time that a typical worker needs to load the job and run a shard.
+/// The hold limit is `SLACK_MS` plus `FACTOR` times the time that a typical worker needs to load the job and run a
+/// shard.
 const SLACK_MS: u64 = 5_000;
 const FACTOR: f64 = 4.0;
 /// The run times that are assumed before a job's first result, while the worker loads and afterwards, in milliseconds.
@@ -21,7 +22,8 @@ const ASSUMED_MS: f64 = 6_000.0;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct HoldLimit {
     limit_ms: f64,
-    /// Earlier attempts without a result count too, or a worker could return a shard in time and be given it again.
+    /// The assignment time of the worker's first attempt that ended without a result since its last result. The limit
+    /// counts from then, or a worker could reset it by returning a shard and being given it again.
     unproductive_since: Option<Millis>,
 }
 
@@ -41,7 +43,7 @@ impl Scheduler {
         let run_ms = if workload.is_measured() {
             self.model.typical_ms(job.environment)
         } else if held < job.pending_shards.in_flight() {
-            // Another worker has shards too, and its first result will show how long they take.
+            // No limit yet: another worker has shards too, and its first result will show how long they take.
             f64::INFINITY
         } else if job.needs_start_on(session) {
             ASSUMED_WHILE_LOADING_MS
@@ -55,7 +57,7 @@ impl Scheduler {
         }
     }
 
-    /// Returns the time for which an attempt has been held, if that entitles its shard to a copy.
+    /// Returns how long the worker has held an attempt, if that exceeds the hold limit and the job allows copies.
     pub(super) fn overheld_ms(&self, session: &Session, job: &Job, run: Run) -> Option<f64> {
         let held_ms = self.hold_limit(session, job).exceeded_ms(run, self.now);
         held_ms.filter(|_| job.may_copy())

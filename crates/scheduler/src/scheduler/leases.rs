@@ -287,9 +287,10 @@ impl Scheduler {
         Some((job, slot.shard))
     }
 
-    /// Handles a worker that has a revoked attempt, or one that its ticket proves to be number `number`. It
-    /// keeps the attempt if no other worker has the shard or if it has begun, and other workers keep theirs if those have a slot.
-    /// A draining worker keeps only started ones. A finished result is awaited and gets a disposition.
+    /// Handles a worker that comes back with a revoked attempt, or with one whose ticket proves it to be attempt `number`. The
+    /// worker keeps the attempt if no other worker has the shard, or if it has begun. Other workers keep their attempts of the
+    /// shard if those have a slot. A draining worker keeps only started attempts. A finished result is awaited and gets a
+    /// disposition.
     pub(super) fn return_attempt(&mut self, holder: Holder, stage: Stage, number: u32) {
         let is_draining = self
             .sessions

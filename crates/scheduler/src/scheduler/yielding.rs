@@ -6,7 +6,8 @@ use super::Scheduler;
 use super::filling::Filling;
 
 impl Scheduler {
-    /// Fills a batch from `jobs`. A job that yields gets a turn only if the worker would otherwise stay idle.
+    /// Fills a worker's assignment batch from `jobs`. A job that no client waits for gets a turn only if the worker
+    /// would otherwise stay idle.
     pub(super) fn fill_followed_first(
         &mut self,
         id: WorkerSessionId,

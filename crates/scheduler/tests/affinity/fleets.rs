@@ -88,8 +88,8 @@ fn one_more_device_lengthens_99_of_100_jobs_by_under_a_tenth() {
     assert!(slower.len() as u64 <= fleets / 100, "{slower:#?}");
 }
 
-/// The longest shards take 4 to 19 times as long as the shortest. About 1 job in 100 is lengthened, and the limit
-/// allows for the chance in a sample of that size.
+/// The longest shards take 4 to 19 times as long as the shortest. An extra device slows about 1 job in 100, and the
+/// limit of 2 in 100 allows for sampling error.
 #[test]
 fn one_more_device_rarely_lengthens_a_job_of_uneven_shards_by_a_tenth() {
     let fleets = fleets_or(100);

@@ -21,7 +21,8 @@ impl Map {
         Self { calls, slowness }
     }
 
-    /// Gives each call, in order, to the slot that would finish it first. That takes knowledge of the future.
+    /// Returns the map's duration if each call, in order, goes to the slot that would finish it first. This ideal
+    /// schedule needs all run times in advance.
     fn ideal(&self) -> f64 {
         let mut free = vec![0.0; SLOTS * self.slowness.len()];
         for seconds in &self.calls {
@@ -35,8 +36,9 @@ impl Map {
         free.into_iter().fold(0.0, f64::max) + 2.0 * ROUND_TRIP
     }
 
-    /// Like `ideal`, for a scheduler that knows every speed and the mean call, but no call's length. It plans again
-    /// whenever a call ends, pays nothing for messages meanwhile, and makes no copies.
+    /// Returns the map's duration under a scheduler that knows every device's speed and the mean call time, but no
+    /// single call's. That scheduler plans again whenever a call ends, pays nothing for messages meanwhile, and makes
+    /// no copies.
     fn without_foresight(&self) -> f64 {
         let slots = SLOTS * self.slowness.len();
         let mean_call = mean(&self.calls);
@@ -70,7 +72,7 @@ impl Map {
     }
 }
 
-/// Returns equal devices, and jobs with these numbers of shards and times of submission.
+/// Returns a scenario with identical devices, and one job for each pair of shard count and submission time.
 fn scenario(devices: usize, jobs: impl IntoIterator<Item = (usize, f64)>) -> Scenario {
     let device = DeviceSpec {
         speed: 1.0,
@@ -101,7 +103,7 @@ fn efficiencies<const STAGES: usize>(seed: u64, stages: [Vec<Map>; STAGES]) -> [
     let warm_up = Map::new(vec![1.0; 4 * SLOTS * devices], &vec![1.0; devices]);
     let maps = [vec![warm_up], stages.concat()].concat();
     let scenario = scenario(devices, maps.iter().map(|map| (map.calls.len(), 0.1)));
-    // The seed rotates the devices, because their order breaks ties.
+    // Rotate the devices' speeds by the seed, because the scheduler breaks ties by the order of the devices.
     let factor = &|device: usize, job: usize, shard: u64| {
         let overhead = 0.005 + 0.02 * draw(seed + (1_000 * job + 50 * device) as u64, shard);
         let slowness = maps[job].slowness[(device + seed as usize) % devices];
@@ -201,7 +203,8 @@ fn estimates_recover_from_what_earlier_maps_taught() {
     );
 }
 
-/// The jobs of the long calls arrive before that of the chunks has ended, so the size still is that of short calls.
+/// The jobs with the long calls arrive before the job with the chunks of short calls has ended, so the scheduler's
+/// estimate of the shard size is still that of short calls.
 #[test]
 fn devices_that_first_meet_longer_calls_are_not_taken_for_slow_ones() {
     let chunks = slow_calls_among_fast_ones().remove(0).calls;
@@ -225,7 +228,7 @@ fn devices_that_first_meet_longer_calls_are_not_taken_for_slow_ones() {
         let ended_at = simulate_with(&scenario(EVEN.len(), jobs), dynamics).ended_at;
         ended_at.into_iter().flatten().fold(0.0, f64::max) - split_at
     }));
-    // The 45 calls need three rounds of 2 s.
+    // The 45 long calls need three rounds of 2 s, so a run of more than 7 s has taken a fourth round.
     let with_fourth_round = seconds.iter().filter(|seconds| **seconds > 7.0).count();
     assert!(with_fourth_round <= 1, "{seconds:.1?}");
 }

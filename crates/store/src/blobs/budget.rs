@@ -31,9 +31,9 @@ pub(super) struct Budget {
 #[derive(Debug, Default)]
 pub(super) struct Measurement {
     pub(super) bytes: u64,
-    /// The parts of `bytes` that keys are charged for.
+    /// The part of `bytes` that each API key is charged for.
     pub(super) by_key: BTreeMap<Arc<str>, u64>,
-    /// The space left for more; `None` if the quota or the disk is exhausted.
+    /// The bytes that can still be stored; `None` if the quota or the disk is exhausted.
     pub(super) free: Option<u64>,
 }
 
@@ -108,7 +108,7 @@ impl Budget {
         Ok(())
     }
 
-    /// Records the database's usage, and returns what it means for the quota.
+    /// Records the database's usage, and returns the bytes that count against the quota and the space that is left.
     pub(super) fn measure(&self, usage: DatabaseUsage, directory: &Path) -> Arc<Measurement> {
         let DatabaseUsage {
             mut by_key,

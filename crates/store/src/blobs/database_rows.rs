@@ -78,7 +78,8 @@ impl BlobStore {
         Ok(Some(reservation))
     }
 
-    /// Ends the reservation for a row that was written. Its bytes must count as stored before that.
+    /// Releases the quota reservation for a row that was written. The usage is measured first, so that the row's bytes
+    /// always count.
     async fn finish_growth(&self, growth: Option<Reservation>) -> Result<(), StoreError> {
         if growth.is_some() {
             self.measure_results().await?;

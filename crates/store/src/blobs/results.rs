@@ -1,4 +1,4 @@
-//! The share of each key in the database's part of the quota, so that one key's results cannot fill the disk for all.
+//! Each API key's fair share of the database's storage quota, so that one key's results cannot fill the disk for all.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -29,7 +29,7 @@ impl Results {
         }
     }
 
-    /// Returns and remembers the keys that have used up their share.
+    /// Returns the API keys that have used up their share of the storage quota, and remembers them for `check_share`.
     pub(super) fn over_quota(
         &self,
         database: &Measurement,

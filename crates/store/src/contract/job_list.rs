@@ -43,7 +43,7 @@ pub(crate) async fn headers_are_paged_and_limited_to_their_scope(location: &dyn 
     );
     assert_eq!(page(ListScope::All, Some(9)).await, []);
 
-    // The job stands for itself before its script is reported, and again once that is hidden from the viewer.
+    // The job counts as part of a listed script only once the script is reported, and while the viewer may see it.
     for (is_private, is_in_listed_script) in
         [(None, false), (Some(false), true), (Some(true), false)]
     {

@@ -219,7 +219,7 @@ fn update_state(
     Ok(())
 }
 
-/// Returns the bytes that the new rows count for.
+/// Inserts a job's result rows, and returns the bytes that they count against the quota.
 fn insert_rows(
     transaction: &Transaction<'_>,
     job: JobId,

@@ -8,7 +8,7 @@ use shared::ids::JobId;
 
 use crate::blob_index::DatabaseUsage;
 
-/// The key and header of a result row. `schema/version_20.rs` uses the same number.
+/// The bytes charged for the primary key and header of each result row. `schema/version_20.rs` uses the same number.
 pub(super) const ROW_OVERHEAD_BYTES: u64 = 32;
 
 pub(super) fn measure(connection: &Connection) -> rusqlite::Result<DatabaseUsage> {

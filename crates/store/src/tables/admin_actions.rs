@@ -92,7 +92,8 @@ impl<S: SqlStore> AdminActionStore for S {
         self.query(|db| {
             let sql = "SELECT jti, until_ms FROM revoked_invites ORDER BY jti";
             let revoked = db.all(sql, &[], |row| Ok((row.get("jti")?, row.time("until_ms")?)))?;
-            // Read before the session actions, so that no revocation is seen without the drain that came before it.
+            // Read the revoked tokens before the session actions, so that no revocation is seen without the drain
+            // before it.
             let sql = "SELECT worker AS id, until_ms FROM revoked_tokens ORDER BY worker";
             let token_generations =
                 db.all(sql, &[], |row| Ok((worker_id(row)?, row.time("until_ms")?)))?;

@@ -24,7 +24,7 @@ impl<S: SqlStore> JobListStore for S {
                 None => i64::MAX,
                 Some(job) => {
                     let sql = format!("SELECT {serial} AS serial FROM jobs j WHERE id = $1");
-                    // No job follows an unknown one.
+                    // If the cursor names an unknown job, the serial 0 makes the page empty.
                     db.first(&sql, &[job.as_bytes()], |row| row.get("serial"))?.unwrap_or(0)
                 }
             };

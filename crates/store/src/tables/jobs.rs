@@ -17,7 +17,7 @@ use crate::sql::{Row, Sql, SqlResult};
 pub(crate) const ENDED_COLUMNS: &str =
     "id, created_ms, updated_ms, ended_ms, spec, owner, completed, failed_shards, outcome";
 
-/// Inserts the rows that refer to a new job. `running` is the current running time.
+/// Inserts a new job's blob references, receipt and idempotency record. `running` is the running clock's current time.
 pub(crate) fn insert_dependents(
     db: &mut dyn Sql,
     job: &NewJob,

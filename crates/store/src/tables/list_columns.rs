@@ -14,7 +14,8 @@ pub(super) fn of_job(spec: &JobSpec, owner: &str) -> (String, Option<[u8; 16]>) 
     (name.unwrap_or_default(), session)
 }
 
-/// Fills the columns in the rows of an earlier schema. A value that cannot be decoded does not stop the migration.
+/// Fills the list columns in rows that an earlier schema wrote. A value that cannot be decoded does not stop the
+/// migration.
 pub(crate) fn fill(db: &mut dyn Sql) -> SqlResult<()> {
     // Specs and reports are read one at a time, because all of them may not fit into memory.
     for job in db.all("SELECT id FROM jobs", &[], |row| row.get::<[u8; 16]>("id"))? {

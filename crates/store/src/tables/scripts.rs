@@ -13,12 +13,12 @@ use crate::scripts::{
 use crate::sql::{Params, Sql, SqlResult};
 use crate::viewer::Viewer;
 
-/// The limit on the scripts of a key. Those that reported last are kept.
+/// The most scripts that are stored per API key. The scripts with the latest reports are kept.
 const MAX_SCRIPTS_PER_KEY: usize = 10_000;
-/// The limit on the clients of a script. Those that reported last are kept.
+/// The most clients whose reports are stored per script. The clients with the latest reports are kept.
 const MAX_CLIENTS: usize = 64;
 
-/// The condition that the script `s` is private, by a report or by one of its jobs.
+/// The SQL condition that the script `s` is private, because a report or one of its jobs is.
 pub(super) const IS_PRIVATE: &str = "(s.private <> 0 OR EXISTS \
     (SELECT 1 FROM session_timelines t WHERE t.session = s.id AND t.private <> 0))";
 

@@ -8,7 +8,7 @@ use crate::error::StoreFuture;
 use crate::sql::{Param, Params, Sql, SqlResult};
 use crate::timelines::{MAX_TIMELINE_PARTS, TimelineKey, TimelineStore, TimelineSubject};
 
-/// The limit on the parts of all session timelines of a key. The newest are kept.
+/// The most timeline parts that are stored for all sessions of one API key. The newest are kept.
 const MAX_PARTS_PER_KEY: usize = 10_000;
 /// How long the timeline of a session without a report is kept, in milliseconds. Nobody can read or delete it, although
 /// it counts against its key's quota.

@@ -1,4 +1,4 @@
-//! No device can hold a job: a seeded model of one faulty device beside healthy ones, and the cases behind it.
+//! Tests that no device can stall a job: a randomised model of one faulty device among healthy ones, and single cases.
 
 use shared::limits::BEAT_INTERVAL_MS;
 use shared::wire::ShardUpdate;
@@ -44,7 +44,7 @@ impl Healthy {
     }
 }
 
-/// A device that returns a few results at most. Each schedule enables a random subset of its tricks.
+/// A simulated device that returns a few results at most. Each schedule enables a random subset of its misbehaviours.
 struct Faulty {
     tricks: Vec<u64>,
     percent_active: u64,
@@ -134,7 +134,8 @@ fn ends_in_time(seed: u64) -> bool {
     let mut healthy: Vec<Healthy> = healthy.collect();
     let job = bench.submit_with(1, run_ms.len() as u64, |job| job.start_ms = start_ms);
 
-    // A small job may be with one device, so that no result shows how long its shards take.
+    // One device may hold all shards of a small job. No result then shows their run time, and the scheduler assumes 6
+    // s.
     let assumed_ms = if run_ms.len() < 20 { 6_000 } else { usual_ms };
     let hold_limit_ms = 5_000 + 4 * (start_ms + assumed_ms);
     let is_cut_short = longest_ms > 8 * usual_ms;
@@ -168,7 +169,7 @@ fn heartbeat_that_crosses_a_revocation_does_not_restore_the_attempt() {
     let bob = bench.join(2, 1);
     bench.step(Event::WorkerResponsive { session: alice });
     assert_eq!(bench.revoked(alice), [given[1].range()]);
-    // Alice sent this during the outage, and drops the attempt when the revocation arrives.
+    // Alice sent this heartbeat during the outage, and drops the attempt when the revocation arrives.
     bench.beat(alice, &given[1..], Stage::Running);
     assert!(!bench.held(alice).contains(&given[1]));
     assert_eq!(shards(&bench.held(bob)), [0, 1]);

@@ -123,7 +123,7 @@ fn long_job_copies_few_overdue_shards_at_once() {
         held.extend(bench.work(alice, &[first]));
     }
     let helpers: Vec<_> = (2..=13).map(|name| bench.join(name, 1)).collect();
-    // From 5 s on, the hold limit entitles each shard to a copy.
+    // Stay below 5 s, after which the hold limit would allow a copy of each shard.
     for _ in 0..4 {
         bench.wait(1_000);
         bench.beat(alice, &held, Stage::Running);

@@ -1,6 +1,7 @@
 use super::*;
 
-/// A job of one shard with a time limit of a second and without copies, which `alice` has; `bob` is idle.
+/// Sets up a job of one shard, with a time limit of one second and no speculative copies. The worker `alice` holds the
+/// shard, and `bob` is idle.
 fn limited(
     change: impl FnOnce(&mut JobOutline),
 ) -> (Bench, WorkerSessionId, Vec<Given>, WorkerSessionId) {

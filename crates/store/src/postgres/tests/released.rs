@@ -18,7 +18,7 @@ use crate::{
 
 /// The schema of each dump, and the commit of the server that wrote it.
 const DUMPS: &[(u32, &str)] = &[(4, "16d254f"), (6, "7f26087"), (8, "6d065a5")];
-/// The number of completed shards of the sum. Each shard's result is its index.
+/// The number of completed shards of the unfinished sum job in each dump. Each shard's result is its index.
 const COMPLETED: u64 = 4;
 
 #[tokio::test]
@@ -132,7 +132,8 @@ async fn assert_script(store: &dyn Store, owner: &str) {
     assert_eq!(timeline.unwrap().len(), 1);
 }
 
-/// Exactly the idempotency record stays charged only if the migrations counted every row that the triggers subtract.
+/// Deletes the owner's jobs and session, and asserts that only the idempotency record stays charged. That holds
+/// only if the migrations counted every row that the triggers subtract.
 async fn assert_deletion_frees_quota(store: &dyn Store, owner: &str) {
     for job in all_jobs(store)
         .await

@@ -69,8 +69,8 @@ macro_rules! charge_rows {
     };
 }
 
-/// Expands to the bytes that a row of `job_states` stands for. A removed job takes nothing, and the result rows of a
-/// failed one, or of one that an earlier release cancelled, are about to be deleted.
+/// Expands to SQL for the bytes that a row of `job_states` is charged for. A removed job counts as nothing. Result rows
+/// do not count if the job failed or an earlier release cancelled it, because they are about to be deleted.
 macro_rules! state_bytes {
     ($row:literal) => {
         concat!(
@@ -155,7 +155,7 @@ pub(super) const MIGRATION: &str = concat!(
     charge_rows!("session_timelines", "data", 0),
     charge_rows!("session_reports", "data", 1024),
     charge_rows!("answers", "body", 256),
-    // A job's state needs no trigger for its deletion, because only that of a removed job is deleted.
+    // `job_states` needs no delete trigger: only the rows of removed jobs are deleted, and they count as 0 bytes.
     charge!("SELECT owner, sum(", state_bytes!("s"), ") FROM job_states s JOIN jobs ON id = s.job GROUP BY owner"),
     "CREATE TRIGGER job_states_inserted AFTER INSERT ON job_states WHEN ", state_bytes!("NEW"), " <> 0 BEGIN ",
     charge!("SELECT owner, ", state_bytes!("NEW"), " FROM jobs WHERE id = NEW.job"),
