@@ -45,7 +45,8 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     Ok(figures(&run_with_tabs(setting, &venv, "fleet.py").await?))
 }
 
-/// Runs a script that prints the ports through which one tab each must join, and then its figures.
+/// Runs a benchmark script that first prints a list of ports, and then its measurements. One browser tab joins through
+/// each port.
 pub(crate) async fn run_with_tabs<T: DeserializeOwned>(
     setting: &Setting,
     venv: &Path,

@@ -11,9 +11,9 @@ use crate::setting::Setting;
 
 #[derive(Deserialize)]
 struct Output {
-    /// Times as multiples of plain Python's.
+    /// Run times under `run --hybrid`, as multiples of the run time under plain Python.
     times: Vec<Measured>,
-    /// Ideal times divided by the measured ones.
+    /// Efficiencies: the time of the ideal schedule divided by the measured time.
     shares: Vec<Measured>,
 }
 

@@ -9,7 +9,7 @@ pub(crate) async fn call_lazy(name: &str, arguments: &[JsValue]) -> Option<JsVal
     try_lazy(name, arguments).await.ok()
 }
 
-/// Like [`call_lazy`], but returns what was thrown.
+/// Calls a lazily loaded JavaScript function like [`call_lazy`], but returns its exception as an error.
 pub(crate) async fn try_lazy(name: &str, arguments: &[JsValue]) -> Result<JsValue, JsValue> {
     JsFuture::from(call(name, arguments)?).await
 }

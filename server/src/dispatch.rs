@@ -252,7 +252,7 @@ impl Dispatch {
         let _ = self.mailbox.send(Message::RemoteProgress(node, jobs)).await;
     }
 
-    /// Replaces the set of jobs that yield to their keys' other jobs.
+    /// Replaces the set of jobs that get lower priority than the other jobs of the same API key.
     pub(crate) async fn set_yielding(&self, jobs: Vec<JobId>) {
         let _ = self.mailbox.send(Message::SetYielding(jobs)).await;
     }

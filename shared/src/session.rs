@@ -375,7 +375,8 @@ impl Session {
         self.batches.resend_finished();
     }
 
-    /// Makes `token` the credential for later reconnects. The invite that has earned it becomes the fallback.
+    /// Makes the session `token` the credential for later reconnects. An invite that was used to get it becomes the
+    /// fallback.
     fn keep_token(&mut self, token: String) {
         let session = Credential::Session {
             token,

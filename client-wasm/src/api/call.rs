@@ -107,7 +107,8 @@ pub(super) async fn send_as(
     response.map(JsCast::unchecked_into).map_err(error_from)
 }
 
-/// Converts what `sendRequest` has thrown. Only an `ApiError` has a status.
+/// Converts an exception of the JavaScript function `sendRequest` into a `CallError`. An exception without an HTTP
+/// status is no `ApiError`, and means that the server is unreachable.
 fn error_from(thrown: JsValue) -> CallError {
     let status = Reflect::get(&thrown, &"status".into());
     let Some(status) = status.ok().and_then(|status| status.as_f64()) else {

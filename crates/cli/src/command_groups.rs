@@ -2,7 +2,7 @@
 
 use clap::Command;
 
-/// Each heading with its commands, the most common first.
+/// The headings of `cluster --help`, each with its commands, the most common first.
 const GROUPS: [(&str, &[&str]); 7] = [
     ("Get started", &["up", "invite", "join", "login", "top"]),
     ("Run programs", &["run", "map", "bundle", "run-js"]),

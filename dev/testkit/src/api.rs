@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use shared::api::RunJsRequest;
 use ureq::http::{self, HeaderMap};
 
-/// Ends a call that hangs. Some routes respond only after a timeout of their own.
+/// The timeout of a request. It is long because some routes respond only after a timeout of their own.
 const CALL_LIMIT: Duration = Duration::from_secs(120);
 /// The idle time after which a pooled connection is not used again, because the server may be closing it.
 const MAX_IDLE: Duration = Duration::from_secs(2);

@@ -85,7 +85,7 @@ impl OwnedProcess {
         self.kill()
     }
 
-    /// Sends a signal to the leader.
+    /// Sends a signal to the leader of the process group only.
     pub fn signal(&self, signal: Signal) -> io::Result<()> {
         Ok(kill_process(self.pid(), signal)?)
     }

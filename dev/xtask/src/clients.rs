@@ -63,7 +63,7 @@ fn ensure_environment(python: &Path, environment: &Path) -> Result<()> {
     };
     let project = fs::read_to_string(client.join("pyproject.toml"))?;
     let requirements = project.split("\n[tool.").next().unwrap_or(&project);
-    // The environment names the clone whose sources it imports. Clones share a target directory in CI.
+    // A marker file records which clone the virtual environment imports from, as clones share a target directory in CI.
     let (clone_marker, clone) = (environment.join("clone"), client.display().to_string());
     let inputs = format!("{python:?} {environment:?} {requirements}");
     tools::ensure_directory(environment, &inputs, || {

@@ -22,7 +22,7 @@ pub(crate) fn run() -> Result<()> {
     tools::beside(others, || {
         quick()?;
         tools::step("clippy for wasm32", || {
-            // The build of the pages has already compiled their macros in this directory.
+            // Lint in the target directory of the pages' build, which has already compiled their macros.
             let pages = tools::target_dir()?.join(build_pages::TARGET);
             let directory = format!("--target-dir={}", pages.display());
             clippy(&[["--target", tools::WASM_TARGET, &directory], PAGE_CRATES].concat())

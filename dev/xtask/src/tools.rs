@@ -15,10 +15,11 @@ use sha2::{Digest, Sha256};
 
 pub(crate) const PYTHON: &str = if cfg!(windows) { "python" } else { "python3" };
 
-/// Compiling every module would be most of an installation's time, and Python compiles those that it imports.
+/// The arguments of `pip install`. Compiling every module would take most of the installation's time, so Python is left
+/// to compile those that it imports.
 pub(crate) const PIP_INSTALL: [&str; 3] = ["install", "--quiet", "--no-compile"];
 
-/// The variables that move a package manager's cache, and its directory in `target/downloads`.
+/// For each package manager, the environment variable that sets its cache, and its subdirectory in `target/downloads`.
 const DOWNLOAD_CACHES: [(&str, &str); 3] = [
     ("PIP_CACHE_DIR", "pip"),
     ("npm_config_cache", "npm"),

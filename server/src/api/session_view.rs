@@ -40,7 +40,8 @@ fn sum(session: &StoredSession) -> SessionView {
     };
     for stored in &session.reports {
         if let Ok(report) = serde_json::from_slice::<SessionReport>(&stored.data) {
-            // The devices go on with a script's jobs while its client is away.
+            // Show the time left even if the client is away, because the devices go on with the script's unfinished
+            // jobs.
             if session.has_unfinished_job || status(stored, &report) == SessionStatus::Running {
                 let left_ms = report
                     .time_left_ms
@@ -92,7 +93,7 @@ fn add(
         }
     }
     for mut new in report.exceptions {
-        // Earlier releases stored any number.
+        // Reports that earlier releases stored may list any number of jobs per exception.
         new.jobs.truncate(MAX_EXCEPTION_JOBS);
         let is_same = |it: &&mut CallException| {
             (&it.function, &it.kind, &it.file, it.line)

@@ -22,9 +22,9 @@ use crate::app::App;
 use crate::http::problem::ApiError;
 
 const MAX_REPORT_BYTES: usize = 256 << 10;
-/// The limit on the sessions that are read at a time.
+/// The most sessions that one database query reads.
 const MAX_BATCH: usize = 64;
-/// The limit on the sessions that are read for one request.
+/// The most sessions that one list request scans.
 const MAX_SCANNED: usize = 1_000;
 
 type Id = Result<Path<String>, PathRejection>;

@@ -41,7 +41,7 @@ pub(crate) struct NewAdminActions {
 struct Known {
     revoked: HashMap<String, UnixMillis>,
     sessions: HashMap<WorkerSessionId, (SessionAction, UnixMillis)>,
-    /// The first valid generation of each worker that has had its session tokens revoked.
+    /// For each worker whose session tokens were revoked, the oldest token generation that is still valid.
     token_generations: HashMap<WorkerId, UnixMillis>,
     banned_workers: HashSet<WorkerId>,
     banned_secrets: HashSet<Digest32>,
@@ -169,8 +169,8 @@ impl AdminActions {
         action: SessionAction,
     ) -> Result<(), StoreError> {
         self.apply(session, action).await?;
-        // Tokens carry the generation instead of their time of issue, which a crash or another node's clock could put
-        // after this moment.
+        // Revoke by generation, not by time of issue: a crash or another node's clock could give an existing token a
+        // time of issue after this moment.
         let generation = self.end().max(self.token_generation(worker).plus(1));
         self.store.revoke_tokens(worker.clone(), generation).await?;
         self.known().revoke_tokens(worker, generation);

@@ -56,7 +56,7 @@ pub(super) struct RunningJob {
     pub(super) shard_stats: Option<Box<ShardStats>>,
     pub(super) progress: ReportedProgress,
     estimate: TimeLeft,
-    /// The last estimate that clients were told.
+    /// The last estimate of the time left that was published to clients, in milliseconds.
     pub(super) time_left_ms: Option<u64>,
     /// Whether the job was paused, blocked or being loaded at the last observation.
     is_waiting: bool,

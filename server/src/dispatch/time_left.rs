@@ -1,7 +1,8 @@
 //! The estimate of the time that a job or a script still needs.
 //!
-//! It runs on a clock of its own, which stops while the work is paused, blocked or not observed. The rate is that of
-//! the last third to half of this time, so it follows changes of the fleet, and averages over shards that end in waves.
+//! The estimate counts only working time, which stops while the work is paused, blocked or not observed. The rate is
+//! measured over the last third to half of that time, so it follows changes of the fleet, and averages over shards that
+//! end in waves.
 
 use shared::time::Millis;
 
@@ -9,7 +10,8 @@ use shared::time::Millis;
 const MAX_INTERVAL_MS: u64 = 30_000;
 /// The shortest measurement that gives an estimate, in milliseconds.
 const MIN_SPAN_MS: u64 = 2_000;
-/// The least time between the starts of two measurements, and the shortest stall, in milliseconds.
+/// The least time between the starts of two rate measurements, in milliseconds. It is also the least time without
+/// progress that counts as a stall.
 const WINDOW_MS: u64 = 20_000;
 
 /// The time worked, and the work done in that time.
@@ -24,7 +26,7 @@ pub(super) struct TimeLeft {
     /// The time and the work done at the last observation, unless the work was paused then.
     previous: Option<(Millis, f64)>,
     worked_ms: u64,
-    /// The observations that showed progress. A single one says nothing about a rate.
+    /// The number of observations that showed progress. At least two are needed to estimate a rate.
     steps: u64,
     /// The totals at the start of the current measurement, at the start of the next one, and at the last progress.
     start: Totals,
@@ -63,7 +65,7 @@ impl TimeLeft {
 
     fn advance(&mut self, ms: u64, done: f64) {
         self.worked_ms += ms;
-        // The reported progress of a shard falls when it starts over.
+        // Ignore a lack of progress, and also a decrease, which happens when a shard starts over.
         if done <= 0.0 {
             return;
         }
@@ -82,7 +84,8 @@ impl TimeLeft {
 mod tests {
     use super::*;
 
-    /// Observes 1,000 units once a second, and returns the last estimate in seconds. `None` from `done` is a pause.
+    /// Observes work of 1,000 units once a second, and returns the last estimate in seconds. `done` gives the units
+    /// finished at each second, or `None` during a pause.
     fn seconds_left(seconds: u64, done: impl Fn(u64) -> Option<u64>) -> Option<u64> {
         let mut estimate = TimeLeft::default();
         let observe = |_: Option<u64>, second: u64| {

@@ -96,7 +96,8 @@ impl Gateway {
         loaded.map_err(|error| store_failed(&error))?;
         let resumes = allowed.resume() == Some(named.session);
         let generation = match allowed.by {
-            // A token passes its generation on, so that a revocation during this admission covers the new token too.
+            // The new token inherits the presented token's generation, so that a revocation during this admission
+            // covers both.
             CredentialKind::Token { generation, .. } if named.worker == hello.worker => generation,
             CredentialKind::Invite | CredentialKind::Token { .. } => {
                 self.admin_actions.token_generation(&named.worker)

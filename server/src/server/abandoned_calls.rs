@@ -1,5 +1,5 @@
-//! Background task for the calls of clients that have disappeared. They first yield to their key's other jobs, and are
-//! later cancelled.
+//! Background task for the call jobs of clients that have disappeared. These jobs first get lower priority than the
+//! other jobs of their API key, and are later cancelled.
 
 use std::time::Duration;
 
@@ -10,9 +10,10 @@ use crate::app::App;
 use crate::cluster::rpc::RpcRequest;
 use crate::dispatch::Overloaded;
 
-/// A job yields after this long without a client, or after half of `CALLS_ABANDONED_SEC` if that is shorter.
+/// A job loses priority after this long without a client, or after half of `CALLS_ABANDONED_SEC` if that is shorter.
 const YIELD_AFTER: Duration = Duration::from_secs(300);
-/// The longest interval between checks. It is also how long a job may go on yielding after its client has returned.
+/// The longest interval between checks for abandoned jobs. A job may keep its low priority for this long after its
+/// client has returned.
 const MAX_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Runs until dropped.

@@ -189,7 +189,7 @@ async fn script_with_an_unfinished_job_is_running_whatever_its_client_reports() 
 #[tokio::test]
 async fn list_entry_and_page_of_a_script_agree() {
     let server = TestServer::start().await;
-    // The second function's excess must not cancel out the open calls of the first.
+    // `g` reports more calls done than submitted. That excess must not cancel out the open calls of `f`.
     let functions = json!([
         {"name": "f", "calls": {"submitted": 5, "running": 2}},
         {"name": "g", "calls": {"submitted": 1, "done": 6}},
@@ -262,7 +262,7 @@ async fn lists_read_neither_whole_reports_nor_the_jobs_that_a_filter_rejects() {
         .await;
     report(client, json!({})).await;
 
-    // Reading a damaged job fails, and a damaged report has no name.
+    // Corrupt a job and the reports to detect reads: reading that job fails, and a corrupt report has no name.
     let database = rusqlite::Connection::open(directory.path().join("data/cluster.db")).unwrap();
     let damage = format!(
         "UPDATE jobs SET spec = x'ff' WHERE id = x'{}'; UPDATE session_reports SET data = x'ff'",

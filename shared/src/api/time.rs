@@ -20,7 +20,7 @@ pub struct NotIsoTime;
 
 impl fmt::Display for IsoTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The formatting code of `chrono` would enlarge the pages.
+        // Format by hand, because the formatting code of `chrono` would enlarge the pages' WebAssembly.
         let time = i64::try_from(self.0.0)
             .ok()
             .and_then(DateTime::from_timestamp_millis);

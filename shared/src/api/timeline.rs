@@ -87,7 +87,7 @@ pub struct TimelineDevice {
 }
 
 impl TimelineDevice {
-    /// Returns the device as [`device_label`] words it.
+    /// Returns the text that identifies this device to users, as formatted by [`device_label`].
     pub fn label(&self) -> String {
         device_label(&self.worker_id, &self.name)
     }

@@ -47,7 +47,8 @@ impl VerifyingKey {
 
     /// Reads SPKI DER.
     pub fn from_spki_der(spki: &[u8]) -> Result<Self, KeyError> {
-        // The `rsa` crate would also accept a key that is meant for PSS signatures only.
+        // Check the algorithm here, because the `rsa` crate would also accept a key that is meant for PSS signatures
+        // only.
         let key = SubjectPublicKeyInfoRef::try_from(spki)
             .ok()
             .filter(|info| info.algorithm == ALGORITHM_ID)

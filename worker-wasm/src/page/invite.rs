@@ -32,7 +32,8 @@ pub(super) fn replaces(invite: &str, token: &str) -> bool {
     else {
         return false;
     };
-    // The layout of a token's claims is the server's business. They contain the id of its invite as text.
+    // Only the server knows the layout of a token's claims, so search them for the invite's id, which they contain as
+    // text.
     let has_id = payload(token).is_some_and(|bytes| String::from_utf8_lossy(&bytes).contains(&id));
     !has_id && (group.is_some() || shared::group::of_token(token).is_none())
 }

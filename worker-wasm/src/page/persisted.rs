@@ -16,7 +16,7 @@ const SECRET: &str = "cluster_worker_secret";
 const TOKEN: &str = "cluster_session_token";
 const SIGNING_KEY: &str = "cluster_signing_key";
 const INVITE: &str = "cluster_worker_invite";
-/// The invite again, from when it is opened until the server has accepted or rejected it.
+/// The storage key for a copy of a newly opened invite, which is kept until the server has accepted or rejected it.
 const UNTRIED_INVITE: &str = "cluster_untried_invite";
 const SETTINGS: &str = "cluster_worker_settings";
 const TRAFFIC: &str = "cluster_worker_traffic";
@@ -24,7 +24,7 @@ const PAUSE: &str = "cluster_worker_pause";
 const DEVICE_NAME: &str = "cluster_device_name";
 pub(super) const MEMORY_CEILING: &str = "cluster_memory_ceiling";
 const CRASH_CEILING: &str = "cluster_crash_ceiling";
-/// The id of the page that last seemed to have crashed, and the memory ceiling from before that.
+/// The storage key for the id of the page that last seemed to have crashed, and the memory ceiling before that crash.
 const LAST_CRASH: &str = "cluster_last_crash";
 
 /// Days for which a crash lowers the memory. Its cause may have been one job, or another program.
@@ -95,7 +95,8 @@ impl<S: KeyValueStore> PersistedState<S> {
         self.device.set(DEVICE_NAME, name.as_str());
     }
 
-    /// Stores the memory ceiling in MB that applies if `page` crashes, since it cannot do so afterwards.
+    /// Stores in advance the memory ceiling in MB that applies if `page` crashes, since a crashed page can store
+    /// nothing.
     pub(super) fn prepare_for_crash(&self, page: Nonce, ceiling_mb: Option<u32>) {
         let text = ceiling_mb.map_or_else(String::new, |ceiling| format!("{ceiling} {page}"));
         if self.tab.get(CRASH_CEILING).unwrap_or_default() != text {
@@ -103,8 +104,9 @@ impl<S: KeyValueStore> PersistedState<S> {
         }
     }
 
-    /// Applies the ceiling that an earlier page of this tab has prepared, if any. A duplicated tab inherits it from a
-    /// page that is still running, so that page can [retract](Self::retract_crash) it.
+    /// Applies the memory ceiling that an earlier page of this tab stored for the case of its crash, if any. A
+    /// duplicated tab inherits it from a page that is still running, so that page can [retract](Self::retract_crash)
+    /// it.
     pub(super) fn note_page_crash(&self, day: u32) {
         let prepared = self.tab.get(CRASH_CEILING).unwrap_or_default();
         let (ceiling_mb, page) = prepared.split_once(' ').unwrap_or((&prepared, ""));
@@ -116,7 +118,8 @@ impl<S: KeyValueStore> PersistedState<S> {
         }
     }
 
-    /// Restores the previous ceiling if another tab has taken `page`, which is running, for crashed.
+    /// Restores the previous memory ceiling if another tab has wrongly recorded a crash of `page`, which is still
+    /// running.
     pub(super) fn retract_crash(&self, page: Nonce) {
         let last_crash = self.device.get(LAST_CRASH).unwrap_or_default();
         if let Some(previous) = last_crash.strip_prefix(&format!("{page} ")) {
@@ -193,8 +196,8 @@ impl<S: KeyValueStore> PersistedState<S> {
         WorkerSecret::from_bytes(*bytes.as_bytes())
     }
 
-    /// Returns the stored session token of `worker`, unless the invite is to a group that the token does not grant.
-    /// Otherwise a volunteer could never be added to one.
+    /// Returns the stored session token of `worker`, unless the stored invite is to a group that the token does not
+    /// grant. Without that exception, a volunteer who has joined before could never be added to a group.
     pub(super) fn token(&self, worker: &WorkerId) -> Option<String> {
         let is_own = |store: &S| store.get(WORKER).as_deref() == Some(worker.as_str());
         let token_in = |store: &S| store.get(TOKEN).filter(|_| is_own(store));
@@ -217,7 +220,7 @@ impl<S: KeyValueStore> PersistedState<S> {
         }
     }
 
-    /// Returns the credential to try if the server rejects the other one.
+    /// Returns the credential to try if the server rejects the one from `credential`.
     pub(super) fn fallback(&self, worker: &WorkerId) -> Option<Credential> {
         match self.token(worker) {
             Some(token) if self.has_new_invite_for(&token) => Some(session(token)),
@@ -235,9 +238,9 @@ impl<S: KeyValueStore> PersistedState<S> {
         invite::replaces(&invite, token)
     }
 
-    /// Stores the id and session token for this tab, and for the device unless that has a session under another id.
-    /// A session in a group replaces one without, and one of a new invite replaces that of the old, so that new tabs
-    /// get them too.
+    /// Stores the worker id and session token for this tab. They are stored for the whole device too, unless it has a
+    /// session under another id. Even then, a session in a group replaces one without a group, and a session from a new
+    /// invite replaces one from the old invite, so that new tabs use them too.
     pub(super) fn joined(&self, worker: &WorkerId, token: &str) {
         let keep = |store: &S| {
             store.set(WORKER, worker.as_str());
@@ -359,7 +362,7 @@ mod tests {
         first_tab.joined(&first, &old_token);
         second_tab.save_invite(&new);
         second_tab.joined(&second, &new_token);
-        // The first tab's token is renewed.
+        // Renewing the first tab's token must not replace the device's session from the new invite.
         first_tab.joined(&first, &old_token);
         assert_eq!(tab_of(&device).credential(&second), session(&new_token));
     }

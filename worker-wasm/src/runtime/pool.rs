@@ -90,7 +90,7 @@ pub(crate) struct Pool {
     renewed: Option<Millis>,
     /// The duration of the latest interpreter start.
     start_ms: u64,
-    /// When executors were last evicted for their address space.
+    /// The last time that idle executors were evicted to free address space for WebAssembly memories.
     evicted_at: Option<Millis>,
     batch_sizers: IndexMap<JobId, BatchSizer>,
     crashes: IndexMap<JobId, Crashes>,

@@ -24,7 +24,8 @@ impl BlockedNotice {
         self.reported.is_some()
     }
 
-    /// Prints a note if the reason has changed. The other arguments come from the job's state.
+    /// Prints why a job is waiting, if that reason has changed. The arguments after `progress` come from the job's
+    /// state.
     pub(crate) fn report(
         &mut self,
         progress: &Progress,

@@ -1,4 +1,4 @@
-//! The wait for a job in `run`, `map` and `results`.
+//! Waits for a job to end, for the commands `run`, `map` and `results`.
 
 use std::sync::Arc;
 use std::thread;

@@ -30,11 +30,11 @@ impl PolledState for WithJson<JobView> {
 /// What to do about an outage of the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OnOutage {
-    /// Say so, and wait.
+    /// Report the outage to the user, and wait for the server.
     Report,
-    /// The same, but fail if the server has never responded, because its address may be wrong.
+    /// Report the outage and wait, but fail if the server has never responded, because its address may be wrong.
     FailAtFirst,
-    /// Wait silently, because another request reports it.
+    /// Wait silently, because another request reports the outage.
     Ignore,
 }
 

@@ -56,7 +56,8 @@ impl Bookmark {
         }
     }
 
-    /// Returns `None` if the bookmark cannot be written, or if an identical command holds it.
+    /// Writes and locks the bookmark for `job`. Returns `None` if it cannot be written, or an identical command holds
+    /// it.
     pub(crate) fn save(&self, job: &str) -> Option<SavedBookmark> {
         let path = self.0.clone()?;
         let mut locked = user_dirs::try_lock(&path).ok()??;

@@ -1,4 +1,4 @@
-//! The wait for a job in `submit`, `run-js` and `watch`, with the output lines of the first release.
+//! Waits for a job in the commands `submit`, `run-js` and `watch`, which keep the output format of the first release.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The proxies of the Compose files in `deploy/`, without Docker.
+//! Tests of the reverse proxies in the Compose files in `deploy/`, run without Docker.
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Write};

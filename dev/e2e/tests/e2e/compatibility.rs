@@ -1,6 +1,6 @@
-//! The unmodified clients and CLI of an earlier commit, against today's server with real tabs.
+//! Runs the unmodified clients and CLI of an earlier commit against the current server, with real browser tabs.
 //!
-//! Only those of their test files run that use a real server. The others cannot notice a change.
+//! Only their test files that use a real server are run, because the others cannot notice a change of the server.
 
 use std::fs;
 use std::process::Command;

@@ -242,7 +242,7 @@ async fn duplicated_or_hidden_page_does_not_count_as_crashed() -> Result<()> {
     )?;
     page.wait_until(&format!("!!{MARKER}")).await?;
 
-    // The copy notes the crash while it opens, and the running page retracts that.
+    // A duplicated tab inherits the crash marker and records a crash as it opens. The running page then retracts that.
     let marker = page.evaluate(MARKER).await?;
     let copy = cluster.browser.open_beside(page, "about:blank").await?;
     copy.run_before_load(&format!("if (window === top) {MARKER} = {marker}"))

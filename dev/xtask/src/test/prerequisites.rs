@@ -28,7 +28,8 @@ pub(super) enum Need {
     /// Debian packages that test machines install.
     Machines,
     ClientTools,
-    /// The client's tools on the oldest Python too. The usual ones must then be on the recommended Python.
+    /// The Python client's tools on the oldest supported Python too. The default environment must then use the
+    /// recommended Python.
     OldestPython,
     PackageTools,
     Axe,

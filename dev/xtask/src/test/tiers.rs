@@ -74,7 +74,7 @@ const MAIN_PATHS: [&str; 12] = [
     "e2e::wasi_commands",
 ];
 
-/// Long tests whose subject has a shorter test in the default tier.
+/// Long tests that are left out of the default tier, because a shorter test there covers the same subject.
 const LONG_VARIATIONS: &[&str] = &[
     "e2e::command_line::try_runs_first_shard_locally_and_counts_towards_quorum",
     "e2e::languages::deterministic_mode_gives_wasm_virtual_clocks",
@@ -90,7 +90,7 @@ const LONG_VARIATIONS: &[&str] = &[
     "untrusted_input::memory_grows_linearly_with_input",
 ];
 
-/// Long tests whose subject has other tests in `.ci/run`.
+/// Long tests that `.ci/run` leaves out, because it has other tests of the same subject.
 const RARE_VARIATIONS: &[&str] = &[
     "client::lines::buffered_results_stream_falls_back_to_polling",
     "e2e::abuse::stalled_readers_are_disconnected",

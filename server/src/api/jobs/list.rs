@@ -15,9 +15,9 @@ use crate::app::App;
 use crate::dispatch::job_status;
 use crate::http::problem::ApiError;
 
-/// The limit on the headers that are read at a time.
+/// The most job headers that one database query reads.
 const MAX_BATCH: usize = 1_000;
-/// The limit on the headers that are read for one request.
+/// The most job headers that one list request scans.
 const MAX_SCANNED: usize = 10_000;
 
 #[derive(Debug)]

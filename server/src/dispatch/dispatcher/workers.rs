@@ -35,7 +35,7 @@ impl Dispatcher {
         self.step(report.into_event(session)).await;
     }
 
-    /// Tells a worker about its device, and about those of the jobs that it was given.
+    /// Sends a worker its device record, and a description of each job in `jobs` from which it was given shards.
     pub(super) fn brief(&self, session: WorkerSessionId, device: DeviceRecord, jobs: Vec<JobId>) {
         let given = jobs
             .into_iter()

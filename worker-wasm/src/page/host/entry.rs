@@ -66,8 +66,9 @@ impl Host {
         }
     }
 
-    /// Blocks the page if the server rejects the credential, unless the worker is already working. If only the session
-    /// has ended, checks the stored invite instead; if only a new invite is invalid, the session.
+    /// Handles the server's check of the credential. A rejection blocks the page, unless the worker is already working.
+    /// If only the session has ended, the stored invite is checked instead; if only a new invite is invalid, the
+    /// session is.
     pub(super) fn on_entry_response(&mut self, body: Option<&str>) {
         let entry: Option<WorkerEntry> = body.and_then(|json| serde_json::from_str(json).ok());
         let is_full = entry.as_ref().is_some_and(|entry| entry.is_full);

@@ -45,15 +45,15 @@ impl Host {
                 .is_some_and(|it| it.has_attribute("data-unattended"))
     }
 
-    /// Records the memory ceiling that a crash would justify now. A hidden page stores none for its successor, because
-    /// browsers discard hidden pages without any event, whatever memory they use.
+    /// Records the memory ceiling to apply if the page or its sandbox crashes now. A hidden page stores none for the
+    /// tab's next page, because browsers discard hidden pages without any event, whatever memory they use.
     pub(super) fn prepare_for_crash(&mut self, ceiling_mb: Option<u32>) {
         self.crash_ceiling_mb = ceiling_mb;
         let stored_mb = ceiling_mb.filter(|_| !self.document.hidden());
         self.persisted.prepare_for_crash(self.page_id, stored_mb);
     }
 
-    /// Lowers the memory if this tab's previous page has died while it used much.
+    /// Lowers the device's memory ceiling if this tab's previous page crashed while it used much memory.
     pub(super) fn learn_from_page_crash(&mut self) {
         if device::property(&self.document, "wasDiscarded") == Some(JsValue::TRUE) {
             self.prepare_for_crash(None);
@@ -62,7 +62,7 @@ impl Host {
         self.update_offer();
     }
 
-    /// Lowers the memory if the sandbox has died while it used much.
+    /// Lowers the device's memory ceiling if the sandbox crashed while it used much memory.
     pub(super) fn learn_from_sandbox_crash(&mut self) {
         if let Some(ceiling_mb) = self.crash_ceiling_mb {
             self.persisted.lower_memory_ceiling(today(), ceiling_mb);

@@ -14,11 +14,13 @@ pub(super) const WARM_PER_SLOT: usize = 4;
 /// The most executors with a job. V8 reserves gigabytes of address space for each WebAssembly memory, however small, and
 /// Chromium refuses the 126th in a process. The margin is for terminated executors, whose memories are freed late.
 pub(super) const MAX_EXECUTORS: usize = 100;
-/// The part of V8's errors that says that a WebAssembly memory was refused: by its constructor, and by an instance's.
+/// Substrings of V8's errors for a failed allocation of a WebAssembly memory: from the memory's constructor, and from
+/// an instance's.
 const MEMORY_REFUSALS: [&str; 2] = ["could not allocate memory", "Cannot allocate Wasm memory"];
 /// The time within which evicted executors have returned their address space.
 pub(super) const RELEASE_MS: u64 = 3_000;
-/// The least time between two such evictions. Job code can fake the error, and must not be retried for ever.
+/// The least time between two evictions that free address space. Job code can fake the allocation error, and must not
+/// be retried for ever.
 const EVICTION_PAUSE_MS: u64 = 60_000;
 
 impl Pool {

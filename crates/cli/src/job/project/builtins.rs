@@ -31,13 +31,14 @@ const POLYFILLS: Pinned = Pinned {
     version: "2.1.0",
     sha512: "3sRl+pkyFY/kLmHl0cgHiFp2xEqErA8N3ECjMs7serSUBmoJ70lBa0PG5t0IM6WJgdZNyyI0R8YFfi5wM8+mzg==",
 };
-/// Node's own `util.inspect` and `util.format`. Those of `@jspm/core` show a `Map` as `{}`, and ignore `%i` and `%f`.
+/// The npm package with Node's own `util.inspect` and `util.format`. The versions in `@jspm/core` show a `Map` as `{}`,
+/// and ignore `%i` and `%f`.
 const INSPECT: Pinned = Pinned {
     name: "node-inspect-extracted",
     version: "3.3.4",
     sha512: "u4Vfxdbk90CHXzAEgBxDFhS5NVkoHNc0CUs3wwm5tzz7UuKiB4KHGKhomn2ZknM1z24p/adxBdZ66/CmrnVrcQ==",
 };
-/// The modules whose correction in `node_polyfills.js` needs another one.
+/// Pairs of a built-in module and another module that its patch in `node_polyfills.js` needs.
 const DEPENDENCIES: [(&str, &str); 3] = [
     ("string_decoder", "buffer"),
     ("util", "cluster-polyfills/inspect.js"),
@@ -73,8 +74,8 @@ pub(super) fn uses_buffer(code: &str) -> bool {
         .any(|(at, _)| !code[..at].ends_with(in_name))
 }
 
-/// Replaces the stand-ins of the pure modules, and returns the file that defines Node's globals. Many programs import a
-/// module without using it, so a failed download is no error.
+/// Replaces the stubs of Node's pure built-in modules with polyfills, and returns the file that defines Node's globals.
+/// Many programs import a module without using it, so a failed download is no error.
 pub(super) fn write_pure(directory: &Path, root: &Path) -> io::Result<Option<PathBuf>> {
     let Some(polyfills) = package_or_note(&POLYFILLS, root, "Node's built-in modules") else {
         return Ok(None);
@@ -115,7 +116,8 @@ pub(super) fn write_pure(directory: &Path, root: &Path) -> io::Result<Option<Pat
     Ok(Some(globals))
 }
 
-/// Like [`package`], but prints a failure. `contents` says what the package provides.
+/// Fetches a pinned npm package like [`package`], but on failure prints a note and returns `None`. `contents` tells the
+/// user what the package provides.
 fn package_or_note(pinned: &Pinned, root: &Path, contents: &str) -> Option<PathBuf> {
     let note = |error: Failure| {
         output::err(&output::one_line(&format!(

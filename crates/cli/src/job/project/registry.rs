@@ -13,7 +13,8 @@ use crate::terminal::failure::Failure;
 
 const VARIABLES: [&str; 2] = ["npm_config_registry", "NPM_CONFIG_REGISTRY"];
 
-/// Downloads the archive of `package` by way of `directory`, and checks it against `sha512`, which is in base64.
+/// Downloads the npm archive of `package`, using `directory` for the download, and checks it against `sha512`, which is
+/// in base64.
 pub(super) fn archive(
     package: &str,
     version: &str,

@@ -35,7 +35,7 @@ impl Tab {
         self.collect();
     }
 
-    /// Lets the row of the latest message fail with `error`.
+    /// Simulates an executor that throws `error` for the first row of the latest message posted to it.
     fn throw(&mut self, error: &str) {
         let (id, rows) = self.posts.last().unwrap().clone();
         let outcome = Outcome {

@@ -12,7 +12,8 @@ use crate::local::engine;
 use crate::terminal::failure::Failure;
 
 const SCRIPT: &str = include_str!("pip_wheels.py");
-/// The Python client's module `_pip`, which the script imports, and its values of markers on devices.
+/// The source of the Python client's module `_pip`, which the resolver script imports, and the values that pip's
+/// environment markers have on devices.
 const PIP_MODULE: &str =
     include_str!("../../../../../../clients/python/src/cluster_client/_packages/_pip.py");
 const MARKERS: &str =
