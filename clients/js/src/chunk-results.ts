@@ -23,7 +23,7 @@ export class ChunkResults {
   readonly #offset: number;
   readonly #signal: AbortSignal;
   readonly #count: number;
-  /** If the job was abandoned, the jobs that repeat each run of missing items, by the index of its first. */
+  /** If the server abandoned the job: the new jobs for each range of missing items, keyed by the range's first index. */
   readonly #repeats = new Map<number, ChunkResults>();
   readonly #unread = new Map<number, Row>();
   /** The `seq` of each item whose result did not fit into `#unread`. */
@@ -123,7 +123,7 @@ export class ChunkResults {
     } catch (error) {
       if (!(error instanceof Abandoned)) throw error;
     }
-    // The server has deleted the results if even one that it had sent before is missing.
+    // If a result that was received earlier and then dropped is missing too, the server has deleted all results.
     if (this.#dropped.has(first)) this.#dropped.clear();
     const isMissing = (index: number): boolean => index < this.#count && !this.#unread.has(index) && !this.#dropped.has(index);
     const repeatFrom = (start: number): ChunkResults => {
@@ -131,7 +131,7 @@ export class ChunkResults {
       while (isMissing(end)) end += 1;
       const part = { ...this.#part, items: this.#part.items.slice(start, end) };
       const repeat = new ChunkResults(this.#http, this.#session, part, this.#offset + start, this.#signal);
-      // The reader gets the error when it reaches these items.
+      // Ignore a failed submission here: the reader gets the error when it reaches these items.
       repeat.accepted.catch(() => undefined);
       job.withdraw(end - start);
       this.#repeats.set(start, repeat);

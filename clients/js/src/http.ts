@@ -59,7 +59,7 @@ export class Http {
   /** Hashes of files that were uploaded. The server may have deleted them since. */
   readonly uploaded = new Set<string>();
   readonly notices = new WaitNotices();
-  /** The check that all content for devices must pass. `storage.ts` builds the request bodies, and applies it. */
+  /** Masks the API key in content for devices, and warns of other secrets. `storage.ts` applies it to bodies. */
   readonly secrets: SecretFilter;
   readonly #base: string;
   /** The authentication headers. */
@@ -68,7 +68,10 @@ export class Http {
   /** Returns the environment variables that point the `cluster` command to the same server. */
   readonly variables: () => Record<string, string>;
 
-  /** `retryMs` is how long to retry once the server has responded. It may be restarting, or the network may be down. */
+  /**
+   * `retryMs` is how long to retry failed requests to a server that has responded before, in case it is restarting or
+   * the network is down.
+   */
   constructor(
     address: string,
     key: string,

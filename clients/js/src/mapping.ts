@@ -16,7 +16,7 @@ import { LinkedAbort, sleep, throwIfAborted, unlessAborted } from './waiting.js'
 
 /** The number of chunks that are submitted ahead of the one being read. */
 const MAX_AHEAD = 2;
-/** Further chunks of an array are submitted while the unread ones have fewer bytes than this. */
+/** `map` submits further chunks of an array only while the chunks with unread results total fewer bytes than this. */
 const MAX_AHEAD_BYTES = 32 << 20;
 const FIRST_ITEMS = 1_000;
 const MAX_ITEMS = 50_000;
@@ -145,7 +145,7 @@ export interface Mapping {
   readonly draft: () => Promise<Draft>;
   /** Identifies the function: its first job stays in the job list. */
   readonly source: string;
-  /** Numbers the random streams of a map with a seed. */
+  /** Returns the random stream number for the next item; `undefined` if the map has no seed. */
   readonly nextStream: NextStream | undefined;
   readonly signal: AbortSignal | undefined;
 }

@@ -12,7 +12,10 @@ import type { CallJob } from './session.js';
 
 /** A job that is not yet being read is paused at this many results with files, so that it leaves quota for earlier jobs. */
 const MAX_EARLY_FILE_ROWS = 8;
-/** Such a job's files are downloaded up to this size, because on the server they could block the job that is being read. */
+/**
+ * The download limit for the result files of a job that is not yet being read. They are downloaded early because on the
+ * server they could block the job that is being read.
+ */
 const MAX_EARLY_BYTES = 64 << 20;
 /** The job is paused at this size of unread files, and resumed at half of it. */
 const PAUSE_BYTES = 256 << 20;

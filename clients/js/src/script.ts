@@ -29,7 +29,7 @@ export interface JobCounter {
   start(started: number): void;
   /** Ends this many calls, or all that are left. */
   end(outcome: 'done' | 'cancelled' | ItemError, calls?: number): void;
-  /** Forgets calls that have not ended, because another job repeats them. */
+  /** Stops counting this many unfinished calls, because another job runs them again. */
   withdraw(calls: number): void;
 }
 

@@ -11,14 +11,14 @@ import { commandLine, environment } from './platform.js';
 type Bytes = Uint8Array<ArrayBuffer>;
 
 const SECRET_NAME = /token(?!i[sz])|secret|passw|passphrase|credential|(?:api|access|private)key|(?:^|[-_])(?:key|pass)(?:$|[-_])/i;
-/** Names whose value only says where a secret is. */
+/** Matches the names of variables and options that hold the path of a secret, not the secret itself. */
 const LOCATION_NAME = /[-_](?:file|path|dir)$/i;
 const URL_PASSWORD = /^[\w+.-]+:\/\/[^/:@]*:([^/@]+)@/;
-/** Shorter values occur in ordinary data by chance. */
+/** Secrets shorter than this are not searched for, because they occur in ordinary data by chance. */
 const MIN_SECRET_LENGTH = 8;
 /** The chunks of a stream overlap by this much, so that a secret on a boundary is found. */
 const OVERLAP_BYTES = 16 << 10;
-/** Longer strides through the content would gain less than their larger index costs. */
+/** The largest step of the search for secrets, in bytes. A larger step would save less than its larger index costs. */
 const MAX_STRIDE = 13;
 /** The key is overwritten with this letter, which is valid in any name, string or URL. */
 const MASK = 'x';
@@ -27,15 +27,15 @@ const KEY_WARNING = `Your API key is in the code or data for devices, so they ge
 
 const encoder = new TextEncoder();
 
-/** One spelling of a secret. */
+/** A byte pattern to search for: one encoding of a secret. */
 interface Needle {
   readonly bytes: Uint8Array;
   readonly warning: string;
-  /** The bytes that overwrite it. Only API keys have them. */
+  /** The bytes that overwrite a match. Only API keys are masked; other secrets just cause a warning. */
   readonly mask?: Uint8Array;
 }
 
-/** The check of one client's outgoing content. Each warning appears once. */
+/** Masks API keys in one client's outgoing content, and warns of other secrets. Each warning appears once. */
 export class SecretFilter {
   readonly #key: string;
   readonly #allowed = new Set<string>();
@@ -63,7 +63,7 @@ export class SecretFilter {
     return filtered;
   }
 
-  /** Like `bytes`, for content that arrives in chunks. */
+  /** Masks API keys and warns of other secrets like `bytes`, for content that arrives in chunks. */
   async *stream(chunks: AsyncIterable<Bytes>): AsyncGenerator<Bytes> {
     let held = new Uint8Array();
     for await (const chunk of chunks) {
@@ -77,7 +77,10 @@ export class SecretFilter {
     yield held;
   }
 
-  /** Reads the variables again each time, because a library such as dotenv may set them late. */
+  /**
+   * Returns the byte patterns of all secrets. Reads the environment each time, because a library such as dotenv may set
+   * variables late.
+   */
   #needles(): Needle[] {
     const variables = environment();
     const keys = [this.#key, variables['CLIENT_API_KEY']?.trim() ?? ''].filter((key) => key.length >= MIN_SECRET_LENGTH);
@@ -126,14 +129,20 @@ function keyNeedles(key: string): Needle[] {
   return [...textForms(key).map((text) => needle(text)), ...base64Forms(key).map((text, index) => needle(text, base64Masks[index]))];
 }
 
-/** Returns a value as it appears in JSON within JSON, to the depth of a constant in a request's code; and in a URL. */
+/**
+ * Returns the text encodings of a secret: plain, URL-encoded, and JSON-escaped up to three times, which is the nesting
+ * depth of a constant in a request's code.
+ */
 function textForms(value: string): string[] {
   const escaped = (text: string): string => JSON.stringify(text).slice(1, -1);
   const forms = [escaped(escaped(escaped(value))), escaped(escaped(value)), escaped(value), encodeURIComponent(value), value];
   return Array.from(new Set(forms));
 }
 
-/** Returns the base64 digits that depend on `value` alone, for each of its three alignments in longer bytes. */
+/**
+ * Returns the base64 encodings of `value` at each of its three possible alignments within longer data, without the
+ * digits that also depend on neighbouring bytes.
+ */
 function base64Forms(value: string): string[] {
   const binary = Array.from(encoder.encode(value), (byte) => String.fromCharCode(byte)).join('');
   return [0, 1, 2].map((offset) =>

@@ -7,37 +7,43 @@
 
 import type { JobOptions } from './jobs.js';
 
-/** Each sequence of calls has 2⁴⁰ streams. */
+/** The number of low bits in a stream number that count the calls of one sequence (a `map`, or all `submit` calls). */
 const SEQUENCE_BITS = 40n;
 
-/** Returns the stream number of a sequence's next call. */
+/** Returns the number of the random stream for the next call of a `map`, or the next `submit` call. */
 export type NextStream = () => bigint;
 
 /** Whether calls with these options get stream numbers. */
 export const isSeeded = ({ seed, random }: JobOptions): boolean => (seed ?? null) !== null && random !== 'system';
 
-/** The streams of one seed. The first sequence starts at 0, so its calls draw the numbers of a plain job's shards. */
+/**
+ * Allocates the random stream numbers of one seed. The first sequence of calls starts at 0, so its calls draw the same
+ * random numbers as the shards of a plain job.
+ */
 class SeedStreams {
   #sequences = 0n;
   #submitted: NextStream | undefined;
 
-  /** Starts the sequence of one `map`. Maps read ahead at their own pace, so they cannot share a counter. */
+  /** Returns a new stream counter for one `map`. Maps read ahead at their own pace, so they cannot share one. */
   forMap(): NextStream {
     let stream = this.#sequences++ << SEQUENCE_BITS;
     return () => stream++;
   }
 
-  /** Returns the sequence that all calls of `submit` share. */
+  /** Returns the counter of stream numbers that all calls of `submit` share. */
   forSubmit(): NextStream {
     return (this.#submitted ??= this.forMap());
   }
 }
 
-/** The streams of one client. Each seed counts by itself, so that calls with one do not change those with another. */
+/**
+ * Allocates the random stream numbers of one client. Each seed has its own counters, so that calls with one seed do not
+ * change the random numbers of calls with another.
+ */
 export class RandomStreams {
   readonly #bySeed = new Map<string, SeedStreams>();
 
-  /** Returns `undefined` unless the options have a seed. */
+  /** Returns the stream counters for the seed in `options`, or `undefined` if the calls are not seeded. */
   of(options: JobOptions): SeedStreams | undefined {
     if (!isSeeded(options)) return undefined;
     const seed = String(options.seed).replace(/^0+/, '');

@@ -23,7 +23,7 @@ const MAX_JOBS_PER_STREAM = 256;
 const LISTED_AFTER_MS = 5_000;
 const MAX_REMEMBERED = 1_000;
 
-/** The end of a job that the server gave up while this client was away. Its missing items must be submitted again. */
+/** The error for a job that the server abandoned while this client was away. Its missing items must be resubmitted. */
 export class Abandoned extends ClusterError {}
 
 /** A submission, with the callbacks for its results. */

@@ -13,7 +13,7 @@ const KEY = 'made-up-key-5f1c9a7e3b2d4c6a';
 const MASKED = 'x'.repeat(KEY.length);
 const same = (value: unknown): unknown => value;
 
-/** Returns each item, except those with files, which the mock does not serve. */
+/** A mock response that echoes each item. Items with files give `null`, because the mock serves no files. */
 const echoInline: Results = (job, response) => {
   echo({ ...job, items: job.items.map((item) => (JSON.stringify(item).includes('$file') ? null : item)) }, response);
 };
@@ -68,7 +68,7 @@ void test('the key is masked in small buffers at any offset, and the original is
   for (const prefix of ['', 'a', 'ab']) {
     const buffer = Buffer.from(`${prefix}${KEY}.`);
     const [received] = (await cluster.submit(same, buffer)) as [Uint8Array];
-    // A base64 digit at either end also encodes a neighbouring byte, so it stays.
+    // The key's first and last byte may differ from the mask: their base64 digits also encode a neighbouring byte.
     assert.match(Buffer.from(received).toString('latin1'), new RegExp(`^${prefix}.x{${String(KEY.length - 2)}}.\\.$`, 's'));
   }
   const file = new TextEncoder().encode(KEY);
@@ -76,7 +76,7 @@ void test('the key is masked in small buffers at any offset, and the original is
   assert.equal(new TextDecoder().decode(file), KEY);
 });
 
-void test('a key is masked where it is escaped', async (t) => {
+void test('an API key with special characters is masked in its escaped form too', async (t) => {
   const { cluster, asked } = await start(t, 'made up "key" with \\ in it');
   for (const place of ['an argument', 'a constant', 'a file', 'source text']) await SENDERS[place]?.(cluster, 'made up "key" with \\ in it');
   await cluster.submit(same, encodeURIComponent('made up "key" with \\ in it'));
@@ -114,7 +114,7 @@ void test('secret options of the command line get a warning before they are sent
   assert.deepEqual(warned, [['--token', 0], ['--api-key', 0]]);
 });
 
-void test('env sends a secret without a warning, but never the key', async (t) => {
+void test('the env option sends a secret without a warning, but never the API key', async (t) => {
   const { cluster, asked, warnings } = await start(t);
   setVariables(t, { HF_TOKEN: 'made-up-token' });
   await cluster.run('return 1', { env: { HF_TOKEN: 'made-up-token' } });

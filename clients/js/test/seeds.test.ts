@@ -12,21 +12,24 @@ const draw = (): number => Math.random();
 const zeros = (count: number): number[] => new Array<number>(count).fill(0);
 const seeded = (seed: number | string = 7): Cluster => new Cluster().with({ seed });
 
-/** The numbers of a job's shards, which are also those of a program that makes one map or one batch of calls. */
+/**
+ * Returns the random numbers that the shards of a plain job draw. A program with only one map, or one batch of calls,
+ * must draw the same.
+ */
 const shardNumbers = (count: number, seed = 7): Promise<number[]> => new Cluster().run<number[]>(draw, { items: zeros(count), seed }).result();
 
 async function* slowZeros(count: number): AsyncGenerator<number> {
   for (const zero of zeros(count)) yield await sleep(120, zero);
 }
 
-void test('a map draws the numbers of one job, however it is split into jobs', real, async () => {
+void test('a seeded map draws the same random numbers as a single job, however it is split into jobs', real, async () => {
   const expected = await shardNumbers(1_100);
   assert.equal(new Set(expected).size, 1_100);
   assert.deepEqual(await first(seeded().map(draw, zeros(1_100))), expected);
   assert.deepEqual(await first(seeded().map(draw, slowZeros(5))), expected.slice(0, 5));
 });
 
-void test('submitted calls draw the same numbers together and one at a time', real, async () => {
+void test('seeded calls draw the same random numbers when submitted together or one at a time', real, async () => {
   const expected = await shardNumbers(4);
   const [together, inTurn] = [seeded(), seeded()];
   const other = (): number => 1 * Math.random();
@@ -34,7 +37,7 @@ void test('submitted calls draw the same numbers together and one at a time', re
   for (const number of expected) assert.equal(await inTurn.submit(draw), number);
 });
 
-void test('all calls of a client differ, whichever map is read first', real, async () => {
+void test('seeded calls draw distinct random numbers, and the same ones whichever map is read first', real, async () => {
   const program = async (isReversed: boolean): Promise<number[]> => {
     const cluster = seeded();
     const maps = [cluster.map(draw, zeros(3)), cluster.with({ seed: '7' }).map(draw, zeros(3))];
@@ -47,7 +50,7 @@ void test('all calls of a client differ, whichever map is read first', real, asy
   assert.deepEqual(await program(true), numbers);
 });
 
-void test('calls with one seed do not change the numbers of another', real, async () => {
+void test('calls with one seed do not change the random numbers of calls with another seed', real, async () => {
   const cluster = new Cluster();
   for (const seed of [1, 0]) assert.deepEqual(await first(cluster.map(draw, zeros(2), { seed })), await shardNumbers(2, seed));
 });

@@ -145,7 +145,7 @@ void test('a 404 for /api/calls suggests a server upgrade', async (t) => {
   await assert.rejects(cluster.submit(same, 1), /no route \/api\/calls: upgrade it/);
 });
 
-/** Abandons the first job after its items 0 and 2, and completes all others. */
+/** A mock response that abandons the first job after the results of items 0 and 2, and completes all other jobs. */
 const abandoning: Results = (job, response) => {
   if (job.id !== '0') {
     echo(job, response);

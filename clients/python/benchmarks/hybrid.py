@@ -33,7 +33,7 @@ OWN_MACHINE = ["tiny_calls"] if IS_BRIEF else ["tiny_calls", "counting", "resamp
 
 
 class Scenario(NamedTuple):
-    """Rounds of equal calls that sleep, so that one machine can stand for all slots."""
+    """A benchmark scenario: rounds of equal calls. The calls sleep, so that one machine can simulate all slots."""
 
     title: str
     rounds: int
@@ -43,7 +43,7 @@ class Scenario(NamedTuple):
     loses_devices: bool = False
 
     def ideal_seconds(self) -> float:
-        """The time if each call goes to the process or slot that finishes it first."""
+        """Returns the run time if each call goes to the local process or device slot that finishes it first."""
         durations = [self.seconds] * PROCESSES + [self.seconds * DEVICE_SLOWNESS] * SLOTS * (not self.loses_devices)
         ends = (duration * count for duration in durations for count in range(1, self.calls + 1))
         return self.rounds * heapq.nsmallest(self.calls, ends)[-1]
@@ -71,7 +71,10 @@ def timed(*arguments: object, url: str | None = None) -> tuple[float, str]:
 
 
 def beside_plain_python(title: str, url: str, *arguments: object) -> dict[str, Any]:
-    """Runs both in turn, after one pair that fills the caches. The goal allows 5 % and half a second."""
+    """Times a script alternately under plain Python and `run --hybrid`, after one warm-up pair.
+
+    The goal allows hybrid runs 5 % and half a second more than plain Python.
+    """
     pairs = [(timed(*arguments), timed(*arguments, url=url)) for _ in range(PAIRS + 1)][1:]
     assert all(plain[1] == hybrid[1] for plain, hybrid in pairs), pairs
     goal = 1.05 + 0.5 / statistics.median(plain[0] for plain, _ in pairs)
@@ -100,7 +103,7 @@ def main() -> None:
     print(json.dumps(links.device_ports), flush=True)
     sys.stdin.read()
     if not IS_BRIEF:
-        timed("sleeping", 1, 100, 1, url=url)  # Devices download Python.
+        timed("sleeping", 1, 100, 1, url=url)  # Warm-up, in which the devices download Python.
         # The script leaves one core to the tabs, which share this machine.
         if is_wanted(title := "counting in one process, with devices that really compute"):
             times.append(beside_plain_python(title, url, "counting", 1, 300))

@@ -57,7 +57,7 @@ def sleep(seconds: float) -> None:
     if str(sys.platform) != "emscripten":
         time.sleep(seconds)
         return
-    js = importlib.import_module("".join("js"))  # The name is hidden from the package search.
+    js = importlib.import_module("".join("js"))  # The join hides this import from the client's package search.
     js.Atomics.wait(js.Int32Array.new(js.SharedArrayBuffer.new(4)), 0, 0, 1000 * DEVICE_SLOWNESS * seconds)
 
 

@@ -1,4 +1,4 @@
-"""Advice names options as the user would type them, and says at once what will work."""
+"""The advice in errors and warnings names options as the user would type them, and says at once what will work."""
 
 import json
 from base64 import b64encode
@@ -18,14 +18,14 @@ def under_run(monkeypatch):
     monkeypatch.setattr(_errors, "ADVICE_FILTERS", [_run._as_flags])
 
 
-def test_errors_and_warnings_name_flags_under_run(under_run):
+def test_errors_and_warnings_name_command_line_flags_under_the_run_command(under_run):
     assert str(ClusterError("Add it to share=, or pass key=…")) == "Add it to --share, or pass --key …"
     assert str(UntrustedOutput("Use group= with devices")) == "Use --group with devices"
     assert "raise --timeout-ms, or" in str(_errors.out_of_time(""))
     assert str(RemoteError("bad seed= here", "Mine")) == "Mine: bad seed= here"
 
 
-def test_the_advice_in_an_exception_of_the_sandbox_names_flags_under_run(under_run):
+def test_advice_in_a_sandbox_exception_names_flags_under_the_run_command(under_run):
     text = f"share= is mine. {ADVICE['timer']}"
     error = _errors.with_traceback(OSError(text), f"OSError: {text}", {})
     for shown in str(error), str(error.__cause__):
@@ -39,7 +39,7 @@ def test_the_advice_in_an_exception_of_the_sandbox_names_flags_under_run(under_r
         (([None], {0: ("call", FileNotFoundError(44, "gone"), "")}, [], []), "their directory in --share."),
     ],
 )
-def test_the_failures_of_calls_name_flags_under_run(state, under_run, forged, expected):
+def test_errors_of_failed_calls_name_flags_under_the_run_command(state, under_run, forged, expected):
     state.forged = {"value": {"$bytes": b64encode(dumps(forged)).decode()}}
     with ClusterExecutor() as pool:
         error = pool.submit(int).exception()
@@ -57,7 +57,7 @@ def test_the_failures_of_calls_name_flags_under_run(state, under_run, forged, ex
         (["write"], "$(reboot)/b.csv", "outputs=", "as with"),
     ],
 )
-def test_advice_about_a_file_gives_the_value_of_the_option(tmp_path, kinds, path, expected, unexpected):
+def test_advice_about_a_file_suggests_the_value_for_share_or_outputs(tmp_path, kinds, path, expected, unexpected):
     (tmp_path / "data").mkdir()
     (tmp_path / "data/a.csv").touch()
     events = [(kind, f"{DEVICE_HOME}/{path}") for kind in kinds]

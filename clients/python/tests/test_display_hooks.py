@@ -1,4 +1,7 @@
-"""A library that shows a result runs none of a stand-in's hooks, even if the call has imported that library."""
+"""A library that displays a result runs no hook, such as `_repr_html_`, of a stand-in for one of its classes.
+
+This holds even if the call has imported that library.
+"""
 
 import importlib
 
@@ -32,7 +35,7 @@ def libraries(tmp_path, monkeypatch):
     site.forget()
 
 
-def test_hooks_are_hidden_from_all_libraries_and_private_methods_from_other_ones(libraries):
+def test_stand_in_hides_display_hooks_from_all_libraries_and_private_methods_from_other_libraries(libraries):
     widgets, viewer = libraries
     value = object.__new__(stand_in(widgets.Script, frozenset(("acme_widgets", "acme_viewer"))))
     value.text = "alert()"

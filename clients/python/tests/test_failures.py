@@ -109,7 +109,7 @@ def test_calls_wait_while_the_quota_has_no_space_for_their_files_or_their_job(st
     assert not state.faults
 
 
-def test_full_quota_is_freed_of_the_arguments_of_finished_calls_only(state: server.State) -> None:
+def test_full_quota_deletes_the_argument_files_of_finished_calls_only(state: server.State) -> None:
     finished, unfinished, new = (bytes([number]) * 200_000 for number in range(3))
     with Cluster() as cluster:
         cluster.submit(len, finished).result()

@@ -60,7 +60,7 @@ def run(directory, body, *options, **parts):
 
 
 def sides(messages):
-    """The numbers of calls on this machine and on devices, from the last line."""
+    """Returns the numbers of calls that ran locally and on devices, parsed from the last line of `messages`."""
     found = re.fullmatch(r"(\S+) calls?: (\S+) on this machine, (\S+) on .*device.*", messages.splitlines()[-1])
     assert found, messages
     total, here, there = (int(number.replace(",", "")) for number in found.groups())
@@ -86,7 +86,7 @@ MAPS = {
 @pytest.mark.parametrize(
     "kind", [name if name in ("fork", "joblib") else pytest.param(name, marks=pytest.mark.slow) for name in MAPS]
 )
-def test_both_sides_compute_and_each_call_prints_once(state, directory, kind):
+def test_calls_run_both_locally_and_on_devices_and_each_prints_once(state, directory, kind):
     state.workers.append({"maxSlots": 1, "group": "local"})
     output, messages = run(directory, f"CALLS = {CALLS}\nprint({MAPS[kind]})", "--hybrid")
     assert output[-1] == str(SQUARES)
@@ -96,7 +96,9 @@ def test_both_sides_compute_and_each_call_prints_once(state, directory, kind):
 
 
 @pytest.mark.parametrize("problem", ["no devices", "rejected key", "no key", "unreachable"])
-def test_script_runs_here_with_one_note_and_uploads_nothing(state, directory, monkeypatch, problem):
+def test_script_without_usable_devices_runs_locally_with_one_note_and_uploads_nothing(
+    state, directory, monkeypatch, problem
+):
     state.workers = [{"maxSlots": 4, "group": "local"}] if problem == "no devices" else state.workers
     if problem == "rejected key":
         monkeypatch.setenv("CLIENT_API_KEY", "another key")
@@ -116,7 +118,7 @@ def test_script_runs_here_with_one_note_and_uploads_nothing(state, directory, mo
     assert not (state.jobs or state.files)
 
 
-def test_calls_that_fail_on_devices_run_here_with_one_note(state, directory):
+def test_calls_that_fail_on_devices_run_locally_with_one_note(state, directory):
     definitions = """
         def scaled(number):
             pause()
@@ -136,7 +138,7 @@ def test_calls_that_fail_on_devices_run_here_with_one_note(state, directory):
 
 
 @pytest.mark.slow
-def test_function_whose_devices_differ_stays_here_unless_that_is_expected(state, directory):
+def test_function_with_different_results_on_devices_stays_local_unless_differences_are_expected(state, directory):
     definitions = """
         def where(_):
             pause()
@@ -170,7 +172,7 @@ def test_lambda_that_the_pool_cannot_pickle_runs_on_a_device(state, directory, p
     assert output == ["[-1, -2]"] and sides(messages) == (0, 2)
 
 
-def test_standard_behaviour_of_pools_stays(state, directory):
+def test_hybrid_pools_keep_the_behaviour_of_standard_pools(state, directory):
     state.workers = []
     definitions = """
         def reused():
@@ -205,7 +207,7 @@ def test_standard_behaviour_of_pools_stays(state, directory):
 
 
 @pytest.mark.slow
-def test_script_forks_pools_while_devices_print(state, directory):
+def test_script_can_fork_new_pools_while_device_output_is_printed(state, directory):
     body = """
         context = multiprocessing.get_context("fork")
         with context.Pool(1) as first:
@@ -230,14 +232,14 @@ def test_ctrl_c_leaves_no_process_behind(state, directory, options):
             assert [script.stdout.readline() for _ in range(2)] == [".\n"] * 2
             children = psutil.Process(script.pid).children(recursive=True)
             script.send_signal(signal.SIGINT)
-            script.communicate(timeout=120)  # The pipes stay open while any child lives.
+            script.communicate(timeout=120)  # Times out if a child survives, as it keeps the pipes open.
         finally:
             if script.returncode is None:
                 os.killpg(script.pid, signal.SIGKILL)
     assert script.returncode != 0 and children
 
 
-def test_executor_needs_no_main_guard_and_sees_current_globals_on_both_sides(state, directory):
+def test_executor_needs_no_main_guard_and_calls_see_current_globals_locally_and_on_devices(state, directory):
     body = """
         import decimal, threading
         from cluster_client import ClusterExecutor
@@ -292,7 +294,7 @@ def test_option_that_local_processes_cannot_honour_is_rejected_by_name(state, na
             client(hybrid=True, **{name: value})
 
 
-def test_pool_from_before_a_restricted_block_sends_nothing(state, directory):
+def test_pool_created_before_a_group_restriction_sends_nothing_to_the_server(state, directory):
     body = """
         from cluster_client import replace_pools
         with multiprocessing.Pool(4) as pool, replace_pools(group="local"):
@@ -302,12 +304,12 @@ def test_pool_from_before_a_restricted_block_sends_nothing(state, directory):
     assert output[-1] == str(SQUARES[:40]) and not (state.jobs or state.files)
 
 
-def test_error_that_hybrid_would_avoid_mentions_it(state, directory):
+def test_error_for_a_call_that_devices_cannot_run_suggests_the_hybrid_flag(state, directory):
     with start(directory, "multiprocessing.Pool().map(len, [open(__file__)])", "--key", server.KEY) as script:
         assert "With --hybrid, calls that devices cannot run" in script.communicate(timeout=120)[1]
 
 
-def test_bar_of_a_block_counts_local_calls(state, monkeypatch):
+def test_progress_bar_of_replace_pools_counts_local_calls(state, monkeypatch):
     state.workers, drawn = [], threading.Event()
     texts = []
     bar = SimpleNamespace(draw=lambda text, _: (texts.append(text), drawn.set()), end=lambda: None)

@@ -25,7 +25,7 @@ def test_start_time_of_a_running_task_is_unchanged_when_a_later_task_finishes():
     assert (slots.finish("later", 6), slots.running) == (1, {"stuck": 0})
 
 
-def test_one_quick_result_does_not_bring_offers_within_reach_of_local_processes():
+def test_one_quick_device_result_does_not_offer_devices_the_tasks_that_local_processes_start_soon():
     function, forecast = Function("f()"), Forecast(1)
     forecast.remote.capacity = 1
     function.local.add(1)

@@ -1,6 +1,6 @@
-"""A seeded model of one lane: under any order of events on both sides, each task takes effect once.
+"""A randomised model test of a hybrid `Lane`: each task takes effect once, in any order of local and device events.
 
-The model plays the pool, the devices and the clock. HYBRID_SCHEDULES sets the number of schedules.
+The model simulates the pool, the devices and the clock. HYBRID_SCHEDULES sets the number of schedules.
 """
 
 import os
@@ -21,7 +21,7 @@ SCHEDULES = int(os.environ.get("HYBRID_SCHEDULES", 300))
 
 
 class Result:
-    """A device's result. Accepting it is the task's effect, unless its files are refused."""
+    """A simulated result of a device. Accepting it completes the task, unless its files are refused."""
 
     cpu_seconds = 0.0
 
@@ -69,7 +69,7 @@ class Task(Work):
 
 
 class World:
-    """The `Host` of the lane, and everything around it."""
+    """The simulated environment of the `Lane` under test: its `Host`, the local pool, the devices and the clock."""
 
     def __init__(self, seed, has_faults=True):
         self.random, self.has_faults = random.Random(seed), has_faults
@@ -94,7 +94,7 @@ class World:
 
     def abandon(self, attempts):
         for attempt in attempts:
-            if self.random.random() < 0.5:  # Otherwise its result is already on the way.
+            if self.random.random() < 0.5:  # Half of the attempts are not cancelled: their result is on the way.
                 attempt.cancel()
 
     def note(self, function, kind, _text):
@@ -189,7 +189,7 @@ def test_each_task_takes_effect_once_in_any_order_of_events():
             assert len(task.outcomes) == (not task.has_been_cancelled), seed
             for value, error in task.outcomes:
                 assert task.is_unpicklable or task.effects, seed
-                # A wrong device never counts, unless there was no local result to compare with.
+                # A wrong result of a device is never accepted, unless there was no local result to compare with.
                 assert error or value == task.number or task.is_unpicklable, seed
             assert not (task.has_been_cancelled and task.effects), seed
             seen.update(task.effects or ["no effect"])
@@ -200,7 +200,7 @@ def test_each_task_takes_effect_once_in_any_order_of_events():
     assert seen.keys() == {"local", "device", "no effect", "failure", "difference"}
 
 
-def test_no_device_result_counts_before_a_comparison_has_passed():
+def test_no_device_result_is_accepted_before_a_comparison_with_a_local_result_has_passed():
     for seed in range(SCHEDULES // 3):
         world = World(seed, has_faults=False)
         world.end_local = lambda: None
@@ -209,7 +209,7 @@ def test_no_device_result_counts_before_a_comparison_has_passed():
 
 
 def verdict(draw_local, draw_remote):
-    """Runs a check to its end. Returns the difference for which it keeps the function local, or None."""
+    """Compares local and device results until the check ends. Returns the difference that it found, or None."""
     function = Function("f()")
     check = Check(function, "the code", is_required=True)
     while not check.has_passed:
@@ -227,7 +227,7 @@ def verdict(draw_local, draw_remote):
 
 
 @pytest.mark.parametrize("probability", [0.005, 0.01, 0.3])
-def test_fewer_than_one_in_a_hundred_random_functions_stay_local(probability):
+def test_comparison_keeps_under_one_percent_of_functions_with_random_results_local(probability):
     generator = random.Random(0)
 
     def draw():
@@ -236,7 +236,7 @@ def test_fewer_than_one_in_a_hundred_random_functions_stay_local(probability):
     assert sum(verdict(draw, draw) is not None for _ in range(10_000)) < 100
 
 
-def test_run_time_in_a_result_hides_no_difference_beside_it():
+def test_comparison_ignores_a_timing_field_but_finds_a_difference_in_another_field():
     assert (
         verdict(lambda: {"score": 1.0, "seconds": random.random()}, lambda: {"score": 1.0, "seconds": random.random()})
         is None

@@ -70,7 +70,7 @@ def from_path(name, file):
 
 @pytest.mark.parametrize("edit", EDITS)
 @pytest.mark.parametrize("is_imported", [True, False])
-def test_an_edit_after_loading_changes_no_result(directory, pool, edit, is_imported):
+def test_editing_a_source_file_after_it_was_loaded_changes_no_result(directory, pool, edit, is_imported):
     (file := directory / "own_analysis.py").write_text(MODULE.format(factor=10))
     module = importlib.import_module("own_analysis") if is_imported else from_path("own_analysis", file)
     if EDITS[edit] is None:
@@ -92,7 +92,7 @@ def test_code_from_before_and_after_a_reload_keeps_its_own_source(directory, poo
     assert [pool.submit(function, 2).result() for function in functions] == [20, 20, 14, (14, 7, 7)]
 
 
-def test_an_edited_file_of_which_there_is_no_copy_is_not_sent(directory, pool, monkeypatch):
+def test_function_is_rejected_if_its_file_was_edited_and_the_loaded_source_was_not_saved(directory, pool, monkeypatch):
     (file := directory / "own_analysis.py").write_text(MODULE.format(factor=10))
     module = importlib.import_module("own_analysis")
     monkeypatch.delitem(_loaded._contents, str(file))
@@ -103,7 +103,7 @@ def test_an_edited_file_of_which_there_is_no_copy_is_not_sent(directory, pool, m
             pool.submit(function, 2).result()
 
 
-def test_a_script_and_the_modules_that_it_loads_before_the_client_are_copied_too(directory, state):
+def test_source_of_the_script_and_of_modules_imported_before_the_client_is_saved_too(directory, state):
     for name in "early", "outdated":
         (directory / f"{name}.py").write_text(MODULE.format(factor=10))
     (directory / "script.py").write_text(
@@ -149,7 +149,7 @@ def test_a_module_with_the_name_of_a_standard_module_is_sent(directory, pool, mo
     assert pool.submit(convert).result() == "own"
 
 
-def test_a_module_counts_as_the_callers_as_soon_as_it_can_be_found(directory, monkeypatch):
+def test_module_is_no_longer_needed_as_a_package_once_it_is_found_on_the_callers_path(directory, monkeypatch):
     def convert():
         from own_helpers import units
 
@@ -179,7 +179,7 @@ def test_a_compiled_module_of_the_caller_is_not_replaced_with_a_package(director
 
 def test_the_warnings_of_the_compiler_are_not_repeated(directory, pool):
     (directory / "own_labels.py").write_text('def label(n):\n    return "$\\sigma$" if n is 1 else eval(r"\'\\d\'")\n')
-    gc.collect()  # The garbage of earlier tests must not warn during this one.
+    gc.collect()  # Collect objects of earlier tests now, so that their warnings are not recorded below.
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         module = importlib.import_module("own_labels")

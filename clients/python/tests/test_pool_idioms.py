@@ -1,4 +1,4 @@
-"""Ways in which scripts use pools and end, beyond the documented interface."""
+"""Tests of how real scripts use pools beyond the documented interface, and of the ways in which scripts end."""
 
 import multiprocessing
 import subprocess
@@ -15,7 +15,7 @@ def run(directory, script):
     return subprocess.run(command, cwd=directory, capture_output=True, text=True, timeout=200, check=False)
 
 
-def test_private_attributes_show_the_progress_of_a_map(state):
+def test_private_attributes_of_a_map_result_show_its_progress(state):
     state.permits = 0
     with Pool() as pool:
         result = pool.map_async(abs, range(5), chunksize=2)
@@ -26,7 +26,7 @@ def test_private_attributes_show_the_progress_of_a_map(state):
         assert (list(results), results._index, results._length) == ([0, 1, 2], 3, 3)
 
 
-def test_timeout_says_that_the_call_has_not_begun(state):
+def test_timeout_of_a_waiting_call_says_that_it_has_not_begun(state):
     state.permits = 0
     with Pool() as pool, ClusterExecutor() as executor:
         with pytest.raises(multiprocessing.TimeoutError, match=r"has not begun.*device"):
@@ -44,7 +44,7 @@ def test_note_on_unreplaced_pools_appears_however_the_script_ends(state, tmp_pat
     assert run(tmp_path, "script.py").stderr.count("no pool was replaced") == 1
 
 
-def test_script_gets_its_own_module_with_a_standard_name(state, tmp_path):
+def test_script_imports_its_own_module_that_shadows_a_standard_module(state, tmp_path):
     (tmp_path / "app").mkdir()
     (tmp_path / "app/calendar.py").write_text("HOLIDAYS = 3")
     (tmp_path / "app/main.py").write_text("import calendar; print(calendar.HOLIDAYS)")

@@ -99,18 +99,18 @@ def test_result_with_an_invalid_function_index_is_rejected(number):
         _decoder.loads(forged, [Greedy, Setting], Policy(references=[linear]))
 
 
-def test_a_class_that_is_only_referred_to_admits_no_instances():
+def test_result_cannot_contain_an_instance_of_a_class_that_was_sent_only_as_a_reference():
     with pytest.raises(ClusterError, match="unknown class"):
         _decoder.loads(Encoder().message(["object", 0, None]), [], Policy(references=[Greedy]))
 
 
 @pytest.mark.parametrize("name", ["_repr_html_", "_ipython_display_", "__array__"])
-def test_a_function_cannot_become_a_hook_that_runs_by_itself(name):
+def test_result_cannot_install_a_sent_function_as_an_implicitly_called_hook(name):
     with pytest.raises(ClusterError, match="malformed"):
         _decoder.loads(message(types.SimpleNamespace(**{name: linear}), [linear]), [], Policy(references=[linear]))
 
 
-def test_the_methods_of_a_listed_class_get_no_function(acme, monkeypatch):
+def test_result_cannot_put_a_sent_function_into_a_field_of_a_listed_library_class(acme, monkeypatch):
     monkeypatch.setattr(_registry, "is_listed", lambda _, as_holder=False: not as_holder)
     name = next(name for name, kind in vars(acme).items() if isinstance(kind, type) and kind.__bases__ == (object,))
     forged = Encoder().message(["library.record", "acme", name, None, None, "field", ["sent", 0]])

@@ -1,4 +1,4 @@
-"""A loop of `submit` calls reuses its packed code and settings, but each call sees the state of its own time."""
+"""A loop of `submit` calls reuses its packed code and settings, but each call sees the state at its submission."""
 
 import decimal
 import os
@@ -65,7 +65,7 @@ def test_unchanged_code_is_packed_once(module):
 
 
 @pytest.mark.parametrize(("name", "change"), CHANGES)
-def test_each_call_of_a_loop_sees_the_changes_before_it(pool, module, name, change):
+def test_each_submitted_call_sees_the_changes_made_before_its_submission(pool, module, name, change):
     function, futures, expected = getattr(module, name), [], []
     for statement in ("", "", "", change):
         exec(statement, vars(module))
@@ -79,7 +79,7 @@ def settings():
     return decimal.getcontext().prec, os.environ["MODE"]
 
 
-def test_each_call_of_a_loop_gets_the_settings_of_its_time(state, monkeypatch):
+def test_each_submitted_call_gets_the_settings_in_effect_at_its_submission(state, monkeypatch):
     steps = [(9, "a"), (9, "a"), (9, "a"), (12, "a"), (12, "b")]
     with ClusterExecutor(env=["MODE"]) as pool, decimal.localcontext() as context:
         futures = []

@@ -1,4 +1,4 @@
-"""Inside a restricted block, every client of the process keeps the restriction, or is refused."""
+"""Inside a block that is restricted to a group or private, every client of the process obeys that, or is refused."""
 
 import multiprocessing
 import subprocess
@@ -61,7 +61,7 @@ def test_client_inherits_the_restrictions_only_within_the_block(state, call):
     assert not any(map(outside.get, ("requires", "verifyOn", "private")))
 
 
-def test_executor_from_before_the_block_is_restricted_within_it(state):
+def test_executor_created_before_a_restricted_block_is_restricted_inside_it(state):
     with ClusterExecutor() as executor:
         executor.submit(abs, 1).result()
         with replace_pools(group="local"):

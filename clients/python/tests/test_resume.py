@@ -93,7 +93,7 @@ def draws(items, body="pass", chunksize=1):
     return DRAWS.replace("ITEMS", str(items)).replace("BODY", body).replace("CHUNK", str(chunksize))
 
 
-def test_typo_in_the_last_line_costs_no_result(project, state):
+def test_results_of_a_script_that_fails_in_its_last_line_are_reused(project, state):
     _, errors = run(project, draws([1, 2, 3]).replace("json.dumps", "(lambda _: json.dunps)"), status=1)
     assert errors.startswith("note: 3 results are kept. Run the script again with `run --resume`")
     results, errors = run(project, "# A comment.\n" + draws([0, 1, 2, 3, 4], chunksize=4), "--resume")
@@ -105,7 +105,7 @@ def test_typo_in_the_last_line_costs_no_result(project, state):
     assert stat.S_IMODE((project.parent / "store" / FILE_NAME).stat().st_mode) == 0o600
 
 
-def test_equal_calls_stay_separate_and_only_resume_reuses(project):
+def test_identical_calls_keep_separate_results_which_are_reused_only_with_resume(project):
     first, _ = run(project, draws([0] * 3))
     second, _ = run(project, draws([0] * 5, chunksize=2), "--resume")
     third, _ = run(project, draws([0] * 3), "--no-keep")
@@ -114,7 +114,7 @@ def test_equal_calls_stay_separate_and_only_resume_reuses(project):
 
 
 @pytest.mark.slow
-def test_each_changed_input_is_computed_again_and_other_edits_are_not(real_project):
+def test_changed_inputs_cause_recomputation_and_unrelated_edits_do_not(real_project):
     project = real_project
     (project / "data").mkdir()
 
@@ -156,7 +156,7 @@ def test_missing_or_changed_output_is_restored(real_project):
     assert {it.name: it.read_text() for it in out.iterdir()} == files and len(files) == 2
 
 
-def test_changed_package_version_is_computed_again(project, state):
+def test_results_are_recomputed_after_a_package_version_changes(project, state):
     outcomes = []
     for version in ("0.1", "0.1", "0.2"):
         state.packages = [{"name": "numpy", "version": version, "imports": ["numpy"]}]
@@ -244,7 +244,7 @@ POOLS = {
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", POOLS)
-def test_hybrid_run_reuses_the_results_of_both_sides(project, state, kind):
+def test_hybrid_run_reuses_both_local_and_device_results(project, state, kind):
     state.packages = [{"name": "joblib", "version": importlib.metadata.version("joblib"), "imports": ["joblib"]}]
     script = HYBRID.replace("MAP", POOLS[kind]).replace("BODY", "pass")
     first, errors = run(project, script, "--hybrid")
@@ -332,7 +332,7 @@ def test_job_of_a_killed_run_is_picked_up_and_no_call_is_sent_again(project, sta
     assert count_rows(project, "jobs") == 0 and not list((project.parent / "store").glob("*.run"))
 
 
-def test_calls_that_a_picked_up_job_does_not_deliver_are_computed(project, state):
+def test_calls_missing_from_the_resumed_job_of_a_killed_run_are_recomputed(project, state):
     kill_after_submitting(project, state, draws(list(range(3))))
     with resume(project) as second:
         assert second.stderr.readline().startswith("note: picking up the job 0")
@@ -355,7 +355,7 @@ def test_call_that_failed_before_the_kill_does_not_wait_for_the_rest_of_its_job(
     assert (is_cancelled, [len(job.items) for job in state.jobs]) == (False, [2, 1])
 
 
-def test_left_job_is_cancelled_if_the_edited_script_does_not_need_it(project, state):
+def test_job_of_a_killed_run_is_cancelled_if_the_edited_script_does_not_need_it(project, state):
     kill_after_submitting(project, state, draws([1, 2]))
     (project / "sweep.py").write_text(draws([1, 2], "number += 1"))
     with resume(project) as second:
@@ -456,7 +456,9 @@ def test_large_result_is_reused_unless_its_file_is_damaged_or_missing(project):
 
 
 @pytest.mark.parametrize("large_bytes", [1 << 20, 1 << 10], ids=["in the database", "in files"])
-def test_full_store_evicts_earlier_runs_and_then_says_so_once(tmp_path, monkeypatch, capsys, large_bytes):
+def test_full_store_evicts_earlier_runs_and_then_reports_once_that_it_is_full(
+    tmp_path, monkeypatch, capsys, large_bytes
+):
     monkeypatch.setattr(_store, "_MAX_BYTES", 1 << 20)
     monkeypatch.setattr(_store, "_LARGE_BYTES", large_bytes)
     kept = []

@@ -20,13 +20,13 @@ from cluster_client._packages._wheels import write_wheel
 from cluster_client._secrets import Secrets
 
 MASK = "*" * len(server.KEY)
-# Computed, so that the source of the functions below does not contain it.
+# A fake secret. It is computed, so that the source of the functions below does not contain it.
 TOKEN = "ghp_" + "5f1c9a7e" * 3
 CONFIG = {}
 
 
 def stored(state):
-    """All that the server has received for devices, also with base64 and wheels unpacked."""
+    """Returns all content that the server has received for devices, including decoded base64 and unpacked wheels."""
     contents = [*state.files.values(), json.dumps([[job.fields for job in state.jobs], state.datasets]).encode()]
     for content in list(contents):
         if content.startswith(b"PK"):
@@ -47,7 +47,7 @@ def read_config(name):
 
 @pytest.fixture
 def caught():
-    gc.collect()  # The garbage of earlier tests must not warn during this one.
+    gc.collect()  # Collect objects of earlier tests now, so that their warnings are not recorded below.
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         yield caught
@@ -156,7 +156,7 @@ def test_a_secret_is_not_sent_if_the_warning_is_an_error(state, monkeypatch, pad
 
 
 @pytest.mark.parametrize("env", [["GITHUB_TOKEN"], ["sys.argv"], {"OTHER": TOKEN}])
-def test_a_secret_that_env_names_gives_no_warning(state, monkeypatch, caught, env):
+def test_a_secret_listed_in_the_env_option_gives_no_warning(state, monkeypatch, caught, env):
     monkeypatch.setenv("GITHUB_TOKEN", TOKEN)
     monkeypatch.setattr(sys, "argv", ["train.py", f"--token={TOKEN}"])
     with ClusterExecutor(env=env) as pool:

@@ -51,13 +51,13 @@ def test_numbers_do_not_depend_on_how_calls_are_batched_into_jobs(seeded):
 
 
 def streams(state):
-    """The random stream of each item: the index that the server seeds it by, or the state that it carries."""
+    """Returns each item's random stream: the index that the server seeds it by, or the state that it carries."""
     items = (entry for job in state.jobs for entry in enumerate(job.items))
     return [json.dumps(item[0][1:]) if isinstance(item[0], list) else index for index, item in items]
 
 
 @pytest.mark.parametrize("client", [ClusterExecutor, Cluster])
-def test_first_map_keeps_the_streams_of_earlier_releases(state, client):
+def test_first_seeded_map_uses_the_same_random_streams_as_earlier_releases(state, client):
     with client(seed=7) as executor:
         list(executor.map(abs, range(3)))
         list(executor.map(abs, range(3)))

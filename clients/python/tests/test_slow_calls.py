@@ -66,7 +66,7 @@ def test_explicit_seeded_and_checked_chunks_stay_whole(state, chunks, options):
 
 
 @pytest.mark.parametrize("kind", [Cluster, ClusterExecutor])
-def test_chunks_are_replaced_by_single_calls_once_slow_calls_are_the_rule(state, kind, monkeypatch):
+def test_chunks_are_replaced_by_single_calls_when_slow_calls_are_frequent(state, kind, monkeypatch):
     monkeypatch.setattr(_dispatcher, "_FIRST_SPLIT_CALLS", 16)
     state.permits = 3
     with kind() as pool:
@@ -79,7 +79,7 @@ def test_chunks_are_replaced_by_single_calls_once_slow_calls_are_the_rule(state,
     assert (calls[1], calls[2][0]) == ([1] * (FIRST_CHUNK - 3 + 16), 8)
 
 
-def test_device_runs_chunks_whole_once_slow_calls_are_the_rule(monkeypatch):
+def test_device_stops_splitting_the_chunks_of_a_job_after_repeated_splits(monkeypatch):
     monkeypatch.setattr(_chunks, "monotonic", itertools.count().__next__)
     made = [len(list(_chunks.Chunk("abcd", {"maySplit": job}))) for job in "xxxxxy"]
     assert made == [1, 1, 1, 4, 4, 1]

@@ -32,7 +32,7 @@ class Wrapper:
         return dumps(1)
 
 
-def test_call_that_uses_dumps_runs_here_with_one_warning(state):
+def test_function_that_pickles_its_results_runs_locally_with_one_warning(state):
     with replace_pools(), pytest.warns(RanLocally, match="pickles its results") as warned:
         with multiprocessing.Pool(1) as pool:
             results = pool.map(compressed, [1, 2])
@@ -56,7 +56,7 @@ def test_pickle_from_a_device_is_replaced_by_the_local_result(state):
     assert len(state.jobs) == 2
 
 
-def test_dumps_is_found_however_it_is_named():
+def test_use_of_pickle_dumps_is_detected_however_it_is_referenced():
     assert all(pickles_results([user]) for user in (compressed, partial(map, compressed), Wrapper(), Wrapper))
     assert not pickles_results([abs, os.path.join, lambda: pickle.loads(b""), lambda value: zlib.compress(value)])
 
@@ -66,7 +66,7 @@ def test_dumps_is_found_however_it_is_named():
     [
         pickle.dumps(1),
         *(pickle.dumps(os.getpid, protocol) for protocol in range(pickle.HIGHEST_PROTOCOL + 1)),
-        IMPORTING[:-1] + b"\xff",  # It runs before it fails.
+        IMPORTING[:-1] + b"\xff",  # A broken pickle, whose import runs before loading fails.
         b"I0x1\n0" + IMPORTING,  # pickletools rejects this spelling, and pickle accepts it.
         b"N." + IMPORTING,
         b"\x8c\x02os2\x93",
@@ -79,6 +79,6 @@ def test_pickle_is_found_in_any_container(content):
         assert holds_pickle([value])
 
 
-def test_ordinary_bytes_are_no_pickle():
+def test_ordinary_bytes_are_not_mistaken_for_a_pickle():
     digests = [random.Random(seed).randbytes(32) for seed in range(1000)]
     assert not holds_pickle([b"", b"plain text\n", b"\x89PNG\r\n\x1a\n", zlib.compress(b"x"), "cos\ngetpid\n", digests])
