@@ -27,10 +27,10 @@ PICKLING_ERRORS = (pickle.PicklingError, AttributeError, TypeError)
 
 
 class Packing:
-    """The device-side settings of one pool. Nothing is packed until a device could use it."""
+    """Packs one pool's tasks for devices, with that pool's settings. Nothing is packed until a device could use it."""
 
     def __init__(self, run: HybridRun, prepare: Callable[[], Callable[[], ExactTasks]]) -> None:
-        """`prepare` packs the pool's initializer, and returns the source of a task factory for each submission."""
+        """`prepare` packs the pool's initializer, and returns a function that creates each submission's factory."""
         self.run, self._prepare = run, prepare
         # Forked processes inherit settings such as decimal's precision from the thread that has opened the pool.
         self._context = contextvars.copy_context()
@@ -38,7 +38,7 @@ class Packing:
 
     @property
     def is_outdated(self) -> bool:
-        """Whether a block with new restrictions has begun since the pool was opened. Its tasks may belong to that."""
+        """Whether a block that restricts the devices began after the pool was opened, and may now cover its tasks."""
         return self._restriction_changes != restriction_changes()
 
     @cached_property
@@ -46,7 +46,7 @@ class Packing:
         return self._prepare()
 
     def pack(self, calls: TaskCalls, earlier: KeptCall | None) -> tuple[Sendable, KeptCall | None]:
-        """`earlier` is the second value from when the task was last packed."""
+        """Packs a task, and returns it with its resume store entry. `earlier` is the entry from its last packing."""
         if self.is_outdated:
             raise CannotTravel("Its pool was opened before a block that restricts the devices: open the pool inside it")
         return self._context.copy().run(self._pack, calls, earlier)
@@ -85,7 +85,7 @@ class PoolWork(Work):
         return sendable
 
     def start(self) -> None:
-        """Delivers the task's result if an earlier run has kept it, and otherwise adds the task to the lane."""
+        """Delivers the result that an earlier run has stored for the task, or else queues the task in its lane."""
         if (outcome := self._stored_outcome()) is None:
             self.lane.add(self)
         elif self.claim():
@@ -120,7 +120,7 @@ class PoolWork(Work):
         """Gives the program the result that a device has computed."""
 
     def end_local(self, result: Any, error: BaseException | None) -> bool:
-        """See `Lane.end_local`."""
+        """Records the end of the task in a local process. Returns whether the program still wants the result."""
         if error is None and self._store_entry and self.is_verified and self.is_verified():
             self._store_entry.keep_local([self._calls.value_of(result)])
         return self.lane.end_local(self, partial(self._copied_values, result), error)

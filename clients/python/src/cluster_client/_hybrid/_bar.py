@@ -8,7 +8,7 @@ from .._dispatch._progress import Progress, State
 
 
 class RunBar:
-    """One bar for each stretch of time in which calls are open. Thread-safe."""
+    """Shows a progress bar while calls are unfinished, and starts a new one after an idle period. Thread-safe."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()

@@ -54,7 +54,7 @@ class TaskCalls(NamedTuple):
 
     @property
     def _is_unwrapped(self) -> bool:
-        """Whether devices get the only call of a chunk by itself, which gives clearer messages."""
+        """Whether the chunk has a single call, which devices get without the chunk wrapper for clearer messages."""
         return self.item_format in (ItemFormat.MAP, ItemFormat.STARMAP) and len(self.items) == 1
 
     def value_of(self, result: Any) -> Any:
@@ -62,7 +62,7 @@ class TaskCalls(NamedTuple):
         return result[0] if self._is_unwrapped else result
 
     def result_of(self, value: Any) -> Any:
-        """The inverse of `value_of`. Raises if a device's value is not a list with one value for each call."""
+        """Converts a device's value to the result that the pool expects. Raises if a chunk lacks one value per call."""
         if self._is_unwrapped:
             return [value]
         if self.item_format is not ItemFormat.SINGLE and (type(value) is not list or len(value) != len(self.items)):
@@ -71,7 +71,7 @@ class TaskCalls(NamedTuple):
 
 
 def calls_in(function: Any, args: Any, kwargs: Mapping[str, Any]) -> TaskCalls:
-    """Looks through the wrappers that pools put around the program's function."""
+    """Returns the program's function and arguments in a pool's task, without the wrappers that the pool adds."""
     calls = TaskCalls(function, [(args, kwargs)], ItemFormat.SINGLE)
     if type(function) is FunctionType:
         if function.__module__ in _POOL_MODULES and function.__name__ in _POOL_MAPPERS:

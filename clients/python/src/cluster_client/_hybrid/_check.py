@@ -1,4 +1,4 @@
-"""The comparison of devices with this machine, which must pass before their results for some code count."""
+"""Compares sample results of devices with local ones. Devices' results for a function count only after that passes."""
 
 from __future__ import annotations
 
@@ -9,7 +9,8 @@ from .._comparison import Field, differences
 from ._functions import Function
 from ._work import Sendable, Work
 
-#: Two calls, because one may be a special case such as zero. Once a function has passed, each new pool compares one.
+#: New code is compared on two calls, because one may be a special case such as zero. Once a function has passed, each
+#: new pool compares only one call.
 _SAMPLES_OF_NEW_CODE = 2
 #: A call whose result differs from the local one is run this often on devices before it counts as deterministic.
 #: If it has a rare outcome with probability p, that shows only here with probability p(1 - p)^101, which is below
@@ -33,7 +34,8 @@ class Sample:
         self.started_runs = 0
         self._first_device_values: Sequence[Any] | None = None
         self._device_reruns = 0
-        #: The fields in which devices differ from this machine, and have not yet differed from each other.
+        #: The result fields in which devices differ from this machine but agree with each other, so randomness does not
+        #: explain the difference.
         self._unexplained_differences: dict[Field, str] = {}
 
     @property
@@ -46,16 +48,16 @@ class Sample:
 
     @property
     def difference(self) -> str | None:
-        """The first difference that has repeated itself on a device."""
+        """Describes the first difference from the local result that a rerun on a device has confirmed, if any."""
         return next(iter(self._unexplained_differences.values()), None) if self._device_reruns else None
 
     def missing_runs(self) -> int:
-        """Returns how many more times to run the task on devices. That doubles, since randomness shows early."""
+        """Returns how many more device runs to start. Reruns come in doubling rounds, as randomness shows early."""
         wanted = min(2 * self._device_reruns + 2, _MAX_DEVICE_RERUNS) if self._unexplained_differences else 0
         return 1 + wanted - self.started_runs
 
     def compare(self, random_fields: set[Field]) -> None:
-        """Compares the values that have arrived, and adds to `random_fields`. The values' own `__eq__` may raise."""
+        """Compares new device values, and adds fields that vary between runs to `random_fields`. `__eq__` may raise."""
         while self.local is not None and self.remote:
             values = self.remote.pop(0)
             if self._first_device_values is None:
@@ -83,7 +85,7 @@ def _overlaps(field: Field, others: set[Field]) -> bool:
 
 
 class Check:
-    """The samples for some code with some globals."""
+    """The comparison of device and local results on sample tasks, for one combination of code and globals."""
 
     def __init__(self, function: Function, code: Hashable, *, is_required: bool) -> None:
         self.function, self._code = function, code
@@ -104,7 +106,7 @@ class Check:
         return len(self.samples) < self._missing_passes
 
     def conclude(self) -> None:
-        """Counts the samples that have passed, and forgets them and the void ones."""
+        """Counts the samples that have passed, and removes them and the inconclusive ones."""
         passed = sum(sample.has_passed and not sample.is_inconclusive for sample in self.samples)
         self.samples = [sample for sample in self.samples if not (sample.has_passed or sample.is_inconclusive)]
         self._missing_passes = max(self._missing_passes - passed, 0)

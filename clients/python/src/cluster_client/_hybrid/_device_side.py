@@ -1,4 +1,4 @@
-"""Offers a lane's tasks to devices, compares devices with this machine, and accepts their results."""
+"""Sends a pool's waiting tasks to devices, compares sample results with local ones, and accepts devices' results."""
 
 from __future__ import annotations
 
@@ -16,19 +16,23 @@ from ._functions import Function
 from ._lane import DEVICES, Attempt, Entry, Lane
 from ._work import DeviceResult, Sendable, Work
 
-#: Results are read after at most this many offers, each of which takes a millisecond or two to pack.
+#: One step sends at most this many tasks to devices before it reads results, as each takes 1 to 2 ms to pack.
 _MAX_OFFERS = 64
-#: Each slot gets a second task, which it starts while the result of the first travels.
+#: Each device slot gets a second task, which it starts while the result of the first is in transit.
 _TASKS_PER_SLOT = 2
 #: A pool that submits on demand is asked for this many tasks for each local process, besides those of the devices.
 _REQUESTED_PER_PROCESS = 10
 _MAX_CHECKS = 256
-#: The local result of a shorter task is not kept, because packing it would take over a fiftieth of its time.
+#: A local result is stored for resuming only if its task takes this long. Packing a shorter task would cost over 2 % of
+#: its time.
 _MIN_KEPT_SECONDS = 0.15
 
 
 class DeviceSide:
-    """Only one thread calls `step`. It may wait for the network, but never with the lane's lock held."""
+    """Runs one pool's waiting tasks on devices.
+
+    Only one thread calls `step`, which may wait for the network, but never with the lane's lock held.
+    """
 
     def __init__(
         self,
@@ -38,13 +42,13 @@ class DeviceSide:
         compares: bool,
         max_attempts: int | None = None,
     ) -> None:
-        """`send` submits attempts. `max_attempts` limits those in flight."""
+        """`send` submits attempts (runs of a task on a device). `max_attempts` limits how many are in flight."""
         self._lane, self._host, self._send_attempts = lane, lane.host, send
         self._compares_results, self._max_attempts = compares, max_attempts
         self._checks: dict[Hashable, Check] = {}
-        #: The attempts whose futures are done, with the time for which each has run. Other threads add to this.
+        #: The device runs that have ended, each with the time at which it ended. Other threads append to this queue.
         self._ended_attempts: deque[tuple[Attempt, float]] = deque()
-        #: The attempts with a result that waits for its check.
+        #: The device runs whose results are held back until the comparison with local results has passed.
         self._awaiting_comparison: list[Attempt] = []
         self._unsent_attempts: list[Future[DeviceResult]] = []
 
@@ -53,7 +57,7 @@ class DeviceSide:
         return not (self._lane.entries or self._lane.forecast.remote or self._ended_attempts)
 
     def step(self) -> None:
-        """Does all that is possible now."""
+        """Reads, compares and accepts the results that have arrived, then sends further tasks to devices."""
         lane = self._lane
         lane.forecast.remote.capacity = self._host.slots or 0
         while self._ended_attempts:
@@ -71,7 +75,7 @@ class DeviceSide:
             self._send_attempts(unsent)
 
     def close(self) -> None:
-        """Stops all attempts, and reports the differences that were still being confirmed."""
+        """Cancels all runs on devices, and reports the differences from local results that were not yet confirmed."""
         with self._lane.lock:
             attempts = list(self._lane.forecast.remote)
             for attempt in attempts:
@@ -86,7 +90,7 @@ class DeviceSide:
         for sample in (sample for check in checks.values() for sample in check.samples if sample.difference):
             self._note_difference(sample)
 
-    # Sending
+    # Sending tasks to devices
 
     def _has_capacity(self) -> bool:
         remote = self._lane.forecast.remote
@@ -132,7 +136,7 @@ class DeviceSide:
                 self._leave_to_local_processes(attempt, error)
                 return
             attempt.check = self._check_for(work, sendable)
-            self._add_samples(attempt.check)  # They go first, because all other results wait for theirs.
+            self._add_samples(attempt.check)  # Samples go first, because all other results wait for their comparison.
             self._start_attempt(attempt, sendable)
 
     def _start_attempt(self, attempt: Attempt, sendable: Sendable) -> None:
@@ -175,7 +179,7 @@ class DeviceSide:
                 break
 
     def _pack_local_tasks(self) -> None:
-        """Finds the inputs of slow local tasks whose results may be kept.
+        """Packs slow local tasks to identify their inputs, so that their results can be stored for resuming.
 
         The program may change the arguments at any time, so a task is packed both before and after the pool copies it.
         """
@@ -201,7 +205,7 @@ class DeviceSide:
             if check and is_running and work.is_packed_early:
                 work.is_verified = check.covers_local_results
 
-    # Comparing
+    # Comparing devices' results with local ones
 
     def _check_for(self, work: Work, sendable: Sendable) -> Check:
         if self._pickling_error(work):  # There can be no local result to compare with.
@@ -213,7 +217,10 @@ class DeviceSide:
         return self._checks[key]
 
     def _add_samples(self, wanted: Check) -> None:
-        """Sends tasks that run here to devices too. Each serves the check of its own code, which packing reveals."""
+        """Sends locally running tasks to devices too, as samples to compare.
+
+        A sample counts for the check of its own code, which is known only after packing and may not be `wanted`.
+        """
         while wanted.lacks_samples and (chosen := self._choose_sample(wanted.function)):
             work, sample = chosen
             try:
@@ -222,7 +229,7 @@ class DeviceSide:
                 self._leave_to_local_processes(Attempt(work, sample), error)
                 continue
             check = self._check_for(work, sample.sendable)
-            # After the local end, the program may have changed the arguments while they were being packed.
+            # Skip a task that has ended locally: the program may have changed its arguments during packing.
             if work in self._lane.entries and check.lacks_samples:
                 check.samples.append(sample)
                 self._run_sample(work, sample)
@@ -272,7 +279,7 @@ class DeviceSide:
         text = f"A device computed another result: {sample.difference}. If that is expected, pass compare=False"
         self._host.note(sample.work.function, "difference", text)
 
-    # Receiving
+    # Receiving devices' results
 
     def _read_result(self, attempt: Attempt, ended_at: float) -> None:
         work, function = attempt.work, attempt.work.function

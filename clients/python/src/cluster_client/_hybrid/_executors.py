@@ -1,4 +1,4 @@
-"""Puts a lane in front of a real `ProcessPoolExecutor`, or one of loky, which joblib uses too.
+"""Adds a lane (a task queue shared with devices) to a real `ProcessPoolExecutor`, or to loky's, which joblib uses.
 
 The executor's manager thread asks the queue `_work_ids` for the next task, and completes the future of its work item.
 Only that queue's `get` is replaced. The executor keeps its processes, its futures and its way of shutting down.
@@ -20,7 +20,7 @@ from ._calls import TaskCalls, calls_in
 from ._host import HybridRun
 from ._lane import Lane
 
-#: The attributes that the lane relies on. An executor of a Python that lacks one is left alone.
+#: The private executor attributes that hybrid execution needs. An executor that lacks one runs its tasks locally.
 _REQUIRED_EXECUTOR_ATTRIBUTES = (
     "_work_ids",
     "_pending_work_items",
@@ -31,7 +31,10 @@ _REQUIRED_EXECUTOR_ATTRIBUTES = (
 
 
 def attach_to_executor(executor: Any, run: HybridRun, packing: Packing, max_attempts: int | None) -> Lane | None:
-    """Returns the executor's lane. An executor that is reused, as loky's are, keeps it while the run is the same."""
+    """Returns the executor's lane (its task queue shared with devices), or None if the executor is unsupported.
+
+    An executor that is reused, as loky's are, keeps its lane within one hybrid run.
+    """
     if not all(hasattr(executor, name) for name in _REQUIRED_EXECUTOR_ATTRIBUTES):
         return None
     earlier = getattr(executor._work_ids.get, "__self__", None)
@@ -43,7 +46,7 @@ def attach_to_executor(executor: Any, run: HybridRun, packing: Packing, max_atte
 
 
 class _WorkIdGate:
-    """Chooses the tasks that the manager thread gives to the processes. It must not keep the executor alive."""
+    """Chooses the tasks that an executor's manager thread gives to its processes. Must not keep the executor alive."""
 
     def __init__(self, executor: Any, run: HybridRun, packing: Packing, max_attempts: int | None) -> None:
         self.run, self.packing, self.is_replaced = run, packing, False
@@ -98,7 +101,7 @@ class _WorkIdGate:
         return bypassing
 
     def _read_submissions(self) -> int | None:
-        """Moves submitted tasks to the lane. Returns the id of one that bypasses it."""
+        """Moves submitted tasks to the queue shared with devices. Returns the id of a cheap task that skips it."""
         while self._work_id_queue.queue:
             work_id: int = self._work_id_queue.queue[0]
             if (item := self._manager_thread.pending_work_items.get(work_id)) is None:  # loky has killed its workers.
@@ -106,7 +109,7 @@ class _WorkIdGate:
                 continue
             calls = calls_in(item.fn, item.args, item.kwargs)
             function = self.run.function(calls.function)
-            # A cheap task can bypass the lane once that is empty.
+            # A cheap task waits here until the lane's queue is empty, and can then go straight to the processes.
             if self.lane.queue and (function.is_cheap(len(calls.items)) or self.lane.is_full(function)):
                 break
             self._work_id_queue.queue.popleft()
@@ -117,7 +120,7 @@ class _WorkIdGate:
         return None
 
     def _get_for_cancelling(self) -> int:
-        """Stands for `get_nowait`, with which the manager thread discards the ids of the futures it has cancelled."""
+        """Replaces `get_nowait`, with which the manager thread discards the ids of the futures it has cancelled."""
         self._work_id_queue.queue.clear()
         raise queue.Empty
 
@@ -131,7 +134,7 @@ class _WorkIdGate:
 
 
 class _Work(PoolWork):
-    """A task of the executor. It also stands for the program's future in the executor's work item."""
+    """A task of the executor, which also takes the place of the program's future in the executor's work item."""
 
     def __init__(self, gate: _WorkIdGate, work_id: int, future: Future[Any], calls: TaskCalls) -> None:
         super().__init__(gate.lane, gate.packing, gate.run.function(calls.function), calls)

@@ -9,7 +9,7 @@ from ._lane import Lane
 
 
 class ExtraBatches:
-    """The extra batches of the `Parallel` that has just configured `backend`. It keeps neither of them alive."""
+    """Submits extra batches for the joblib `Parallel` that has just configured `backend`. Holds both weakly."""
 
     def __init__(self, backend: Any, lane: Lane) -> None:
         self._parallel, self._backend = weakref.ref(backend.parallel), weakref.ref(backend)
@@ -29,7 +29,7 @@ class ExtraBatches:
         return is_reading
 
     def _batch_completed(self, size: int, seconds: float) -> None:
-        """joblib sizes batches by their time since submission, which must not grow with the longer queue."""
+        """Reports a batch's duration to joblib, which sizes batches by it, without the wait that extra batches add."""
         if (lane := self._lane()) and lane.has_reused:  # Larger batches would not match the stored ones.
             return
         backend: Any = self._backend()

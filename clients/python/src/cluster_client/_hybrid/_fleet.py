@@ -1,4 +1,4 @@
-"""The number of devices that could help, which a thread asks the server for while calls are open."""
+"""Polls the server, while calls are unfinished, for the number of devices that could help a hybrid run."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ _POLL_SECONDS, _SECONDS_PER_WORKER = 1.0, 0.01
 
 
 class Fleet:
-    """The devices that may run jobs with `fields`. Nothing here ever waits for the server, unless it says so."""
+    """Tracks the devices that may run jobs submitted with `fields`. Only `run` and `wait_until_known` block."""
 
     def __init__(
         self, connection: Connection, fields: Mapping[str, Any], on_update: Callable[[str | None], None]
     ) -> None:
         """`on_update` runs after each request, with the reason why no device can help, if there is one."""
         self._connection, self._fields, self._on_update = connection, fields, on_update
-        #: The tasks that devices can run at a time. None until the first request has ended.
+        #: The number of tasks that devices can run at a time. None until the first request to the server has ended.
         self.slots: int | None = None
         #: The most devices that were connected at once.
         self.most_devices = 0
@@ -41,7 +41,7 @@ class Fleet:
         self._has_polled, self._wants_poll, self._is_closed = threading.Event(), threading.Event(), threading.Event()
 
     def run(self) -> None:
-        """The body of the thread."""
+        """Polls the server's list of workers on demand until `close` is called. Runs in its own thread."""
         self._shares_machine = _is_this_machine(urlsplit(self._connection.api.http.url).hostname or "")
         while not self._is_closed.is_set():
             self._wants_poll.clear()
@@ -50,7 +50,7 @@ class Fleet:
             self._wants_poll.wait()
 
     def keep_polling(self) -> None:
-        """Asks for one more request, after the usual pause."""
+        """Makes the polling thread fetch the list of workers once more, after its usual pause."""
         self._wants_poll.set()
 
     def wait_until_known(self, seconds: float = _REQUEST_SECONDS) -> None:
@@ -61,7 +61,7 @@ class Fleet:
         self._wants_poll.set()
 
     def _poll_workers(self) -> int:
-        """Returns the number of workers in the server's list."""
+        """Fetches the server's workers and updates the device counts. Returns the length of the server's list."""
         problem = None
         try:
             workers = self._fetch_workers()
@@ -101,7 +101,7 @@ class Fleet:
 
 
 def _is_this_machine(host: str) -> bool:
-    """Whether a socket can be bound to an address of the host. This sends nothing to it."""
+    """Whether `host` is this machine, tested by binding a socket to its addresses. Nothing is sent to the host."""
     with contextlib.suppress(OSError, UnicodeError):
         for family, kind, _, _, address in socket.getaddrinfo(host, 0, type=socket.SOCK_DGRAM):
             with contextlib.suppress(OSError), socket.socket(family, kind) as probe:

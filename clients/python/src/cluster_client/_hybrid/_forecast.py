@@ -16,11 +16,12 @@ from ._work import Work
 
 _K = TypeVar("_K", bound=Hashable)
 
-#: Until a task has ended, its time may be only the start of a process, so it must run this long to count as slow.
+#: Before any task of a function has ended, a task must run this long to count as slow, because its time may be only
+#: process start-up.
 _UNMEASURED_SECONDS = 1.0
 #: Devices load Python and packages first, so they get a new function only if it has this much work in all.
 _WORTH_LOADING_SECONDS = 1.0
-#: A task must take this many times the CPU time that sending it costs.
+#: A task is sent to a device only if it takes at least this many times the CPU time of sending it.
 _MIN_TIME_PER_OVERHEAD = 4
 #: The assumed CPU time of sending one call, until there are this many measurements. The first ones include imports.
 _ASSUMED_OVERHEAD_SECONDS, _MIN_OVERHEADS = 50e-6, 5
@@ -68,7 +69,7 @@ class Slots(Generic[_K]):
         return None if began is None else now - began
 
     def finish(self, key: _K, now: float) -> float | None:
-        """Like `remove`, for a task with a result, on a side that starts the tasks of one batch in any order.
+        """Removes a finished task and returns its run time, where the tasks of one batch may start in any order.
 
         A batch's first result is taken to belong to its first start, so two tasks may swap their places.
         """
@@ -94,7 +95,7 @@ class Slots(Generic[_K]):
 
 
 class Forecast(Generic[_K]):
-    """The load of both sides of one lane. `_K` identifies a device's attempt."""
+    """Predicts finish times from one pool's load on local processes and on devices. `_K` identifies a device run."""
 
     def __init__(self, processes: int) -> None:
         self.local: Slots[Work] = Slots(processes)
@@ -115,7 +116,10 @@ class Forecast(Generic[_K]):
         return not function.stays_local and seconds >= max(shortest, _MIN_TIME_PER_OVERHEAD * overhead * work.calls)
 
     def next_offer(self, waiting: list[Work], now: float) -> int | None:
-        """Chooses among tasks that are worth sending, in the order in which local processes would take them."""
+        """Returns the index of the next task to send to a device, or None.
+
+        `waiting` has the tasks that are worth sending, in the order in which local processes would take them.
+        """
         processes, last = self.local.capacity, len(waiting) - 1
         if last < max(processes - len(self.local), 0):
             return None

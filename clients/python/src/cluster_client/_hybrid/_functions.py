@@ -1,4 +1,4 @@
-"""What a run has learnt about each function: the duration of its calls, and whether devices can compute them."""
+"""Per-function statistics of a hybrid run: the duration of calls, and whether devices can compute them."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from .._pickling._program import Packed
 CHEAP_SECONDS = 0.02
 #: A function stays local after this many failures of devices in a row, not counting calls that raise here too.
 _MAX_FAILURES = 8
-#: Cheap tasks bypass the lane for as long as they keep their pace, give or take this many seconds.
+#: Cheap tasks go straight to the local pool, unmeasured, until they fall this many seconds behind their expected pace.
 _BYPASS_SLACK_SECONDS = 0.25
 _MAX_WRAPPERS = 8
 #: The attributes in which wrappers keep their function.
@@ -32,7 +32,10 @@ class Durations:
         self._is_rough = True
 
     def add(self, seconds: float, *, is_rough: bool = False) -> None:
-        """Rough measurements count only as long as there are no others."""
+        """Records a duration.
+
+        Rough ones, which may include process start-up, count only until there is another kind.
+        """
         if is_rough and not self._is_rough:
             return
         if self._is_rough and not is_rough:
@@ -50,7 +53,7 @@ class Durations:
 
 
 class Function:
-    """The record of one function. All pools of a run share it, so a pool for each step does not start from nothing."""
+    """The timings and device failures of one function. All pools of a run share them, so a new pool starts informed."""
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -70,7 +73,7 @@ class Function:
         self.is_banned = False
         #: Whether a device has ever failed at a call. Such calls may have inputs that the client does not know.
         self.has_failed_on_device = False
-        #: Whether a resumed run has found that it cannot look the calls up.
+        #: Whether looking up stored results for this function has failed, so that the resumed run stops trying.
         self.lacks_stored_results = False
         #: For each `Sendable.code` that has passed a comparison, the parts of its results that have proved random.
         self.compared: dict[Hashable, set[Field]] = {}
@@ -121,5 +124,5 @@ def identity_of(function: Any) -> object:
 
 
 def identities_of(definitions: Packed) -> tuple[object, ...]:
-    """Returns a key for all the code that a task sends. One wrapper of a library may call different functions."""
+    """Returns a key for all the code that a task sends, since one library wrapper may call different functions."""
     return tuple(getattr(code, "__code__", None) or identity_of(code) for code in definitions.references)

@@ -1,4 +1,4 @@
-"""Gives the pools that a program opens their lanes, for as long as a hybrid block is the newest one."""
+"""Patches process pools so that those opened while the newest `replace_pools` block is hybrid also use devices."""
 
 from __future__ import annotations
 
@@ -29,10 +29,13 @@ class Block(Protocol):
 
     @property
     def local_workers(self) -> int | None:
-        """The size of a pool for which the program names none."""
+        """The number of local processes of a pool whose size the program does not specify."""
 
     def packing(self, initializer: Any, initargs: Iterable[Any], *, sends_globals: bool) -> Packing:
-        """`sends_globals` says that the pool pickles a function with its current globals for each task."""
+        """Returns the packer of a pool's tasks.
+
+        `sends_globals` says that the pool pickles a function with its current globals for each task.
+        """
 
 
 CurrentBlock = Callable[[], Block | None]
@@ -40,7 +43,10 @@ CurrentBlock = Callable[[], Block | None]
 
 @functools.cache
 def install(current: CurrentBlock) -> None:
-    """The hooks stay, and do nothing outside a hybrid block."""
+    """Patches the pools of the standard library, multiprocess, loky and joblib.
+
+    The patches are permanent, and do nothing outside a hybrid block.
+    """
     _hook_pool(current, multiprocessing.pool)
     when_imported("multiprocess.pool", functools.partial(_hook_pool, current))
 

@@ -33,7 +33,8 @@ from ._work import DeviceResult
 
 _log = logging.getLogger("cluster_client")
 
-#: The time between steps while calls are open, the least time between any two, and the time between idle ones.
+#: The pauses between steps of the thread that exchanges tasks with devices: the usual one while calls are open, the
+#: minimum, and the one while idle.
 _STEP_SECONDS, _MIN_STEP_SECONDS, _IDLE_STEP_SECONDS = 0.1, 0.002, 1.0
 #: A run that uses no device appears in the dashboard once it has lasted this long.
 _REPORT_AFTER_SECONDS = 2.0
@@ -43,17 +44,17 @@ _MAX_FUNCTIONS, _MAX_NOTES, _MAX_NOTE_CHARACTERS = 1_000, 10, 1_000
 
 
 class HybridRun:
-    """The `Host` of the lanes of one executor, or of all pools of a `replace_pools` block. Thread-safe."""
+    """The shared state of one hybrid executor, or of all pools of a hybrid `replace_pools` block. Thread-safe."""
 
     def __init__(
         self, connection: Connection, dispatcher: Dispatcher, fields: Mapping[str, Any], *, compares: bool
     ) -> None:
-        """`dispatcher` sends the attempts. `fields` are those of their submissions."""
+        """`dispatcher` sends tasks to devices. `fields` are the job submission fields for those tasks."""
         self.connection, self._dispatcher, self._compares_results = connection, dispatcher, compares
         self.fleet = Fleet(connection, fields, self._on_fleet_update)
-        #: Set for a block with `progress=True`. An executor draws the bars of its maps itself.
+        #: The progress bar of a `replace_pools` block with `progress=True`. An executor draws its maps' bars itself.
         self.bar: RunBar | None = None
-        #: Set for a run with a resume store.
+        #: Whether results are written to a resume store, and whether those of earlier runs are read from it.
         self.keeps_results = self.reuses_results = False
         self._is_private, self._owner_process_id = is_private(fields), os.getpid()
         self._lock = threading.RLock()
@@ -64,9 +65,9 @@ class HybridRun:
         self._wants_step, self._has_closed = threading.Event(), threading.Event()
         self._began_at: float | None = None
         self._is_idle = self._is_closing = self._is_finished = self._has_sent = False
-        #: The number of devices that have computed, if the server could tell at the end.
+        #: The number of devices that ran calls, if the server reported it at the end of the run.
         self._used_device_count: int | None = None
-        connection.finder.warns_of_versions = not compares  # A comparison shows whether they matter.
+        connection.finder.warns_of_versions = not compares  # Comparing results shows whether versions matter.
         connection.script.open(self)
         atexit.register(self.close)
 
@@ -95,7 +96,7 @@ class HybridRun:
         return bool(self.slots)
 
     def prepare(self, sending: Sending) -> None:
-        """Makes the checks of a submission that need the server, and keeps it from the browser on this machine."""
+        """Checks a submission's restrictions with the server, and keeps its tasks off this machine's own browser."""
         self.connection.guard.check_with_server(sending.options.fields)
         sending.needs_other_machine = self.fleet.has_own_browser
 
@@ -120,7 +121,10 @@ class HybridRun:
             self._wants_step.set()
 
     def abandon(self, attempts: Sequence[Future[DeviceResult]] | None = None) -> None:
-        """Stops these attempts. Without any, the script was cancelled in the dashboard, which the next step handles."""
+        """Cancels the given runs on devices.
+
+        None means that the script was cancelled in the dashboard, which the background thread handles in its next step.
+        """
         if attempts is None:
             self._wants_step.set()
         elif attempts:
@@ -157,10 +161,10 @@ class HybridRun:
                 self._calls_by_side[side] += calls
 
     def running(self) -> Counter[str]:
-        """The calls that run on either side, for the script's reports."""
+        """Counts the calls running locally or on devices, by function name, for progress reports to the server."""
         return sum((lane.running() for lane in self._lanes()), Counter[str]())
 
-    # The threads
+    # The background threads
 
     def _start_threads(self) -> None:
         with self._lock:
@@ -180,7 +184,7 @@ class HybridRun:
     def _step_until_closed(self) -> None:
         while not self._is_closing:
             self._wants_step.clear()
-            self._is_idle = True  # It is set first, so that a task that arrives during the step is not missed.
+            self._is_idle = True  # Set before the step, so that a task that arrives during it is not missed.
             if self._step_lanes():
                 self._is_idle = False
                 self.fleet.keep_polling()
@@ -194,7 +198,7 @@ class HybridRun:
             self._has_closed.set()
 
     def _step_lanes(self) -> bool:
-        """Returns whether any lane has open tasks."""
+        """Exchanges tasks and results with devices once for each pool. Returns whether any has unfinished tasks."""
         is_busy = False
         for lane, side in self._lanes().items():
             lane.count_bypassed()
@@ -240,7 +244,7 @@ class HybridRun:
             self.connection.script.accepted()
         self._wants_step.set()
 
-    # The end
+    # Closing the run
 
     def close(self) -> None:
         """Stops using devices, and prints how many calls each side has computed. Open pools go on by themselves."""

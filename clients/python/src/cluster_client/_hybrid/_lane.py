@@ -1,4 +1,4 @@
-"""The waiting tasks of one pool, and the rule that each of them takes effect once.
+"""A lane is one pool's queue of waiting tasks, shared by local processes and devices. Each task takes effect once.
 
 A task leaves the queue exactly once, under the lock: to a local process, or because a device's result is accepted.
 Devices work on tasks that are still in the queue, so their attempts can always be dropped.
@@ -19,14 +19,14 @@ from ._forecast import Forecast
 from ._functions import Function
 from ._work import DeviceResult, Work
 
-#: A pool's input is read this far ahead, which is about what the pipe of a standard pool holds.
+#: A pool's input is read ahead by this many tasks or bytes, which is about what the pipe of a standard pool holds.
 _AHEAD_TASKS, _AHEAD_BYTES = 1_000, 32 << 20
-#: A short queue has this many tasks for each process and slot.
+#: While the queue does not read ahead, it holds this many tasks for each local process and each device slot.
 _SHORT_QUEUE_TASKS_PER_SLOT = 4
 
 
 class Host(Protocol):
-    """The run to which a lane belongs."""
+    """The services that a lane (one pool's task queue) needs from its hybrid run: a clock, devices and counters."""
 
     @property
     def slots(self) -> int | None:
@@ -38,7 +38,7 @@ class Host(Protocol):
     def call_later(self, seconds: float, callback: Callable[[], None]) -> None: ...
 
     def wake(self) -> None:
-        """Has the device side take a step soon."""
+        """Wakes the thread that sends tasks to devices and reads their results."""
 
     def abandon(self, attempts: Sequence[Future[DeviceResult]]) -> None: ...
 
@@ -48,7 +48,7 @@ class Host(Protocol):
     def count_submitted(self, function: Function, calls: int) -> None: ...
 
     def count_ended(self, function: Function, calls: int, side: str | None, error: BaseException | None) -> None:
-        """`side` is `LOCAL` or `DEVICES`, or None for calls that were cancelled."""
+        """Counts calls that have ended. `side` is `LOCAL` or `DEVICES`, or None for calls that were cancelled."""
 
 
 LOCAL, DEVICES = "local", "devices"
@@ -61,13 +61,13 @@ class Attempt:
     work: Work
     #: Set if the result is only compared with the local one, and never returned to the program.
     sample: Sample | None = None
-    #: These are set once the task is packed.
+    #: `future`, `check` and `cpu_seconds` (the cost of packing) are set once the task is packed.
     future: Future[DeviceResult] | None = None
     check: Check | None = None
     cpu_seconds: float = 0.0
-    #: The result, while it waits for `check` to pass.
+    #: The device's result, held back until the comparison with local results (`check`) has passed.
     result: DeviceResult | None = None
-    #: When a local process began to wait for this attempt, and when it will stop.
+    #: The times at which a local process began to wait for this device's result, and at which it will give up.
     wait: tuple[float, float] | None = None
 
 
@@ -76,15 +76,18 @@ class Entry:
     """The state of a task that has not ended."""
 
     attempt: Attempt | None = None
-    #: The reason why devices have failed at the task. It then runs here.
+    #: The reason why a device has failed at the task, if one has. The task then runs in a local process.
     objection: str | None = None
-    #: The error of a pool that cannot pickle the task. It then runs on a device.
+    #: The error with which the local pool failed to pickle the task, if it did. The task then runs on a device.
     pickling_error: BaseException | None = None
     sample: Sample | None = None
 
 
 class Lane:
-    """Thread-safe. Pools call the public methods, and `DeviceSide` works on the fields while it holds `lock`."""
+    """One pool's queue of waiting tasks, from which both local processes and devices are served.
+
+    Thread-safe: pools call the public methods, and `DeviceSide` works on the fields while it holds `lock`.
+    """
 
     def __init__(
         self, host: Host, processes: int, wake_pool: Callable[[], None], has_ended: Callable[[], bool]
@@ -102,7 +105,7 @@ class Lane:
         self.for_devices: list[Work] = []
         #: Asks the pool for one more task than it would submit by itself.
         self.request_more: Callable[[], object] | None = None
-        #: Whether a task has had a stored result since the pool last reset this.
+        #: Whether a task's result has come from the resume store since the pool last reset this flag.
         self.has_reused = False
         self._queued_bytes = self._ended_local_tasks = 0
         self._bypassed_calls = Counter[Function]()
@@ -131,7 +134,7 @@ class Lane:
         )
 
     def bypass(self, function: Function, calls: int) -> bool:
-        """Whether a cheap task should go straight to the pool, which saves the lane's own overhead."""
+        """Whether a cheap task should go straight to the local pool, which saves the overhead of this queue."""
         if self.queue or not function.is_cheap(calls) or not function.take_bypass(self.host.now(), self.processes):
             return False
         with self.lock:
@@ -139,7 +142,7 @@ class Lane:
         return True
 
     def count_bypassed(self) -> None:
-        """Reports the calls that have bypassed the lane. Doing so for each would take as long as such a call."""
+        """Reports in bulk the cheap calls that skipped the queue. Reporting each would take as long as running it."""
         with self.lock:
             bypassed, self._bypassed_calls = self._bypassed_calls, Counter()
         for function, calls in bypassed.items():
@@ -169,7 +172,7 @@ class Lane:
             self.drop(work)
 
     def _next_local_task(self, now: float) -> tuple[Work | None, float | None]:
-        """Returns the first task that is not better left to a device, and a new time at which to ask again."""
+        """Returns the first task not better left to a device, and the time for a new wake-up timer if one is needed."""
         local, slots, deadlines = self.forecast.local, self.host.slots, []
         # A spare task for each process avoids gaps, but near the end it could be the one that a device finishes first.
         is_near_end = slots != 0 and len(self.queue) <= 2 * (local.capacity + (slots or 0)) + len(self.forecast.remote)
@@ -203,7 +206,7 @@ class Lane:
         if attempt is None:
             return []
         function.saved_seconds -= now - attempt.wait[0] if attempt.wait else 0
-        # The attempt would have taken even longer, so its time so far only counts if that is already above the usual.
+        # The device's run was cut short, so its time is only a lower bound. Record it only if it exceeds the median.
         seconds, usual = self.forecast.remote.remove(attempt, now), function.remote.median()
         if seconds is not None and usual is not None and seconds > usual * work.calls:
             function.remote.add(seconds / work.calls)
@@ -226,7 +229,7 @@ class Lane:
                 function.local.add(seconds / work.calls, is_rough=self._ended_local_tasks < self.processes)
                 self._ended_local_tasks += 1
                 function.local_seconds += seconds / self.processes
-            if entry.objection and error is not None:  # The device was right to fail.
+            if entry.objection and error is not None:  # The call fails here too, so do not blame devices.
                 function.failures = max(function.failures - 1, 0)
         if entry.objection and error is None:
             self.host.note(function, "failure", entry.objection)
@@ -273,7 +276,7 @@ class Lane:
             self.host.count_ended(work.function, work.calls, None, None)
 
     def fail_all(self, error: BaseException) -> None:
-        """Ends every open task with an error. Those that run here go on, and their results are discarded."""
+        """Fails every unfinished task. Tasks in local processes keep running, and their results are discarded."""
         with self.lock:
             works = list(self.entries)
         self.drop(*works)
@@ -281,7 +284,7 @@ class Lane:
             work.fail(error)
 
     def running(self) -> Counter[str]:
-        """The calls that run on either side, by function."""
+        """Counts the calls that are running locally or on devices, by function name."""
         counts = Counter[str]()
         with self.lock:
             remote = (attempt.work for attempt in self.forecast.remote.running if not attempt.sample)
@@ -301,6 +304,6 @@ class Lane:
             self._queued_bytes -= work.size
 
     def unassigned(self) -> list[Work]:
-        """The tasks near the front of the queue that devices have neither got nor failed at."""
+        """The tasks near the front of the queue that no device is working on or has failed at."""
         front = islice(self.queue.items(), self.capacity)
         return [work for work, entry in front if not (entry.attempt or entry.objection)]

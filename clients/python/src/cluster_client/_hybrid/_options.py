@@ -1,4 +1,4 @@
-"""The options of hybrid execution, and those that it excludes."""
+"""Validates the options of hybrid execution, and rejects options that cannot be combined with it."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ _EXCLUDED = {
     "files": "Local processes have no /data. Use share=",
     "max_tasks_per_child": "Reset the state that a call depends on at its start",
 }
-#: The further ones for replaced pools, whose processes are exactly those that the program asks for.
+#: The options that are also rejected for replaced pools, whose processes are exactly those that the program asks for.
 _EXCLUDED_FOR_REPLACED = {
     "initializer": "Give the initializer to the pool",
 }
@@ -33,7 +33,7 @@ def check_options(options: Mapping[str, Any], *, is_replacing: bool = False) -> 
 
 
 def check_counts(*, is_hybrid: object, local_workers: object, compare: object) -> None:
-    """Raises for invalid values of the options of hybrid execution themselves."""
+    """Raises `ValueError` for an invalid `local_workers=`, or for it or `compare=False` without `hybrid=True`."""
     if not is_hybrid and (local_workers is not None or not compare):
         raise ValueError(f"{'compare=False' if local_workers is None else 'local_workers='} needs hybrid=True")
     if local_workers is not None and (type(local_workers) is not int or local_workers < 1):

@@ -1,4 +1,4 @@
-"""Puts a lane in front of a real `multiprocessing.Pool`, or one of `multiprocess`.
+"""Adds a lane (a task queue shared with devices) to a real `multiprocessing.Pool`, or to one of `multiprocess`.
 
 The pool's methods put their tasks into `_taskqueue`, and its result thread passes each result to `_cache[job]._set`.
 Only that queue is replaced. The pool keeps its processes, its threads, its result objects and its way of shutting down.
@@ -23,9 +23,9 @@ from ._host import HybridRun
 from ._lane import Lane
 from ._work import Sendable
 
-#: `(job, index, function, args, kwargs)`
+#: A task as `multiprocessing.Pool` queues it: `(job, index, function, args, kwargs)`.
 _Task = tuple[int, int, Any, Any, Any]
-#: The attributes that the lane relies on. A pool of a Python that lacks one is left alone.
+#: The private pool attributes that hybrid execution needs. A pool that lacks one runs its tasks locally.
 _REQUIRED_POOL_ATTRIBUTES = (
     "_taskqueue",
     "_cache",
@@ -38,12 +38,12 @@ _REQUIRED_POOL_ATTRIBUTES = (
 _POLL_SECONDS = 0.25
 #: Without `chunksize`, a map is cut into this many chunks, or this many for each process and slot if that is more.
 _MIN_CHUNKS, _CHUNKS_PER_SLOT = 256, 16
-#: Chunks are no shorter than this, and repeat no more bytes than this in all. Each one holds the function.
+#: The minimum duration of a map's chunk, and the limit on the bytes that all chunks repeat, as each holds the function.
 _MIN_CHUNK_SECONDS, _MAX_REPEATED_BYTES = 0.25, 32 << 20
 
 
 def attach_to_pool(pool: Any, run: HybridRun, packing: Packing, max_attempts: int | None) -> Lane | None:
-    """Returns the pool's new lane."""
+    """Makes a pool share its tasks with devices. Returns the shared queue, or None if the pool is unsupported."""
     if not all(hasattr(pool, name) for name in _REQUIRED_POOL_ATTRIBUTES):
         return None
     pool._taskqueue = gate = _TaskQueueGate(pool, run, packing, max_attempts)
@@ -63,7 +63,7 @@ class _PickledTask(tuple[Any, ...]):
 
 
 class _TaskQueueGate:
-    """Stands for a pool's `_taskqueue`. A thread reads the tasks into the lane, unless they are cheap."""
+    """Replaces a pool's `_taskqueue`. A thread moves all but cheap tasks to the queue that is shared with devices."""
 
     def __init__(self, pool: Any, run: HybridRun, packing: Packing, max_attempts: int | None) -> None:
         self.run, self.packing = run, packing
@@ -73,12 +73,12 @@ class _TaskQueueGate:
         reduction = sys.modules.get(f"{type(pool).__module__.removesuffix('.pool')}.reduction")
         self.pickler: Any = getattr(reduction, "ForkingPickler", None)
         self.lane = run.new_lane(pool._processes, self.feed, self.has_ended, max_attempts)
-        #: The inputs that the gate's thread has not finished reading.
+        #: The task iterators, one per call of a pool method, that the input thread has not finished reading.
         self._inputs: deque[_TaskInput] = deque()
         self._feed_lock, self._has_input, self._may_read = threading.RLock(), threading.Event(), threading.Event()
-        #: The condition for which that thread waits before it reads on.
+        #: The condition that the input thread is waiting for before it reads further tasks.
         self._read_condition: Callable[[], bool] | None = None
-        #: The keys under which the lane's own tasks are in the cache. The pool's jobs count from zero.
+        #: Negative keys for this class's own entries in the pool's result cache, where the pool's jobs count from zero.
         self.keys = itertools.count(-1, -1)
         threading.Thread(target=self._read_inputs, name="cluster-pool-input", daemon=True).start()
 
@@ -102,11 +102,11 @@ class _TaskQueueGate:
             self._may_read.set()
 
     def _cheap_tasks(self, tasks: _TaskInput, is_returned: threading.Event | None = None) -> Iterator[_Task]:
-        """Runs in the pool's own thread, and yields tasks as long as they bypass the lane. The gate reads the rest.
+        """Yields cheap tasks straight to the pool, in its task thread. The gate's input thread reads the rest.
 
-        The gate's thread waits for `is_returned`, if it has lent the input.
+        If the input thread has handed `tasks` over, it waits until `is_returned` is set.
         """
-        # The input may wait for earlier results, so this thread must not be needed for those.
+        # The input iterator may block on earlier results, so read it here only if no earlier task needs this thread.
         if is_returned or not (self._inputs or self.lane.queue):
             for task in tasks:
                 calls = calls_in(*task[2:])
@@ -162,7 +162,7 @@ class _TaskInput:
     def __init__(self, tasks: Iterable[_Task], set_length: Callable[[int], None] | None) -> None:
         """`set_length` tells the iterator of `imap` how many tasks there were."""
         self._tasks, self._set_length = iter(tasks), set_length
-        #: Whether this is the task of `apply` or `apply_async`.
+        #: Whether the input is the single task of `apply` or `apply_async`.
         self.is_single = isinstance(tasks, list)
         #: The input of `imap` and the arguments of `apply_async` may change once the pool has read them.
         self.is_volatile = set_length is not None or self.is_single
@@ -256,7 +256,7 @@ class _ResultThreadCall:
 
 
 class _MapWithFinerChunks:
-    """Stands for a pool's `_map_async`. The standard four chunks for each process would leave little for devices."""
+    """Replaces a pool's `_map_async` with smaller chunks. The standard four per process leave little for devices."""
 
     def __init__(self, pool: weakref.ref[Any], gate: _TaskQueueGate) -> None:
         self._pool, self._gate = pool, gate
@@ -265,13 +265,13 @@ class _MapWithFinerChunks:
         self, func: Any, iterable: Any, mapper: Any, chunksize: int | None = None, *rest: Any, **named: Any
     ) -> Any:
         pool: Any = self._pool()
-        if chunksize is None and pool._maxtasksperchild is None:  # That limit counts chunks.
+        if chunksize is None and pool._maxtasksperchild is None:  # `maxtasksperchild` counts chunks.
             iterable = iterable if hasattr(iterable, "__len__") else list(iterable)
             chunksize = self._chunksize(func, iterable)
         return type(pool)._map_async(pool, func, iterable, mapper, chunksize, *rest, **named)
 
     def _chunksize(self, func: Any, items: Any) -> int | None:
-        """Returns None for the standard size."""
+        """Returns a chunk size small enough to share the map with devices, or None to keep the pool's default."""
         run, processes, count = self._gate.run, self._gate.lane.processes, len(items)
         function, standard = run.function(calls_in(func, ((),), {}).function), -(-count // (4 * processes))
         size = -(-count // max(_MIN_CHUNKS, _CHUNKS_PER_SLOT * (processes + (run.slots or 0))))

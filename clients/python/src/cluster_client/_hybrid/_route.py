@@ -46,7 +46,7 @@ def loky() -> ModuleType:
 
 
 class HybridTasks(ExactTasks):
-    """A `TaskFactory` that never waits for the server. The checks that need it are left to `_Work.pack`."""
+    """Creates a hybrid executor's tasks without waiting for the server. `_Work.pack` makes the checks that need it."""
 
     def __init__(self, sending: Sending, pool: PoolState, *, is_strict: bool = False) -> None:
         super().__init__(sending, pool, is_strict=is_strict)
@@ -108,7 +108,7 @@ _NO_DEFINITIONS = cache(partial(packed_all, ()))
 
 
 class _RefusingPacker:
-    """The `Packer` of a function that devices cannot get."""
+    """The `Packer` for a function that cannot be sent to devices. Packing any call raises `CannotTravel`."""
 
     def __init__(self, name: str, error: CannotTravel) -> None:
         self.name, self.callee, self._error = name, Part(""), error
@@ -157,7 +157,7 @@ class _Work(Work):
 
 
 class HybridRoute:
-    """The `Route` of a `ClusterExecutor` with `hybrid=True`."""
+    """Runs the tasks of a `ClusterExecutor` with `hybrid=True`, in loky processes and on devices."""
 
     def __init__(
         self,
@@ -174,7 +174,7 @@ class HybridRoute:
             partial(self._new_executor, initializer=initializer, initargs=initargs)
         )
         self._tasks_changed = threading.Condition()
-        #: A task with a stored result has no work.
+        #: The lane's work item for each unfinished task, or None if the task's result comes from the resume store.
         self._unfinished_tasks: dict[Task, _Work | None] = {}
         self._stored = StoredTasks()
         self._awaited_task_count = 0
@@ -189,7 +189,7 @@ class HybridRoute:
         weakref.finalize(executor, self.end_when_idle).atexit = False
 
     def end_when_idle(self) -> None:
-        self._is_unused = True  # The run's thread does the rest, because this may run inside any lock.
+        self._is_unused = True  # Only set a flag: a finalizer may run while any lock is held.
 
     def _check_ended(self) -> bool:
         if self._is_unused and not (self._unfinished_tasks or self._has_ended):
@@ -284,7 +284,7 @@ class HybridRoute:
             task.cancel()
 
     def abandon(self, tasks: Iterable[Task] | None = None) -> None:
-        """Without `tasks`, this also kills the local processes that still run a call."""
+        """Cancels tasks even if they are running. Without `tasks`, cancels all and kills the busy local processes."""
         for task in reversed(self._list_unfinished_tasks() if tasks is None else list(tasks)):
             if not task.cancel():
                 task.fail(CancelledError("The call was cancelled"))

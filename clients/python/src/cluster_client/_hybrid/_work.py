@@ -1,4 +1,4 @@
-"""The interface between a lane and the pool whose tasks it shares out."""
+"""The interface between a pool and its lane, the queue that divides its tasks between local processes and devices."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from ._functions import Function
 
 
 class DeviceResult(Protocol):
-    """A device's decoded result, which has had no effect yet."""
+    """A device's decoded result, whose output has not been shown and whose files have not been written yet."""
 
     @property
     def values(self) -> Sequence[Any]:
@@ -35,25 +35,27 @@ class Sendable(NamedTuple):
 
     #: Identifies the functions and classes that the task runs.
     code: Hashable
-    #: Identifies their globals, if local processes may have others. One comparison covers all tasks with both equal.
+    #: Identifies the globals of that code, if local processes may have different ones. One comparison with local
+    #: results covers all tasks with equal `code` and `variables`.
     variables: Hashable
-    #: Creates an attempt that is not submitted yet. Each one has the same input.
+    #: Creates the future for one run of the task on a device, without submitting it. Every run has the same input.
     new_attempt: Callable[[], Future[DeviceResult]]
     #: Looks up the result of an earlier run, for a replaced pool that keeps results.
     stored: Callable[[], Outcome | None] | None = None
 
 
 class Work(ABC):
-    """One task of a pool: a call, or a chunk of calls of one function. It runs as a whole, on one side."""
+    """One task of a pool: a call, or a chunk of calls of one function. It runs whole, locally or on a device."""
 
     def __init__(self, function: Function, calls: int, size: int = 0) -> None:
         """`size` is the number of bytes that the task holds while it waits, if they are known."""
         self.function, self.calls, self.size = function, calls, size
         #: Whether the task should be packed even if it runs here, so that its result can be kept.
         self.wants_packing = False
-        #: Whether it was packed before the pool got it, and has had the same input at each packing since.
+        #: Whether the task was packed before the local pool got it, and has had the same input at each packing since.
         self.is_packed_early = False
-        #: Set once the input of the local run is known. Tells whether devices have shown that they compute the same.
+        #: Tells whether devices have been shown to compute the same results as local processes. None until the input of
+        #: the task's local run is known.
         self.is_verified: Callable[[], bool] | None = None
 
     @abstractmethod
