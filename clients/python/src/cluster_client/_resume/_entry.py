@@ -1,4 +1,4 @@
-"""The place of one task's result in the store. In a hybrid run, either side may compute that result."""
+"""Reads and writes one task's result in the resume store, whether a device or a local process computes it."""
 
 from __future__ import annotations
 
@@ -15,12 +15,13 @@ from .._task import Outcome
 from ._keeper import Keeper, Receipt
 from ._store import KEY_BYTES, Label, Places, Store
 
-#: The condition that marks a message as a pickle. It is not in the message, because a device chooses those bytes.
+#: The label condition that marks a stored result as a local pickle. The mark is kept outside the stored bytes, because
+#: a device could forge it there.
 _IS_LOCAL = "computed on this machine"
 
 
 def stored_outcomes(store: Store, places: Places, new_reader: Callable[[], ExactReader]) -> dict[int, Outcome]:
-    """Reads the results that can be reused, by the positions of their calls, and gives them their effects."""
+    """Returns the reusable stored results by call position, and replays their output, logs and files."""
     outcomes: dict[int, Outcome] = {}
     for number, positions in places.items():
         if stored := store.message(number):
@@ -43,17 +44,17 @@ def _usable_outcomes(label: Label, message: bytes, reader: ExactReader, wanted: 
 
 @dataclass(slots=True)
 class StoreEntry:
-    """A `KeptCall`."""
+    """The entry for one task's result in the resume store. Implements `KeptCall`."""
 
     keeper: Keeper
     label: Label
     #: The number of the program's calls that each call of the task stands for.
     weight: int
-    #: Whether the device that has run an item has had the files and packages of the label's scope.
+    #: Whether the device ran the task with the same shared files and packages that the result is stored under.
     is_current_on_device: Callable[[ItemFiles], bool]
-    #: Whether the shared files on this machine are still those of the scope.
+    #: Whether the shared files on this machine still match those that the result is stored under.
     is_current_here: Callable[[], bool]
-    #: For the task of a replaced pool: its arguments, which show whether it is the same when it is packed again.
+    #: The packed arguments of a replaced pool's task, to detect whether they have changed when it is packed again.
     text: str = ""
 
     def stored(self, reader: ExactReader) -> Outcome | None:

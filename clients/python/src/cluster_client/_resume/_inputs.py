@@ -1,4 +1,4 @@
-"""All that a result depends on besides its arguments, and the conditions of trust under which it was obtained."""
+"""Hashes all that a stored result depends on besides its arguments, and lists how it was verified."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _FACTS_OF_PROCESS = ("parent", "generation")
 class Inputs(NamedTuple):
     #: The hash of all inputs.
     scope: str
-    #: The hashes of single inputs, by the words that name them to the user.
+    #: The hash of each separate input, keyed by its description for the user, such as "a shared file".
     parts: Mapping[str, str]
 
 
@@ -41,7 +41,7 @@ def inputs_of(
     *,
     is_hybrid: bool,
 ) -> Inputs | None:
-    """Returns None if some input is unknown."""
+    """Hashes the code, settings, packages and files of a submission. Returns None if some code has no fingerprint."""
     options, code = sending.options, [it for it in (definitions, sending.options.initializer) if it]
     fingerprints = [it.fingerprint for it in code if it.fingerprint]
     if len(fingerprints) < len(code):
@@ -64,7 +64,10 @@ def inputs_of(
 
 
 def conditions_of(fields: Mapping[str, Any], server: str) -> list[str]:
-    """A result may be reused by a run whose conditions are all among its own."""
+    """Lists a run's trust conditions, such as its group and redundancy.
+
+    The run may reuse only results that were obtained under all of these conditions.
+    """
     conditions = [f"{name} {fields[name]} of {server}" for name in ("group", "verifyOn") if fields.get(name)]
     redundancy, quorum = fields.get("redundancy", "none"), fields.get("quorum")
     if redundancy != "none":
@@ -79,7 +82,7 @@ def _digest(value: object) -> str:
 
 @functools.cache
 def _client_digest() -> str:
-    """The code that runs the calls on devices, and that encodes their results."""
+    """Hashes the client's own code that runs calls on devices and encodes their results."""
     return digest_of([sources()])
 
 

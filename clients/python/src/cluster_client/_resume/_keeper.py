@@ -1,4 +1,4 @@
-"""One client's use of the store: it numbers equal calls, finds their results, and tells the user what was reused."""
+"""One client's use of the resume store: numbers equal calls, finds their results, and reports what was reused."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from ._left_jobs import LeftJobs
 from ._store import KEY_BYTES, NO_KEY, Label, Places, Store, default_directory
 
 _MAX_REASONS = 3
-#: Takes the place of a function's name in the record of a server's packages.
+#: The dummy function name under which the resume store records the packages that a server offers.
 _PACKAGES_RECORD_NAME = "/api/packages"
 
 
@@ -35,12 +35,12 @@ class Keeping(enum.Enum):
     ONLY = enum.auto()
 
 
-#: The option `resume=`.
+#: The type of the option `resume=`: on or off, the directory of the store, or `Keeping.ONLY`.
 Resume = bool | str | os.PathLike[str] | Keeping
 
 _lock = threading.RLock()
 _stores: dict[Path, Store] = {}
-#: The left jobs of this program, by the store that lists them and the address of their server.
+#: The jobs that killed runs of this program have left, by the store that lists them and the URL of their server.
 _left_jobs: dict[tuple[Store, str], LeftJobs] = {}
 #: For each scope, the hashes of the calls that this process has submitted, and how often it has repeated each. These
 #: are not one executor's counts, because a program may open one for each replicate.
@@ -49,7 +49,7 @@ _is_forked = False
 
 
 def _after_fork() -> None:
-    """A child would count on from its parent's numbers, as its siblings would, so it keeps and reuses nothing."""
+    """Disables resuming in a forked child, which would number repeated calls the same way as its siblings."""
     global _is_forked
     _is_forked = True
     for store in _stores.values():
@@ -74,11 +74,11 @@ def keeper_for(resume: Resume | None) -> Keeper | None:
 
 @dataclass(frozen=True, slots=True)
 class Receipt:
-    """Keeps the result of one task, once its reader has accepted it."""
+    """A callback that writes one task's result to the resume store, once the task's reader has accepted it."""
 
     keeper: Keeper
     label: Label
-    #: Whether the task still has the input that its label stands for.
+    #: Whether the task's input is still the one that its result would be stored under.
     is_current: Callable[[], bool]
     #: The number of the program's calls that each call of the task stands for.
     weight: int = 1
@@ -93,17 +93,20 @@ class Receipt:
 
 
 class Keeper:
-    """The `JobJournal` and `OfferMemory` of one executor, or of all pools of a `replace_pools` block. Thread-safe."""
+    """Stores and finds the results, open jobs and package lists of one executor or `replace_pools` block.
+
+    Implements `JobJournal` and `OfferMemory`. Thread-safe.
+    """
 
     def __init__(self, store: Store, *, reuses: bool) -> None:
         self.store, self.reuses = store, reuses
-        #: The calls whose results a resumed run would find.
+        #: The number of calls whose results a resumed run would find.
         self.kept_calls = 0
         #: Fingerprints by the hash of the packed definitions, since taking one is as slow as packing.
         self.fingerprints: dict[str, Fingerprint | None] = {}
-        #: The scopes in which a device's result has had output, log records or files.
+        #: The scopes (hashes of code and settings) in which a device's result has had output, log records or files.
         self.scopes_with_effects: set[str] = set()
-        #: The `time.monotonic()` before which no inputs are looked up.
+        #: After an outage, the `time.monotonic()` until which results are neither looked up nor stored.
         self.paused_until = 0.0
         self.left_jobs: LeftJobs | None = None
         self._program_path = os.path.realpath(sys.argv[0]) if sys.argv and sys.argv[0] else ""
@@ -113,7 +116,7 @@ class Keeper:
         self._reasons_for_computing: dict[str, None] = {}
 
     def remember_offer(self, server: str, offer: Offer) -> None:
-        """Stores a server's packages as the parts of a scope that has no results."""
+        """Records the packages that a server offers for later runs, as a row of `scopes` that has no results."""
         parts = {field: json.dumps(value) for field, value in offer._asdict().items()}
         self.store.begin_scope(digest_of([json.dumps([server, parts]).encode()]), server, _PACKAGES_RECORD_NAME, parts)
 
@@ -122,7 +125,7 @@ class Keeper:
         return Offer(**{field: json.loads(text) for field, text in parts.items()}) if parts else None
 
     def begin(self, function: str, inputs: Inputs, conditions: Sequence[str], api: ApiClient) -> None:
-        """Prepares for calls with these inputs."""
+        """Registers these inputs in the store. When resuming, also indexes their results and picks up left jobs."""
         with _lock:
             if self.reuses and self.left_jobs is None:
                 if (place := (self.store, api.http.url)) not in _left_jobs:
@@ -138,7 +141,7 @@ class Keeper:
                 self.store.begin_scope(inputs.scope, self._program_path, function, inputs.parts)
 
     def explain(self, reason: str) -> None:
-        """Adds a reason why calls are computed."""
+        """Records a reason why calls are computed instead of reused, for the report to the user."""
         with _lock:
             if len(self._reasons_for_computing) < _MAX_REASONS:
                 self._reasons_for_computing[reason] = None

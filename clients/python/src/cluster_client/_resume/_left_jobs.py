@@ -30,7 +30,8 @@ from ._store import Label, Places, Store
 _PAUSE_SECONDS = 2.0
 #: The time that the server gets for its first response.
 _RESPONSE_SECONDS = 10.0
-#: After its first job, a run has this long to submit the calls for which the left jobs are worth keeping.
+#: Once its first job is accepted, a run has this long to submit calls that a killed run's jobs are computing. Jobs that
+#: no call waits for are then cancelled.
 _GRACE_SECONDS = 2.0
 _MAX_JOBS_PER_REQUEST = 256
 
@@ -44,11 +45,11 @@ class _LeftJob:
     #: The `seq` of the latest result, and the number of finished items that the server has reported first.
     last_result_seq: int = 0
     first_completed_count: int | None = None
-    #: The `time.monotonic()` until which more of its finished results may come.
+    #: The `time.monotonic()` until which the server may still send results that the job has already finished.
     expected_until: float = field(default_factory=lambda: time.monotonic() + _RESPONSE_SECONDS)
-    #: The reason why nothing runs.
+    #: The server's reason why none of the job's items is running.
     waiting_reason: str | None = None
-    #: The number of tasks that wait for some of its items.
+    #: The number of this run's tasks that wait for items of the job.
     waiting_tasks: int = 0
     #: Whether the server has accepted a request that follows the job, and has been asked for its finished items.
     is_followed: bool = False
@@ -59,17 +60,17 @@ class _LeftJob:
 class _LeftItem:
     job: _LeftJob
     label: Label
-    #: The number of its message in the store, if it has one.
+    #: The row id of the item's result in the resume store, once it is stored.
     message: int | None = None
-    #: None once the item has ended.
+    #: The waits of the tasks that need this item's result. None once the item has ended.
     claims: list[_Claim] | None = field(default_factory=list)
 
 
 class _Claim(Future[Places]):
-    """The wait of one task. Its result says where the store has the outcomes."""
+    """A future with which one task waits for items of a killed run's jobs. Its result locates their stored outcomes."""
 
     def __init__(self, places: Sequence[tuple[_LeftItem, int]]) -> None:
-        """`places` has the item of each call, and the call's position in it."""
+        """`places` has, for each call of the task, the job item that computes it and the call's position there."""
         super().__init__()
         self._places = places
         self.open_items = {item for item, _ in places if item.claims is not None}
@@ -85,10 +86,13 @@ class _Claim(Future[Places]):
 
 
 class LeftJobs:
-    """Thread-safe. If the server is away, the jobs stay in the store for a later run."""
+    """Collects the results of the jobs that killed runs have left on the server.
+
+    Thread-safe. If the server is unreachable, the jobs stay in the store for a later run.
+    """
 
     def __init__(self, store: Store, api: ApiClient, program: str) -> None:
-        """Returns when the results that are finished now are in the store."""
+        """Starts following the jobs, and blocks until the results that they have already finished are stored."""
         self._store, self._api, self._releases = store, api, Releases(api.http)
         self._jobs_changed = threading.Condition()
         self._jobs: dict[str, _LeftJob] = {}
@@ -103,14 +107,15 @@ class LeftJobs:
         with self._jobs_changed:
             while not self._is_caught_up():
                 self._jobs_changed.wait(_PAUSE_SECONDS / 10)
-            #: The item that computes each key of a scope, and the key's position in it.
+            #: For each call, by `(scope, key)`: the job item that is computing it, and the call's position in that
+            #: item.
             self._item_and_position_by_key = {
                 (item.label.scope, key): (item, position)
                 for job in self._jobs.values()
                 for item in job.items.values()
                 for position, key in enumerate(item.label.key_list())
             }
-        #: The scopes of those keys.
+        #: The scopes (hashes of code and settings) of the calls that the killed runs' jobs are still computing.
         self.scopes = {scope for scope, _ in self._item_and_position_by_key}
         atexit.register(self.close)
 
@@ -122,7 +127,10 @@ class LeftJobs:
         return has_all or all(job.expected_until < time.monotonic() for job in jobs)
 
     def claim(self, scope: str, conditions: Sequence[str], keys: Sequence[bytes]) -> Future[Places] | None:
-        """Returns None unless left jobs compute all of the keys. Cancel the future when it is no longer needed."""
+        """Returns a future for the calls with these keys, or None unless a killed run's jobs compute all of them.
+
+        Cancel the future when it is no longer needed.
+        """
         if not self._item_and_position_by_key or not all(
             (scope, key) in self._item_and_position_by_key for key in keys
         ):
@@ -154,8 +162,10 @@ class LeftJobs:
             write_line(f"note: picking up the job {job.id} of the earlier run, which is {state}")
 
     def _drop_delivered_items(self, job: _LeftJob) -> None:
-        """The server has deleted the results that the killed run had received, so those that it failed to keep, such
-        as errors, would never arrive. The shard map shows which items have finished.
+        """Stops waiting for the items that the job's shard map shows as finished.
+
+        The server has deleted the results that the killed run had received, so those that the run did not store, such
+        as errors, would never arrive.
         """
         if job.is_checked or not job.items:
             return

@@ -1,4 +1,4 @@
-"""The SQLite database of kept results. The guide to long runs states its limits."""
+"""The SQLite database of results that a later run can reuse. The guide to long runs states its limits."""
 
 from __future__ import annotations
 
@@ -25,13 +25,14 @@ if TYPE_CHECKING:
 
 FILE_NAME, LARGE_DIRECTORY = "results.sqlite", "large"
 KEY_BYTES = 16
-#: Takes the place of the key of a call that has not succeeded.
+#: The placeholder that is stored instead of the key of a call that has not succeeded.
 NO_KEY = bytes(KEY_BYTES)
 _MAX_BYTES = 4 << 30
 _MAX_AGE_SECONDS = 30 * 24 * 3600
-#: How long a write waits for that of another run.
+#: How long a write waits for another run to release the database lock.
 _BUSY_SECONDS = 30.0
-#: Each page takes several system calls to write, which dominate for medium results. Each commit writes a few pages.
+#: SQLite's page size. Larger pages need fewer system calls, which dominate the cost of writing medium-sized results,
+#: but each commit writes a few whole pages.
 _PAGE_BYTES = 16 << 10
 #: A message of this size gets a file of its own, because SQLite would write it twice, at four times the CPU time.
 _LARGE_BYTES = 1 << 20
@@ -50,12 +51,12 @@ _FORMAT_2 = (
     "ALTER TABLE results ADD COLUMN file_bytes INTEGER",
     "CREATE INDEX results_in_files ON results (file_bytes) WHERE file_bytes IS NOT NULL",
 )
-#: The statements that lead to each format from the one before.
+#: The SQL statements that upgrade the database to each format version from the previous one.
 _MIGRATIONS = (_FORMAT_1, _FORMAT_2)
 
 
 class Label(NamedTuple):
-    """Says which calls a message answers, and under which conditions of trust."""
+    """Identifies the calls whose results a stored message holds, and the trust conditions under which they ran."""
 
     scope: str
     conditions: Sequence[str]
@@ -66,7 +67,7 @@ class Label(NamedTuple):
         return [self.keys[start : start + KEY_BYTES] for start in range(0, len(self.keys), KEY_BYTES)]
 
 
-#: The stored messages that answer some calls. Each number has the position of each such call, by that in the message.
+#: Locates stored results: `{message id: {position in the message: position among the requested calls}}`.
 Places = dict[int, dict[int, int]]
 
 
@@ -83,7 +84,7 @@ def default_directory() -> Path:
 
 
 class Store:
-    """Thread-safe. No method raises: after a failure, the store prints one note, and then behaves as if it were empty.
+    """The thread-safe database of results. No method raises: after a failure, it prints one note and acts as if empty.
 
     A store that is only full can still be read.
     """
@@ -92,11 +93,11 @@ class Store:
         self._directory, self._run_id, self._opened_at = directory, uuid.uuid4().hex, time.time()
         self._lock = threading.Lock()
         self._database: sqlite3.Connection | None = None
-        #: Holds a lock on this run's own file, which tells other runs that its jobs are attended.
+        #: Locks this run's own file, which tells other runs that this one is alive and its jobs are not abandoned.
         self._run_lock: sqlite3.Connection | None = None
         self._removed_jobs: list[str] = []
         self._max_bytes = 0
-        #: The size of the large messages, as of this run's last write or eviction of one.
+        #: The total size of the results stored as separate files, as of this run's last write or eviction of one.
         self._file_bytes = 0
         self._is_closed = self._is_full = False
 
@@ -172,7 +173,7 @@ class Store:
     # Results
 
     def begin_scope(self, scope: str, program: str, function: str, parts: Mapping[str, str]) -> None:
-        """Records that this run uses a scope, which protects its results from eviction."""
+        """Marks a scope (a hash of code and settings) as used by this run, which protects its results from eviction."""
         with self._reporting_errors(), self._open_database as database:
             database.execute(
                 "INSERT INTO scopes VALUES (?, ?, ?, ?, ?) "
@@ -181,7 +182,7 @@ class Store:
             )
 
     def earlier_parts(self, program: str, function: str) -> Mapping[str, str] | None:
-        """The parts of the scope in which an earlier run of the program has last called the function."""
+        """Returns the hash of each input with which an earlier run of the program last called the function."""
         with self._reporting_errors():
             query = "SELECT parts FROM scopes WHERE program = ? AND function = ? AND used_at < ? ORDER BY used_at DESC"
             for (parts,) in self._open_database.execute(
@@ -191,7 +192,7 @@ class Store:
         return None
 
     def keep(self, label: Label, message: bytes, digest: str | None = None) -> int | None:
-        """Returns the number of the message, or None if it was not stored. `digest` is its SHA-256, if known."""
+        """Stores a result message, and returns its row id, or None if not stored. `digest` is its SHA-256, if known."""
         is_large = len(message) >= _LARGE_BYTES
         content = (digest or hashlib.sha256(message).hexdigest()).encode() if is_large else message
         with self._reporting_errors(), self._open_database as database:
@@ -212,7 +213,10 @@ class Store:
         return None
 
     def _make_space(self, database: sqlite3.Connection, size: int) -> bool:
-        """Evicts the scopes that were used longest ago, but none that has been used since this run began."""
+        """Evicts the least recently used results, except those used since this run began.
+
+        Returns whether `size` fits.
+        """
         oldest = "SELECT scope FROM scopes WHERE used_at < ? ORDER BY used_at LIMIT 1"
         while not self._is_full and self._used_bytes(database) + size > self._max_bytes:
             if database.execute(f"DELETE FROM scopes WHERE scope = ({oldest})", [self._opened_at]).rowcount:
@@ -234,7 +238,10 @@ class Store:
         self._file_bytes = int(database.execute(query).fetchone()[0])
 
     def _delete_unlisted_files(self, database: sqlite3.Connection) -> None:
-        """Call this within a write transaction, so that no other run is between writing a file and committing it."""
+        """Deletes the result files that no row refers to.
+
+        Call this within a write transaction, so that no other run is between writing a file and committing its row.
+        """
         rows = database.execute("SELECT id FROM results WHERE file_bytes IS NOT NULL")
         listed = {self._file_of(number) for (number,) in rows}
         for path in set((self._directory / LARGE_DIRECTORY).glob("*.message")) - listed:
@@ -243,7 +250,7 @@ class Store:
         self._count_file_bytes(database)
 
     def index(self, scope: str, conditions: Sequence[str]) -> dict[bytes, tuple[int, int]]:
-        """The message and the position in it for each key. The latest result that meets the conditions counts."""
+        """Maps each call's key to its message id and position there. The latest result that meets `conditions` wins."""
         found: dict[bytes, tuple[int, int]] = {}
         with self._reporting_errors():
             query = "SELECT id, conditions, keys FROM results WHERE scope = ? ORDER BY id"
@@ -254,7 +261,7 @@ class Store:
         return found
 
     def message(self, number: int) -> tuple[Label, bytes] | None:
-        """Returns None if the message has been evicted, or if a power failure has lost some of its file."""
+        """Reads a stored result and its label. Returns None if it was evicted, or a power failure damaged its file."""
         with self._reporting_errors():
             query = "SELECT scope, conditions, keys, checksum, message, file_bytes FROM results WHERE id = ?"
             for scope, conditions, keys, checksum, content, file_bytes in self._open_database.execute(
@@ -273,7 +280,7 @@ class Store:
     # Jobs
 
     def add_job(self, job: str, server: str, program: str, labels: Sequence[Label | None]) -> None:
-        """Records the label of each item of a job, for the case that this run is killed."""
+        """Records which calls each item of a job computes, so that a later run can use it if this one is killed."""
         items = json.dumps([it and (it.scope, it.conditions, it.keys.hex()) for it in labels])
         with self._reporting_errors(), self._open_database as database:
             self._run_lock = self._run_lock or _lock_file(self._run_lock_file(self._run_id))
@@ -282,7 +289,10 @@ class Store:
             self._delete_removed_jobs(database)
 
     def remove_job(self, job: str) -> None:
-        """Takes effect with the next job, or at exit. This needs no lock, so a finalizer may call it."""
+        """Marks a job's row for deletion at the next `add_job` or at exit.
+
+        Takes no lock, so a finalizer may call it.
+        """
         self._removed_jobs.append(job)
 
     def _delete_removed_jobs(self, database: sqlite3.Connection) -> None:
@@ -290,7 +300,7 @@ class Store:
             database.execute("DELETE FROM jobs WHERE job = ?", [self._removed_jobs.pop()])
 
     def left_jobs(self, server: str, program: str) -> dict[str, list[Label | None]]:
-        """The jobs of the program's runs that have ended without closing them."""
+        """Returns the jobs that ended runs of the program have left open, each with the labels of its items."""
         with self._reporting_errors():
             query = "SELECT job, run, items FROM jobs WHERE server = ? AND program = ?"
             rows = self._open_database.execute(query, [server, program]).fetchall()
@@ -328,7 +338,7 @@ def _lock_file(path: Path) -> sqlite3.Connection:
 
 
 def _use_write_ahead_log(database: sqlite3.Connection) -> None:
-    """SQLite does not wait for a lock here, so two runs that create the store at once may have to take turns."""
+    """Enables WAL mode, retrying while another run has the database locked, since SQLite does not wait here itself."""
     import sqlite3
 
     deadline = time.monotonic() + _BUSY_SECONDS
@@ -343,7 +353,10 @@ def _use_write_ahead_log(database: sqlite3.Connection) -> None:
 
 
 def _checksum(label: Label, message: bytes) -> int:
-    """SQLite notices damage to its structure, but not to the bytes of a value."""
+    """Returns a CRC-32 of a result and its label.
+
+    SQLite detects damage to its structure, but not to a value's bytes.
+    """
     return zlib.crc32(message, zlib.crc32(json.dumps([label.scope, label.conditions]).encode() + label.keys))
 
 

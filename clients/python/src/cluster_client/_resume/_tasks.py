@@ -27,7 +27,8 @@ from ._keeper import Keeper
 from ._store import KEY_BYTES, Label, Places
 
 _MAX_FINGERPRINTS = 64
-#: After the server has failed to list its packages, a hybrid run keeps nothing for this long, instead of waiting again.
+#: After the server has failed to list its packages, a hybrid run stores no results for this long, so that it does not
+#: wait for the server again.
 _PAUSE_SECONDS = 60.0
 
 
@@ -36,12 +37,12 @@ class _Scope(NamedTuple):
 
     definitions: Packed
     shared: SharedFiles | None
-    #: None if their results cannot be kept.
+    #: The hash of the calls' common inputs, or None if their results cannot be stored.
     digest: str | None
 
 
 class KeptTasks(ExactTasks):
-    """The `TaskFactory` of one `submit` or `map`."""
+    """Creates the tasks of one `submit` or `map`, reusing stored results and storing new ones."""
 
     def __init__(self, sending: Sending, pool: PoolState, keeper: Keeper, api: ApiClient, *, is_strict: bool) -> None:
         super().__init__(sending, pool, is_strict=is_strict)
@@ -50,7 +51,7 @@ class KeptTasks(ExactTasks):
         self._conditions = conditions_of(sending.options.fields, api.http.url)
         self._conditions += ["compared with this machine"] if pool.is_compared else []
         self._scope: _Scope | None = None
-        #: The latest definitions, without and with their fingerprint.
+        #: Caches the most recently packed code, without and with its fingerprint.
         self._latest_definitions: tuple[Packed, Packed] | None = None
         pool.sharing.is_always_exact |= keeper.reuses
 
@@ -81,7 +82,7 @@ class KeptTasks(ExactTasks):
             self._keeper.explain(f"the results of {name} cannot be kept")
             self._keeper.count(len(calls) * weight, 0)
             return super().task(name, definitions, parts, stream, submitted, single)
-        # Seeded numbers follow the chunk, so each of its calls depends on the others.
+        # With a seed, the calls of a chunk share one random stream, so each call's key covers the whole chunk.
         chunk = digest_of(it.encode() for it in (repr(stream), *(it.text for it in calls))) if stream else ""
         keys = self._keeper.keys(scope.digest, chunk + callee.text, [call.text for call in calls])
         places = self._keeper.find(scope.digest, self._conditions, keys)
@@ -203,7 +204,7 @@ def _is_current_on_device(finder: Finder, shared: str | None, files: ItemFiles) 
 
 
 def _is_current_here(sharing: Sharing, shared: str | None, *, is_exact: bool) -> bool:
-    """`is_exact` says whether all files were examined for the digest `shared`."""
+    """Whether the shared files still have the digest `shared`. `is_exact` says that it was computed from all files."""
     try:
         return shared is None or (is_exact and sharing.snapshot(is_forced=True)[0].digest == shared)
     except (ClusterError, OSError):
