@@ -35,7 +35,8 @@ class AcceptedJob:
         #: The tasks without a result, by index.
         self.tasks = dict(enumerate(batch.tasks))
         self._payloads: dict[str, Blob] = {}
-        #: The inputs of `tasks`, in case the job ends early. A chunk that can be split holds its arguments anyway.
+        #: The tasks' inputs, for resubmission if the job ends early. Uploaded arguments are reduced to their hashes,
+        #: except in a chunk that can be split, which holds its arguments anyway.
         self.requests = {
             index: task.request if task.single else self._with_shared_payload(task.request.without_uploads())
             for index, task in self.tasks.items()
@@ -63,7 +64,7 @@ class AcceptedJob:
         self.output = LiveOutput(job)
 
     def _with_shared_payload(self, request: Request) -> Request:
-        """Lets the open calls with equal large definitions, which `submit` packs each time, hold only one copy."""
+        """Makes unfinished calls share one copy of equal large code, which `submit` packs again for each call."""
         definitions = request.definitions
         if len(definitions.payload) <= _MAX_UNSHARED_BYTES:
             return request

@@ -1,4 +1,4 @@
-"""The job that a batch of tasks becomes."""
+"""Collects tasks into a batch, and builds the job submission for it."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _MAX_BYTES = 7 << 20
 _MAX_ITEMS = 100_000
 # Bytes and files of one batch, so that devices start while the files of later calls are still uploading.
 _MAX_UPLOADS = 4 << 20, 64
-# The limits for a map that may be split, while devices have nothing else to do.
+# The smaller upload limits (bytes, files) for a batch of a map that may be split, while devices are idle.
 _FIRST_UPLOADS = 512 << 10, 32
 _MAX_ITEM_FILES, _MAX_DEFINITION_FILES = 1024, 16
 # The bytes reserved for the other fields of `args`, and for the key of each entry.
@@ -41,7 +41,7 @@ class Batch:
         self.tasks: list[Task] = []
         #: The files that items name.
         self.item_blobs: dict[str, Blob] = {}
-        #: Whether devices may ask for optional modules, and so for another run of any task. `job` sets it.
+        #: Whether devices may request optional modules, in which case any task may have to run again. Set by `job()`.
         self.offers_modules = False
         self._items: list[str] = []
         self._bytes = self._upload_bytes = self._uploads = 0

@@ -1,4 +1,4 @@
-"""A client's means of talking to one server."""
+"""The objects with which a client talks to one server: its account, HTTP client, package finder and uploads."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ from ._script import script_of
 
 
 class Connection:
-    """Creating one sends no request."""
+    """A client's account, HTTP client and uploads for one server. Creating a connection sends no request."""
 
     def __init__(
         self, url: str | None, key: str | None, session: object, *, is_exact: bool, is_optional: bool = False
     ) -> None:
         """`is_exact` is true for a `ClusterExecutor`. With `is_optional`, the client can do without the server."""
-        #: The reason why an optional connection has no server at all.
+        #: The error from looking up the server and key, if that failed for a client that can run without a server.
         self.problem: ClusterError | None = None
         try:
             self.account = account(url, key)

@@ -52,7 +52,7 @@ _UNASSIGNED = "waiting for a free device"
 
 
 class Dispatcher:
-    """The `Route` to devices. It gives each task one outcome, through lost connections and server restarts."""
+    """Runs tasks on devices, and gives each exactly one outcome, despite lost connections and server restarts."""
 
     def __init__(self, connection: Connection, max_in_flight: int | None, *, shows_output: bool) -> None:
         api, script = connection.api, connection.script
@@ -73,9 +73,9 @@ class Dispatcher:
         self._stored = StoredTasks()
         self._notes: set[str] = set()
         self.script = script
-        #: Runs a task on this machine, because the program would unpickle its result.
+        #: A callback that runs a task locally, used when the program would unpickle a device's result for it.
         self.run_locally: Callable[[Task, Request], None] | None = None
-        # In a hybrid run, the tasks are mere attempts. Nothing waits for them, and nothing of them is shown early.
+        # In a hybrid run, a device's result may be discarded, so nothing waits for these tasks or shows output early.
         self._is_watched = not connection.is_optional
         if self._is_watched:
             script.open(self)
@@ -93,7 +93,7 @@ class Dispatcher:
         self.enqueue(tasks)
 
     def enqueue(self, tasks: Iterable[Task]) -> None:
-        """Sends tasks without counting them as calls of the script."""
+        """Queues tasks for sending, without adding them to the program's count of submitted calls."""
         local: list[Task] = []
         stored: list[Task] = []
         held: list[Task] = []
@@ -101,7 +101,7 @@ class Dispatcher:
             for task in tasks:
                 if task.done():
                     continue
-                # In this order, Ctrl-C between two lines leaves nothing that `abandon` cannot end.
+                # The order of these lines ensures that `abandon` can end the task wherever Ctrl-C interrupts them.
                 task.add_done_callback(self._settled)
                 self._open[task] = None
                 if task.sending.is_awaited:
@@ -175,7 +175,7 @@ class Dispatcher:
         self.script.close(self)
 
     def running(self) -> Counter[str]:
-        """The calls that devices have, by function."""
+        """Counts the calls that are running on devices, by function name."""
         counts = Counter[str]()
         with self._lock:
             for task in (job.tasks.get(index) for job in self._jobs.values() for index in job.running):
@@ -184,7 +184,7 @@ class Dispatcher:
         return counts
 
     def activity(self, sending: Sending) -> tuple[float, str | None]:
-        """The sum of the fractions that running tasks have reported, and the reason why none runs."""
+        """Returns the summed progress fractions of the running tasks, and the reason if no task is running."""
         with self._lock:
             jobs = [job for job in self._jobs.values() if job.sending is sending]
             reported = (len(it.tasks) - (1 - it.progress) * it.size for it in jobs if it.progress is not None)
@@ -306,7 +306,7 @@ class Dispatcher:
             self._sent()
         for task in users:
             request = task.request
-            # With an attachment, any of the calls may be the one that needs a shared file.
+            # If the request has shared files attached, any of its calls may be the one that needs the failed file.
             is_of_one_call = request and (
                 request.attachment or any(blob.hash == failed.hash for part in request.parts[1:] for blob in part.blobs)
             )
@@ -546,7 +546,7 @@ class Dispatcher:
         if job.is_replaced:
             calls_to_split = sys.maxsize if job.sending.was_slow else _FIRST_SPLIT_CALLS
             job.sending.was_slow = True
-        # Chunks in the same job as slow single calls would soon be replaced too.
+        # Remaining chunks get their own job. In one with the slow single calls, they would soon be split too.
         needs_own_job = job.is_replaced
         for index, task in tasks.items():
             if calls_to_split > 0 and task.context.run(self._split, task):

@@ -1,4 +1,4 @@
-"""The tasks of a `ClusterExecutor`, whose values arrive exactly as they are."""
+"""Creates the tasks of a `ClusterExecutor`, whose arguments and results keep their Python types, unlike JSON."""
 
 from __future__ import annotations
 
@@ -44,7 +44,10 @@ _CHECKED_LOGS = (
 
 @dataclass
 class Warned:
-    """The warnings that were given, so that none is repeated. The pools of one `replace_pools` block share this."""
+    """The warnings already issued, so that none is repeated.
+
+    The pools of one `replace_pools` block share one record.
+    """
 
     notices: Notices = field(default_factory=Notices)
     statements: Statements = field(default_factory=Statements)
@@ -64,17 +67,18 @@ class PoolState:
 
     sharing: Sharing
     warned: Warned = field(default_factory=Warned)
-    #: Devices keep module variables apart for pools that differ in this, even if they share a session.
+    #: Identifies the pool on devices, which keep separate module variables for each generation, even in one session.
     generation: int = 0
     #: For a pool that packs code only once, as a process pool does not see later changes of globals either: the packed
     #: code by the ids of its definitions, which the entry keeps alive.
     frozen: dict[tuple[int, ...], tuple[list[object], Packed]] | None = None
-    #: Whether the pool was replaced, so that its user may be a library that unpickles the results.
+    #: Whether the pool comes from `replace_pools`, so that its user may be a library that unpickles the results.
     is_replaced: bool = False
     is_hybrid: bool = False
-    #: Whether a comparison with this machine makes guesses about the caller's statements unnecessary.
+    #: Whether devices' results are compared with local ones, which makes the warnings that are guessed from the
+    #: caller's source code unnecessary.
     is_compared: bool = False
-    #: The reason why no call of a hybrid executor can be packed, if its initializer cannot.
+    #: The error from packing a hybrid executor's initializer, if that failed. No call can then go to a device.
     refusal: CannotTravel | None = None
 
 
@@ -82,17 +86,17 @@ class KeptCall(Protocol):
     """The place in the resume store for the result of one task."""
 
     def stored(self, reader: ExactReader) -> Outcome | None:
-        """Returns the result of a single call in an earlier run, and gives it its effects. Call this only once."""
+        """Returns a call's result from an earlier run, and replays its output and files. Call this only once."""
 
     def watch(self, reader: ExactReader) -> None:
         """Keeps the result of a device once the reader has accepted it."""
 
     def keep_local(self, values: Sequence[Any]) -> None:
-        """Keeps the values of a local process. Devices must have shown that they compute the same."""
+        """Stores the values that a local process computed. Devices must have been shown to compute the same."""
 
 
 class ExactTasks:
-    """The `TaskFactory` of one `submit` or `map`. It takes the caller's settings when it is created."""
+    """Creates the tasks of one `submit` or `map`, with the caller's settings as they were when it was constructed."""
 
     def __init__(self, sending: Sending, pool: PoolState, *, is_strict: bool = False) -> None:
         """With `is_strict`, a result that would lack methods here is refused, because the call can run locally."""
@@ -105,12 +109,12 @@ class ExactTasks:
         self._refuses_pickles = pool.is_replaced and not options.unpickles
         #: Whether the function has turned out to pickle its results, so that devices must not get it.
         self._is_local = False
-        #: The tasks of a batch share their definitions, and all that follows from those.
+        #: Caches the latest packed code and the data derived from it, which the tasks of a batch share.
         self._latest: tuple[Packed, SentCode, Reporting] | None = None
 
     @property
     def is_reusable(self) -> bool:
-        """Whether the factory holds neither a record of files, which may change, nor much memory."""
+        """Whether later submissions may reuse this factory: it records no files, which may change, and is small."""
         has_files = self._pool.sharing.is_used or bool(self._options.files)
         return not has_files and self._latest is not None and len(self._latest[0].payload) <= _MAX_REUSED_BYTES
 
@@ -181,7 +185,10 @@ class ExactTasks:
         return task
 
     def attempt(self, name: str, definitions: Packed, parts: Sequence[Part], kept: KeptCall | None = None) -> Task:
-        """Like `task`, for a hybrid run. Its result is a `TentativeResult`. Raises if devices lack a setting."""
+        """Creates one device run of a hybrid task, which yields a `TentativeResult`.
+
+        Raises if devices lack a setting.
+        """
         if self._is_local:
             raise ResultIsPickle(name)
         for problem in self._unsent_settings(definitions):
@@ -201,14 +208,14 @@ class ExactTasks:
         weight: int,  # noqa: ARG002
         earlier: KeptCall | None,  # noqa: ARG002
     ) -> KeptCall | None:
-        """Returns None unless results are kept. `earlier` is the answer from when the same task was last packed."""
+        """Returns the task's resume store entry, or None without a store. `earlier` is that of its last packing."""
         return None
 
     def stored(self, name: str, definitions: Packed, parts: Sequence[Part], kept: KeptCall) -> Outcome | None:
         return kept.stored(self._reader(name, definitions, parts)[0])
 
     def _attach(self, task: Task, kept: KeptCall) -> None:
-        """Arranges that the result of a task from `task` is kept."""
+        """Arranges for the task's result to be written to its entry in the resume store."""
         assert isinstance(task.reader, ExactReader)
         kept.watch(task.reader)
 
@@ -262,7 +269,7 @@ class ExactTasks:
     def _sent_code(self, name: str, definitions: Packed) -> SentCode:
         codes = [code for code in (definitions, self._options.initializer) if code]
         references = [reference for code in codes for reference in code.references]
-        # A hybrid run refuses every stand-in, because the same call would return the real object here.
+        # A hybrid run allows no stand-ins for library objects in results, as a local call would return the real object.
         packages = frozenset() if self._pool.is_hybrid else _packages_of(codes)
         policy = _registry.Policy(self._options.result_types, packages, self._is_strict, references)
         source_paths = {file: path for code in reversed(codes) for file, path in code.source_paths.items()}

@@ -17,7 +17,7 @@ from ._waiting import wait_for
 
 
 class CallFuture(Future[Any]):
-    """A future that tells when its outcome is read, and whose waits end at Ctrl-C."""
+    """A future that calls `on_read` when its outcome is read, and whose waits can be interrupted with Ctrl-C."""
 
     on_read: Callable[[], None] | None = None
     explain_timeout: Callable[[], str | None] | None = None
@@ -46,16 +46,16 @@ class Submitted(NamedTuple):
 
     #: Converts the value, for a call that an adapter has rewritten.
     finish: Callable[[Any], Any] | None = None
-    #: The number of the program's calls that it stands for. A batch of joblib has several.
+    #: The number of the program's calls that the task stands for. A batch of joblib has several.
     calls: int = 1
 
 
 class EarlierAttempt(NamedTuple):
-    """The items of a killed run that are still computing all calls of a task."""
+    """The job items, left by a killed run, that are still computing all calls of a task."""
 
-    #: Done when all of them have ended.
+    #: Completes when all of the killed run's items for the task have ended.
     ended: Future[Any]
-    #: Reads the successful outcomes by their positions in the request, and gives them their effects.
+    #: Returns the successful outcomes by their positions in the request, and replays their output and files.
     outcomes: Callable[[], dict[int, Outcome]]
 
 
@@ -75,11 +75,11 @@ class Task(CallFuture):
         """`single` creates a task for the call at one position of a chunk that may be split."""
         super().__init__()
         self.sending, self.name, self.reader, self.single = request.sending, request.name, reader, single
-        #: None once the input is no longer needed, which frees the arguments.
+        #: The task's input. Set to None once it is no longer needed, which frees the arguments.
         self.request: Request | None = request
         self.submitted = submitted
         self.calls = submitted.calls if submitted else len(request.parts) - 1
-        #: Notebooks show output under the cell that this context names.
+        #: The submitter's context variables, from which a notebook knows under which cell to show the task's output.
         self.context = contextvars.copy_context()
         #: The last job that the server has accepted with this task.
         self.job: str | None = None
@@ -87,13 +87,13 @@ class Task(CallFuture):
         self.replayed: Counter[tuple[int, str]] | None = None
         #: Whether the task must not share a job with those before it in the queue.
         self.opens_job = False
-        #: The script that has yet to count its end.
+        #: The program's progress record, to which the task's end must be reported. None once that is done.
         self.script: Script | None = None
         #: The stored outcomes of calls that were left out of the request, by their positions in the result.
         self.reused: dict[int, Outcome] = {}
         #: Whether all outcomes come from an earlier run, so that there is nothing to send.
         self.is_stored = False
-        #: Until this attempt has ended, the task is not sent.
+        #: A killed run's unfinished work on the same calls. The task is not sent until that work has ended.
         self.earlier: EarlierAttempt | None = None
         self._is_started = False
 
@@ -140,7 +140,7 @@ class Task(CallFuture):
         return is_cancelled
 
     def _count(self, done: int, errors: Sequence[tuple[BaseException, int]]) -> None:
-        """Counts the calls once, before a waiting thread can end the program."""
+        """Reports the calls as ended, only once. Runs before the future wakes a thread that could end the program."""
         with self._condition:
             script, self.script = self.script, None
         if script:

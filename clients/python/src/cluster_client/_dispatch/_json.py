@@ -18,7 +18,7 @@ from ._sending import Sending
 
 
 class JsonTasks:
-    """A `TaskFactory`. `warned` has the kinds of conversion that the client has reported."""
+    """Creates a `Cluster`'s JSON tasks. `warned` has the kinds of conversion that the user has been warned of."""
 
     def __init__(self, sending: Sending, warned: set[str]) -> None:
         self.sending, self._warned = sending, warned

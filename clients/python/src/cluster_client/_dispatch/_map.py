@@ -35,7 +35,7 @@ _USUAL_ITEMS = 1_000
 # That many calls at the start go alone, so that the first results come soon.
 _HEAD_FACTOR, _MIN_SHARES = 4, 64
 
-#: The place of a call that cannot be packed: its error, or a task that runs it on this machine.
+#: The substitute for a call that cannot be packed: its error, or a task that runs it on this machine.
 _Unsent = CannotTravel | Task
 
 
@@ -82,7 +82,8 @@ class Mapped:
         self._size = _FIRST_CALLS if plan.count is None else min(max(plan.count, 1), _MAX_CALLS)
         self._is_seeded = seed_of(options.fields) is not None
         self._streams = None if plan.has_own_seed else plan.seeds.streams(options.fields)
-        #: The calls that the last batch lacks, because its input was slow. A seeded map adds them before the next.
+        #: The number of calls that the last batch lacked because the input was slow. A seeded map submits these before
+        #: it starts the next batch.
         self._missing = 0
         self._chunks: deque[_Chunk] = deque()
         #: The next batch is submitted when fewer chunks than this are left.
@@ -132,7 +133,7 @@ class Mapped:
 
     @property
     def unfinished_calls(self) -> int:
-        """The calls from `submit` whose chunks have not ended."""
+        """The number of submitted calls whose chunks have not ended."""
         return self._packed - self._finished
 
     def _count_finished(self, calls: int, _: object) -> None:
@@ -155,7 +156,7 @@ class Mapped:
         """Submits up to `size` calls, and returns the number of chunks."""
         first, wanted = self._packed, self._missing or size
         length = self._plan.chunksize or (1 if self._plan.buffersize else -(-size // _USUAL_ITEMS))
-        # Seeded numbers follow the chunks, so these must not depend on how fast the input comes.
+        # Each chunk of a seeded map has its own random stream, so chunks must not depend on the speed of the input.
         calls = self._gathered(wanted, length if self._is_seeded else 1)
         if self._is_seeded and self._arguments and not self._plan.buffersize:
             self._missing = wanted - len(calls)

@@ -17,10 +17,10 @@ from ._futures import Task
 from ._reading import ExactReader
 from ._request import Request
 
-#: Larger definitions are only sent to a process that turns out to lack them.
+#: Packed code up to this size goes with every task. Larger code is sent only to a process that turns out to lack it.
 _INLINE_PAYLOAD_BYTES = 256 << 10
 
-#: Gets the outcomes of a task's calls, or else the error of the whole task.
+#: A callback that receives the outcomes of a task's calls, or else the error of the whole task.
 OnEnd = Callable[[list[Outcome], BaseException | None], None]
 
 
@@ -63,7 +63,7 @@ class NativeRun:
 
     def __init__(self, pool: LazyPool, task: Task, request: Request, directory: str, on_end: OnEnd) -> None:
         self._pool, self._task, self._request, self._directory, self._on_end = pool, task, request, directory, on_end
-        # A process writes to this one's standard output, unless a notebook or a test has replaced the stream.
+        # A child process writes directly to this process's output, unless a notebook or a test has replaced the stream.
         self._shows_output = sys.stdout is sys.__stdout__ and sys.stderr is sys.__stderr__
         self._submit(_INLINE_PAYLOAD_BYTES)
 
@@ -111,7 +111,7 @@ def working_directory() -> str:
 
 
 def run_natively(pool: LazyPool, task: Task, request: Request) -> None:
-    """Completes a task that devices must not run."""
+    """Runs a task that devices must not get in a local process, and completes its future."""
     if task.start():
         NativeRun(pool, task, request, working_directory(), partial(_complete, task))
 

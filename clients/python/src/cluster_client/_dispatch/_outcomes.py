@@ -31,7 +31,7 @@ def _malformed() -> ClusterError:
 
 def _value_of(line: Line) -> Any:
     if error := line.get("error"):
-        # Within its list of calls, the only value is the result.
+        # The error locates the value as `result.0.0`, within the list of calls. The user knows it as `result`.
         message = str(error.get("message", "")).replace("result.0.0", "result")
         raise reported({**error, "message": message}, is_python=True)
     return line.get("value")
@@ -79,12 +79,15 @@ class Message(NamedTuple):
     outcomes: list[Outcome]
     output: list[_output.Piece]
     warnings: list[object]
-    #: The further parts that the modules on the device have added, by name.
+    #: The optional parts of the message, such as "logs" and "files", by name.
     sections: Mapping[object, object]
 
 
 def decoded(line: Line, count: int, code: SentCode, checks: Mapping[str, Callable[[object], None]] = {}) -> Message:
-    """Like `json_outcomes`, for a `ClusterExecutor`. `checks` get their sections first, and may raise `RunAgain`."""
+    """Decodes a device's result for a `ClusterExecutor`.
+
+    `checks` get their sections first, and may raise `RunAgain`.
+    """
     message = _value_of(line)
     with no_fork():  # Decoding imports the libraries of the values.
         fields = _decoder.loads(message, code.classes, code.policy) if isinstance(message, bytes) else None

@@ -109,7 +109,7 @@ def _inline(content: bytes | memoryview) -> str:
 
 @cache
 def _first_definition() -> Part:
-    """The callee of every function that is sent as source."""
+    """The packed callable that all functions sent as source share: a reference to the first packed definition."""
     return Part(f"[{_inline(ArgumentPickler().pickled(lambda: None)[0])}]")
 
 

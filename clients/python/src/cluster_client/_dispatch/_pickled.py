@@ -22,7 +22,7 @@ class _Unpickler(pickle.Unpickler):
 
 
 def outcome(packed: object, name: str, sent: Sequence[object]) -> tuple[Any, Exception | None]:
-    """Reads the outcome of a call from the output of `_device._pickled.packed`. `sent` is what it has numbered."""
+    """Decodes a call's outcome from `_device._pickled.packed`. `sent` has the objects that it refers to by number."""
     match packed:
         case ("closed", bytes(content)):
             return _decoder.loads(content), None

@@ -45,7 +45,7 @@ class Progress:
         self._begin = time.monotonic()
         self._closed = threading.Event()
         self._is_drawn = False
-        #: The time during which no call could run, which says nothing about the time left.
+        #: The time during which no call could run. It is left out of the rate that predicts the remaining time.
         self._paused_seconds = 0.0
         # Whether a bar is wanted, and there is a terminal or notebook for it.
         self.is_visible = self._bar is not None and not isinstance(self._bar, _LogBar)

@@ -1,4 +1,4 @@
-"""Reads the result of a `ClusterExecutor`'s task, and gives it its effects: output, warnings, logs and files."""
+"""Decodes the result of a `ClusterExecutor`'s task, shows its output, warnings and logs, and writes its files."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ from . import _output
 from ._outcomes import Message, SentCode, decoded, issue_warnings, warning_texts
 from ._unpickling import ResultIsPickle, holds_pickle
 
-#: The sections of a finished item. A message with any other may be a device's request to run the item again.
+#: The sections that a final result message may have. Any other may be a device's request to run the item again.
 _FINAL_SECTIONS = frozenset(("files", "logs", "notices", "seen", "slow"))
 
 
 class Reporting(NamedTuple):
-    """Where the warnings and log records of some tasks go. It refers to neither the executor nor the arguments."""
+    """The destinations of tasks' warnings and log records. Holds no reference to the executor or the arguments."""
 
     origin: Origin
     notices: Notices
@@ -40,7 +40,7 @@ class Reporting(NamedTuple):
 
 
 class ExactReader:
-    """The `ResultReader` of one task."""
+    """Decodes the result of one `ClusterExecutor` task, and applies its output, warnings, logs and files."""
 
     def __init__(
         self,
@@ -50,12 +50,12 @@ class ExactReader:
         files: ItemFiles,
         checks: Mapping[str, Callable[[object], None]],
     ) -> None:
-        """`checks` read the sections of their names before anything else, and may raise `RunAgain`."""
+        """Each of `checks` inspects the result section of the same name first, and may raise `RunAgain`."""
         self._code, self._calls, self._reporting, self.files, self._checks = code, calls, reporting, files, checks
         self.name = code.name
-        #: Gets each result of a device that has had its effects, with the outcomes.
+        #: Called with each device result and its outcomes, after its output is shown and its files are written.
         self.on_read: Callable[[Line, Sequence[Outcome]], None] | None = None
-        #: Learns of an attempt that has output, log records or files, even if it is discarded.
+        #: Called when a device's result in a hybrid run has output, log records or files, even if it is discarded.
         self.on_effects: Callable[[], None] | None = None
 
     def read(self, line: Line) -> list[Outcome]:
@@ -70,13 +70,14 @@ class ExactReader:
         return message.outcomes
 
     def read_stored(self, content: bytes, calls: int, wanted: Set[int]) -> dict[int, Outcome]:
-        """Like `read`, for a kept message of `calls` calls. Returns the wanted outcomes that can be reused."""
+        """Replays a message of `calls` calls from the resume store. Returns the wanted outcomes that can be reused."""
         try:
             message = decoded({"value": content}, calls, self._code)
             outcomes, sections = message.outcomes, message.sections
             started = {n for n, (_, error) in enumerate(outcomes) if not isinstance(error, Postponed)}
             usable = {n for n in wanted if outcomes[n][1] is None}
-            # Output, log records and files are not divided among the calls, so they need all of them.
+            # Output, log records and files belong to the whole chunk, so a chunk with any is reused whole or not at
+            # all.
             if (
                 not usable
                 or not sections.keys() <= _FINAL_SECTIONS
@@ -92,7 +93,7 @@ class ExactReader:
         return {n: outcomes[n] for n in usable if outcomes[n][1] is None}
 
     def read_native(self, content: bytes, *, has_shown_output: bool) -> list[Outcome]:
-        """Like `read`, for the result of a process on this machine, whose values are pickles."""
+        """Decodes the result of a process on this machine, whose values are pickles, and shows its output."""
         message = decoded({"value": content}, self._calls, self._code._replace(unpickles=True))
         self.show(message._replace(output=[]) if has_shown_output else message)
         return message.outcomes
@@ -141,7 +142,7 @@ def _is_fault_of_device(error: Exception) -> bool:
 
 
 class TentativeResult:
-    """A device's result that has had no effect yet, so that a hybrid run can still discard it."""
+    """A device's result whose output and files are not applied yet, so that a hybrid run can still discard it."""
 
     def __init__(self, reader: ExactReader, line: Line) -> None:
         began = time.thread_time()
@@ -167,7 +168,7 @@ class TentativeResult:
 
 
 class TentativeReader(NamedTuple):
-    """The `ResultReader` of an attempt. Its only outcome is a `TentativeResult`."""
+    """Reads a device's result in a hybrid run without applying it. The only outcome is a `TentativeResult`."""
 
     reader: ExactReader
 

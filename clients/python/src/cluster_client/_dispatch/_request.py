@@ -23,7 +23,8 @@ class Request(NamedTuple):
     definitions: Packed
     #: The callable, followed by the arguments of each call.
     parts: Sequence[Part]
-    #: The caller's settings for a `ClusterExecutor`, and a session that replaces the client's. Both belong to a job.
+    #: `state` has the caller's settings for a `ClusterExecutor`, and `session` overrides the client's session. Both
+    #: apply to a whole job.
     state: Snapshot | None = None
     session: str | None = None
     #: The manifest of `share` and `outputs`, with the shared files that the calls get.
@@ -32,7 +33,7 @@ class Request(NamedTuple):
     may_run_again: bool = False
     #: Whether no device may get the request, because the program would unpickle its result.
     is_local: bool = False
-    #: The calls' random numbers, if the client has a seed.
+    #: The random number stream for the calls, if the client has a seed.
     stream: RandomStream | None = None
 
     @property
@@ -44,7 +45,7 @@ class Request(NamedTuple):
         return self.definitions.key == digest or any(blob.hash == digest for it in self.item_parts for blob in it.blobs)
 
     def without_uploads(self) -> Request:
-        """The same request, with only the hashes of the large arguments that the server has now."""
+        """Returns the request with its uploaded large arguments reduced to their hashes, since the server has them."""
         if not any(blob.size for part in self.parts for blob in part.blobs):
             return self
         return self._replace(parts=[part._replace(blobs=[*map(_hash_only, part.blobs)]) for part in self.parts])

@@ -42,14 +42,14 @@ class TaskFactory(Protocol):
     def unsendable(
         self, arguments: tuple[Any, ...], named: Mapping[str, Any], error: CannotTravel, submitted: Submitted | None
     ) -> Task | None:
-        """Returns a task for a call of the last packer that cannot be packed, if it can run without that."""
+        """Returns a task that runs a call of the latest function unpacked, because packing failed, or else None."""
 
     def shared_bytes(self, call: Part) -> int:
         """The total size of the shared files that a call names."""
 
 
 class Route(Protocol):
-    """Gives each task exactly one outcome."""
+    """Runs submitted tasks, on devices or also locally, and completes each task's future exactly once."""
 
     def submit(self, tasks: Iterable[Task]) -> None: ...
 
@@ -63,10 +63,10 @@ class Route(Protocol):
         """Cancels these tasks, or all, even if they are running."""
 
     def clean_up(self) -> None:
-        """Frees what the tasks have used, after the last one."""
+        """Releases the resources that the tasks have used. Call this after the last task has ended."""
 
     def explain_timeout(self) -> str | None:
-        """The message for a timeout, if it may have passed before any open call could begin."""
+        """Returns the message for a timeout that may have expired before any unfinished call could start, or None."""
 
     def activity(self, sending: Sending) -> tuple[float, str | None]:
-        """The sum of the fractions that running tasks have reported, and the reason why none runs."""
+        """Returns the summed progress fractions of the running tasks, and the reason if no task is running."""

@@ -130,7 +130,7 @@ class Script:
         return str(self.timeline()["verdict"]["text"])
 
     def timeline(self) -> Any:
-        """The server's record of the devices' work, without its spans."""
+        """Fetches the server's timeline of the devices' work for this program, without the individual time spans."""
         self._send()
         if self._id is None:
             raise ClusterError("The server has no timeline of these calls: wait for a result, or upgrade the server")

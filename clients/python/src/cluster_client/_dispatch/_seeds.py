@@ -14,7 +14,7 @@ from collections import defaultdict
 from collections.abc import Hashable, Iterator, Mapping
 from typing import Any, NamedTuple
 
-#: Each submission has this many numbers, so that those of one never depend on the progress of another.
+#: Each `submit` or `map` reserves this many stream numbers, so that its streams never depend on another's progress.
 _NUMBERS_PER_SUBMISSION = 1 << 32
 
 
@@ -29,7 +29,7 @@ class RandomStream(NamedTuple):
         return self._replace(process=b"%s/%d" % (self.process, position))
 
     def state_at(self, index: int) -> tuple[int, ...]:
-        """The four words of `shared/src/rng.rs` for this stream, or none if the shard at `index` has them anyway."""
+        """The generator state (see `shared/src/rng.rs`), or () if the shard at `index` gets this stream anyway."""
         if (self.number, self.process) == (index, b""):
             return ()
         digest = hashlib.sha256(b"cluster-rng-v1" + struct.pack("<QQ", self.seed, self.number) + self.process).digest()
@@ -37,7 +37,7 @@ class RandomStream(NamedTuple):
 
 
 class Seeds:
-    """The streams of one client, or of all pools of a `replace_pools` block. Thread-safe."""
+    """Hands out the random streams of one client, or of all pools of a `replace_pools` block. Thread-safe."""
 
     def __init__(self, process: bytes = b"") -> None:
         self._process = process
@@ -61,7 +61,7 @@ class Seeds:
 
 
 def seed_of(fields: Mapping[str, Any]) -> int | None:
-    """The seed of a submission. The server rejects an invalid one with the reason, so that counts as none here."""
+    """Returns a submission's seed, or None. An invalid seed also gives None, and is left for the server to reject."""
     text = str(fields.get("seed"))
     is_valid = text.isascii() and text.isdigit() and len(text) <= 20 and int(text) < 1 << 64
     return int(text) if is_valid and fields.get("random") != "system" else None

@@ -27,7 +27,7 @@ class Options:
 
     packages: Sequence[str | Path] = ()
     files: Files = field(default_factory=dict)
-    #: Fields of the submission.
+    #: The fields of the job submission, such as `redundancy` and `timeoutMs`.
     fields: Mapping[str, Any] = field(default_factory=dict)
     initializer: Packed | None = None
     variables: Variables = field(default_factory=dict)
@@ -43,7 +43,7 @@ class Options:
 
     @property
     def unpickles(self) -> bool:
-        """Whether results are pickles. This field and the next stay in the client."""
+        """Whether results are pickles. The fields `results` and `resultTypes` are not sent to the server."""
         return bool(self.fields.get("results") == "pickle")
 
     @property
@@ -60,7 +60,7 @@ class JobJournal(Protocol):
 
 
 class Sending:
-    """The origin of tasks that may share a job: one `map`, or all `submit` calls of a client."""
+    """The settings and state of tasks that may share a job: those of one `map`, or all `submit` calls of a client."""
 
     def __init__(self, finder: Finder, uploads: Uploads, options: Options, task_limit: TaskLimit | None = None) -> None:
         self.finder, self.uploads, self.options, self.task_limit = finder, uploads, options, task_limit
@@ -71,13 +71,13 @@ class Sending:
         self.is_awaited = True
         #: Whether a progress bar shows why the tasks wait.
         self.has_bar = False
-        #: Whether a device returns the rest of a chunk after a slow call.
+        #: Whether a device may stop a chunk after a slow call, and hand back the remaining calls without running them.
         self.may_split = False
-        #: Whether the calls of a chunk that has failed as a whole are repeated one by one, to save those before.
+        #: Whether a chunk that fails as a whole is repeated call by call, to recover the results before the failure.
         self.repeats_failed_chunks = False
         #: Whether the chunks of a job have been replaced, because its calls were slow.
         self.was_slow = False
-        #: The calls that have ended in split chunks which are still open.
+        #: The number of calls that have ended in chunks which were split and are not complete yet.
         self.ended_in_split_chunks = 0
         #: Whether the browser on the server's machine must not get the tasks.
         self.needs_other_machine = False
@@ -86,7 +86,7 @@ class Sending:
 
     @cached_property
     def unsplit(self) -> Sending:
-        """The same origin, for tasks whose chunks devices must run whole."""
+        """A copy of these settings for tasks whose chunks devices must run whole."""
         twin = copy.copy(self)
         twin.may_split = False
         return twin

@@ -11,7 +11,10 @@ from ._futures import Task
 
 
 class StoredTasks:
-    """A thread completes them, because a future's callback may submit the next call, which would otherwise recurse."""
+    """Completes tasks that have a stored result, in a separate thread.
+
+    A future's callback may submit the next call, which would otherwise recurse.
+    """
 
     def __init__(self) -> None:
         self._lock = threading.RLock()

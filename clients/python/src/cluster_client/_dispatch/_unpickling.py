@@ -29,7 +29,7 @@ _LENGTH_BYTES = {
 _HEADER = re.compile(rb"\x80[\x02-\x05]")
 #: The arguments of the opcodes that import a name: a module and an attribute, each on a line.
 _IMPORTED_NAME = re.compile(rb"[\w.\x80-\xff-]+\n[^\n]+\n")
-#: Data that is still a valid pickle after this many opcodes is taken for one, which bounds the time.
+#: Data that still parses as a pickle after this many opcodes counts as a pickle, which bounds the time of the scan.
 _MAX_OPCODES = 10_000
 
 
@@ -91,7 +91,7 @@ def holds_pickle(values: Iterable[object]) -> bool:
             if _is_pickle(memoryview(value).tobytes() if type(value) is not bytes else value):
                 return True
         elif not (callable(value) or isinstance(value, ModuleType)):
-            # This reads the members without running a method of the value.
+            # `gc.get_referents` reads the members without running a method of the value.
             pending += [member for member in gc.get_referents(value) if type(member) not in _PLAIN]
     return False
 
