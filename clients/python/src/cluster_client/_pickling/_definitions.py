@@ -157,7 +157,7 @@ def is_own_class(kind: type) -> bool:
         return False
     if module in ("abc", "types"):
         return "." not in kind.__qualname__ and bool(kind.__flags__ & 1 << 9)  # Py_TPFLAGS_HEAPTYPE
-    if module not in sys.modules and is_python_class(kind):  # Its module was loaded from a path.
+    if module not in sys.modules and is_python_class(kind):  # The class's module was loaded from a path.
         return True
     return any(isinstance(it, FunctionType) and not is_attached(it.__globals__) for it in vars(kind).values())
 

@@ -21,16 +21,16 @@ from ._withheld import Withheld
 
 
 class Fingerprint(NamedTuple):
-    #: Covers all that devices get. Only this decides whether a result is reused.
+    #: The hash of all code and globals that devices get. Only this hash decides whether a result is reused.
     whole: str
     #: The hashes of single functions, classes and globals by name, to tell the user what has changed.
     parts: Mapping[str, str]
 
 
 def fingerprint_of(definitions: Sequence[object]) -> Fingerprint | None:
-    """Pickles the definitions as `packed_all` does, but without the details that belong to one run."""
+    """Hashes functions and classes with all that they use, omitting details of one run. Returns None on failure."""
     for withheld in (None, Withheld({}, attempt)):
-        with contextlib.suppress(Exception):  # Without a fingerprint, the results are only not kept.
+        with contextlib.suppress(Exception):  # Without a fingerprint, calls still run, but results are not stored.
             pickler = _StablePickler(withheld)
             whole = digest_of([Payload(definitions, Mode.EXECUTOR, pickler).finish()])
             for definition, namespace in pickler.code:
@@ -49,7 +49,7 @@ def digest_of(pieces: Iterable[bytes | memoryview]) -> str:
 
 
 class _StablePickler(Pickler):
-    """Its output is only hashed, and cannot be loaded."""
+    """A pickler whose output is the same in every run. The output is only hashed, and cannot be loaded."""
 
     def __init__(self, withheld: Withheld | None) -> None:
         super().__init__(Mode.EXECUTOR, None, withheld)

@@ -69,7 +69,7 @@ def presumed_lines(file: str) -> Sequence[str]:
 
 
 def _is_of_library(file: str) -> bool:
-    """A quick test, because it runs for every import of the process. It may miss a library."""
+    """Whether a file belongs to a library. The test runs for every import, so it is quick and may miss a library."""
     return file.startswith(_LIBRARIES) or f"-packages{os.sep}" in file
 
 

@@ -143,7 +143,7 @@ class Needs:
             self.modules.setdefault(top, user)
 
     def covers(self, other: Needs) -> bool:
-        """Whether `update` would change nothing that devices get."""
+        """Whether these needs already include all modules that `other` would make devices get."""
         return (
             self.imports >= other.imports
             and self.optional >= other.optional

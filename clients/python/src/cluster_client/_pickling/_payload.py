@@ -57,7 +57,7 @@ class Payload:
         return Stamp(unnamed, searched=(it for it, _ in self.pickler.namespaces))
 
     def complete_stamp(self) -> Stamp | None:
-        """Returns a stamp that notices every change of the stream, if there is one that is quicker than pickling."""
+        """Returns a `Stamp` that detects any change to the pickled code faster than pickling again, or None."""
         pickler = self.pickler
         if pickler.searched or pickler.has_unlisted_inputs or pickler.file.tell() > _MAX_STAMPED_BYTES:
             return None

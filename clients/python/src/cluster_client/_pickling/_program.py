@@ -99,14 +99,15 @@ class Packed(NamedTuple):
     withheld: Mapping[str, str] = {}
     #: The functions and classes that results may refer to.
     references: Sequence[object] = ()
-    #: Set for a client that keeps results.
+    #: A hash of the code that is stable across runs. Set only for a client that stores results for resuming.
     fingerprint: Fingerprint | None = None
 
 
 # Cached results that needed a search for computed names, which pickles all of a script's code.
 _searches: dict[object, tuple[Stamp, Packed]] = {}
 _MAX_SEARCHES = 4
-#: Cached results whose stamps notice every change, by the ids of their definitions, which each entry keeps alive.
+#: Caches packed code for which a `Stamp` detects every change. The key has the ids of the definitions, which each entry
+#: keeps alive.
 _unchanged: dict[object, tuple[Stamp, Packed, Sequence[object]]] = {}
 _MAX_UNCHANGED = 16
 #: Only pickling shows which class the code needs. The next function is usually the same as the last.
@@ -169,7 +170,7 @@ def _check_certain_uses(function: object, reasons: Mapping[str, str], absent: Ma
 
 def _packed(definitions: Sequence[object], mode: Mode, withheld: Withheld | None) -> Packed:
     global _latest_pickler
-    # Code reaches submodules through their packages, so an import can add to its needs.
+    # The cache key includes the module count, because a new import can add a submodule that the code needs.
     identity = None if withheld is not None else (mode, len(sys.modules), *map(id, definitions))
     if (earlier := _unchanged.get(identity)) and earlier[0].is_current():
         return earlier[1]

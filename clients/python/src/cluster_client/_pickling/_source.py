@@ -101,7 +101,10 @@ def _changed(name: str) -> CannotTravel:
 
 
 def _warn_of_mismatch(name: str, file: str) -> None:
-    """The file was edited before this package was imported, or a tool has rewritten the code while loading it."""
+    """Warns that a function's source file differs from its loaded code.
+
+    The file was edited before this package was imported, or a tool has rewritten the code while loading it.
+    """
     text = f"Devices run {name} as it is in {file}, which differs from the code that is loaded here"
     warn(DeviceDiffers(f"{text}. If you have edited the file, load it again"))
 

@@ -16,14 +16,14 @@ _MAX_DEPTH = 6
 _CONTAINERS = frozenset((tuple, list, set, frozenset, dict))
 _IMMUTABLE = frozenset((int, float, complex, str, bytes, bool, range, type(None), CodeType, MemberDescriptorType))
 _METHOD_WRAPPERS = frozenset((property, classmethod, staticmethod))
-#: These stand for the end of a container, a variable that does not exist, and a container whose members were left out.
+#: Sentinels for the end of a container, a variable that does not exist, and a container whose members were left out.
 _END, _UNSET, _OPAQUE = range(0), range(1), object()
 
 Namespace = dict[str, Any]
 
 
 class Stamp:
-    """The parts of some functions and classes, and some globals. They are compared by identity."""
+    """A snapshot of the parts of functions, classes and globals, compared by identity to detect later changes."""
 
     def __init__(
         self,
@@ -42,7 +42,7 @@ class Stamp:
         return len(parts) == len(self._parts) and all(map(operator.is_, parts, self._parts))
 
     def is_complete(self) -> bool:
-        """Whether every change would be noticed. An array, for example, can change and keep its identity."""
+        """Whether the stamp detects every change. An array, for example, can change and keep its identity."""
         if not all(isinstance(value, FunctionType | type) for value in self._definitions):
             return False
         methods = (
@@ -71,7 +71,7 @@ def _may_be_code(value: object) -> bool:
 
 
 def _is_constant(value: object) -> bool:
-    """Whether a value's pickle can change only through other parts of a stamp."""
+    """Whether a value's pickle can change only if another object that the stamp tracks is replaced."""
     kind = type(value)
     if kind in _IMMUTABLE or kind in _CONTAINERS or kind in _METHOD_WRAPPERS or issubclass(kind, ModuleType):
         return True
@@ -90,7 +90,7 @@ def _add_function(parts: list[object], function: FunctionType) -> None:
 
 def _add_class(parts: list[object], kind: type) -> None:
     parts += kind.__bases__
-    # The other attributes with such names describe the class itself, and `pickle` adds `__slotnames__`.
+    # Skip dunder attributes other than callables: they describe the class itself, and `pickle` adds `__slotnames__`.
     attributes = {name: value for name, value in vars(kind).items() if not name.startswith("__") or callable(value)}
     _add_members(parts, attributes, _MAX_DEPTH)
     for method in _source.methods_of(kind):
