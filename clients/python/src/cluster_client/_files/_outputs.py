@@ -44,7 +44,7 @@ _DATA = re.compile(
     r"(\.(gz|bz2|xz|lz4|zst))?$",
     re.I,
 )
-#: Files in those formats from which common tools take commands or dependencies.
+#: Files in data formats from which common tools nevertheless take commands or dependencies, such as package.json.
 _INSTRUCTIONS = re.compile(
     r"/((package|composer|deno|tasks)\.json|(cmakelists|requirements[^/]*)\.txt|(pom|build)\.xml)$|/node_modules/", re.I
 )

@@ -211,7 +211,7 @@ class ItemFiles:
 
     @contextlib.contextmanager
     def explaining_size(self) -> Iterator[None]:
-        """Adds to the error for a result that is too large that outputs are a part of it."""
+        """Extends a `ResultTooLarge` error to say that the files written to `outputs=` count towards the size."""
         try:
             yield
         except RemoteError as error:
@@ -300,7 +300,7 @@ class ItemFiles:
         return any(output.origin != "new" for of_call in outputs for output in of_call)
 
     def differences(self, section: object, calls: int) -> Iterator[str]:
-        """Describes the accesses in the section `files` that may have another effect than on this machine."""
+        """Describes the file accesses, reported by a device, that might have had another effect on this machine."""
         report = _report.read_report(section, calls)
         events = [event for events in report.events.values() for event in events]
         if events:
