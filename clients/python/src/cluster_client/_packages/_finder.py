@@ -41,7 +41,7 @@ class Packages(NamedTuple):
 
 
 class OfferMemory(Protocol):
-    """Keeps each server's packages from one run to the next."""
+    """Stores the list of packages that each server offers, from one run to the next."""
 
     def remember_offer(self, server: str, offer: Offer) -> None: ...
 
@@ -86,9 +86,10 @@ class Finder:
         """`sends_installed` takes pure-Python packages from this machine instead of the package index."""
         self._api, self._sends_installed = api, sends_installed
         self.warns_of_versions = True
-        #: Whether to wait for a server that has gone away. The lock is held meanwhile.
+        #: Whether a package lookup waits for an unreachable server to return. It holds the finder's lock meanwhile.
         self.is_patient = True
-        #: Lets a resumed run find its results while the server is away.
+        #: The package lists of earlier runs, with which a resumed run finds its results while the server is
+        #: unreachable.
         self.memory: OfferMemory | None = None
         self._is_offer_current: bool | None = True
         self._lock = threading.RLock()
@@ -100,7 +101,7 @@ class Finder:
         self._offered: set[str] = set()
         self._index = Index()
         self._built: dict[Installed | Path, Path] = {}
-        #: By the `id` of an entry of `_found`.
+        #: Caches the results of `identity`, by the `id` of an entry of `_found`.
         self._identities: dict[int, list[object]] = {}
         self._snapshot: Environment | None = None
         self._messages = Messages()
@@ -354,7 +355,7 @@ class Finder:
         memory = self.memory
         earlier = memory.earlier_offer(self._api.http.url) if memory else None
         seconds = None if self.is_patient else _IMPATIENT_SECONDS
-        if earlier or (memory and not self.is_patient):  # The caller's thread may be waiting, and it can go on.
+        if earlier or (memory and not self.is_patient):  # Do not block a caller that can do without the server.
             seconds = 0.0
         try:
             offer = offer_of(self._api, None if seconds is None else time.monotonic() + seconds)
@@ -368,7 +369,7 @@ class Finder:
         return offer
 
     def is_offer_current(self) -> bool:
-        """Whether devices have the packages that `identity` names. Asks the server if those are an earlier run's."""
+        """Whether the package list in use is still the server's. Asks the server if the list is from an earlier run."""
         if self._is_offer_current is None:
             with contextlib.suppress(ClusterError, OutOfTime):
                 self._is_offer_current = offer_of(self._api, time.monotonic()) == self._offer
