@@ -51,7 +51,7 @@ def variables_of(env: Env | None) -> Variables:
 
 @functools.lru_cache(maxsize=4)
 def _decoded(names: tuple[str | bytes, ...]) -> frozenset[str]:
-    """Equal sets of names are shared, because very many submissions may be waiting with the same one."""
+    """Decodes the names of environment variables. Cached, so that many waiting submissions share one set."""
     return frozenset(map(os.fsdecode, names))
 
 

@@ -83,7 +83,7 @@ class Snapshot:
         now = _Reading(self._variables, self._generation)
         return (
             now.settings == self._settings
-            # Equal dicts may differ in their order, and the first matching filter counts.
+            # Compare the order of the warning filters too: dict equality ignores it, but the first match counts.
             and list(now.settings.get("warnings", ())) == list(self._settings.get("warnings", ()))
             and (now.problems, now.environment.names) == (self.problems, self.environment.names)
         )
@@ -102,5 +102,5 @@ def _is_plain(value: Any) -> bool:
 
 @functools.lru_cache(maxsize=4)
 def _prepared(content: bytes) -> tuple[bytes, str, dict[str, Values]]:
-    """Hashes and parses a state. Equal states share the result, because very many submissions may be waiting."""
+    """Hashes and unpickles the caller's settings. Cached, so that many waiting submissions share one copy."""
     return content, hashlib.sha256(content).hexdigest(), pickle.loads(content)
