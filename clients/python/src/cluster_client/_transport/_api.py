@@ -41,7 +41,7 @@ class ApiClient:
         self.retry_seconds = math.inf
         # Whether the server has ever responded.
         self.has_responded = False
-        #: Raises if the server is known not to come back.
+        #: A hook that runs before each retry, and raises if the server is known not to come back.
         self.check_server: Callable[[], None] = lambda: None
         #: The outages that were reported since the last success, so that several threads report one once.
         self.outages: set[int] = set()
