@@ -39,7 +39,8 @@ _SLOTS_SECONDS = 10.0
 class BaseExecutor(Executor, ABC):
     """An executor whose jobs share warm interpreters on devices."""
 
-    #: Whether values stay exact. Such a client also shows output, and sends packages as they are installed here.
+    #: Whether values keep their Python types instead of becoming JSON. Such a client also shows calls' output, and
+    #: sends packages as they are installed here.
     _is_exact = False
     _task_limit: TaskLimit | None = None
     #: Whether `shutdown` and the end of the program wait for the calls.
@@ -153,7 +154,10 @@ class BaseExecutor(Executor, ABC):
 
     @property
     def _submitting(self) -> Sending:
-        """The origin of all `submit` calls, for as long as the process's restrictions stay the same."""
+        """The `Sending` settings that all `submit` calls share.
+
+        They are rebuilt when the process's restrictions change.
+        """
         restrictions = _restrictions.current()
         if self._submissions is None or self._submissions[0] != restrictions:
             options = dataclasses.replace(self._options, files=dict(self._options.files), fields=self._fields_with({}))

@@ -50,7 +50,7 @@ class Cluster(BaseExecutor):
         super().__init__(url, key, packages, files or {}, progress, options)
         self._api.limit_retries(retry_seconds)
         self._uploads, self._recent = self._connection.uploads, RecentFunction()
-        #: The kinds of conversion that were reported.
+        #: The kinds of conversion to JSON that the user has already been warned of.
         self._warned: set[str] = set()
 
     def submit(self, fn: Callable[..., _T], /, *args: Any, **kwargs: Any) -> Future[_T]:

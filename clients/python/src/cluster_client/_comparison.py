@@ -14,7 +14,7 @@ from ._codec._stand_ins import class_of
 
 # The relative tolerance for floats, because math libraries round differently.
 _TOLERANCE = 1e-9
-#: A tuple, dict or object with up to this many members is a record, whose members are fields of their own.
+#: A tuple, dict or object with up to this many members counts as a record: each member is a separate `Field`.
 _MAX_FIELDS = 8
 
 #: The names that lead to a part of a result, such as its score or its run time. All members of a list are one field.
@@ -43,13 +43,13 @@ def compared(local: Any, remote: Any) -> Comparison:
 
 
 def differences(local: Any, remote: Any) -> dict[Field, str]:
-    """Like `compared`, but describes the first difference in each field."""
+    """Compares a local result with a device's, and describes the first difference in each field."""
     return dict(_Walk().differences(local, remote, "result", ()))
 
 
 class _Walk:
     def __init__(self) -> None:
-        #: The pairs of containers that were visited, for cycles.
+        #: The pairs of containers already visited, so that comparing cyclic values terminates.
         self._seen: dict[tuple[int, int], object] = {}
         self._differing: set[Field] = set()
 
@@ -99,7 +99,7 @@ def _members(here: Any, there: Any, path: str) -> Iterable[tuple[Any, Any, str, 
     if hasattr(here, "toarray"):
         return [(here.toarray(), there.toarray(), path, None)]
     if type(here).__name__ == "ndarray" and here.shape == there.shape and {here.dtype.kind, there.dtype.kind} == {"f"}:
-        # Large arrays would take long, and much memory, as lists.
+        # Compare float arrays with NumPy, because converting large ones to lists takes much time and memory.
         np = sys.modules["numpy"]
         positions = np.argwhere(~np.isclose(here, there, rtol=_TOLERANCE, atol=0, equal_nan=True))[:1].tolist()
         return [(here.item(*at), there.item(*at), path + "".join(f"[{n}]" for n in at), None) for at in positions]

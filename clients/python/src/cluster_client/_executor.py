@@ -57,7 +57,7 @@ _OTHER_POOL_ARGUMENTS = {
 
 
 class _KeptHybridTasks(KeptTasks, HybridTasks):
-    """Leaves out the calls with a stored result, and gives the others to both sides."""
+    """Creates the tasks of a hybrid executor with `resume=`. Only calls without a stored result are run."""
 
 
 class ClusterExecutor(BaseExecutor):
@@ -79,7 +79,7 @@ class ClusterExecutor(BaseExecutor):
     """
 
     _is_exact = True
-    #: False for a replaced pool, because its block reports for all of them.
+    #: Whether the executor reports how many results were reused. For replaced pools, their block reports instead.
     _reports_reuse = True
     _latest_tasks: tuple[object, ExactTasks] | None = None
 
@@ -235,10 +235,10 @@ class ClusterExecutor(BaseExecutor):
     def _submit_call(
         self, function: Callable[..., Any], args: tuple[Any, ...], kwargs: Mapping[str, Any], submitted: Submitted
     ) -> CallFuture:
-        """A loop of `submit` calls shares one factory, as a map does, while nothing that it has recorded changes."""
+        """Submits one call. A loop of `submit` calls shares one task factory while its recorded settings hold."""
         sending, latest, self._latest_tasks = self._submitting, self._latest_tasks, None
         place = threading.get_ident(), CAN_RUN_LOCALLY.get(), len(sys.modules), _call_stack()
-        # Other callables may hold large data, which the factory would keep alive.
+        # Cache the factory only for plain functions. Other callables may hold large data, which it would keep alive.
         is_plain = type(function) in (FunctionType, BuiltinFunctionType)
         key = (sending, getattr(function, "__code__", None), name_of(function), place) if is_plain else None
         tasks = latest[1] if latest and latest[0] == key and latest[1].is_current() else self._tasks(sending)
@@ -263,7 +263,7 @@ class ClusterExecutor(BaseExecutor):
 
 
 def _call_stack() -> list[tuple[CodeType, int]]:
-    """The place of each running function of this thread."""
+    """Returns the code object and bytecode offset of each frame on the caller's stack."""
     frame: FrameType | None = sys._getframe(1)
     places = []
     while frame:

@@ -29,7 +29,7 @@ def _before_fork() -> None:
 
 
 def _after_fork_in_parent() -> None:
-    with contextlib.suppress(RuntimeError):  # The wait has timed out.
+    with contextlib.suppress(RuntimeError):  # The lock is not held if `_before_fork` timed out.
         _lock.release()
 
 

@@ -35,7 +35,7 @@ def group_of(fields: Mapping[str, Any]) -> Any:
 
 
 def is_private(fields: Mapping[str, Any]) -> bool:
-    """Whether other keys cannot see a submission with these fields."""
+    """Whether a job submitted with these fields is hidden from other API keys."""
     return bool(fields.get("private") or group_of(fields))
 
 
@@ -58,14 +58,14 @@ class Guard:
         self.check_with_server(fields)
 
     def check_options(self, fields: Mapping[str, Any]) -> None:
-        """The part of `check` that needs no request."""
+        """Validates the options `results=` and `result_types=`, which needs no request to the server."""
         if "resultTypes" in fields and not self._may_unpickle:
             raise TypeError("Cluster returns JSON values: use ClusterExecutor for result_types=")
         if "results" in fields:
             self._check_results(fields)
 
     def check_with_server(self, fields: Mapping[str, Any]) -> None:
-        """The part of `check` that asks for the server's groups, unless it knows them."""
+        """Checks that the groups named in `fields` exist, asking the server unless they are already known."""
         names = [it for it in (group_of(fields), fields.get("verifyOn")) if it is not None]
         if not names and not fields.get("private"):
             return

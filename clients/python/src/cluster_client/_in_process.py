@@ -23,14 +23,14 @@ from ._device._concern import Item
 
 _MAX_PAYLOADS = 4
 
-#: The latest definitions by their keys, so that large ones are sent to each process only once.
+#: The most recently used packed code by its key, so that large code is sent to each process only once.
 _payloads: dict[str, bytes] = {}
 
 
 @functools.cache
 def _prepare() -> None:
     _runner.run_natively()
-    # This process has the caller's real machine, so nothing about that needs to be imitated.
+    # This process runs on the caller's machine, so it need not imitate that machine's properties as devices do.
     _settings.SETTINGS["builtins"] = Setting(lambda _: {}, lambda *_: None, "process's facts")
     logging.root.handlers.clear()  # A forked process would emit each record itself, and return it too.
 

@@ -31,7 +31,8 @@ def _explain_version(text: str) -> str | None:
     return f"uses {feature} of Python 3.{sys.version_info[1]}, which devices lack: they run {version[:8]} in a browser"
 
 
-#: The kinds that need nothing but their text. `ExactTasks` adds those that depend on the submission.
+#: The explanation for each kind of device notice that depends only on the notice's text. `ExactTasks` adds the kinds
+#: that depend on the submission.
 KINDS: Mapping[str, Explain] = {
     "fact": _facts.REPORTS.get,
     "version": _explain_version,
@@ -46,7 +47,7 @@ KINDS: Mapping[str, Explain] = {
 
 
 def explained(kinds: Mapping[str, Explain], notices: object, withheld: Mapping[str, str]) -> Iterator[str]:
-    """The sentences that `Notices.read` would report."""
+    """Yields the explanation of each notice from a device, without issuing warnings as `Notices.read` does."""
     for notice in notices if isinstance(notices, list) else ():
         match notice:
             case (int(), "global", str(text)) if text in withheld:

@@ -90,7 +90,7 @@ class Pool(standard.Pool):
 
     @property
     def _cache(self) -> range:
-        """Stands for the results that are not ready, whose number programs read to show their progress."""
+        """Imitates the standard pool's `_cache` of unfinished results, whose length programs read to show progress."""
         return range(self._unfinished)
 
     def apply_async(
@@ -358,13 +358,13 @@ class _Result(standard.AsyncResult[Any]):
         self._owner: Pool | None = pool
         self._callbacks = callback, error_callback
         self._outcome: Outcome = None, None
-        #: The calls of a map, until it is ready.
+        #: The running map behind this result, if there is one. None once the result is ready.
         self.mapped: Mapped | None = None
         self._chunksize = 1
 
     @property
     def _number_left(self) -> int:
-        """The chunks of a map that have not ended. Programs multiply this by `_chunksize` to show their progress."""
+        """The number of a map's unfinished chunks. Programs multiply it by `_chunksize` to show their progress."""
         mapped = self.mapped
         return -(-mapped.unfinished_calls // self._chunksize) if mapped else 0
 
@@ -424,7 +424,7 @@ class _Results(standard.IMapIterator):  # type: ignore[type-arg]
 
     @property
     def _index(self) -> int:
-        """The chunks whose results can be read or have been. Programs show this as their progress."""
+        """The number of chunks whose results are ready or were read. Programs show it as their progress."""
         return self._released
 
     @property

@@ -60,10 +60,10 @@ class Replacement:
         self.has_pools = False
 
     def new_session(self) -> str:
-        """Returns a session that belongs to the block's script, and shares no interpreter with another."""
+        """Returns a new session name that counts as part of the block's program, but has its own interpreters."""
         return f"{stem_of(self.executor._options.fields['session'])}-{uuid.uuid4().hex[:12]}"
 
-    # The members of `_hybrid._hooks.Block`
+    # The members below implement `_hybrid._hooks.Block`, through which local pools join a hybrid run.
 
     @property
     def run(self) -> HybridRun:
@@ -155,13 +155,13 @@ def begin(options: dict[str, Any]) -> Replacement:
 
 
 def _current_hybrid() -> Replacement | None:
-    """The newest block, if it is hybrid. The pools of a forked child, such as a pool's worker, stay as they are."""
+    """The newest `replace_pools` block, if it is hybrid. None in a forked child, whose pools stay as they are."""
     block = _active[-1] if _active else None
     return block if block and block.executor._is_hybrid and block.process == os.getpid() else None
 
 
 def _current() -> Replacement | None:
-    """The newest block, unless it is hybrid. A forked child lacks its parent's threads, so it gets its own state."""
+    """The newest `replace_pools` block, unless hybrid. A forked child gets new state, as it lacks the threads."""
     if _active and _active[-1].executor._is_hybrid:
         return None
     if _active and _active[-1].process != os.getpid():

@@ -20,7 +20,7 @@ _VARIABLE = "CLUSTER_RESTRICTIONS"
 
 
 class Restriction(NamedTuple):
-    """The options with which one block keeps its data from devices or from other keys."""
+    """The options with which a `replace_pools` block keeps its data from some devices or from other API keys."""
 
     url: str
     group: str | None
@@ -47,12 +47,12 @@ _changes = 0
 
 
 def current() -> tuple[Restriction, ...]:
-    """The restrictions that hold now."""
+    """Returns the group and privacy restrictions of all open `replace_pools` blocks, including inherited ones."""
     return _open
 
 
 def changes() -> int:
-    """The number of blocks so far that have added a restriction."""
+    """The number of `replace_pools` blocks so far that have added a restriction."""
     return _changes
 
 

@@ -100,7 +100,7 @@ def run(given: argparse.Namespace) -> int:
     has_cwd = not getattr(sys.flags, "safe_path", sys.flags.isolated)
     if not given.is_module:
         sys.path[:has_cwd] = [str(path.resolve().parent)] * has_cwd if is_file else [str(path)]
-    # Processes that `spawn` and `forkserver` start name the script's classes by the second name in their results.
+    # Results from `spawn` and `forkserver` processes refer to the script's classes through the module `__mp_main__`.
     main = sys.modules["__main__"] = sys.modules["__mp_main__"] = types.ModuleType("__main__")
     vars(main)["__builtins__"] = builtins
     _errors.ADVICE_FILTERS.append(_as_flags)

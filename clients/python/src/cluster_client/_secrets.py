@@ -23,12 +23,12 @@ from urllib.parse import quote
 from ._device._facts import ARGUMENTS
 from ._errors import DeviceDiffers, SecretUpload
 
-#: The server accepts no shorter key. Masking a shorter string could damage unrelated data.
+#: The minimum length of an API key on the server. Masking a shorter string could damage unrelated data.
 _MIN_KEY_LENGTH = 16
-#: Shorter values are mostly switches and counts.
+#: A shorter value is not treated as a secret, because such values are mostly switches and counts.
 _MIN_SECRET_LENGTH = 6
 _SECRET_NAME = re.compile(r"(token|secrets?|passw(or)?d|passphrase|credentials?|apikey|mnemonic)(?![a-z])|_pwd$")
-#: These names also have harmless meanings, as in `--sort-key date`, so a value that is a plain word does not count.
+#: Names that may mean a secret, but can be harmless, as in `--sort-key date`. A plain word as value does not count.
 _AMBIGUOUS_NAME = re.compile(r"(?<![a-z])(key|pass|auth|pat)(?![a-z])")
 _NAME_OF_REFERENCE = re.compile(r"[_.-](file|path|dir|url|id|name|type|user|username)$")
 _PLAIN_WORD = re.compile(r"[A-Za-z_]{1,15}|\d{1,15}")
@@ -46,11 +46,11 @@ class Source(NamedTuple):
 
 
 class Scan(NamedTuple):
-    """The result of searching some bytes."""
+    """The result of searching bytes for the API key and other secrets."""
 
-    #: The bytes to send. They are the original object if they hold no key.
+    #: The bytes to send, with the API key masked. They are the original object if they hold no key.
     content: bytes
-    #: The values of the other secrets that occur in them.
+    #: The values of the secrets, other than the API key, that occur in the scanned bytes.
     secrets: frozenset[str]
 
 
@@ -82,7 +82,7 @@ class Secrets:
         return is_new
 
     def scan(self, content: bytes, *, has_base64: bool = False) -> Scan:
-        """Searches bytes. With `has_base64`, they are JSON in which any string may be encoded in base64."""
+        """Masks the API key and finds other secrets. With `has_base64`, `content` is JSON that may hold base64."""
         has_base64 = has_base64 or _BYTES_FIELD in content
         for form, mask in self._masks.items():
             # In an array of zeros, `replace` searches for UTF-32 several times more slowly than a regex.
@@ -101,7 +101,7 @@ class Secrets:
         return Scan(content, frozenset(it for it in unreported if any(map(occurs, _patterns(it)))))
 
     def scan_wheel(self, content: bytes) -> Scan:
-        """Like `scan`, for the files in a wheel."""
+        """Masks the API key and finds other secrets in the files inside a wheel."""
         try:
             with zipfile.ZipFile(io.BytesIO(content)) as wheel:
                 members = [(it, wheel.read(it)) for it in wheel.infolist()]
@@ -170,7 +170,7 @@ def _secrets_in(name: str, text: str) -> frozenset[str]:
 
 
 def _spellings(text: str) -> list[bytes]:
-    """A key as JSON and URLs escape it, and as it is. That comes last, because it may be a part of the others."""
+    """Returns a key JSON-escaped, URL-escaped and plain. The plain form is last, as the others may contain it."""
     return [it.encode() for it in (json.dumps(text)[1:-1], quote(text, safe=""), text)]
 
 

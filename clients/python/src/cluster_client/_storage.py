@@ -60,7 +60,7 @@ class Blob:
     content: bytes | Path | Callable[[], bytes]
     #: The size of content that is not in memory, or 0 if that is unknown.
     stored_size: int = 0
-    #: The file of which a function returns a copy, for messages.
+    #: The original file, if `content` is a function that returns a copy of it. Used to name the file in messages.
     path: Path | None = None
 
     def read(self) -> bytes:
@@ -90,7 +90,7 @@ class _Scanned(NamedTuple):
 
 
 class Uploads:
-    """The jobs, files and datasets that one client sends. Thread-safe."""
+    """Uploads one client's jobs, files and datasets, after searching them for secrets. Thread-safe."""
 
     def __init__(self, api: ApiClient, secrets: Secrets) -> None:
         self._api, self._secrets = api, secrets
@@ -205,7 +205,7 @@ class Uploads:
     def _screened(
         self, content: bytes, subject: str, env: Mapping[str, str | None] | None, *, has_base64: bool = False
     ) -> bytes:
-        """Returns `content` without the key, after warning of the secrets in it."""
+        """Returns `content` with the API key masked, after warning of any secrets in it."""
         scan = self._secrets.scan(content, has_base64=has_base64)
         self._secrets.report(subject, scan.secrets, env)
         if scan.content is not content:
@@ -213,7 +213,7 @@ class Uploads:
         return scan.content
 
     def _screened_parts(self, parts: Iterator[bytes]) -> Iterator[bytes]:
-        """Screens the parts of a dataset. A secret may begin in one part and end in the next."""
+        """Masks the API key and warns of secrets in a dataset's parts, including those that span two parts."""
         screen = partial(self._screened, subject="A dataset", env=None)
         current, overlap = screen(next(parts, b"")), self._secrets.longest
         for following in map(screen, parts):
@@ -225,7 +225,7 @@ class Uploads:
         yield current
 
     def _without_key(self, blob: Blob, env: Mapping[str, str | None] | None) -> Blob:
-        """Like `_screened`, for a blob. Each is searched once, however many jobs name it."""
+        """Masks the API key in a blob and warns of secrets. Each blob is searched once, however many jobs use it."""
         if (scanned := self._scanned.get(blob.hash)) is None:
             content = self._read(blob)
             scan = self._scan(blob, content)

@@ -75,7 +75,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
     supports_retrieve_callback = True
     supports_timeout = True
     parallel: Any = None
-    #: Whether the batch that has ended last had a stored result.
+    #: Whether the most recently finished batch was answered from the resume store.
     _was_reused = False
 
     def __init__(self, executor: ClusterExecutor | None = None, **options: Any) -> None:
@@ -125,9 +125,9 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         return self._executor._max_workers if n_jobs is None or n_jobs < 0 else n_jobs
 
     def compute_batch_size(self) -> int:
-        """Seeded random numbers follow the batches, whose automatic sizes would differ from run to run.
+        """Returns 1 with a seed, as random streams follow batches and automatic sizes differ from run to run.
 
-        A time limit applies to a whole batch.
+        Also returns 1 with a time limit, because that applies to a whole batch.
         """
         options = self._executor._options
         is_fixed = options.has_time_limit or seed_of(options.fields) is not None
