@@ -468,8 +468,7 @@ impl RunModel {
         let lead = (loser_ms / winner_ms.max(MIN_TELLING_MS)).ln();
         if lead > JITTER {
             let at_least = self.log_slowness(winner) + lead.min(MAX_RATIO.ln());
-            // If the loser is slower than estimated, assume that it was about halfway through the shard (0.8 is near ln
-            // 2).
+            // If the loser is slower than estimated, assume that it was about halfway through the shard.
             loser.log_slowness = if at_least > before {
                 at_least + 0.8
             } else {

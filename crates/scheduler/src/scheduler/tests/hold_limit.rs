@@ -134,8 +134,8 @@ fn ends_in_time(seed: u64) -> bool {
     let mut healthy: Vec<Healthy> = healthy.collect();
     let job = bench.submit_with(1, run_ms.len() as u64, |job| job.start_ms = start_ms);
 
-    // One device may hold all shards of a small job. No result then shows their run time, and the scheduler assumes 6
-    // s.
+    // One device may hold all shards of a small job. No result then shows their run time, and the scheduler
+    // assumes 6 s.
     let assumed_ms = if run_ms.len() < 20 { 6_000 } else { usual_ms };
     let hold_limit_ms = 5_000 + 4 * (start_ms + assumed_ms);
     let is_cut_short = longest_ms > 8 * usual_ms;
