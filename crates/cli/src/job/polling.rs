@@ -27,7 +27,7 @@ impl PolledState for WithJson<JobView> {
     }
 }
 
-/// What to do about an outage of the server.
+/// How `until_ended` reacts when a request for the job's state fails because the server is unavailable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OnOutage {
     /// Report the outage to the user, and wait for the server.
