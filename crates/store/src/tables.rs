@@ -23,6 +23,7 @@ pub(crate) mod receipts;
 mod reputation;
 pub(crate) mod reuse;
 mod scripts;
+pub(crate) mod sweep;
 mod timelines;
 mod worker_ids;
 mod workers;

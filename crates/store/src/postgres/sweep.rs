@@ -1,58 +1,37 @@
-//! Incremental deletion of expired jobs and unreadable results in PostgreSQL.
+//! PostgreSQL's part of the sweep: its queries, and the deletion of result rows.
 
 use shared::ids::JobId;
 use shared::time::UnixMillis;
 
-use super::connection::{Columns, PgConnection};
+use super::connection::PgConnection;
 use super::errors::PostgresError;
-use crate::outcomes::REMOVED;
-use crate::sql::number;
-use crate::tables::programs;
+use crate::sql::{Sql, SqlResult};
+use crate::tables::sweep::{self, ROW_COST_BYTES, SweepQueries};
 
-/// The limit on rows deleted per slice.
-const SLICE_ROWS: u64 = 5_000;
-/// The limit on jobs deleted per slice.
-const SLICE_JOBS: i64 = 64;
-/// The limit on jobs marked as expired per slice.
-const EXPIRING: i64 = 64;
+/// A slice takes few jobs, because each one costs several round trips.
+const QUERIES: SweepQueries = SweepQueries {
+    marked_jobs: "SELECT job, outcome FROM job_states WHERE sweep LIMIT 64",
+    expired_jobs: "SELECT job FROM job_states WHERE outcome IS NOT NULL AND ended_ms < $1 ORDER BY ended_ms LIMIT 64",
+};
 
-/// Deletes a bounded batch, and returns whether there may be more.
+/// Deletes one slice of expired jobs and results, and returns whether there may be more.
 pub(super) fn slice(
     connection: &mut PgConnection,
     expired_before: Option<UnixMillis>,
 ) -> Result<bool, PostgresError> {
-    let sql = "SELECT job, outcome FROM job_states WHERE sweep LIMIT $1";
-    let swept = connection.all(sql, &[&SLICE_JOBS], |row| {
-        Ok((row.id::<16>("job")?, row.value::<i16>("outcome")?))
-    })?;
-    if swept.is_empty() {
-        return expired_before.map_or(Ok(false), |before| expire(connection, before));
-    }
-    let mut budget = SLICE_ROWS;
-    for (job, outcome) in swept {
-        let sql = "DELETE FROM job_rows WHERE job = $1 AND shard <= \
-                   (SELECT max(shard) FROM (SELECT shard FROM job_rows WHERE job = $1 ORDER BY shard LIMIT $2) few)";
-        budget =
-            budget.saturating_sub(connection.execute(sql, &[&job.as_slice(), &number(budget)])?);
-        if budget == 0 {
-            break;
-        }
-        let sql = if outcome == REMOVED {
-            programs::release(connection, JobId::from_bytes(job))?;
-            "DELETE FROM jobs WHERE id = $1"
-        } else {
-            "UPDATE job_states SET sweep = false WHERE job = $1"
-        };
-        connection.execute(sql, &[&job.as_slice()])?;
-    }
-    Ok(true)
+    Ok(sweep::delete_slice(
+        connection,
+        &QUERIES,
+        expired_before,
+        delete_rows,
+    )?)
 }
 
-/// Marks jobs that ended before `before` as deleted, and returns whether there were any.
-fn expire(connection: &mut PgConnection, before: UnixMillis) -> Result<bool, PostgresError> {
-    let sql = "UPDATE job_states SET outcome = $1, sweep = true WHERE job IN \
-               (SELECT job FROM job_states WHERE outcome IS NOT NULL AND outcome <> $1 AND ended_ms < $2 \
-                ORDER BY ended_ms LIMIT $3)";
-    let expired = connection.execute(sql, &[&REMOVED, &number(before.0), &EXPIRING])?;
-    Ok(expired > 0)
+/// Deletes result rows of a job up to a cost of `max_cost` bytes, and returns the cost. Only the number of rows counts,
+/// because PostgreSQL frees their bytes later, in its vacuum.
+fn delete_rows(db: &mut dyn Sql, job: JobId, max_cost: u64) -> SqlResult<u64> {
+    let sql = "DELETE FROM job_rows WHERE job = $1 AND shard <= \
+               (SELECT max(shard) FROM (SELECT shard FROM job_rows WHERE job = $1 ORDER BY shard LIMIT $2) few)";
+    let max_rows = max_cost.div_ceil(ROW_COST_BYTES);
+    Ok(db.execute(sql, &[job.as_bytes(), &max_rows])? * ROW_COST_BYTES)
 }

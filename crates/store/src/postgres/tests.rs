@@ -6,8 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use range_set_blaze::RangeSetBlaze;
-use scheduler::{Claim, Delta, Ending, Granted};
+use scheduler::{Claim, Delta, Ending, Granted, JobEnd};
 use shared::ids::Digest32;
+use shared::time::UnixMillis;
 use tempfile::TempDir;
 use testkit::postgres::Postgres;
 use tokio::sync::oneshot;
@@ -94,6 +95,40 @@ async fn postgres_passes_the_store_contract() {
 }
 
 #[tokio::test]
+async fn sweep_deletes_the_rows_of_a_failed_job_in_slices_and_the_job_once_it_expires() {
+    let postgres = Postgres::start();
+    let node = TestNode::new(&postgres);
+    let store = node.try_open().unwrap();
+    for number in [1, 2] {
+        store.insert_job(sharded_job(number)).await.unwrap();
+    }
+    let end = Delta {
+        completed: RangeSetBlaze::new(),
+        end: Some(JobEnd::Failed("why".into())),
+        ..delta(job_id(1), 1, 0..=0)
+    };
+    persist(&store, end).await.unwrap();
+    // Only this transaction sees the rows, so the store's own sweeper cannot delete them.
+    let mut connection = node.connect();
+    blocking(|| {
+        let sql = "BEGIN; UPDATE job_states SET sweep = true WHERE outcome IS NOT NULL; \
+                   INSERT INTO job_rows (job, shard, place, result) \
+                   SELECT job, shard, shard + 1, 'x' FROM job_states, generate_series(0, 4999) shard";
+        connection.run(sql).unwrap();
+        let mut sweep_once = |expired_before| {
+            let has_more = sweep::slice(&mut connection, expired_before).unwrap();
+            let [jobs, rows] = ["jobs", "job_rows"].map(|table| connection.count(table).unwrap());
+            (has_more, jobs, rows)
+        };
+        assert_eq!(sweep_once(None), (true, 2, 10_000 - 4096));
+        assert_eq!(sweep_once(None), (true, 2, 5000));
+        assert_eq!(sweep_once(Some(UnixMillis(0))), (false, 2, 5000));
+        assert_eq!(sweep_once(Some(UnixMillis(u64::MAX))), (true, 1, 5000));
+        assert_eq!(sweep_once(Some(UnixMillis(u64::MAX))), (false, 1, 5000));
+    });
+}
+
+#[tokio::test]
 async fn chunks_of_rejected_dataset_are_deleted() {
     use crate::blob_index::{BlobChunk, BlobIndex, Stored};
     let postgres = Postgres::start();
@@ -147,7 +182,7 @@ async fn usage_per_key_follows_jobs_and_results_on_every_node() {
     assert_eq!(usage(&one, "ada").await, empty);
     let cancel = Delta {
         completed: RangeSetBlaze::new(),
-        end: Some(scheduler::JobEnd::Cancelled),
+        end: Some(JobEnd::Cancelled),
         ..asking(41, 0..=0, 0)
     };
     commit(&two, cancel).await.unwrap();
@@ -419,9 +454,7 @@ async fn change_feed_reports_other_nodes_changes() {
     let quiet = one.change_feed(quiet.mark).await.unwrap();
     assert_eq!((quiet.unfinished.len(), quiet.changed.len()), (1, 0));
     commit(&two, asking(1, 0..=4, 0)).await.unwrap();
-    two.revoke_invite("a".into(), shared::time::UnixMillis(1))
-        .await
-        .unwrap();
+    two.revoke_invite("a".into(), UnixMillis(1)).await.unwrap();
     let change_feed = one.change_feed(quiet.mark).await.unwrap();
     assert_eq!(change_feed.changed[0].1.completed, 5);
     assert_eq!(change_feed.admin_actions, quiet.admin_actions + 1);

@@ -268,7 +268,10 @@ fn sweep_queries_use_their_indexes() {
     let directory = tempfile::tempdir().unwrap();
     drop(open(&directory, None));
     let connection = database(&directory);
-    for (sql, index) in [(SWEPT, "swept_jobs"), (EXPIRED, "kept_jobs")] {
+    for (sql, index) in [
+        (QUERIES.marked_jobs, "swept_jobs"),
+        (QUERIES.expired_jobs, "kept_jobs"),
+    ] {
         let mut statement = connection
             .prepare(&format!("EXPLAIN QUERY PLAN {sql}"))
             .unwrap();
