@@ -25,6 +25,12 @@ const DRIFT: f64 = 0.07;
 const MIN_NOISE: f64 = 0.05;
 /// Share of an observed change of speed that other workers are expected to have too.
 const SHARED_CHANGE: f64 = 0.6;
+/// A deviation that two results in a row share counts as a change of speed only beyond this multiple of the variance
+/// of one measurement. The value was fitted to the simulated fleets.
+const CHANGE_NOISE_FACTOR: f64 = 1.4;
+/// The factor from the median difference of consecutive log run times to their standard deviation. It would be 1.05 for
+/// a normal distribution, and is larger to allow for the sampling error of so few differences.
+const SPREAD_PER_MEDIAN_STEP: f64 = 1.35;
 /// The standard error of a worker's estimate after a sudden slowdown, as a fraction of that slowdown. It is large
 /// because two long shards in a row look the same as a slowdown.
 const SLOWDOWN_ERROR: f64 = 0.6;
@@ -131,7 +137,7 @@ impl Pace {
             return 0.0;
         }
         let noise = spread.powi(2) + MIN_NOISE.powi(2);
-        let change = (repeated.powi(2) - 1.4 * noise).max(0.0);
+        let change = (repeated.powi(2) - CHANGE_NOISE_FACTOR * noise).max(0.0);
         let variance = self.variance + change;
         let gain = variance / (variance + noise);
         self.log_slowness += gain * deviation;
@@ -225,9 +231,8 @@ impl Workload {
         let deviations = self.samples.iter().map(|size| (size - self.log_size).abs());
         self.spread = 1.48 * median(deviations);
         if self.steps.len() >= 2 {
-            // For a normal distribution, 1.05 times the median step is the standard deviation. The larger factor allows
-            // for the sampling error of so few steps.
-            self.spread = self.spread.min(1.35 * median(self.steps.iter().copied()));
+            let median_step = median(self.steps.iter().copied());
+            self.spread = self.spread.min(SPREAD_PER_MEDIAN_STEP * median_step);
         }
     }
 }
