@@ -75,9 +75,10 @@ class Slots(Generic[_K]):
         """
         batch = self._added_at.get(key)
         first = next((other for other in self.running if self._added_at[other] == batch), key)
-        swapped = {first: key, key: first}
-        self.running = {swapped.get(other, other): began for other, began in self.running.items()}
-        self.waiting = {swapped.get(other, other): None for other in self.waiting}
+        if first != key:
+            swapped = {first: key, key: first}
+            self.running = {swapped.get(other, other): began for other, began in self.running.items()}
+            self.waiting = {swapped.get(other, other): None for other in self.waiting}
         return self.remove(key, now)
 
     def _start_waiting(self, now: float) -> None:
