@@ -58,11 +58,11 @@ pub(crate) async fn run_with_tabs<T: DeserializeOwned>(
     let invite = invite["inviteUrl"].as_str().context("an invite")?;
     // Python sleeps in `Atomics.wait`.
     let flags = ["--enable-features=SharedArrayBuffer"];
-    // A call learns from its time zone whether it is on a phone.
-    let laptops =
-        Browser::launch_with(BrowserKind::Chromium, &flags, &[("TZ", "Etc/GMT-1")]).await?;
-    let phones =
-        Browser::launch_with(BrowserKind::Chromium, &flags, &[("TZ", "Etc/GMT-3")]).await?;
+    // A call learns from its time zone which of three kinds of devices it runs on.
+    let mut browsers = Vec::new();
+    for zone in ["Etc/GMT-1", "Etc/GMT-2", "Etc/GMT-3"] {
+        browsers.push(Browser::launch_with(BrowserKind::Chromium, &flags, &[("TZ", zone)]).await?);
+    }
     let mut command = python_script::command(setting, &server, venv, name);
     let mut script = command
         .stdin(Stdio::piped())
@@ -74,17 +74,15 @@ pub(crate) async fn run_with_tabs<T: DeserializeOwned>(
     let ports: Vec<u16> = serde_json::from_str(&next_line()??)?;
     let path = invite.splitn(4, '/').last().context("a path")?;
     let mut tabs = Vec::new();
-    for (port, browser) in ports
-        .into_iter()
-        .zip([&laptops, &laptops, &phones].into_iter().cycle())
-    {
+    for (port, browser) in ports.into_iter().zip(browsers.iter().cycle()) {
         tabs.push(join(browser, &format!("http://127.0.0.1:{port}/{path}")).await?);
     }
     drop(script.stdin.take());
     let output = serde_json::from_str(&next_line()??)?;
     ensure!(script.wait()?.success(), "{name} failed");
-    laptops.close().await?;
-    phones.close().await?;
+    for browser in browsers {
+        browser.close().await?;
+    }
     Ok(output)
 }
 

@@ -15,14 +15,16 @@ import os
 import random
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 import urllib.parse
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Executor, wait
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from fleet_links import Links
@@ -32,27 +34,26 @@ from cluster_client import ClusterExecutor
 IS_BRIEF = "--brief" in sys.argv
 DEVICES, ROUND_TRIP = 3 if IS_BRIEF else 12, 0.04
 SLOTS = 2 * DEVICES
-PHONE_SLOWNESS, SILENT_DEVICES, SILENT_SECONDS = 5, 2, 60
+SILENT_DEVICES, SILENT_SECONDS = 2, 60
 PAYLOAD_BYTES, LINK_BYTES_PER_SECOND = 250_000, 50e6 / 8
 
 #: The interpreter that ran a call, the call's time, and the time of all calls that this interpreter has begun.
 Receipt = tuple[str, float, float]
+#: The factors by which the three kinds of devices prolong a call. Each kind is a third of the fleet.
+Slowness = tuple[int, int, int]
+EQUAL: Slowness = (1, 1, 1)
 
 
-def slowness(device: int, has_phones: bool) -> int:
-    return PHONE_SLOWNESS if has_phones and device % 3 == 2 else 1
-
-
-def sleep(has_phones: bool, seconds: float) -> Receipt:
+def sleep(slowness: Slowness, seconds: float) -> Receipt:
     if "FLEET_DEVICE" in vars(sys):
-        time.sleep(seconds * slowness(vars(sys)["FLEET_DEVICE"], has_phones))
+        time.sleep(seconds * slowness[vars(sys)["FLEET_DEVICE"] % 3])
         return "", 0, 0
     js = sys.modules.get("js") or importlib.import_module("".join("js"))  # The name is hidden from the package search.
     state = vars(sys).setdefault("fleet_state", {})
-    if not state:  # A tab's time zone gives the number of a device of its kind.
+    if not state:  # A tab's time zone gives the kind of its device.
         zone = js.Intl.DateTimeFormat().resolvedOptions().timeZone
-        state.update(device=int(zone.rpartition("-")[2]) - 1, name=f"{zone} {random.random()}", total=0.0)
-    seconds *= slowness(state["device"], has_phones)
+        state.update(kind=int(zone.rpartition("-")[2]) - 1, name=f"{zone} {random.random()}", total=0.0)
+    seconds *= slowness[state["kind"]]
     state["total"] += seconds
     js.Atomics.wait(js.Int32Array.new(js.SharedArrayBuffer.new(4)), 0, 0, 1000 * seconds)
     return state["name"], seconds, state["total"]
@@ -64,6 +65,9 @@ class Fleet:
     executor: Executor
     map: Callable[..., Any]
     joblib: dict[str, Any]
+    #: A map whose calls can read the files in `directory`.
+    map_with_files: Callable[..., Any]
+    directory: Path
 
 
 Call = Callable[[float], Receipt]
@@ -93,6 +97,18 @@ def with_joblib(fleet: Fleet, call: Call, times: Sequence[float]) -> list[Receip
         return list(joblib.Parallel(n_jobs=-1)(map(joblib.delayed(call), times)))
 
 
+def call_with_time_from_file(call: Call, path: Path) -> Receipt:
+    return call(float(path.read_text().split()[0]))
+
+
+def with_files(fleet: Fleet, call: Call, times: Sequence[float]) -> list[Receipt]:
+    """Gives each call its time in a file of 20 kB."""
+    paths = [fleet.directory / f"{number}.txt" for number in range(len(times))]
+    for path, seconds in zip(paths, times):
+        path.write_text(f"{seconds} {os.urandom(10_000).hex()}")
+    return list(fleet.map(partial(call_with_time_from_file, call), paths))
+
+
 @dataclass(frozen=True)
 class Scenario:
     title: str
@@ -100,12 +116,13 @@ class Scenario:
     times: Sequence[float]
     rounds: int = 1
     run: Callable[[Fleet, Call, Sequence[float]], list[Receipt]] = mapped
-    has_phones: bool = False
+    #: All rounds run once with each of these.
+    phases: Sequence[Slowness] = (EQUAL,)
     silent: int = 0
 
-    def ideal_seconds(self) -> float:
+    def ideal_seconds(self, slowness: Slowness) -> float:
         """Each call goes, in order, to the slot that finishes it first. Waiting for results costs two round trips."""
-        factors = [slowness(slot // 2, self.has_phones) for slot in range(2 * self.silent, SLOTS)]
+        factors = [slowness[slot // 2 % 3] for slot in range(2 * self.silent, SLOTS)]
         free = [0.0] * len(factors)
         for seconds in self.times:
             finish, slot = min((at + seconds * factors[slot], slot) for slot, at in enumerate(free))
@@ -116,9 +133,9 @@ class Scenario:
 
 def scenarios() -> list[Scenario]:
     if IS_BRIEF:
-        return [Scenario("uneven: one map", 0, [0.1] * 2 * SLOTS, has_phones=True)]
+        return [Scenario("uneven: one map", 0, [0.1] * 2 * SLOTS, phases=[(1, 1, 5)])]
     draw, left = random.Random(1), SLOTS - 2 * SILENT_DEVICES
-    uneven, silent = partial(Scenario, has_phones=True), partial(Scenario, silent=SILENT_DEVICES)
+    uneven, silent = partial(Scenario, phases=[(1, 1, 5)]), partial(Scenario, silent=SILENT_DEVICES)
     return [
         Scenario("equal: one long map", 0.85, [1] * 10 * SLOTS),
         Scenario("equal: one call for each slot", 0.85, [4] * SLOTS, 2),
@@ -134,6 +151,10 @@ def scenarios() -> list[Scenario]:
         silent("silent: generations", 0.75, [0.5] * 2 * left, 12),
         silent("silent: submit", 0.75, [1] * 12 * left, run=submitted),
         silent("silent: an optimiser", 0.75, [1] * 8 * SLOTS, run=one_per_slot),
+        Scenario("hard: slow calls among fast ones", 0.8, [0.01] * 3000 + [2] * 3 * SLOTS + [0.01] * 1000),
+        Scenario("hard: all differ", 0.85, [draw.uniform(0.3, 1.2) for _ in range(60)], 5, phases=[(1, 3, 10)]),
+        Scenario("hard: speeds change", 0.7, [1] * 15, 6, phases=[(1, 1, 3), (3, 1, 1)]),
+        Scenario("hard: a file for each call", 0.85, [0.5] * 12 * SLOTS, run=with_files),
     ]
 
 
@@ -141,7 +162,7 @@ def settle(fleet: Fleet) -> list[Receipt]:
     """Runs maps until all slots are warm and free. Returns the receipts of the last."""
     for _ in range(40):
         begin = time.monotonic()
-        receipts = mapped(fleet, partial(sleep, False), [1] * 2 * SLOTS)
+        receipts = mapped(fleet, partial(sleep, EQUAL), [1] * 2 * SLOTS)
         if time.monotonic() - begin < 2.9 or IS_BRIEF:
             return receipts
     sys.exit("Some slots do not take calls, or are slow: is this machine idle?")
@@ -149,19 +170,19 @@ def settle(fleet: Fleet) -> list[Receipt]:
 
 def measure(fleet: Fleet, scenario: Scenario, totals: dict[str, float]) -> dict[str, float]:
     """Returns the efficiency, and the time of lost attempts as a share of the others. Updates each slot's `totals`."""
-    call = partial(sleep, scenario.has_phones)
+    calls = [partial(sleep, slowness) for slowness in scenario.phases for _ in range(scenario.rounds)]
     fleet.links.silent_links.value = scenario.silent
     begin = time.monotonic()
     closing = threading.Timer(0.4, setattr, (fleet.links.silent_until, "value", begin + SILENT_SECONDS))
     closing.start()
-    receipts = [it for _ in range(scenario.rounds) for it in scenario.run(fleet, call, scenario.times)]
-    efficiency = scenario.ideal_seconds() / (time.monotonic() - begin)
+    receipts = [receipt for call in calls for receipt in scenario.run(fleet, call, scenario.times)]
+    efficiency = sum(map(scenario.ideal_seconds, scenario.phases)) / (time.monotonic() - begin)
     closing.join()
     fleet.links.silent_until.value = 0
     useful, before = sum(seconds for _, seconds, _ in receipts), sum(totals.values())
     time.sleep(2)
     # A slot tells of a lost attempt with its next result, so all of them get one more call.
-    receipts += mapped(fleet, call, [0.1] * 16 * SLOTS)
+    receipts += mapped(fleet, calls[-1], [0.1] * 16 * SLOTS)
     record(receipts, totals)
     lost = sum(totals.values()) - before - sum(seconds for _, seconds, _ in receipts)
     return {"efficiency": efficiency, "lost": max(lost, 0) / (useful or 1)}
@@ -175,7 +196,7 @@ def record(receipts: Sequence[Receipt], totals: dict[str, float]) -> None:
 def link_use(fleet: Fleet) -> float:
     """Returns the payload rate of a map that echoes its arguments, as a share of the link's. Four devices take part."""
     fleet.links.silent_links.value, fleet.links.silent_until.value = DEVICES - 4, time.monotonic() + 600
-    mapped(fleet, partial(sleep, False), [0.5] * 2 * SLOTS)
+    mapped(fleet, partial(sleep, EQUAL), [0.5] * 2 * SLOTS)
     payloads = [os.urandom(PAYLOAD_BYTES) for _ in range(8 if IS_BRIEF else 400)]
     fleet.links.bytes_per_second.value = LINK_BYTES_PER_SECOND
     begin = time.monotonic()
@@ -186,17 +207,18 @@ def link_use(fleet: Fleet) -> float:
 
 
 @contextmanager
-def tabs() -> Iterator[Fleet]:
+def tabs(directory: Path) -> Iterator[Fleet]:
     links = Links(urllib.parse.urlsplit(os.environ["CLUSTER_HOST"]).port or 80, DEVICES, ROUND_TRIP)
     print(json.dumps(links.device_ports), flush=True)
     sys.stdin.read()
-    with ClusterExecutor(url=f"http://127.0.0.1:{links.client_port}", progress=False) as pool:
-        yield Fleet(links, pool, pool.map, {"backend": "cluster", "executor": pool})
+    executor = partial(ClusterExecutor, url=f"http://127.0.0.1:{links.client_port}", progress=False)
+    with executor() as pool, executor(share=directory) as sharing_pool:
+        yield Fleet(links, pool, pool.map, {"backend": "cluster", "executor": pool}, sharing_pool.map, directory)
 
 
 @contextmanager
-def dask() -> Iterator[Fleet]:
-    """Dask's scheduler fetches results from its workers without the links' delay, which favours it."""
+def dask(directory: Path) -> Iterator[Fleet]:
+    """Dask fetches results without the links' delay, and its workers read files from this disk. Both favour it."""
     distributed = importlib.import_module("distributed")
     with ExitStack() as stack:
         options = {"n_workers": 0, "host": "127.0.0.1", "dashboard_address": "127.0.0.1:0", "silence_logs": 50}
@@ -212,7 +234,7 @@ def dask() -> Iterator[Fleet]:
         def gathered(call: Call, times: Sequence[float]) -> Any:
             return client.gather(client.map(call, times, pure=False))
 
-        yield Fleet(links, client.get_executor(pure=False), gathered, {"backend": "dask"})
+        yield Fleet(links, client.get_executor(pure=False), gathered, {"backend": "dask"}, gathered, directory)
 
 
 def main() -> None:
@@ -220,11 +242,16 @@ def main() -> None:
     chosen = [it for it in scenarios() if any(part in it.title for part in wanted)]
     rows: list[dict[str, Any]] = [{"title": it.title, "goal": it.goal} for it in chosen]
     for system in [tabs] if IS_BRIEF or "FLEET_ONLY" in os.environ else [tabs, dask]:
-        with system() as fleet:
+        with tempfile.TemporaryDirectory() as directory, system(Path(directory)) as fleet:
             totals: dict[str, float] = {}
             record(settle(fleet), totals)
             for scenario, row in zip(chosen, rows):
-                row[system.__name__] = measure(fleet, scenario, totals)
+                if scenario.run is with_files:
+                    sharing_fleet = replace(fleet, map=fleet.map_with_files)
+                    record(settle(sharing_fleet), totals)
+                    row[system.__name__] = measure(sharing_fleet, scenario, totals)
+                else:
+                    row[system.__name__] = measure(fleet, scenario, totals)
                 print(system.__name__, scenario.title, row[system.__name__], file=sys.stderr)
                 if scenario.silent:
                     record(settle(fleet), totals)
