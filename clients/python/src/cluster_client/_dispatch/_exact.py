@@ -214,7 +214,7 @@ class ExactTasks:
     def stored(self, name: str, definitions: Packed, parts: Sequence[Part], kept: KeptCall) -> Outcome | None:
         return kept.stored(self._reader(name, definitions, parts)[0])
 
-    def _attach(self, task: Task, kept: KeptCall) -> None:
+    def _keep_result(self, task: Task, kept: KeptCall) -> None:
         """Arranges for the task's result to be written to its entry in the resume store."""
         assert isinstance(task.reader, ExactReader)
         kept.watch(task.reader)

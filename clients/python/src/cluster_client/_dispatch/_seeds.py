@@ -42,7 +42,7 @@ class Seeds:
     def __init__(self, process: bytes = b"") -> None:
         self._process = process
         self._submissions: dict[int, Iterator[int]] = defaultdict(itertools.count)
-        self._repeatable: dict[tuple[int, Hashable], int] = {}
+        self._repeatable_submission_numbers: dict[tuple[int, Hashable], int] = {}
 
     def streams(self, fields: Mapping[str, Any], repeats: Hashable = None) -> Iterator[RandomStream] | None:
         """Returns the streams for the tasks of the next submission, or None if it has no seed.
@@ -51,11 +51,11 @@ class Seeds:
         """
         if (seed := seed_of(fields)) is None:
             return None
-        submission = self._repeatable.get((seed, repeats))
+        submission = self._repeatable_submission_numbers.get((seed, repeats))
         if submission is None:
             submission = next(self._submissions[seed])
         if repeats is not None:
-            self._repeatable[seed, repeats] = submission
+            self._repeatable_submission_numbers[seed, repeats] = submission
         numbers = itertools.count(submission * _NUMBERS_PER_SUBMISSION)
         return map(RandomStream, itertools.repeat(seed), numbers, itertools.repeat(self._process))
 

@@ -46,24 +46,24 @@ class TaskCalls(NamedTuple):
         if self.item_format is ItemFormat.STARMAP and any(iter(item) is item for item in self.items):
             raise CannotTravel("its arguments are iterators, which can be read only once. Pass tuples")
         arguments = [(item,) if self.item_format is ItemFormat.MAP else tuple(item) for item in self.items]
-        if self._is_unwrapped:
+        if self._is_chunk_of_one_call:
             return self.function, arguments[0], {}
         chunk = partial(call_each)
         chunk.__qualname__ = name_of(self.function).removesuffix("()")  # type: ignore[attr-defined]
         return chunk, ([(self.function, args, {}) for args in arguments],), {}
 
     @property
-    def _is_unwrapped(self) -> bool:
+    def _is_chunk_of_one_call(self) -> bool:
         """Whether the chunk has a single call, which devices get without the chunk wrapper for clearer messages."""
         return self.item_format in (ItemFormat.MAP, ItemFormat.STARMAP) and len(self.items) == 1
 
     def value_of(self, result: Any) -> Any:
         """Converts the task's result to the value of the call that `for_devices` returns."""
-        return result[0] if self._is_unwrapped else result
+        return result[0] if self._is_chunk_of_one_call else result
 
     def result_of(self, value: Any) -> Any:
         """Converts a device's value to the result that the pool expects. Raises if a chunk lacks one value per call."""
-        if self._is_unwrapped:
+        if self._is_chunk_of_one_call:
             return [value]
         if self.item_format is not ItemFormat.SINGLE and (type(value) is not list or len(value) != len(self.items)):
             raise ClusterError("A device returned a malformed result")

@@ -127,7 +127,7 @@ class Forecast(Generic[_K]):
         work, seconds = waiting[last], self.local_seconds(waiting[last], now)
         function, local_end = work.function, self.local.seconds_until_free(last, seconds, now) + seconds
         if not function.remote.latest:
-            return last if function.local_seconds + local_end >= _WORTH_LOADING_SECONDS else None
+            return last if function.total_local_seconds + local_end >= _WORTH_LOADING_SECONDS else None
         if self._seconds_until_remote_end(min(function.remote.latest) * work.calls, now) < local_end:
             usual_end = self._seconds_until_remote_end((function.remote.median() or 0.0) * work.calls, now)
             return min(last, math.ceil(_HEAD_START_FACTOR * usual_end / seconds) * processes)

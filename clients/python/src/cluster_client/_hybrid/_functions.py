@@ -62,7 +62,7 @@ class Function:
         #: The CPU time that this machine spends on packing a call and decoding its result.
         self.overhead = Durations()
         #: The wall-clock time that the local processes have spent on the function.
-        self.local_seconds = 0.0
+        self.total_local_seconds = 0.0
         #: The wall-clock time that devices have saved. Local processes may risk no more than that by waiting for them.
         self.saved_seconds = 0.0
         #: When a task was last sent to a device.
@@ -98,7 +98,7 @@ class Function:
         return True
 
 
-def unwrapped(function: Any) -> Any:
+def innermost_function(function: Any) -> Any:
     """Looks through partials, decorators, and objects that hold a function, as those of SciPy and emcee do."""
     for _ in range(_MAX_WRAPPERS):
         attributes = getattr(function, "__dict__", {})
@@ -117,7 +117,7 @@ def unwrapped(function: Any) -> Any:
 
 def identity_of(function: Any) -> object:
     """Returns a key that is equal for all closures, bound methods and wrappers of one piece of code."""
-    function = unwrapped(function)
+    function = innermost_function(function)
     if isinstance(function, FunctionType):
         return function.__code__
     return function if isinstance(function, type | BuiltinFunctionType) else type(function)

@@ -27,7 +27,7 @@ from .._unread import summary_of
 from ._bar import RunBar
 from ._device_side import DeviceSide
 from ._fleet import Fleet
-from ._functions import Function, identity_of, unwrapped
+from ._functions import Function, identity_of, innermost_function
 from ._lane import DEVICES, LOCAL, Lane
 from ._work import DeviceResult
 
@@ -87,7 +87,7 @@ class HybridRun:
         if (known := self._functions.get(identity)) is None:
             if len(self._functions) >= _MAX_FUNCTIONS:
                 self._functions.clear()
-            known = self._functions.setdefault(identity, Function(name or name_of(unwrapped(callee))))
+            known = self._functions.setdefault(identity, Function(name or name_of(innermost_function(callee))))
         return known
 
     def has_devices(self) -> bool:

@@ -228,7 +228,7 @@ class Lane:
                 # The time of a pool's first tasks includes the start of its processes.
                 function.local.add(seconds / work.calls, is_rough=self._ended_local_tasks < self.processes)
                 self._ended_local_tasks += 1
-                function.local_seconds += seconds / self.processes
+                function.total_local_seconds += seconds / self.processes
             if entry.objection and error is not None:  # The call fails here too, so do not blame devices.
                 function.failures = max(function.failures - 1, 0)
         if entry.objection and error is None:

@@ -94,7 +94,7 @@ class HybridTasks(ExactTasks):
         task.unpacked = partial(self.function, *arguments, **named), error
         return task
 
-    def _attach(self, task: Task, kept: KeptCall) -> None:
+    def _keep_result(self, task: Task, kept: KeptCall) -> None:
         assert isinstance(task, _Task)
         task.kept = kept
 

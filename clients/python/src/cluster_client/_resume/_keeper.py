@@ -25,7 +25,7 @@ from ._inputs import Inputs
 from ._left_jobs import LeftJobs
 from ._store import KEY_BYTES, NO_KEY, Label, Places, Store, default_directory
 
-_MAX_REASONS = 3
+_MAX_RECOMPUTATION_REASONS = 3
 #: The dummy function name under which the resume store records the packages that a server offers.
 _PACKAGES_RECORD_NAME = "/api/packages"
 
@@ -134,7 +134,7 @@ class Keeper:
             if self.reuses and (inputs.scope, *conditions) not in self._result_indexes:
                 index = self._result_indexes[(inputs.scope, *conditions)] = self.store.index(inputs.scope, conditions)
                 is_picked_up = self.left_jobs is not None and inputs.scope in self.left_jobs.scopes
-                if not (index or is_picked_up) and len(self._reasons_for_computing) < _MAX_REASONS:
+                if not (index or is_picked_up) and len(self._reasons_for_computing) < _MAX_RECOMPUTATION_REASONS:
                     self.explain(self._reason_for_no_results(function, inputs, conditions))
             if inputs.scope not in self._begun_scopes:
                 self._begun_scopes.add(inputs.scope)
@@ -143,7 +143,7 @@ class Keeper:
     def explain(self, reason: str) -> None:
         """Records a reason why calls are computed instead of reused, for the report to the user."""
         with _lock:
-            if len(self._reasons_for_computing) < _MAX_REASONS:
+            if len(self._reasons_for_computing) < _MAX_RECOMPUTATION_REASONS:
                 self._reasons_for_computing[reason] = None
 
     def _reason_for_no_results(self, function: str, inputs: Inputs, conditions: Sequence[str]) -> str:

@@ -46,7 +46,7 @@ class _LeftJob:
     last_result_seq: int = 0
     first_completed_count: int | None = None
     #: The `time.monotonic()` until which the server may still send results that the job has already finished.
-    expected_until: float = field(default_factory=lambda: time.monotonic() + _RESPONSE_SECONDS)
+    results_deadline: float = field(default_factory=lambda: time.monotonic() + _RESPONSE_SECONDS)
     #: The server's reason why none of the job's items is running.
     waiting_reason: str | None = None
     #: The number of this run's tasks that wait for items of the job.
@@ -124,7 +124,7 @@ class LeftJobs:
         has_all = all(
             job.first_completed_count is not None and job.last_result_seq >= job.first_completed_count for job in jobs
         )
-        return has_all or all(job.expected_until < time.monotonic() for job in jobs)
+        return has_all or all(job.results_deadline < time.monotonic() for job in jobs)
 
     def claim(self, scope: str, conditions: Sequence[str], keys: Sequence[bytes]) -> Future[Places] | None:
         """Returns a future for the calls with these keys, or None unless a killed run's jobs compute all of them.
@@ -238,7 +238,7 @@ class LeftJobs:
                 body = json.dumps({"follow": {job.id: job.last_result_seq for job in jobs}}).encode()
                 if stream := self._api.stream("/api/calls", retries, None, body, JSON):
                     for job in jobs:
-                        job.is_followed, job.expected_until = True, time.monotonic() + _PAUSE_SECONDS
+                        job.is_followed, job.results_deadline = True, time.monotonic() + _PAUSE_SECONDS
                     with contextlib.closing(stream):
                         for line in call_lines(stream):
                             self._receive_line(line)
@@ -268,12 +268,12 @@ class LeftJobs:
 
     def _store_result(self, job: _LeftJob, line: Line) -> None:
         restorer, number = Restorer(self._api, line.get("buffers", ())), None
-        job.expected_until = math.inf  # The download of a large result is no pause.
+        job.results_deadline = math.inf  # The download of a large result is no pause.
         if item := job.items.get(line["index"]):
             with contextlib.suppress(ClusterError, ValueError, TypeError):  # The device's result is malformed.
                 message = restorer.value(line.get("value"))
                 if isinstance(message, bytes):
                     number = self._store.keep(item.label, message, restorer.digest_of(message))
         self._releases.acknowledge(job.id, line["seq"], line["size"] + restorer.downloaded)
-        job.last_result_seq, job.expected_until = line["seq"], time.monotonic() + _PAUSE_SECONDS
+        job.last_result_seq, job.results_deadline = line["seq"], time.monotonic() + _PAUSE_SECONDS
         self._end_items(job, [line["index"]], number)

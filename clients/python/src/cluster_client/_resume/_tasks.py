@@ -121,7 +121,7 @@ class KeptTasks(ExactTasks):
             return self._task_with_entry(name, scope, alone, key, stream and stream.for_call(position))
 
         task = super().task(name, scope.definitions, parts, stream, submitted, single if is_divisible else None)
-        self._attach(task, self._store_entry(scope, keys, submitted.calls if submitted else 1))
+        self._keep_result(task, self._store_entry(scope, keys, submitted.calls if submitted else 1))
         return task
 
     def kept_call(
