@@ -39,7 +39,7 @@ PAYLOAD_BYTES, LINK_BYTES_PER_SECOND = 250_000, 50e6 / 8
 
 #: The interpreter that ran a call, the call's time, and the time of all calls that this interpreter has begun.
 Receipt = tuple[str, float, float]
-#: The factors by which the three kinds of devices prolong a call. Each kind is a third of the fleet.
+#: The simulated devices are of three kinds, in equal numbers. These are the factors by which each kind slows a call.
 Slowness = tuple[int, int, int]
 EQUAL: Slowness = (1, 1, 1)
 
@@ -50,7 +50,8 @@ def sleep(slowness: Slowness, seconds: float) -> Receipt:
         return "", 0, 0
     js = sys.modules.get("js") or importlib.import_module("".join("js"))  # The name is hidden from the package search.
     state = vars(sys).setdefault("fleet_state", {})
-    if not state:  # A tab's time zone gives the kind of its device.
+    # The benchmark gives each browser tab a time zone whose offset tells which simulated speed the tab has.
+    if not state:
         zone = js.Intl.DateTimeFormat().resolvedOptions().timeZone
         state.update(kind=int(zone.rpartition("-")[2]) - 1, name=f"{zone} {random.random()}", total=0.0)
     seconds *= slowness[state["kind"]]
@@ -65,7 +66,7 @@ class Fleet:
     executor: Executor
     map: Callable[..., Any]
     joblib: dict[str, Any]
-    #: A map whose calls can read the files in `directory`.
+    #: A variant of `map` whose calls, which run on devices, can read the files in this machine's `directory`.
     map_with_files: Callable[..., Any]
     directory: Path
 
@@ -102,7 +103,7 @@ def call_with_time_from_file(call: Call, path: Path) -> Receipt:
 
 
 def with_files(fleet: Fleet, call: Call, times: Sequence[float]) -> list[Receipt]:
-    """Gives each call its time in a file of 20 kB."""
+    """Runs a map in which each call reads how long to sleep from its own input file of 20 kB."""
     paths = [fleet.directory / f"{number}.txt" for number in range(len(times))]
     for path, seconds in zip(paths, times):
         path.write_text(f"{seconds} {os.urandom(10_000).hex()}")
@@ -116,7 +117,7 @@ class Scenario:
     times: Sequence[float]
     rounds: int = 1
     run: Callable[[Fleet, Call, Sequence[float]], list[Receipt]] = mapped
-    #: All rounds run once with each of these.
+    #: The device speeds in each phase of the scenario. Every phase runs all of the scenario's rounds.
     phases: Sequence[Slowness] = (EQUAL,)
     silent: int = 0
 
@@ -218,7 +219,10 @@ def tabs(directory: Path) -> Iterator[Fleet]:
 
 @contextmanager
 def dask(directory: Path) -> Iterator[Fleet]:
-    """Dask fetches results without the links' delay, and its workers read files from this disk. Both favour it."""
+    """Starts a Dask cluster behind the same simulated network links, as the baseline for comparison.
+
+    Dask has two advantages: its results bypass the links' delay, and its workers read files from the local disk.
+    """
     distributed = importlib.import_module("distributed")
     with ExitStack() as stack:
         options = {"n_workers": 0, "host": "127.0.0.1", "dashboard_address": "127.0.0.1:0", "silence_logs": 50}

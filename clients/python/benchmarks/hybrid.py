@@ -1,7 +1,8 @@
-"""The time of unchanged scripts under `run --hybrid`, beside plain Python and beside an ideal schedule.
+"""Times unchanged scripts under `run --hybrid`, and compares that with plain Python and with an ideal schedule.
 
-`cargo xtask bench hybrid` runs this, with the protocol of `fleet.py`. Whole processes are timed, so starting the
-client and loading on devices count. HYBRID_ONLY selects scenarios, by parts of their titles between commas.
+`cargo xtask bench hybrid` runs this. It reads the ports for the browser tabs from the first line of output, and the
+figures from the second. Whole processes are timed, including the client's start and the loading of Python on devices.
+HYBRID_ONLY selects scenarios by a comma-separated list of substrings of their titles.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ SLOTS = 2 * DEVICES
 PAIRS = 1 if IS_BRIEF else 3
 VANISH_AFTER_SECONDS = 10
 SCRIPTS = Path(__file__).with_name("hybrid_scripts.py")
-#: The functions of `hybrid_scripts.py` that run without devices. The first needs only the standard library.
+#: The workloads in `hybrid_scripts.py` that are timed with no device connected, to measure the overhead of `--hybrid`.
 OWN_MACHINE = ["tiny_calls"] if IS_BRIEF else ["tiny_calls", "counting", "resampling", "grid_search", "quick_try"]
 
 
@@ -71,9 +72,9 @@ def timed(*arguments: object, url: str | None = None) -> tuple[float, str]:
 
 
 def beside_plain_python(title: str, url: str, *arguments: object) -> dict[str, Any]:
-    """Times a script alternately under plain Python and `run --hybrid`, after one warm-up pair.
+    """Times a script alternately under plain Python and `run --hybrid`, after one untimed run of each.
 
-    The goal allows hybrid runs 5 % and half a second more than plain Python.
+    Returns the ratios of hybrid to plain time, and the target ratio, which allows an overhead of 5 % plus 0.5 s.
     """
     pairs = [(timed(*arguments), timed(*arguments, url=url)) for _ in range(PAIRS + 1)][1:]
     assert all(plain[1] == hybrid[1] for plain, hybrid in pairs), pairs
@@ -104,7 +105,7 @@ def main() -> None:
     sys.stdin.read()
     if not IS_BRIEF:
         timed("sleeping", 1, 100, 1, url=url)  # Warm-up, in which the devices download Python.
-        # The script leaves one core to the tabs, which share this machine.
+        # This workload uses only one process, to leave CPU time for the browser tabs that act as its devices.
         if is_wanted(title := "counting in one process, with devices that really compute"):
             times.append(beside_plain_python(title, url, "counting", 1, 300))
     print(json.dumps({"times": times, "shares": list(with_sleeping_calls(links, url))}))

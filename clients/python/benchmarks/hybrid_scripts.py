@@ -1,4 +1,7 @@
-"""Ordinary parallel scripts for `hybrid.py`, which know nothing of the cluster. The first argument names one."""
+"""The workloads that `hybrid.py` times: ordinary parallel Python code that does not import `cluster_client`.
+
+The first command-line argument names the function to run, and the others are its arguments, as JSON.
+"""
 
 from __future__ import annotations
 
@@ -57,7 +60,9 @@ def sleep(seconds: float) -> None:
     if str(sys.platform) != "emscripten":
         time.sleep(seconds)
         return
-    js = importlib.import_module("".join("js"))  # The join hides this import from the client's package search.
+    # The module `js` exists only in Pyodide. Its name is computed so that `cluster_client`, which scans the source for
+    # imports, does not look for a package that provides it.
+    js = importlib.import_module("".join("js"))
     js.Atomics.wait(js.Int32Array.new(js.SharedArrayBuffer.new(4)), 0, 0, 1000 * DEVICE_SLOWNESS * seconds)
 
 

@@ -38,7 +38,7 @@ def pytest_collection_modifyitems(items):
 
 @pytest.fixture(autouse=True, scope="session")
 def _resume_directory(tmp_path_factory):
-    """Keeps the results of `run` out of the user's cache directory."""
+    """Makes the `run` command store its results for `--resume` in a temporary directory, not in the user's cache."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("CLUSTER_RESUME_DIR", str(tmp_path_factory.mktemp("resume")))
         yield

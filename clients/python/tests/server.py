@@ -118,7 +118,8 @@ class State:
             (self.directory / name).parent.mkdir(exist_ok=True)
             (self.directory / name).write_bytes(self.files[digest])
         with self.starting_device:
-            if self.is_stopped:  # A device that started after the stop would never be closed.
+            # Start no simulated device after this test server has stopped, because nothing would close it.
+            if self.is_stopped:
                 return {"error": {"type": "Error", "message": "the server has stopped"}}
             if fields["session"] not in self.devices:
                 self.devices[fields["session"]] = Device(self.directory)

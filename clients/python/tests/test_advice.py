@@ -1,4 +1,4 @@
-"""The advice in errors and warnings names options as the user would type them, and says at once what will work."""
+"""Tests that errors and warnings spell options as the user would type them, and suggest a suitable value."""
 
 import json
 from base64 import b64encode

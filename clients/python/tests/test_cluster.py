@@ -29,7 +29,7 @@ pytestmark = pytest.mark.skipif(
 
 @pytest.fixture
 def cluster() -> Iterator[Cluster]:
-    """Each test's client continues one session, so that devices start Python once."""
+    """A client with the same session name in every test, so that devices reuse their running Python interpreters."""
     with Cluster(session="test-cluster") as cluster:
         yield cluster
 

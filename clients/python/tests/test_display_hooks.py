@@ -1,6 +1,7 @@
-"""A library that displays a result runs no hook, such as `_repr_html_`, of a stand-in for one of its classes.
+"""Tests that libraries cannot call display hooks, such as `_repr_html_`, on objects that a device has returned.
 
-This holds even if the call has imported that library.
+An object of a class that the caller has not admitted is decoded as a restricted subclass, a "stand-in", which hides
+these hooks. It hides them even from a library that the submitted function has imported.
 """
 
 import importlib

@@ -1,4 +1,4 @@
-"""The closed value format of docs/dev/PYTHON_VALUES.md: its test vectors, and messages that no encoder writes."""
+"""Tests the encoding of Python values in docs/dev/PYTHON_VALUES.md, with its test vectors and malformed messages."""
 
 import array
 import collections

@@ -49,7 +49,7 @@ def start(directory, body, *options, definitions="", guard='if __name__ == "__ma
 
 
 def run(directory, body, *options, **parts):
-    """Returns the lines of a script's output, and its messages."""
+    """Runs a script that must succeed. Returns the lines of its stdout, and the text of its stderr."""
     with start(directory, body, *options, **parts) as process:
         try:
             output, messages = process.communicate(timeout=240)
@@ -232,7 +232,8 @@ def test_ctrl_c_leaves_no_process_behind(state, directory, options):
             assert [script.stdout.readline() for _ in range(2)] == [".\n"] * 2
             children = psutil.Process(script.pid).children(recursive=True)
             script.send_signal(signal.SIGINT)
-            script.communicate(timeout=120)  # Times out if a child survives, as it keeps the pipes open.
+            # This times out if a child process survives Ctrl-C, because that child keeps the script's pipes open.
+            script.communicate(timeout=120)
         finally:
             if script.returncode is None:
                 os.killpg(script.pid, signal.SIGKILL)

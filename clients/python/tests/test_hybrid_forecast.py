@@ -1,4 +1,4 @@
-"""The durations that a hybrid run infers for devices, which do not say when they start a task."""
+"""Tests how a hybrid run estimates the run times of tasks on devices, which do not report when they start a task."""
 
 import itertools
 from types import SimpleNamespace

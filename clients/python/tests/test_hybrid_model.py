@@ -1,6 +1,7 @@
-"""A randomised model test of a hybrid `Lane`: each task takes effect once, in any order of local and device events.
+"""A randomised model test of `Lane`, the task queue that local processes share with devices.
 
-The model simulates the pool, the devices and the clock. HYBRID_SCHEDULES sets the number of schedules.
+It checks that each task takes effect once, in any order of local and device events. The process pool, the devices and
+the clock are simulated. The environment variable HYBRID_SCHEDULES sets the number of random event orders.
 """
 
 import os
@@ -21,7 +22,7 @@ SCHEDULES = int(os.environ.get("HYBRID_SCHEDULES", 300))
 
 
 class Result:
-    """A simulated result of a device. Accepting it completes the task, unless its files are refused."""
+    """A simulated result of a device. `accept` records that the task took effect, or fails if `is_refused` is set."""
 
     cpu_seconds = 0.0
 
@@ -69,7 +70,7 @@ class Task(Work):
 
 
 class World:
-    """The simulated environment of the `Lane` under test: its `Host`, the local pool, the devices and the clock."""
+    """Simulates the environment of the task queue under test: the hybrid run, the pool, devices and the clock."""
 
     def __init__(self, seed, has_faults=True):
         self.random, self.has_faults = random.Random(seed), has_faults
@@ -94,7 +95,8 @@ class World:
 
     def abandon(self, attempts):
         for attempt in attempts:
-            if self.random.random() < 0.5:  # Half of the attempts are not cancelled: their result is on the way.
+            # Half of all cancellations come too late, as if the device's result were already on its way.
+            if self.random.random() < 0.5:
                 attempt.cancel()
 
     def note(self, function, kind, _text):
@@ -110,7 +112,7 @@ class World:
         return self.has_faults and self.random.random() < probability
 
     def interleave(self):
-        """Lets other threads act while the device side does not hold the lock."""
+        """Simulates other threads, by running up to two random events at a point where the task queue is not locked."""
         if not self.is_interleaving:
             self.is_interleaving = True
             for _ in range(self.random.randint(0, 2)):
@@ -169,7 +171,7 @@ class World:
             event()
 
     def drain_without_devices(self):
-        """All devices fall silent for ever. Only a task that the pool cannot pickle may wait for them."""
+        """Finishes the tasks locally, as if no device ever answered again. Only unpicklable tasks may be left over."""
         for _ in range(len(self.tasks) + 2):
             self.time += 100
             self.take()

@@ -1,4 +1,4 @@
-"""Devices run the code that the caller has loaded, whatever its name is and whatever has happened to its file."""
+"""Tests that devices run the code that the caller has in memory, whatever its name and even if its file has changed."""
 
 import gc
 import importlib

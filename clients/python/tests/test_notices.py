@@ -147,7 +147,8 @@ def test_the_modules_for_locks_and_shared_memory_can_be_imported(real_pool):
         import multiprocessing.shared_memory
         import multiprocessing.synchronize
 
-        # Libraries such as joblib import the extension module to learn whether processes work.
+        # `_multiprocessing` must stay absent on a device: libraries such as joblib import it to test whether they can
+        # start processes.
         return multiprocessing.synchronize.Lock.__name__, "_multiprocessing" in sys.modules
 
     assert real_pool.submit(import_them).result() == ("Lock", False)

@@ -17,7 +17,7 @@ README = Path(__file__).parent.parent / "README.md"
 
 
 def format_with_notes(*arguments, format_lines=traceback.format_exception_only, **named):
-    """Older versions of doctest compare only the last line, which is a note if the exception has one."""
+    """Formats an exception and its notes as one string, because older doctest versions compare only the last one."""
     return ["".join(format_lines(*arguments, **named))]
 
 

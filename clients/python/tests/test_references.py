@@ -1,4 +1,4 @@
-"""A result may refer to the functions and classes that were sent with its call, and to no others."""
+"""Tests that a device's result may refer to the functions and classes that were sent with its call, and no others."""
 
 import collections
 import dataclasses

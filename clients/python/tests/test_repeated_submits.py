@@ -1,4 +1,4 @@
-"""A loop of `submit` calls reuses its packed code and settings, but each call sees the state at its submission."""
+"""Tests that repeated `submit` calls reuse serialised code and settings, but see changes made between submissions."""
 
 import decimal
 import os
@@ -60,7 +60,8 @@ def module(tmp_path, monkeypatch):
 
 
 def test_unchanged_code_is_packed_once(module):
-    packed(module.plain)  # The first packing may import modules.
+    # Warm up: serialising a function for the first time may import modules, which invalidates the cached copy.
+    packed(module.plain)
     assert packed(module.plain) is packed(module.plain)
 
 

@@ -1,4 +1,7 @@
-"""Inside a block that is restricted to a group or private, every client of the process obeys that, or is refused."""
+"""Tests that inside `replace_pools(group=...)` or `replace_pools(private=True)`, all clients obey that restriction.
+
+Every client in the process must inherit it, and one whose own options contradict it must raise an error.
+"""
 
 import multiprocessing
 import subprocess

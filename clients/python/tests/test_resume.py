@@ -81,7 +81,10 @@ def command(*options):
 
 
 def run(directory, text, *options, status=0):
-    """Returns the script's JSON output, and its standard error without the notices of waits, which depend on timing."""
+    """Runs `text` as a script under the `run` command, and returns its JSON output and its standard error.
+
+    Messages that say that a call is loading or waiting are removed from the latter, because they depend on timing.
+    """
     (directory / "sweep.py").write_text(text)
     done = subprocess.run(command(*options), cwd=directory, capture_output=True, text=True, timeout=200, check=False)
     assert done.returncode == status, done.stderr
@@ -306,7 +309,7 @@ def test_result_is_reused_only_if_its_group_and_redundancy_were_at_least_as_stri
 
 
 def kill_after_submitting(project, state, script, received=0):
-    """Kills a run once the server has its job, and the run has acknowledged this many results."""
+    """Starts a script, and kills it once the server has its job and the script has acknowledged `received` results."""
     (project / "sweep.py").write_text(script)
     state.set(permits=received)
     with subprocess.Popen(command(), cwd=project) as first:

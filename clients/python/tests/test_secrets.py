@@ -1,4 +1,4 @@
-"""The API key never reaches the server's storage, and other secrets give a warning before they do."""
+"""Tests that the API key is never uploaded with code or data, and that uploading other secrets gives a warning."""
 
 import base64
 import gc

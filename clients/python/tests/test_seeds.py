@@ -20,7 +20,7 @@ def draw(_):
 
 @pytest.fixture
 def seeded(real_pool, account):
-    """The options of a seeded client that uses the warm interpreters of the shared executor."""
+    """The options for a seeded client. It shares the session of `real_pool`, so devices need not restart Python."""
     return {**account, "seed": 7, "session": real_pool._options.fields["session"], "progress": False}
 
 
@@ -51,7 +51,10 @@ def test_numbers_do_not_depend_on_how_calls_are_batched_into_jobs(seeded):
 
 
 def streams(state):
-    """Returns each item's random stream: the index that the server seeds it by, or the state that it carries."""
+    """Identifies the random stream of each submitted job item.
+
+    That is the generator state that the item carries, or else its index in the job, from which its seed is derived.
+    """
     items = (entry for job in state.jobs for entry in enumerate(job.items))
     return [json.dumps(item[0][1:]) if isinstance(item[0], list) else index for index, item in items]
 

@@ -1,4 +1,7 @@
-"""A library that unpickles the results of its replaced pool never gets a device's bytes."""
+"""Tests that bytes from a device never reach `pickle.loads`, even if a library unpickles what its pool returns.
+
+Otherwise a device could run code on the caller's machine, once `replace_pools` has redirected that pool to devices.
+"""
 
 import base64
 import multiprocessing
@@ -66,8 +69,8 @@ def test_use_of_pickle_dumps_is_detected_however_it_is_referenced():
     [
         pickle.dumps(1),
         *(pickle.dumps(os.getpid, protocol) for protocol in range(pickle.HIGHEST_PROTOCOL + 1)),
-        IMPORTING[:-1] + b"\xff",  # A broken pickle, whose import runs before loading fails.
-        b"I0x1\n0" + IMPORTING,  # pickletools rejects this spelling, and pickle accepts it.
+        IMPORTING[:-1] + b"\xff",  # A malformed pickle that still imports and calls a function before loading fails.
+        b"I0x1\n0" + IMPORTING,  # An integer in hexadecimal, which `pickle` accepts although `pickletools` rejects it.
         b"N." + IMPORTING,
         b"\x8c\x02os2\x93",
         b"N0" * 10_000 + IMPORTING,

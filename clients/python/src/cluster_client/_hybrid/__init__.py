@@ -5,8 +5,9 @@
                         \\                                   /
                          `Work`, queued in one `Lane` for each pool
                         /                                   \\
-    local processes take it from the front       `Hybrid`'s thread offers it to devices
+    local processes take it from the front       `HybridRun`'s thread offers it to devices
 
-A local attempt may have effects, so it always counts. A device's attempt has none until the lane accepts it, so it can
-be discarded at any time before that.
+A `Work` is one task, and a `Lane` is a queue of tasks. A task that has started in a local process may have side
+effects, so its local result always counts. A run on a device has no effects until the client accepts its result, so it
+can be discarded at any time before that.
 """

@@ -1,4 +1,4 @@
-"""Packs the tasks of a replaced pool for devices."""
+"""Serialises the tasks of a program's own process pool, such as `multiprocessing.Pool`, so devices can run them."""
 
 from __future__ import annotations
 
@@ -27,18 +27,25 @@ PICKLING_ERRORS = (pickle.PicklingError, AttributeError, TypeError)
 
 
 class Packing:
-    """Packs one pool's tasks for devices, with that pool's settings. Nothing is packed until a device could use it."""
+    """Serialises one process pool's tasks for devices, with that pool's settings. This happens only on demand."""
 
     def __init__(self, run: HybridRun, prepare: Callable[[], Callable[[], ExactTasks]]) -> None:
-        """`prepare` packs the pool's initializer, and returns a function that creates each submission's factory."""
+        """`prepare` is called once, before the first task is serialised.
+
+        It serialises the pool's initializer, and returns a function that creates an `ExactTasks` for each task.
+        """
         self.run, self._prepare = run, prepare
-        # Forked processes inherit settings such as decimal's precision from the thread that has opened the pool.
+        # A pool's forked processes inherit context variables, such as decimal's precision, from the thread that opens
+        # the pool. Capture them now, so that devices get the same values.
         self._context = contextvars.copy_context()
         self._restriction_changes = restriction_changes()
 
     @property
     def is_outdated(self) -> bool:
-        """Whether a block that restricts the devices began after the pool was opened, and may now cover its tasks."""
+        """Whether a `replace_pools` block has added a device group or privacy restriction since the pool was opened.
+
+        The pool's settings lack that restriction, so its tasks must no longer be sent to devices.
+        """
         return self._restriction_changes != restriction_changes()
 
     @cached_property
@@ -46,7 +53,10 @@ class Packing:
         return self._prepare()
 
     def pack(self, calls: TaskCalls, earlier: KeptCall | None) -> tuple[Sendable, KeptCall | None]:
-        """Packs a task, and returns it with its resume store entry. `earlier` is the entry from its last packing."""
+        """Serialises a task for devices, and returns it with the resume store's entry for its result, if it has one.
+
+        `earlier` is the entry that the previous call returned for this task. It is reused if the inputs are unchanged.
+        """
         if self.is_outdated:
             raise CannotTravel("Its pool was opened before a block that restricts the devices: open the pool inside it")
         return self._context.copy().run(self._pack, calls, earlier)
@@ -69,7 +79,7 @@ class Packing:
 
 
 class PoolWork(Work):
-    """A task of a replaced pool. Subclasses hand its result to that pool."""
+    """A task of a program's own process pool that devices may run too. Each type of pool has a subclass."""
 
     def __init__(self, lane: Lane, packing: Packing, function: Function, calls: TaskCalls, size: int = 0) -> None:
         super().__init__(function, len(calls.items), size)
@@ -85,7 +95,7 @@ class PoolWork(Work):
         return sendable
 
     def start(self) -> None:
-        """Delivers the result that an earlier run has stored for the task, or else queues the task in its lane."""
+        """Delivers the result that an earlier run has stored, or else queues the task for processes and devices."""
         if (outcome := self._stored_outcome()) is None:
             self.lane.add(self)
         elif self.claim():

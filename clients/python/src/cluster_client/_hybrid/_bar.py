@@ -1,4 +1,7 @@
-"""The progress bar of replaced pools in a hybrid run, which know only their tasks and not where a map ends."""
+"""The progress bar for a program's own process pools in a hybrid run.
+
+It counts the calls of all pools together, because only single tasks are visible here, and not where a map ends.
+"""
 
 from __future__ import annotations
 

@@ -15,15 +15,18 @@ from .._pickling._program import name_of
 
 
 class ItemFormat(enum.Enum):
-    """The form of a task's items. Its result is the list of their values, except for `SINGLE`."""
+    """How the items of a pool's task encode its calls.
 
-    #: One item, which is `(args, kwargs)`.
+    The task's result is a list with one value per item, except that a `SINGLE` task returns its value directly.
+    """
+
+    #: The task is one call, and its only item is `(args, kwargs)`.
     SINGLE = enum.auto()
-    #: Each item is the only argument of a call.
+    #: The task is a chunk of a `map`: each item is the only argument of one call.
     MAP = enum.auto()
-    #: Each item holds the arguments of a call.
+    #: The task is a chunk of a `starmap`: each item holds the positional arguments of one call.
     STARMAP = enum.auto()
-    #: Each item is `(function, args, kwargs)`.
+    #: The task is a joblib batch: each item is `(function, args, kwargs)`.
     JOBLIB = enum.auto()
 
 
@@ -37,7 +40,10 @@ class TaskCalls(NamedTuple):
     item_format: ItemFormat
 
     def for_devices(self) -> tuple[Any, tuple[Any, ...], Mapping[str, Any]]:
-        """Returns the task as one call, so that a chunk holds an object that its calls share only once."""
+        """Returns the whole task as a single call, `(function, args, kwargs)`, for a device to run.
+
+        A chunk of calls is thus pickled in one piece, so an object that several of them use is sent only once.
+        """
         if self.item_format is ItemFormat.JOBLIB:
             batch, calls = joblib_batch(self.items, nesting_level=1)
             return batch, (calls,), {}
@@ -54,15 +60,18 @@ class TaskCalls(NamedTuple):
 
     @property
     def _is_chunk_of_one_call(self) -> bool:
-        """Whether the chunk has a single call, which devices get without the chunk wrapper for clearer messages."""
+        """Whether this is a map's chunk with only one call. It is sent as a plain call, for clearer error messages."""
         return self.item_format in (ItemFormat.MAP, ItemFormat.STARMAP) and len(self.items) == 1
 
     def value_of(self, result: Any) -> Any:
-        """Converts the task's result to the value of the call that `for_devices` returns."""
+        """Converts the result of a local process to the form that a device would return for the same task."""
         return result[0] if self._is_chunk_of_one_call else result
 
     def result_of(self, value: Any) -> Any:
-        """Converts a device's value to the result that the pool expects. Raises if a chunk lacks one value per call."""
+        """Converts the value that a device has returned for this task to the form that the process pool expects.
+
+        Raises `ClusterError` if the task is a chunk of calls and the value is not a list with one entry per call.
+        """
         if self._is_chunk_of_one_call:
             return [value]
         if self.item_format is not ItemFormat.SINGLE and (type(value) is not list or len(value) != len(self.items)):
@@ -80,7 +89,8 @@ def calls_in(function: Any, args: Any, kwargs: Mapping[str, Any]) -> TaskCalls:
         if _is_named(function.func, "_process_chunk", ("concurrent", "loky", "joblib")):
             calls = TaskCalls(function.args[0], args[0], ItemFormat.STARMAP)
     elif type(function).__module__.startswith("joblib."):
-        batch = getattr(function, "func", function)  # Some backends wrap the batch to capture its traceback.
+        # Some joblib backends wrap the batch of calls in an object that captures tracebacks, and keep it in `func`.
+        batch = getattr(function, "func", function)
         if type(batch).__name__ == "BatchedCalls" and batch.items:
             return TaskCalls(batch.items[0][0], batch.items, ItemFormat.JOBLIB)
     return _without_pathos(calls)

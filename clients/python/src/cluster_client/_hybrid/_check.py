@@ -1,4 +1,7 @@
-"""Compares sample results of devices with local ones. Devices' results for a function count only after that passes."""
+"""Checks that devices compute the same values as this machine, by running a few sample tasks on both.
+
+The results that devices return for a function are accepted only after this comparison has passed.
+"""
 
 from __future__ import annotations
 
@@ -9,27 +12,27 @@ from .._comparison import Field, differences
 from ._functions import Function
 from ._work import Sendable, Work
 
-#: New code is compared on two calls, because one may be a special case such as zero. Once a function has passed, each
-#: new pool compares only one call.
+#: The number of tasks that run both locally and on a device before devices are trusted with a new function. One is too
+#: few, as it may be a special case such as zero. Once the function has passed, each new pool compares only one.
 _SAMPLES_OF_NEW_CODE = 2
-#: A call whose result differs from the local one is run this often on devices before it counts as deterministic.
-#: If it has a rare outcome with probability p, that shows only here with probability p(1 - p)^101, which is below
-#: 0.4 % for every p, and so below 1 % for two samples.
+#: If a device's result differs from the local one, the call is rerun on devices up to this many times, to learn whether
+#: it is merely random. A random outcome of probability p appears locally but in none of the 101 device runs with
+#: probability p(1 - p)^101. That is below 0.4 % for every p, so false alarms stay below 1 % for two compared calls.
 _MAX_DEVICE_RERUNS = 100
 
 
 class Sample:
-    """A task that runs on this machine, and on devices too. Only its local result reaches the program."""
+    """A task that runs both locally and on devices, to compare the results. The program gets only the local one."""
 
     def __init__(self, work: Work) -> None:
         self.work = work
-        #: The task as devices get it, once it is packed.
+        #: The serialised task that is sent to devices. None until it has been serialised.
         self.sendable: Sendable | None = None
-        #: A copy of the local values, once the task has ended here.
+        #: A copy of the values that the local process has returned. None until the local run has succeeded.
         self.local: Sequence[Any] | None = None
-        #: Whether the sample proves nothing, because it has failed on either side.
+        #: Whether this task is useless for comparing results, for example because it has failed locally or on a device.
         self.is_inconclusive = False
-        #: The devices' values that have not been compared yet.
+        #: The values of each finished run on a device that have not been compared with the local values yet.
         self.remote: list[Sequence[Any]] = []
         self.started_runs = 0
         self._first_device_values: Sequence[Any] | None = None
@@ -52,12 +55,20 @@ class Sample:
         return next(iter(self._unexplained_differences.values()), None) if self._device_reruns else None
 
     def missing_runs(self) -> int:
-        """Returns how many more device runs to start. Reruns come in doubling rounds, as randomness shows early."""
+        """Returns how many more runs of this task to start on devices.
+
+        One run is enough if its result matches the local one. Otherwise the task is rerun to see whether it is random,
+        in rounds that double in size, because randomness usually shows after a few runs.
+        """
         wanted = min(2 * self._device_reruns + 2, _MAX_DEVICE_RERUNS) if self._unexplained_differences else 0
         return 1 + wanted - self.started_runs
 
     def compare(self, random_fields: set[Field]) -> None:
-        """Compares new device values, and adds fields that vary between runs to `random_fields`. `__eq__` may raise."""
+        """Compares newly arrived device results with the local result, and with each other.
+
+        Parts of the result that vary between device runs are added to `random_fields`, and then ignored. Exceptions
+        from the values' `__eq__` methods propagate.
+        """
         while self.local is not None and self.remote:
             values = self.remote.pop(0)
             if self._first_device_values is None:
@@ -80,12 +91,12 @@ def _differences(one: Sequence[Any], other: Sequence[Any]) -> dict[Field, str]:
 
 
 def _overlaps(field: Field, others: set[Field]) -> bool:
-    """Whether one of `others` is this field, a part of it, or the value around it."""
+    """Whether `field`, a path into a result, equals one of the paths in `others`, contains one, or lies inside one."""
     return any(field[: len(other)] == other[: len(field)] for other in others)
 
 
 class Check:
-    """The comparison of device and local results on sample tasks, for one combination of code and globals."""
+    """Tracks whether devices have matched the local results for one version of a function's code and globals."""
 
     def __init__(self, function: Function, code: Hashable, *, is_required: bool) -> None:
         self.function, self._code = function, code
@@ -98,7 +109,11 @@ class Check:
         return not self._missing_passes
 
     def covers_local_results(self) -> bool:
-        """Whether local calls of the code can be taken to have no inputs besides those that devices get."""
+        """Whether the function's local results may be stored for a later run to reuse.
+
+        That requires that devices have matched local results and have never failed at the function, which suggests that
+        it has no inputs besides those that are sent to devices.
+        """
         return self.has_passed and not (self.function.is_banned or self.function.has_failed_on_device)
 
     @property
@@ -106,7 +121,10 @@ class Check:
         return len(self.samples) < self._missing_passes
 
     def conclude(self) -> None:
-        """Counts the samples that have passed, and removes them and the inconclusive ones."""
+        """Updates the number of matching results that are still needed, and discards the samples that are settled.
+
+        A sample is a task that runs both locally and on a device. It is settled once it has matched or is inconclusive.
+        """
         passed = sum(sample.has_passed and not sample.is_inconclusive for sample in self.samples)
         self.samples = [sample for sample in self.samples if not (sample.has_passed or sample.is_inconclusive)]
         self._missing_passes = max(self._missing_passes - passed, 0)

@@ -16,22 +16,24 @@ from ._functions import Function
 from ._lane import DEVICES, Attempt, Entry, Lane
 from ._work import DeviceResult, Sendable, Work
 
-#: One step sends at most this many tasks to devices before it reads results, as each takes 1 to 2 ms to pack.
+#: At most this many tasks are sent to devices before results are read again, as each takes 1 to 2 ms to serialise.
 _MAX_OFFERS = 64
 #: Each device slot gets a second task, which it starts while the result of the first is in transit.
 _TASKS_PER_SLOT = 2
-#: A pool that submits on demand is asked for this many tasks for each local process, besides those of the devices.
+#: joblib submits tasks only on demand. It is asked to keep this many unfinished tasks for each local process, in
+#: addition to the tasks that keep devices busy.
 _REQUESTED_PER_PROCESS = 10
 _MAX_CHECKS = 256
-#: A local result is stored for resuming only if its task takes this long. Packing a shorter task would cost over 2 % of
-#: its time.
+#: A locally computed result is stored for `--resume` only if its task takes at least this long. Storing requires
+#: serialising the task to identify its inputs, which would cost a shorter task over 2 % of its time.
 _MIN_KEPT_SECONDS = 0.15
 
 
 class DeviceSide:
-    """Runs one pool's waiting tasks on devices.
+    """Runs one process pool's waiting tasks on devices.
 
-    Only one thread calls `step`, which may wait for the network, but never with the lane's lock held.
+    A single thread calls `step` repeatedly. It may wait for the network, but never while it holds the lock of the
+    pool's task queue.
     """
 
     def __init__(
@@ -42,13 +44,14 @@ class DeviceSide:
         compares: bool,
         max_attempts: int | None = None,
     ) -> None:
-        """`send` submits attempts (runs of a task on a device). `max_attempts` limits how many are in flight."""
+        """`lane` is the pool's task queue. `send` submits tasks to devices, at most `max_attempts` at a time."""
         self._lane, self._host, self._send_attempts = lane, lane.host, send
         self._compares_results, self._max_attempts = compares, max_attempts
         self._checks: dict[Hashable, Check] = {}
         #: The device runs that have ended, each with the time at which it ended. Other threads append to this queue.
         self._ended_attempts: deque[tuple[Attempt, float]] = deque()
-        #: The device runs whose results are held back until the comparison with local results has passed.
+        #: The finished device runs whose results are held back until devices have matched local results on sample
+        #: tasks.
         self._awaiting_comparison: list[Attempt] = []
         self._unsent_attempts: list[Future[DeviceResult]] = []
 
@@ -75,7 +78,7 @@ class DeviceSide:
             self._send_attempts(unsent)
 
     def close(self) -> None:
-        """Cancels all runs on devices, and reports the differences from local results that were not yet confirmed."""
+        """Cancels all runs on devices, and tells the user of result differences that were still being investigated."""
         with self._lane.lock:
             attempts = list(self._lane.forecast.remote)
             for attempt in attempts:
@@ -123,7 +126,8 @@ class DeviceSide:
     def _pack_and_start(self, attempt: Attempt) -> None:
         work = attempt.work
         if work.is_cancelled():
-            work.claim()  # A future tells its waiters of the cancellation only now.
+            # `wait` and `as_completed` learn of a future's cancellation only from `set_running_or_notify_cancel`.
+            work.claim()
             self._lane.drop(work)
         elif work.function.stays_local and not self._pickling_error(work):
             self._leave_to_local_processes(attempt, None)
@@ -136,7 +140,8 @@ class DeviceSide:
                 self._leave_to_local_processes(attempt, error)
                 return
             attempt.check = self._check_for(work, sendable)
-            self._add_samples(attempt.check)  # Samples go first, because all other results wait for their comparison.
+            # First send the tasks that run both here and on devices: no other result is accepted until theirs match.
+            self._add_samples(attempt.check)
             self._start_attempt(attempt, sendable)
 
     def _start_attempt(self, attempt: Attempt, sendable: Sendable) -> None:
@@ -179,9 +184,10 @@ class DeviceSide:
                 break
 
     def _pack_local_tasks(self) -> None:
-        """Packs slow local tasks to identify their inputs, so that their results can be stored for resuming.
+        """Serialises slow local tasks to identify their inputs, so that their results can be stored for `--resume`.
 
-        The program may change the arguments at any time, so a task is packed both before and after the pool copies it.
+        The program may change a task's arguments at any time. So each task is serialised both before and after the pool
+        hands it to a process, and its result is stored only if the two agree.
         """
         lane = self._lane
         functions = {check.function for check in self._checks.values() if not check.function.has_failed_on_device}
@@ -208,7 +214,8 @@ class DeviceSide:
     # Comparing devices' results with local ones
 
     def _check_for(self, work: Work, sendable: Sendable) -> Check:
-        if self._pickling_error(work):  # There can be no local result to compare with.
+        # The local pool cannot pickle this task, so there will be no local result to compare a device's with.
+        if self._pickling_error(work):
             return Check(work.function, sendable.code, is_required=False)
         if (key := (work.function, sendable.code, sendable.variables)) not in self._checks:
             if len(self._checks) >= _MAX_CHECKS:
@@ -217,9 +224,10 @@ class DeviceSide:
         return self._checks[key]
 
     def _add_samples(self, wanted: Check) -> None:
-        """Sends locally running tasks to devices too, as samples to compare.
+        """Sends tasks that are running locally to devices too, until the comparison `wanted` has enough of them.
 
-        A sample counts for the check of its own code, which is known only after packing and may not be `wanted`.
+        Each version of a function's code and globals has its own comparison. A task's version is known only after it is
+        serialised, so the task may end up in another comparison than `wanted`.
         """
         while wanted.lacks_samples and (chosen := self._choose_sample(wanted.function)):
             work, sample = chosen
@@ -229,7 +237,7 @@ class DeviceSide:
                 self._leave_to_local_processes(Attempt(work, sample), error)
                 continue
             check = self._check_for(work, sample.sendable)
-            # Skip a task that has ended locally: the program may have changed its arguments during packing.
+            # Skip a task that has ended locally: the program may have changed its arguments while it was serialised.
             if work in self._lane.entries and check.lacks_samples:
                 check.samples.append(sample)
                 self._run_sample(work, sample)
@@ -333,7 +341,8 @@ class DeviceSide:
         except Exception as problem:
             outcomes = [(None, problem)] * work.calls
         error = next((error for _, error in outcomes if error is not None), None)
-        if error is not None and not entry.pickling_error:  # Its files could not be written.
+        # The device's output files could not be written on this machine, so run the task in a local process.
+        if error is not None and not entry.pickling_error:
             self._leave_to_local_processes(attempt, error)
             return
         with lane.lock:
@@ -345,7 +354,10 @@ class DeviceSide:
         lane.wake_pool()
 
     def _leave_to_local_processes(self, attempt: Attempt, cause: BaseException | str | None) -> None:
-        """Leaves a task to the local processes. `cause` is None if the task itself is not the reason."""
+        """Gives up running a task on a device, so that a local process runs it instead.
+
+        `cause` is the error or the reason for giving up. None means that it does not count as a failure of this task.
+        """
         lane, work, sample = self._lane, attempt.work, attempt.sample
         reason = _reason_of(cause)
         with lane.lock:
@@ -367,12 +379,13 @@ class DeviceSide:
             self._host.note(work.function, "failure", reason)
         if entry and entry.pickling_error and not sample:
             lane.drop(work)
-            # A task that neither side can take fails as it does in the plain pool.
+            # Neither a local process nor a device can run the task. Report the device's error if it got that far, and
+            # otherwise the pickling error that an ordinary pool would raise.
             work.fail(cause if attempt.future and isinstance(cause, BaseException) else entry.pickling_error)
         lane.wake_pool()
 
     def _entry_of(self, attempt: Attempt) -> Entry | None:
-        """The task's entry, unless the task has ended or a local process has taken it over."""
+        """Returns the state of the task that a device is running, or None if it has ended or was taken over locally."""
         entry = self._lane.entries.get(attempt.work)
         return entry if entry and entry.attempt is attempt else None
 
@@ -385,7 +398,7 @@ class DeviceSide:
 
 
 def _reason_of(cause: BaseException | str | None) -> str | None:
-    """Describes a failure for the user. An outage gives None, because it says nothing about the function."""
+    """Describes why a device could not run a task. Returns None for a server outage, which is not the task's fault."""
     if isinstance(cause, Unreachable):
         return None
     if isinstance(cause, BaseException):

@@ -1,7 +1,8 @@
-"""Adds a lane (a task queue shared with devices) to a real `ProcessPoolExecutor`, or to loky's, which joblib uses.
+"""Lets devices share the tasks of a real `ProcessPoolExecutor`, or of loky's executor, which joblib uses.
 
 The executor's manager thread asks the queue `_work_ids` for the next task, and completes the future of its work item.
-Only that queue's `get` is replaced. The executor keeps its processes, its futures and its way of shutting down.
+This module replaces that queue's `get`, so that tasks first wait in a `Lane`, a queue that devices are served from too.
+The executor keeps its processes, its futures and its way of shutting down.
 """
 
 from __future__ import annotations
@@ -31,9 +32,9 @@ _REQUIRED_EXECUTOR_ATTRIBUTES = (
 
 
 def attach_to_executor(executor: Any, run: HybridRun, packing: Packing, max_attempts: int | None) -> Lane | None:
-    """Returns the executor's lane (its task queue shared with devices), or None if the executor is unsupported.
+    """Makes an executor share its tasks with devices. Returns the shared queue, or None if the executor is unsupported.
 
-    An executor that is reused, as loky's are, keeps its lane within one hybrid run.
+    An executor that is reused, as loky's are, keeps the same queue for the whole hybrid run.
     """
     if not all(hasattr(executor, name) for name in _REQUIRED_EXECUTOR_ATTRIBUTES):
         return None
@@ -46,18 +47,24 @@ def attach_to_executor(executor: Any, run: HybridRun, packing: Packing, max_atte
 
 
 class _WorkIdGate:
-    """Chooses the tasks that an executor's manager thread gives to its processes. Must not keep the executor alive."""
+    """Chooses the tasks that an executor's manager thread gives to its processes.
+
+    It refers to the executor only weakly, because an executor shuts down when it is garbage collected.
+    """
 
     def __init__(self, executor: Any, run: HybridRun, packing: Packing, max_attempts: int | None) -> None:
         self.run, self.packing, self.is_replaced = run, packing, False
         self._executor, self._work_id_queue = weakref.ref(executor), executor._work_ids
         self._wakeup = executor._executor_manager_thread_wakeup
         self._manager_thread: Any = None
-        #: The work ids of tasks that have ended without a process, each with the function that completes its future.
+        #: The ids of tasks that have ended without a local process, for example on a device. Each comes with a function
+        #: that completes the task's future, which the executor's manager thread will call.
         self._pending_completions: deque[tuple[int, Callable[[], None]]] = deque()
         self.lane = run.new_lane(executor._max_workers, self.wake, self._has_ended, max_attempts)
         self._work_id_queue.get, self._work_id_queue.get_nowait = self.get, self._get_for_cancelling
-        if type(executor).__module__.startswith("concurrent."):  # loky can pickle whatever devices could get.
+        # If the standard executor cannot pickle a task, such as a lambda, let a device run it. loky needs no such hook,
+        # because it can pickle everything that can be sent to devices.
+        if type(executor).__module__.startswith("concurrent."):
             self._report_unpicklable = executor._call_queue._on_queue_feeder_error
             executor._call_queue._on_queue_feeder_error = self._on_unpicklable
 
@@ -69,24 +76,29 @@ class _WorkIdGate:
 
     def wake(self) -> None:
         if threading.current_thread() is not self._manager_thread:
-            with contextlib.suppress(OSError, ValueError):  # The executor has shut down.
+            # Waking the manager thread raises if the executor has shut down and closed its wake-up pipe.
+            with contextlib.suppress(OSError, ValueError):
                 self._wakeup.wakeup()
 
     def finish(self, work_id: int, complete: Callable[[], None]) -> None:
-        """Has the manager thread complete a future, because the program's callbacks run there one at a time."""
+        """Has the executor's manager thread call `complete`, which sets the result of a task's future.
+
+        Programs rely on the callbacks of their futures running in that thread, one at a time.
+        """
         self._pending_completions.append((work_id, complete))
         self.wake()
 
     def get(self, block: bool = False) -> int:  # noqa: ARG002
         """Returns the id of the next task for the processes, or raises `queue.Empty`."""
         self._manager_thread = threading.current_thread()
-        if executor := self._executor():  # loky's executors change their size.
+        if executor := self._executor():  # Read the number of processes each time, because loky can resize an executor.
             self.lane.forecast.local.capacity = executor._max_workers
         del executor
         while True:
             bypassing = self._read_submissions()
             work = self.lane.take() if bypassing is None else None
-            # If `take` has only found cancelled tasks, it has made space for further ones.
+            # Repeat only if the queue shared with devices has run empty, for example because its tasks were cancelled,
+            # while further submitted tasks wait to enter it.
             if work or bypassing is not None or self.lane.queue or not self._work_id_queue.queue:
                 break
         while self._pending_completions:
@@ -101,15 +113,20 @@ class _WorkIdGate:
         return bypassing
 
     def _read_submissions(self) -> int | None:
-        """Moves submitted tasks to the queue shared with devices. Returns the id of a cheap task that skips it."""
+        """Moves newly submitted tasks to the queue that is shared with devices.
+
+        Stops at a task that is too short to be worth sending to a device and can start at once, and returns its id.
+        """
         while self._work_id_queue.queue:
             work_id: int = self._work_id_queue.queue[0]
-            if (item := self._manager_thread.pending_work_items.get(work_id)) is None:  # loky has killed its workers.
+            # loky discards its pending work items when it kills its worker processes, but leaves their ids queued.
+            if (item := self._manager_thread.pending_work_items.get(work_id)) is None:
                 self._work_id_queue.queue.popleft()
                 continue
             calls = calls_in(item.fn, item.args, item.kwargs)
             function = self.run.function(calls.function)
-            # A cheap task waits here until the lane's queue is empty, and can then go straight to the processes.
+            # Stop while the queue shared with devices is full. A very short task also waits until that queue is empty,
+            # so that it can go straight to the local processes without overtaking earlier tasks.
             if self.lane.queue and (function.is_cheap(len(calls.items)) or self.lane.is_full(function)):
                 break
             self._work_id_queue.queue.popleft()
@@ -134,7 +151,10 @@ class _WorkIdGate:
 
 
 class _Work(PoolWork):
-    """A task of the executor, which also takes the place of the program's future in the executor's work item."""
+    """One task of a `ProcessPoolExecutor`.
+
+    It takes the place of the program's future in the executor's work item, so that it sees the result first.
+    """
 
     def __init__(self, gate: _WorkIdGate, work_id: int, future: Future[Any], calls: TaskCalls) -> None:
         super().__init__(gate.lane, gate.packing, gate.run.function(calls.function), calls)
@@ -159,7 +179,7 @@ class _Work(PoolWork):
     def fail(self, error: BaseException) -> None:
         self._gate.finish(self.id, lambda: self._future.set_exception(error))
 
-    # The methods of a future that the executor calls
+    # The part of the `Future` interface that the executor calls on this object in place of the program's future
 
     def set_running_or_notify_cancel(self) -> bool:
         return True
@@ -175,7 +195,8 @@ class _Work(PoolWork):
             self._future.set_result(result)
 
     def set_exception(self, error: BaseException) -> None:
-        if not self.end_local(None, error):  # A pool that has broken fails its waiting tasks too.
+        # A broken executor also fails tasks that have not started. Those must be removed from the queue.
+        if not self.end_local(None, error):
             self.lane.drop(self)
         with contextlib.suppress(InvalidStateError):
             self._future.set_exception(error)

@@ -1,4 +1,4 @@
-"""Has a joblib `Parallel` keep more batches submitted than its own processes need, so that devices find some."""
+"""Makes joblib's `Parallel` submit more batches of calls than its own processes need, so that devices get work too."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from ._lane import Lane
 
 
 class ExtraBatches:
-    """Submits extra batches for the joblib `Parallel` that has just configured `backend`. Holds both weakly."""
+    """Makes the joblib `Parallel` that uses `backend` submit extra batches. Refers to both objects only weakly."""
 
     def __init__(self, backend: Any, lane: Lane) -> None:
         self._parallel, self._backend = weakref.ref(backend.parallel), weakref.ref(backend)
@@ -29,11 +29,17 @@ class ExtraBatches:
         return is_reading
 
     def _batch_completed(self, size: int, seconds: float) -> None:
-        """Reports a batch's duration to joblib, which sizes batches by it, without the wait that extra batches add."""
-        if (lane := self._lane()) and lane.has_reused:  # Larger batches would not match the stored ones.
+        """Reports a batch's duration to joblib, which uses it to choose the size of later batches.
+
+        The duration includes time in the queue, so it is scaled down to remove the wait that the extra batches cause.
+        """
+        # While results of an earlier run are being reused, report nothing, so that joblib keeps its batch size. Results
+        # are stored per batch, so larger batches would not match them.
+        if (lane := self._lane()) and lane.has_reused:
             return
         backend: Any = self._backend()
         usual = 2 * getattr(self._parallel(), "_cached_effective_n_jobs", 1)
-        # The correction is too large until the longer queue has filled, and must not make the batches grow.
+        # Scaling the duration down overcorrects until the extra batches have filled the queue. This lower limit keeps
+        # that error from making joblib enlarge its batches.
         least = min(seconds, 1.5 * backend.MIN_IDEAL_BATCH_DURATION)
         type(backend).batch_completed(backend, size, max(seconds * usual / (usual + self._count), least))

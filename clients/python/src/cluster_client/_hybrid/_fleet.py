@@ -15,15 +15,18 @@ from .._errors import ClusterError
 from .._groups import group_of
 from .._transport._api import error_of
 
-#: The group of the browser that `cluster up` and `LocalCluster` start on the server's machine.
+#: The name of the device group of the browser that `cluster up` and `LocalCluster` start on the server's machine.
 _LOCAL_GROUP = "local"
 _REQUEST_SECONDS = 5.0
-#: The pause between requests grows with the list of workers, to spare the server.
+#: The pause between requests for the server's list of workers, and its increase per worker, which limits server load.
 _POLL_SECONDS, _SECONDS_PER_WORKER = 1.0, 0.01
 
 
 class Fleet:
-    """Tracks the devices that may run jobs submitted with `fields`. Only `run` and `wait_until_known` block."""
+    """Tracks the connected devices that may run this client's jobs, given job options (`fields`) such as a group.
+
+    Only `run` and `wait_until_known` block.
+    """
 
     def __init__(
         self, connection: Connection, fields: Mapping[str, Any], on_update: Callable[[str | None], None]
@@ -35,7 +38,8 @@ class Fleet:
         #: The most devices that were connected at once.
         self.most_devices = 0
         self.is_reachable = False
-        #: Whether the server has had a browser of its own on this machine, which would compete with local processes.
+        #: Whether the server has been seen to run a browser as a worker on this same machine. That browser gets no
+        #: calls, because it would compete with the local processes for CPU cores.
         self.has_own_browser = False
         self._shares_machine = False
         self._has_polled, self._wants_poll, self._is_closed = threading.Event(), threading.Event(), threading.Event()

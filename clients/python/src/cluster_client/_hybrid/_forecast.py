@@ -1,8 +1,8 @@
-"""Decides which waiting tasks to offer to devices, and when a local process should wait for a device.
+"""Decides which queued tasks to send to devices, and when a local process should wait for a device's result.
 
-An offer cannot delay the program, because a local process that reaches the task takes it over. So offers assume the
-best time that devices have recently achieved. Waiting can delay it, so waits assume the usual time, and together they
-risk no more than devices have already saved.
+Sending a task cannot delay the program, because a local process that reaches it in the queue can still run it. So that
+decision assumes the best time that devices have recently achieved. Waiting for a device can delay the program, so that
+decision assumes the devices' median time, and all waits together risk no more time than devices have already saved.
 """
 
 from __future__ import annotations
@@ -16,21 +16,24 @@ from ._work import Work
 
 _K = TypeVar("_K", bound=Hashable)
 
-#: Before any task of a function has ended, a task must run this long to count as slow, because its time may be only
-#: process start-up.
+#: Until a function has a measured duration, a local task of it must have run this long before devices get any, because
+#: a shorter time may be only process start-up.
 _UNMEASURED_SECONDS = 1.0
-#: Devices load Python and packages first, so they get a new function only if it has this much work in all.
+#: Devices must first load Python and packages, so they get a new function only if its finished and queued calls take at
+#: least this long on this machine.
 _WORTH_LOADING_SECONDS = 1.0
 #: A task is sent to a device only if it takes at least this many times the CPU time of sending it.
 _MIN_TIME_PER_OVERHEAD = 4
-#: The assumed CPU time of sending one call, until there are this many measurements. The first ones include imports.
+#: The CPU time of sending one call to a device is assumed to be the first value, until it has been measured as often as
+#: the second says. The first measurements are too high, because they include imports.
 _ASSUMED_OVERHEAD_SECONDS, _MIN_OVERHEADS = 50e-6, 5
-#: Devices get tasks that local processes would reach after this many times the devices' usual time. Taking them
-#: from the very end would be as fast, but ordered results would then arrive at the pace of this machine alone.
+#: Devices get tasks from so far back in the queue that local processes would need this many times the devices' usual
+#: response time to reach them. Taking tasks from the very end would be as fast overall, but a program that reads
+#: results in order would then get them at the pace of this machine alone.
 _HEAD_START_FACTOR = 3
 #: Devices that have seemed too slow get one task after this long, to find out whether they still are.
 _RETRY_SECONDS = 2.0
-#: A device is overdue when it is late by this fraction of the task's local time.
+#: A local process stops waiting for a device's result once it is late by this fraction of the task's local run time.
 _OVERDUE_FRACTION = 0.5
 
 
@@ -61,7 +64,7 @@ class Slots(Generic[_K]):
         self._start_waiting(now)
 
     def remove(self, key: _K, now: float) -> float | None:
-        """Returns the time for which the task has run, or None if it has not started."""
+        """Removes a task, and returns the time for which it has run, or None if it has not started."""
         self.waiting.pop(key, None)
         self._added_at.pop(key, None)
         began = self.running.pop(key, None)
@@ -69,9 +72,10 @@ class Slots(Generic[_K]):
         return None if began is None else now - began
 
     def finish(self, key: _K, now: float) -> float | None:
-        """Removes a finished task and returns its run time, where the tasks of one batch may start in any order.
+        """Removes a finished task, and returns its estimated run time.
 
-        A batch's first result is taken to belong to its first start, so two tasks may swap their places.
+        Tasks that were added at the same instant may really start in any order. The first of them to finish is
+        therefore assumed to be the one that started first.
         """
         batch = self._added_at.get(key)
         first = next((other for other in self.running if self._added_at[other] == batch), key)
@@ -96,14 +100,17 @@ class Slots(Generic[_K]):
 
 
 class Forecast(Generic[_K]):
-    """Predicts finish times from one pool's load on local processes and on devices. `_K` identifies a device run."""
+    """Predicts when a pool's tasks would finish locally and on devices.
+
+    `_K` is the type that identifies one run of a task on a device.
+    """
 
     def __init__(self, processes: int) -> None:
         self.local: Slots[Work] = Slots(processes)
         self.remote: Slots[_K] = Slots(0)
 
     def local_seconds(self, work: Work, now: float) -> float:
-        """The time that a task would take here: the recent mean, or longer if a running task already shows that."""
+        """Estimates a task's local run time: its function's recent mean, or more if a running call exceeds that."""
         function = work.function
         oldest = next((other for other in self.local.running if other.function is function), None)
         at_least = 0.0 if oldest is None else (now - self.local.running[oldest]) / oldest.calls

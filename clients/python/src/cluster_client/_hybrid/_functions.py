@@ -14,17 +14,19 @@ from .._pickling._program import Packed
 
 #: A task that takes less than this on this machine is not worth a round trip to a device.
 CHEAP_SECONDS = 0.02
-#: A function stays local after this many failures of devices in a row, not counting calls that raise here too.
+#: A function is no longer sent to devices after this many failures there in a row. Calls that also raise locally do not
+#: count.
 _MAX_FAILURES = 8
-#: Cheap tasks go straight to the local pool, unmeasured, until they fall this many seconds behind their expected pace.
+#: Very short tasks go straight to the local pool and are not timed. If they fall this many seconds behind the pace that
+#: such tasks should keep, their function is timed again.
 _BYPASS_SLACK_SECONDS = 0.25
 _MAX_WRAPPERS = 8
-#: The attributes in which wrappers keep their function.
+#: The attributes in which decorators and other wrapper objects commonly store the function that they wrap.
 _WRAPPER_ATTRIBUTES = ("__wrapped__", "f", "func")
 
 
 class Durations:
-    """The latest measurements of one quantity, in seconds for each call."""
+    """The most recent measurements of one duration, such as a function's local run time, in seconds per call."""
 
     def __init__(self) -> None:
         self.latest: deque[float] = deque(maxlen=12)
@@ -34,7 +36,8 @@ class Durations:
     def add(self, seconds: float, *, is_rough: bool = False) -> None:
         """Records a duration.
 
-        Rough ones, which may include process start-up, count only until there is another kind.
+        `is_rough` marks a measurement that may include process start-up. Those are used only until a precise one
+        arrives.
         """
         if is_rough and not self._is_rough:
             return
@@ -53,29 +56,33 @@ class Durations:
 
 
 class Function:
-    """The timings and device failures of one function. All pools of a run share them, so a new pool starts informed."""
+    """The timings and device failures of one of the program's functions, shared by all pools of a hybrid run."""
 
     def __init__(self, name: str) -> None:
         self.name = name
-        #: The time from start to result on this machine, and the same on a device, with the round trip.
+        #: The time per call in a local process, and the time per call on a device including the network round trip.
         self.local, self.remote = Durations(), Durations()
-        #: The CPU time that this machine spends on packing a call and decoding its result.
+        #: The CPU time that this machine spends on serialising a call for a device and on decoding its result.
         self.overhead = Durations()
         #: The wall-clock time that the local processes have spent on the function.
         self.total_local_seconds = 0.0
-        #: The wall-clock time that devices have saved. Local processes may risk no more than that by waiting for them.
+        #: The estimated time that devices have saved by running this function. It is the budget for local processes to
+        #: wait for a device's result instead of running the task themselves.
         self.saved_seconds = 0.0
         #: When a task was last sent to a device.
         self.last_sent_to_device_at = -float("inf")
         #: The failures of devices since their last success.
         self.failures = 0
-        #: Whether devices must not get the function, whatever their later results would be.
+        #: Whether the function must stay on this machine for the rest of the run, as when devices compute other
+        #: results.
         self.is_banned = False
-        #: Whether a device has ever failed at a call. Such calls may have inputs that the client does not know.
+        #: Whether a device has ever failed at this function. If so, the function may depend on something that only this
+        #: machine has, so its local results are not stored for resuming.
         self.has_failed_on_device = False
         #: Whether looking up stored results for this function has failed, so that the resumed run stops trying.
         self.lacks_stored_results = False
-        #: For each `Sendable.code` that has passed a comparison, the parts of its results that have proved random.
+        #: For each version of the code (`Sendable.code`) for which devices have matched the local results: the parts of
+        #: its result that vary from run to run, and that later comparisons therefore ignore.
         self.compared: dict[Hashable, set[Field]] = {}
         self._bypass_until: float | None = None
 
@@ -87,7 +94,10 @@ class Function:
         return self.local.mean is not None and self.local.mean * calls < CHEAP_SECONDS
 
     def take_bypass(self, now: float, processes: int) -> bool:
-        """Whether one more cheap task may go to the pool unmeasured. If their pace drops, measuring resumes."""
+        """Whether one more very short task may go straight to the local pool without being timed.
+
+        Returns False, and discards the function's local timings, once such tasks follow each other too slowly.
+        """
         latest = now + _BYPASS_SLACK_SECONDS
         until = latest if self._bypass_until is None else self._bypass_until
         if now > until:
@@ -99,7 +109,7 @@ class Function:
 
 
 def innermost_function(function: Any) -> Any:
-    """Looks through partials, decorators, and objects that hold a function, as those of SciPy and emcee do."""
+    """Unwraps partials, bound methods, decorators and wrapper objects such as SciPy's, to find the function inside."""
     for _ in range(_MAX_WRAPPERS):
         attributes = getattr(function, "__dict__", {})
         if isinstance(function, partial):
@@ -124,5 +134,8 @@ def identity_of(function: Any) -> object:
 
 
 def identities_of(definitions: Packed) -> tuple[object, ...]:
-    """Returns a key for all the code that a task sends, since one library wrapper may call different functions."""
+    """Returns a key that identifies all functions and classes that are sent with a task.
+
+    The outermost function is not enough, because one library wrapper may call different functions of the program.
+    """
     return tuple(getattr(code, "__code__", None) or identity_of(code) for code in definitions.references)

@@ -1,4 +1,4 @@
-"""Patches process pools so that those opened while the newest `replace_pools` block is hybrid also use devices."""
+"""Patches the process pool classes, so that pools opened inside `with replace_pools(hybrid=True)` also use devices."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from ._pools import attach_to_pool
 
 
 class Block(Protocol):
-    """A `replace_pools` block with `hybrid=True`."""
+    """The state of one `with replace_pools(hybrid=True)` statement, as the patched pool classes need it."""
 
     @property
     def run(self) -> HybridRun: ...
@@ -32,9 +32,9 @@ class Block(Protocol):
         """The number of local processes of a pool whose size the program does not specify."""
 
     def packing(self, initializer: Any, initargs: Iterable[Any], *, sends_globals: bool) -> Packing:
-        """Returns the packer of a pool's tasks.
+        """Returns the object that serialises a new pool's tasks for devices.
 
-        `sends_globals` says that the pool pickles a function with its current globals for each task.
+        `sends_globals` is true for pools such as loky's, which pickle a function's current globals with every task.
         """
 
 
@@ -43,9 +43,10 @@ CurrentBlock = Callable[[], Block | None]
 
 @functools.cache
 def install(current: CurrentBlock) -> None:
-    """Patches the pools of the standard library, multiprocess, loky and joblib.
+    """Patches the process pools of the standard library, multiprocess, loky and joblib to share tasks with devices.
 
-    The patches are permanent, and do nothing outside a hybrid block.
+    The patches are permanent, but do nothing while `current` returns None, as it does outside
+    `replace_pools(hybrid=True)`.
     """
     _hook_pool(current, multiprocessing.pool)
     when_imported("multiprocess.pool", functools.partial(_hook_pool, current))
@@ -62,9 +63,10 @@ def install(current: CurrentBlock) -> None:
 def _after(
     current: CurrentBlock, owner: Any, name: str, hook: Callable[[Block, Any, Any], None], size_name: str | None = None
 ) -> None:
-    """Calls `hook` with `self` and the result of each call of a method within a hybrid block.
+    """Patches the method `name` of the class `owner` to call `hook` afterwards, inside `replace_pools(hybrid=True)`.
 
-    `size_name` is the name of a constructor's first parameter, which is the number of processes.
+    `hook` gets that context's state, the method's `self` and its result. For a pool's constructor, `size_name` names
+    the first parameter, the number of processes, which then defaults to the option `local_workers`.
     """
     original = inspect.getattr_static(owner, name)
     is_class_method = isinstance(original, classmethod)
@@ -105,7 +107,7 @@ def _hook_loky(current: CurrentBlock, loky: Any) -> None:
     reusable = loky.reusable_executor._ReusablePoolExecutor
 
     def attach(block: Block, kind: type, result: Any) -> None:
-        if kind is reusable:  # joblib's subclass gets its lane below.
+        if kind is reusable:  # Skip joblib's subclass of loky's executor, which `_hook_joblib` connects to devices.
             _attach_executor(block, result[0], sends_globals=True)
 
     _after(current, reusable, "get_reusable_executor", attach)

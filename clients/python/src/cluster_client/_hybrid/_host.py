@@ -33,26 +33,30 @@ from ._work import DeviceResult
 
 _log = logging.getLogger("cluster_client")
 
-#: The pauses between steps of the thread that exchanges tasks with devices: the usual one while calls are open, the
-#: minimum, and the one while idle.
+#: The pauses of the background thread that exchanges tasks with devices: the longest while calls are unfinished, the
+#: shortest, and the longest while there are no calls.
 _STEP_SECONDS, _MIN_STEP_SECONDS, _IDLE_STEP_SECONDS = 0.1, 0.002, 1.0
 #: A run that uses no device appears in the dashboard once it has lasted this long.
 _REPORT_AFTER_SECONDS = 2.0
-#: At its end, a run waits this long for its first answer from the server, and this long for its last requests.
+#: When a hybrid run closes, it waits this long for the server's first response, if none has arrived yet, and this long
+#: for its clean-up requests to finish.
 _FIRST_ANSWER_SECONDS, _CLOSING_SECONDS = 0.2, 1.0
 _MAX_FUNCTIONS, _MAX_NOTES, _MAX_NOTE_CHARACTERS = 1_000, 10, 1_000
 
 
 class HybridRun:
-    """The shared state of one hybrid executor, or of all pools of a hybrid `replace_pools` block. Thread-safe."""
+    """The state shared by all pools that use devices under one `replace_pools` or executor with `hybrid=True`.
+
+    Thread-safe.
+    """
 
     def __init__(
         self, connection: Connection, dispatcher: Dispatcher, fields: Mapping[str, Any], *, compares: bool
     ) -> None:
-        """`dispatcher` sends tasks to devices. `fields` are the job submission fields for those tasks."""
+        """`dispatcher` sends tasks to devices, in jobs that are submitted with the options in `fields`."""
         self.connection, self._dispatcher, self._compares_results = connection, dispatcher, compares
         self.fleet = Fleet(connection, fields, self._on_fleet_update)
-        #: The progress bar of a `replace_pools` block with `progress=True`. An executor draws its maps' bars itself.
+        #: The progress bar for `replace_pools(progress=True)`. None for a `ClusterExecutor`, which draws its own bars.
         self.bar: RunBar | None = None
         #: Whether results are written to a resume store, and whether those of earlier runs are read from it.
         self.keeps_results = self.reuses_results = False
@@ -67,7 +71,9 @@ class HybridRun:
         self._is_idle = self._is_closing = self._is_finished = self._has_sent = False
         #: The number of devices that ran calls, if the server reported it at the end of the run.
         self._used_device_count: int | None = None
-        connection.finder.warns_of_versions = not compares  # Comparing results shows whether versions matter.
+        # Warn that devices have other package versions only if their results are not compared with local ones, since
+        # the comparison shows whether the difference matters.
+        connection.finder.warns_of_versions = not compares
         connection.script.open(self)
         atexit.register(self.close)
 
@@ -82,7 +88,10 @@ class HybridRun:
         return lane
 
     def function(self, callee: object, name: str | None = None) -> Function:
-        """Returns the record of a callable. `name` tells apart the functions that one wrapper calls."""
+        """Returns the timing and failure statistics of the callable `callee`, and creates them on first use.
+
+        `name` distinguishes different functions that are called through the same wrapper.
+        """
         identity = identity_of(callee), name
         if (known := self._functions.get(identity)) is None:
             if len(self._functions) >= _MAX_FUNCTIONS:
@@ -96,11 +105,14 @@ class HybridRun:
         return bool(self.slots)
 
     def prepare(self, sending: Sending) -> None:
-        """Checks a submission's restrictions with the server, and keeps its tasks off this machine's own browser."""
+        """Prepares tasks for sending: has the server confirm that it supports their device group and privacy options.
+
+        Also excludes a browser that the server runs on this machine, which would compete with the local processes.
+        """
         self.connection.guard.check_with_server(sending.options.fields)
         sending.needs_other_machine = self.fleet.has_own_browser
 
-    # The methods of `Host`
+    # The methods that each pool's task queue calls, as declared by the protocol `Host` in `_lane.py`
 
     now = staticmethod(time.monotonic)
 
@@ -111,7 +123,9 @@ class HybridRun:
     def call_later(self, seconds: float, callback: Callable[[], None]) -> None:
         timer = threading.Timer(seconds, callback)
         timer.name, timer.daemon = "cluster-timer", True
-        with contextlib.suppress(RuntimeError):  # The interpreter is exiting. Each step wakes the pools too.
+        # No thread can start while the interpreter exits. The timer is dispensable, because the background thread also
+        # wakes the pools regularly.
+        with contextlib.suppress(RuntimeError):
             timer.start()
 
     def wake(self) -> None:
@@ -123,7 +137,8 @@ class HybridRun:
     def abandon(self, attempts: Sequence[Future[DeviceResult]] | None = None) -> None:
         """Cancels the given runs on devices.
 
-        None means that the script was cancelled in the dashboard, which the background thread handles in its next step.
+        Without an argument, signals that the whole script was cancelled in the dashboard. The background thread is then
+        woken, and fails all unfinished tasks.
         """
         if attempts is None:
             self._wants_step.set()
@@ -184,7 +199,8 @@ class HybridRun:
     def _step_until_closed(self) -> None:
         while not self._is_closing:
             self._wants_step.clear()
-            self._is_idle = True  # Set before the step, so that a task that arrives during it is not missed.
+            # Set this before checking the pools. Otherwise `wake` could ignore a task that arrives during the check.
+            self._is_idle = True
             if self._step_lanes():
                 self._is_idle = False
                 self.fleet.keep_polling()
@@ -211,7 +227,7 @@ class HybridRun:
                     self._drop_tasks_and_close_lane(lane)
                     continue
                 side.step()
-            except Exception:  # The local processes must go on, whatever is wrong on this side.
+            except Exception:  # A bug in the code that talks to devices must not stop the pool's local processes.
                 _log.exception("Devices no longer help this pool, because of an error in cluster_client")
                 self._close_device_side(lane)
             if not side.is_idle:
@@ -247,7 +263,7 @@ class HybridRun:
     # Closing the run
 
     def close(self) -> None:
-        """Stops using devices, and prints how many calls each side has computed. Open pools go on by themselves."""
+        """Stops using devices, and prints how many calls ran locally and on devices. Open pools continue locally."""
         with self._lock:
             if self._is_closing or self._owner_process_id != os.getpid():
                 return
@@ -266,7 +282,8 @@ class HybridRun:
             bar.close()
         if total := self._calls_by_side.total():
             with contextlib.suppress(AttributeError, OSError, ValueError):
-                sys.stdout.flush()  # In a log of both streams, the program's output comes first.
+                # If stdout and stderr go to one log, the program's output should come before the summary line.
+                sys.stdout.flush()
             here, there, devices = (
                 self._calls_by_side[LOCAL],
                 self._calls_by_side[DEVICES],

@@ -19,9 +19,11 @@ from ._forecast import Forecast
 from ._functions import Function
 from ._work import DeviceResult, Work
 
-#: A pool's input is read ahead by this many tasks or bytes, which is about what the pipe of a standard pool holds.
+#: A pool's input is read ahead by at most this many tasks or bytes, so that devices have tasks to choose from. That is
+#: about as much as the pipe of a standard pool holds.
 _AHEAD_TASKS, _AHEAD_BYTES = 1_000, 32 << 20
-#: While the queue does not read ahead, it holds this many tasks for each local process and each device slot.
+#: Until devices are connected and a function has been timed, a long task queue is of no use. The queue is then limited
+#: to this many tasks for each local process and each device slot.
 _SHORT_QUEUE_TASKS_PER_SLOT = 4
 
 
@@ -59,9 +61,10 @@ class Attempt:
     """One run of a task on a device."""
 
     work: Work
-    #: Set if the result is only compared with the local one, and never returned to the program.
+    #: Set if the task also runs locally, and this device run serves only to compare the two results.
     sample: Sample | None = None
-    #: `future`, `check` and `cpu_seconds` (the cost of packing) are set once the task is packed.
+    #: These three are set once the task is serialised: the future of the device's result, the comparison with local
+    #: results that must pass before that result is accepted, and the CPU time that serialising took.
     future: Future[DeviceResult] | None = None
     check: Check | None = None
     cpu_seconds: float = 0.0
@@ -73,7 +76,7 @@ class Attempt:
 
 @dataclass(eq=False)
 class Entry:
-    """The state of a task that has not ended."""
+    """The bookkeeping for one unfinished task of a pool: its current run on a device, and any failures so far."""
 
     attempt: Attempt | None = None
     #: The reason why a device has failed at the task, if one has. The task then runs in a local process.
@@ -92,7 +95,7 @@ class Lane:
     def __init__(
         self, host: Host, processes: int, wake_pool: Callable[[], None], has_ended: Callable[[], bool]
     ) -> None:
-        """`wake_pool` makes the pool call `take`, and is never called with the lock held.
+        """`wake_pool` makes the process pool fetch its next tasks with `take`. It is never called under `self.lock`.
 
         `has_ended` tells whether the pool has been shut down or terminated.
         """
@@ -101,11 +104,11 @@ class Lane:
         self.forecast: Forecast[Attempt] = Forecast(processes)
         self.entries: dict[Work, Entry] = {}
         self.queue: OrderedDict[Work, Entry] = OrderedDict()
-        #: The tasks that only devices can take, and that have not been sent yet.
+        #: The tasks that the local pool could not pickle, and that are waiting to be sent to a device instead.
         self.for_devices: list[Work] = []
-        #: Asks the pool for one more task than it would submit by itself.
+        #: A callback that makes joblib submit one more task than it would by itself. None for other pools.
         self.request_more: Callable[[], object] | None = None
-        #: Whether a task's result has come from the resume store since the pool last reset this flag.
+        #: Whether a task has been answered with an earlier run's stored result since joblib last configured this pool.
         self.has_reused = False
         self._queued_bytes = self._ended_local_tasks = 0
         self._bypassed_calls = Counter[Function]()
@@ -117,14 +120,15 @@ class Lane:
 
     @property
     def capacity(self) -> int:
-        """The number of waiting tasks that the pool should provide, and that devices choose from."""
+        """The number of waiting tasks that this queue holds when it reads ahead, so that devices have tasks to run."""
         return max(_AHEAD_TASKS, _SHORT_QUEUE_TASKS_PER_SLOT * (self.processes + (self.host.slots or 0)))
 
     def is_full(self, function: Function, *, is_eager: bool = False) -> bool:
-        """Whether the pool should wait before it adds a task of `function`.
+        """Whether the pool should wait before it adds a task of `function` to this queue.
 
-        A long queue only serves devices, and would keep tasks that turn out to be cheap from bypassing the lane. So it
-        stays short until both are settled, unless `is_eager` says that the arguments should be read early.
+        A long queue is useful only to devices, and adds overhead to tasks that turn out to be very short. So the queue
+        stays short until devices are connected and the function has been timed. `is_eager` allows a long queue at once,
+        for tasks whose arguments must be copied before the program can change them.
         """
         slots = self.host.slots or 0
         reads_ahead = is_eager or (slots and function.local.mean is not None)
@@ -134,7 +138,7 @@ class Lane:
         )
 
     def bypass(self, function: Function, calls: int) -> bool:
-        """Whether a cheap task should go straight to the local pool, which saves the overhead of this queue."""
+        """Whether a task of `calls` calls is so short that it should skip this queue and go straight to a process."""
         if self.queue or not function.is_cheap(calls) or not function.take_bypass(self.host.now(), self.processes):
             return False
         with self.lock:
@@ -142,7 +146,10 @@ class Lane:
         return True
 
     def count_bypassed(self) -> None:
-        """Reports in bulk the cheap calls that skipped the queue. Reporting each would take as long as running it."""
+        """Adds the very short calls that skipped this queue to the run's progress counts.
+
+        This is done in bulk, because reporting each call would take as long as running it.
+        """
         with self.lock:
             bypassed, self._bypassed_calls = self._bypassed_calls, Counter()
         for function, calls in bypassed.items():
@@ -150,7 +157,7 @@ class Lane:
             self.host.count_ended(function, calls, LOCAL, None)
 
     def add(self, work: Work) -> None:
-        """Queues a task. The pool calls `take` next."""
+        """Queues a task. This starts nothing locally: the pool must then call `take` to fill its processes."""
         self.host.count_submitted(work.function, work.calls)
         with self.lock:
             self.entries[work] = Entry()
@@ -172,9 +179,13 @@ class Lane:
             self.drop(work)
 
     def _next_local_task(self, now: float) -> tuple[Work | None, float | None]:
-        """Returns the first task not better left to a device, and the time for a new wake-up timer if one is needed."""
+        """Returns the first queued task that a local process should run, skipping those that a device will soon finish.
+
+        The second value is the time at which to reconsider the skipped tasks, or None if no new timer is needed.
+        """
         local, slots, deadlines = self.forecast.local, self.host.slots, []
-        # A spare task for each process avoids gaps, but near the end it could be the one that a device finishes first.
+        # Each local process normally gets a second task in advance, so that it never idles. Near the end of the queue
+        # it gets none, because a device might finish that task sooner.
         is_near_end = slots != 0 and len(self.queue) <= 2 * (local.capacity + (slots or 0)) + len(self.forecast.remote)
         if len(local) >= local.capacity * (1 if is_near_end else 2):
             return None, None
@@ -214,9 +225,10 @@ class Lane:
         return [attempt.future] if attempt.future else []
 
     def end_local(self, work: Work, values: Callable[[], Sequence[Any]], error: BaseException | None) -> bool:
-        """Records the end of a local run, before the program sees it. Returns whether the program still wants it.
+        """Records that a local process has finished a task. Returns whether the program still wants the result.
 
-        `values` returns a copy of the calls' values, and is only called for a sample.
+        Call this before the program sees the result and can change it. `values` returns a copy of the result's values,
+        and is called only if they are to be compared with a device's.
         """
         function = work.function
         with self.lock:
@@ -229,7 +241,8 @@ class Lane:
                 function.local.add(seconds / work.calls, is_rough=self._ended_local_tasks < self.processes)
                 self._ended_local_tasks += 1
                 function.total_local_seconds += seconds / self.processes
-            if entry.objection and error is not None:  # The call fails here too, so do not blame devices.
+            # The task has failed on a device, but it raises locally too, so do not count that failure against devices.
+            if entry.objection and error is not None:
                 function.failures = max(function.failures - 1, 0)
         if entry.objection and error is None:
             self.host.note(function, "failure", entry.objection)
@@ -245,7 +258,7 @@ class Lane:
         return True
 
     def leave_to_devices(self, work: Work, error: BaseException) -> None:
-        """Takes back a task that the pool has failed to pickle with `error`, and so has never started."""
+        """Hands devices a task that the local pool never started, because pickling it raised `error`."""
         with self.lock:
             if entry := self.entries.get(work):
                 self.forecast.local.remove(work, self.host.now())
@@ -256,7 +269,7 @@ class Lane:
         self.host.wake()
 
     def drop(self, *works: Work) -> None:
-        """Forgets tasks that were cancelled, or that the pool itself has failed."""
+        """Removes tasks that were cancelled or that the pool itself has failed, and cancels their runs on devices."""
         dropped, attempts = [], []
         with self.lock:
             now = self.host.now()
@@ -292,7 +305,7 @@ class Lane:
                 counts[work.function.name] += work.calls
         return counts
 
-    # The caller of the methods below holds the lock.
+    # The methods below must be called with `self.lock` held.
 
     def enqueue(self, work: Work, *, is_first: bool = False) -> None:
         self.queue[work] = self.entries[work]

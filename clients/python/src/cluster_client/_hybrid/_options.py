@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-#: The options that local processes cannot honour, each with the alternative.
+#: The options that `hybrid=True` rejects because local processes cannot honour them, each with advice for the user.
 _EXCLUDED = {
     "seed": "Seed each call from its arguments",
     "deterministic": "Local processes have real clocks",
@@ -13,7 +13,8 @@ _EXCLUDED = {
     "files": "Local processes have no /data. Use share=",
     "max_tasks_per_child": "Reset the state that a call depends on at its start",
 }
-#: The options that are also rejected for replaced pools, whose processes are exactly those that the program asks for.
+#: The further options that `replace_pools(hybrid=True)` rejects, because it leaves the set-up of local processes to the
+#: program's own pools.
 _EXCLUDED_FOR_REPLACED = {
     "initializer": "Give the initializer to the pool",
 }
@@ -33,7 +34,10 @@ def check_options(options: Mapping[str, Any], *, is_replacing: bool = False) -> 
 
 
 def check_counts(*, is_hybrid: object, local_workers: object, compare: object) -> None:
-    """Raises `ValueError` for an invalid `local_workers=`, or for it or `compare=False` without `hybrid=True`."""
+    """Raises `ValueError` if `local_workers` is not a positive integer, or if an option needs `hybrid=True`.
+
+    The options that need it are `local_workers=` and `compare=False`.
+    """
     if not is_hybrid and (local_workers is not None or not compare):
         raise ValueError(f"{'compare=False' if local_workers is None else 'local_workers='} needs hybrid=True")
     if local_workers is not None and (type(local_workers) is not int or local_workers < 1):

@@ -1,7 +1,8 @@
-"""Adds a lane (a task queue shared with devices) to a real `multiprocessing.Pool`, or to one of `multiprocess`.
+"""Lets devices share the tasks of a real `multiprocessing.Pool`, or of a pool of the `multiprocess` package.
 
 The pool's methods put their tasks into `_taskqueue`, and its result thread passes each result to `_cache[job]._set`.
-Only that queue is replaced. The pool keeps its processes, its threads, its result objects and its way of shutting down.
+This module replaces that queue, so that tasks first wait in a `Lane`, a queue that devices are served from too. The
+pool keeps its processes, its threads, its result objects and its way of shutting down.
 """
 
 from __future__ import annotations
@@ -36,9 +37,11 @@ _REQUIRED_POOL_ATTRIBUTES = (
     "_map_async",
 )
 _POLL_SECONDS = 0.25
-#: Without `chunksize`, a map is cut into this many chunks, or this many for each process and slot if that is more.
+#: A map without `chunksize` is split into about `_MIN_CHUNKS` chunks, or into `_CHUNKS_PER_SLOT` for each local process
+#: and device slot if that is more.
 _MIN_CHUNKS, _CHUNKS_PER_SLOT = 256, 16
-#: The minimum duration of a map's chunk, and the limit on the bytes that all chunks repeat, as each holds the function.
+#: Two limits on splitting a map finely: the shortest run time of a chunk, and the total bytes of the data that is
+#: pickled again for every chunk, such as the function.
 _MIN_CHUNK_SECONDS, _MAX_REPEATED_BYTES = 0.25, 32 << 20
 
 
@@ -47,13 +50,13 @@ def attach_to_pool(pool: Any, run: HybridRun, packing: Packing, max_attempts: in
     if not all(hasattr(pool, name) for name in _REQUIRED_POOL_ATTRIBUTES):
         return None
     pool._taskqueue = gate = _TaskQueueGate(pool, run, packing, max_attempts)
-    # The pool must not refer to itself, because it is terminated when its last reference goes.
+    # Use a weak reference: a pool is terminated when its last reference goes, which a reference cycle would delay.
     pool._map_async = _MapWithFinerChunks(weakref.ref(pool), gate)
     return gate.lane
 
 
 class _PickledTask(tuple[Any, ...]):
-    """A task that is pickled already. A worker that unpickles it gets the original."""
+    """A task that was pickled in advance, to freeze its arguments. Unpickling it yields the original task."""
 
     content: bytes
     loads: Callable[[bytes], Any]
@@ -63,20 +66,24 @@ class _PickledTask(tuple[Any, ...]):
 
 
 class _TaskQueueGate:
-    """Replaces a pool's `_taskqueue`. A thread moves all but cheap tasks to the queue that is shared with devices."""
+    """Replaces a `multiprocessing.Pool`'s `_taskqueue`, to divert tasks to a queue that is shared with devices.
+
+    A background thread reads the submitted tasks into that queue. Very short tasks go straight to the pool instead.
+    """
 
     def __init__(self, pool: Any, run: HybridRun, packing: Packing, max_attempts: int | None) -> None:
         self.run, self.packing = run, packing
         self.cache, self.results, self.task_thread = pool._cache, pool._outqueue, pool._task_handler
         self._tasks, self._result_thread = pool._taskqueue, pool._result_handler
-        # A subclass may pickle in its own way, such as joblib's, which maps arrays to files.
+        # Find the pickler that this pool uses. There is none for subclasses that may pickle in their own way, such as
+        # joblib's, which maps arrays to files.
         reduction = sys.modules.get(f"{type(pool).__module__.removesuffix('.pool')}.reduction")
         self.pickler: Any = getattr(reduction, "ForkingPickler", None)
         self.lane = run.new_lane(pool._processes, self.feed, self.has_ended, max_attempts)
-        #: The task iterators, one per call of a pool method, that the input thread has not finished reading.
+        #: One iterator of tasks for each call of `map`, `imap` and the like that has not been read to its end yet.
         self._inputs: deque[_TaskInput] = deque()
         self._feed_lock, self._has_input, self._may_read = threading.RLock(), threading.Event(), threading.Event()
-        #: The condition that the input thread is waiting for before it reads further tasks.
+        #: The predicate that the thread reading submitted tasks is blocked on, such as "the queue has space", if any.
         self._read_condition: Callable[[], bool] | None = None
         #: Negative keys for this class's own entries in the pool's result cache, where the pool's jobs count from zero.
         self.keys = itertools.count(-1, -1)
@@ -92,7 +99,7 @@ class _TaskQueueGate:
         return getattr(self._tasks, name)  # Some programs read `qsize`.
 
     def feed(self) -> None:
-        """Gives the pool the tasks that its processes should start."""
+        """Moves tasks from the queue shared with devices to the pool's own queue, as its processes need them."""
         with self._feed_lock:
             while work := self.lane.take():
                 assert isinstance(work, _Work)
@@ -102,11 +109,13 @@ class _TaskQueueGate:
             self._may_read.set()
 
     def _cheap_tasks(self, tasks: _TaskInput, is_returned: threading.Event | None = None) -> Iterator[_Task]:
-        """Yields cheap tasks straight to the pool, in its task thread. The gate's input thread reads the rest.
+        """Yields the leading tasks that are too short to send to devices. The pool's task handler thread iterates this.
 
-        If the input thread has handed `tasks` over, it waits until `is_returned` is set.
+        The remaining tasks are left to the `_read_inputs` thread. If that thread has itself passed `tasks` here, it
+        waits for the event `is_returned` before it reads on.
         """
-        # The input iterator may block on earlier results, so read it here only if no earlier task needs this thread.
+        # The program's iterable may block until earlier results arrive. So read it in the pool's task handler thread
+        # only if no earlier task still needs that thread to reach a process.
         if is_returned or not (self._inputs or self.lane.queue):
             for task in tasks:
                 calls = calls_in(*task[2:])
@@ -157,14 +166,15 @@ class _TaskQueueGate:
 
 
 class _TaskInput:
-    """The tasks of one call of a pool's method. The last one that was read can be put back."""
+    """An iterator over the tasks of one call of `Pool.map`, `imap` or the like, which can take back its last task."""
 
     def __init__(self, tasks: Iterable[_Task], set_length: Callable[[int], None] | None) -> None:
-        """`set_length` tells the iterator of `imap` how many tasks there were."""
+        """`set_length` is the callback through which the result iterator of `imap` learns the total number of tasks."""
         self._tasks, self._set_length = iter(tasks), set_length
         #: Whether the input is the single task of `apply` or `apply_async`.
         self.is_single = isinstance(tasks, list)
-        #: The input of `imap` and the arguments of `apply_async` may change once the pool has read them.
+        #: Whether the program may change the arguments after the pool has read them, as it may with `imap` and
+        #: `apply_async`. Such tasks are pickled as soon as they are read.
         self.is_volatile = set_length is not None or self.is_single
         self.has_ended, self._read_task_count = False, 0
         self._put_back_tasks: list[_Task] = []
@@ -188,7 +198,10 @@ class _TaskInput:
 
 
 class _Work(PoolWork):
-    """A task of the pool. While it is in the pool's cache, the result thread calls `_set` with its outcome."""
+    """One task of a `multiprocessing.Pool`.
+
+    While it runs locally, it poses as a result object in the pool's `_cache`, so the pool passes its outcome to `_set`.
+    """
 
     def __init__(self, gate: _TaskQueueGate, task: _Task, calls: TaskCalls, *, is_volatile: bool) -> None:
         self._gate, self._job, self._index, self.key = gate, task[0], task[1], next(gate.keys)
@@ -202,7 +215,7 @@ class _Work(PoolWork):
     def _pickled(self) -> bytes | None:
         try:
             return bytes(self._gate.pickler.dumps(tuple(self.local_task)))
-        except Exception:  # The pool meets the same error, and reports it.
+        except Exception:  # The pool will fail to pickle this task too, and the error is handled then.
             return None
 
     def is_cancelled(self) -> bool:
@@ -256,7 +269,10 @@ class _ResultThreadCall:
 
 
 class _MapWithFinerChunks:
-    """Replaces a pool's `_map_async` with smaller chunks. The standard four per process leave little for devices."""
+    """Replaces a pool's `_map_async` to split maps into smaller chunks.
+
+    The default of four chunks per local process would leave too few for devices.
+    """
 
     def __init__(self, pool: weakref.ref[Any], gate: _TaskQueueGate) -> None:
         self._pool, self._gate = pool, gate
@@ -265,7 +281,9 @@ class _MapWithFinerChunks:
         self, func: Any, iterable: Any, mapper: Any, chunksize: int | None = None, *rest: Any, **named: Any
     ) -> Any:
         pool: Any = self._pool()
-        if chunksize is None and pool._maxtasksperchild is None:  # `maxtasksperchild` counts chunks.
+        # Keep the default chunks if `maxtasksperchild` is set: it counts chunks, so smaller ones would restart the
+        # processes more often.
+        if chunksize is None and pool._maxtasksperchild is None:
             iterable = iterable if hasattr(iterable, "__len__") else list(iterable)
             chunksize = self._chunksize(func, iterable)
         return type(pool)._map_async(pool, func, iterable, mapper, chunksize, *rest, **named)
@@ -280,7 +298,8 @@ class _MapWithFinerChunks:
         if size >= standard or function.stays_local:
             return None
         try:
-            # Items often share a large object, which a chunk holds only once.
+            # Estimate the bytes that every chunk repeats as the function plus one item, because the items often share a
+            # large object that is pickled once per chunk.
             repeated = len(self._gate.pickler.dumps((func, items[0] if isinstance(items, list | tuple) else None)))
         except Exception:
             return None

@@ -1,7 +1,7 @@
-"""Hybrid execution for a `ClusterExecutor`, whose local processes are loky's.
+"""Runs the calls of a `ClusterExecutor(hybrid=True)` both on devices and in local processes, which loky provides.
 
-Calls are packed as they are for devices, and the local processes run that same input. Only a call that cannot be
-packed goes to loky as it is.
+Each call is serialised once, in the format for devices, and a local process runs that same input. Only a call that
+cannot be serialised in this way is passed to loky as an ordinary function with its arguments.
 """
 
 from __future__ import annotations
@@ -46,7 +46,10 @@ def loky() -> ModuleType:
 
 
 class HybridTasks(ExactTasks):
-    """Creates a hybrid executor's tasks without waiting for the server. `_Work.pack` makes the checks that need it."""
+    """Creates the tasks of a `ClusterExecutor(hybrid=True)` without waiting for the server.
+
+    The checks that need the server are deferred to `_Work.pack`, which runs when a task is about to go to a device.
+    """
 
     def __init__(self, sending: Sending, pool: PoolState, *, is_strict: bool = False) -> None:
         super().__init__(sending, pool, is_strict=is_strict)
@@ -108,7 +111,7 @@ _NO_DEFINITIONS = cache(partial(packed_all, ()))
 
 
 class _RefusingPacker:
-    """The `Packer` for a function that cannot be sent to devices. Packing any call raises `CannotTravel`."""
+    """Replaces the serialiser of calls for a function that cannot be sent to devices. `call` raises `CannotTravel`."""
 
     def __init__(self, name: str, error: CannotTravel) -> None:
         self.name, self.callee, self._error = name, Part(""), error
@@ -123,7 +126,7 @@ class _RefusingPacker:
 class _Task(Task):
     factory: HybridTasks | None = None
     kept: KeptCall | None = None
-    #: For a call that could not be packed: the call itself, and the reason.
+    #: For a call that could not be serialised for devices: a callable that runs it locally, and the error.
     unpacked: tuple[Callable[[], Any], CannotTravel] | None = None
 
 
@@ -133,9 +136,11 @@ class _Work(Work):
         super().__init__(run.function(task.factory.function, task.name), task.calls)
         self._run, self.task, self.request, self.factory = run, task, task.request, task.factory
         self.unpacked, self.kept = task.unpacked, task.kept
-        # The local process gets the packed input, so the program cannot change it.
+        # The arguments were serialised at submission, and a local process runs that copy. So the program cannot change
+        # them afterwards, and the result can safely be stored under their hash.
         self.wants_packing, self.is_packed_early = task.kept is not None, True
-        task.request = task.factory = task.unpacked = task.kept = None  # The program may keep the future for long.
+        # Drop the future's references to the input, so that a program that keeps the future does not keep that memory.
+        task.request = task.factory = task.unpacked = task.kept = None
 
     def is_cancelled(self) -> bool:
         return self.task.done()
@@ -174,7 +179,8 @@ class HybridRoute:
             partial(self._new_executor, initializer=initializer, initargs=initargs)
         )
         self._tasks_changed = threading.Condition()
-        #: The lane's work item for each unfinished task, or None if the task's result comes from the resume store.
+        #: Maps each unfinished task to its entry in the queue for processes and devices, or to None if the task is
+        #: answered with an earlier run's stored result.
         self._unfinished_tasks: dict[Task, _Work | None] = {}
         self._stored = StoredTasks()
         self._awaited_task_count = 0
@@ -185,7 +191,7 @@ class HybridRoute:
         _exit.register(self)
 
     def close_with(self, executor: object) -> None:
-        """Stops the processes after the last call, once the executor has been garbage collected."""
+        """Arranges for the local processes to stop once `executor` is garbage collected and its last call has ended."""
         weakref.finalize(executor, self.end_when_idle).atexit = False
 
     def end_when_idle(self) -> None:
@@ -215,7 +221,9 @@ class HybridRoute:
                 self._stored.complete_soon([task])
             task.add_done_callback(partial(self._on_task_done, is_awaited=task.sending.is_awaited))
         self._feed_local_processes()
-        if self._unfinished_tasks and not self._has_hooked_exit:  # loky has just added its own exit hook.
+        # loky has registered its exit hook while starting the first call. Exit hooks run in reverse order, so one that
+        # is registered now can stop unwanted calls before loky waits for them.
+        if self._unfinished_tasks and not self._has_hooked_exit:
             self._has_hooked_exit = True
             _exit.run_first(partial(_stop_unawaited, weakref.ref(self), os.getpid()))
 
@@ -223,7 +231,8 @@ class HybridRoute:
         assert isinstance(task, Task)
         with self._tasks_changed:
             work = self._unfinished_tasks.pop(task)
-        if work and work not in self._lane.forecast.local:  # A running call keeps its process until it ends.
+        # Do not drop a task that is running locally, even if it was cancelled: it occupies its process until it ends.
+        if work and work not in self._lane.forecast.local:
             self._lane.drop(work)
         with self._tasks_changed:
             self._awaited_task_count -= is_awaited
@@ -231,7 +240,8 @@ class HybridRoute:
 
     def _feed_local_processes(self) -> None:
         with self._feed_lock:
-            if self._is_feeding:  # A call that fails at once gets here again, and must not recurse.
+            # A call that fails immediately re-enters this method from the loop below. Return, to avoid deep recursion.
+            if self._is_feeding:
                 return
             self._is_feeding = True
             try:
@@ -317,7 +327,10 @@ class HybridRoute:
 
 
 def _stop_unawaited(reference: weakref.ref[HybridRoute], process: int) -> None:
-    """Kills the calls that the program does not wait for at its end, since loky would wait for them."""
+    """At exit, cancels the remaining calls and kills their processes, unless the program wants one of them to finish.
+
+    Otherwise loky's exit hook would wait for calls whose results nobody will read.
+    """
     route = reference() if process == os.getpid() else None
     if route and not any(task.sending.is_awaited for task in route._list_unfinished_tasks()):
         route.abandon()

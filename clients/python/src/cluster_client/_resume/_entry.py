@@ -15,13 +15,16 @@ from .._task import Outcome
 from ._keeper import Keeper, Receipt
 from ._store import KEY_BYTES, Label, Places, Store
 
-#: The label condition that marks a stored result as a local pickle. The mark is kept outside the stored bytes, because
-#: a device could forge it there.
+#: The entry in `Label.conditions` that marks a stored result as computed locally, and therefore safe to unpickle. The
+#: mark is not part of the result's bytes, because a device could forge it there.
 _IS_LOCAL = "computed on this machine"
 
 
 def stored_outcomes(store: Store, places: Places, new_reader: Callable[[], ExactReader]) -> dict[int, Outcome]:
-    """Returns the reusable stored results by call position, and replays their output, logs and files."""
+    """Loads the stored results that `places` locates, and replays their output, logs and files.
+
+    Returns those that can be reused, keyed by the position of their call among the requested calls.
+    """
     outcomes: dict[int, Outcome] = {}
     for number, positions in places.items():
         if stored := store.message(number):
@@ -31,30 +34,35 @@ def stored_outcomes(store: Store, places: Places, new_reader: Callable[[], Exact
 
 
 def _usable_outcomes(label: Label, message: bytes, reader: ExactReader, wanted: Set[int]) -> dict[int, Outcome]:
-    """Reads the wanted positions of a message, which may come from a device or from a local process."""
+    """Decodes a stored message with the results of several calls, and returns the reusable ones at positions `wanted`.
+
+    The message is a pickle if a local process has computed it, and otherwise in the format that devices return.
+    """
     if _IS_LOCAL not in label.conditions:
         return reader.read_stored(message, len(label.keys) // KEY_BYTES, wanted)
     try:
         with no_fork():
             values = pickle.loads(message)
-    except Exception:  # A class of the result has gone.
+    except Exception:
+        # The stored pickle no longer loads, for example because one of its classes was removed. Recompute the calls.
         return {}
     return {position: (values[position], None) for position in wanted}
 
 
 @dataclass(slots=True)
 class StoreEntry:
-    """The entry for one task's result in the resume store. Implements `KeptCall`."""
+    """Looks up and saves one task's result in the database that `--resume` reads. Implements `KeptCall`."""
 
     keeper: Keeper
     label: Label
-    #: The number of the program's calls that each call of the task stands for.
+    #: How many of the program's calls each call in the task counts as. It is above 1 if a batch is sent as one call.
     weight: int
     #: Whether the device ran the task with the same shared files and packages that the result is stored under.
     is_current_on_device: Callable[[ItemFiles], bool]
     #: Whether the shared files on this machine still match those that the result is stored under.
     is_current_here: Callable[[], bool]
-    #: The packed arguments of a replaced pool's task, to detect whether they have changed when it is packed again.
+    #: The serialised call, for a task of a program's own pool. It shows whether the arguments have changed when the
+    #: task is serialised again.
     text: str = ""
 
     def stored(self, reader: ExactReader) -> Outcome | None:
@@ -68,7 +76,8 @@ class StoreEntry:
         reader.on_effects = partial(self.keeper.note_effects, self.label.scope, reader.name)
 
     def keep_local(self, values: Sequence[Any]) -> None:
-        # The output and the files of a local process are not captured, so they could not be restored.
+        # Do not store a local result if the shared files have changed, or if the function prints, logs or writes files.
+        # Those effects are not captured from a local process, so a later run could not replay them.
         if self.label.scope in self.keeper.scopes_with_effects or not self.is_current_here():
             return
         try:

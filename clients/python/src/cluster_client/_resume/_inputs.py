@@ -1,4 +1,7 @@
-"""Hashes all that a stored result depends on besides its arguments, and lists how it was verified."""
+"""Determines when a stored result can be reused: hashes its inputs, and lists the trust conditions that it has met.
+
+The inputs are everything that a call depends on besides its arguments, such as code, settings, packages and files.
+"""
 
 from __future__ import annotations
 
@@ -16,17 +19,19 @@ from .._pickling._fingerprint import digest_of
 from .._pickling._program import Packed, sources
 from .._state._snapshot import Snapshot
 
-#: The fields of a submission that say where and when a call runs, but not what it returns. Any other is an input.
+#: The job options that affect where and when a call runs, but not what it returns. Changing them does not prevent the
+#: reuse of stored results.
 _PLACEMENT_FIELDS = frozenset(
     ("session", "name", "purpose", "private", "priority", "speculation", "timeoutMs", "requires", "resultTypes")
 )
 _TRUST_FIELDS = frozenset(("group", "verifyOn", "redundancy", "quorum", "checkRate"))
-#: The facts of `_state/_facts.py` that differ in every run.
+#: The settings sent to devices that may differ in every run, and so are left out of the hash that identifies stored
+#: results: the caller's process id and the serial number of its pool.
 _FACTS_OF_PROCESS = ("parent", "generation")
 
 
 class Inputs(NamedTuple):
-    #: The hash of all inputs.
+    #: The combined hash of everything besides its arguments that a call depends on: code, settings, packages and files.
     scope: str
     #: The hash of each separate input, keyed by its description for the user, such as "a shared file".
     parts: Mapping[str, str]
@@ -41,7 +46,10 @@ def inputs_of(
     *,
     is_hybrid: bool,
 ) -> Inputs | None:
-    """Hashes the code, settings, packages and files of a submission. Returns None if some code has no fingerprint."""
+    """Hashes the code, settings, packages and files of a `submit` or `map`.
+
+    Returns None if the code cannot be given a hash that stays equal from run to run.
+    """
     options, code = sending.options, [it for it in (definitions, sending.options.initializer) if it]
     fingerprints = [it.fingerprint for it in code if it.fingerprint]
     if len(fingerprints) < len(code):
@@ -57,7 +65,8 @@ def inputs_of(
         "a shared file": shared.digest if shared else "",
         "the option hybrid": str(is_hybrid),
     }
-    # The workers of a pool have equal arguments, but their equal calls must not share results.
+    # Include which `multiprocessing` child this process is, so that equal calls that different children submit do not
+    # share stored results.
     process = sys.modules["multiprocessing"].current_process()._identity if "multiprocessing" in sys.modules else ()
     scope = _digest([parts, [it.whole for it in fingerprints], [sorted(it.withheld) for it in code], process])
     return Inputs(scope, {name: it for each in fingerprints for name, it in each.parts.items()} | parts)

@@ -1,4 +1,7 @@
-"""One client's use of the resume store: numbers equal calls, finds their results, and reports what was reused."""
+"""Connects one client to the database of results that `--resume` reads.
+
+It derives a key for each call, stores and finds results under those keys, and reports how many were reused.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ _PACKAGES_RECORD_NAME = "/api/packages"
 
 
 class Keeping(enum.Enum):
-    #: The value of `resume=` with which `run` keeps results without reusing any.
+    #: The value of `resume=` that stores results but reuses none. The `run` command passes it unless given `--resume`.
     ONLY = enum.auto()
 
 
@@ -40,16 +43,17 @@ Resume = bool | str | os.PathLike[str] | Keeping
 
 _lock = threading.RLock()
 _stores: dict[Path, Store] = {}
-#: The jobs that killed runs of this program have left, by the store that lists them and the URL of their server.
+#: The jobs that killed runs of this program have left on a server, keyed by the result database and the server's URL.
 _left_jobs: dict[tuple[Store, str], LeftJobs] = {}
-#: For each scope, the hashes of the calls that this process has submitted, and how often it has repeated each. These
-#: are not one executor's counts, because a program may open one for each replicate.
+#: For each hash of code and settings: the hashes of the calls that this process has submitted, and how often it has
+#: repeated each, so that every repeat gets its own stored result. The counts are per process, not per executor, because
+#: a program may open a new executor for each repetition of an experiment.
 _submitted_keys: dict[str, tuple[set[bytes], Counter[bytes]]] = defaultdict(lambda: (set(), Counter()))
 _is_forked = False
 
 
 def _after_fork() -> None:
-    """Disables resuming in a forked child, which would number repeated calls the same way as its siblings."""
+    """Disables resuming in a forked child, because sibling processes would store equal calls under the same keys."""
     global _is_forked
     _is_forked = True
     for store in _stores.values():
@@ -74,13 +78,13 @@ def keeper_for(resume: Resume | None) -> Keeper | None:
 
 @dataclass(frozen=True, slots=True)
 class Receipt:
-    """A callback that writes one task's result to the resume store, once the task's reader has accepted it."""
+    """A callback that stores one task's result for resuming, once the client has decoded and accepted that result."""
 
     keeper: Keeper
     label: Label
     #: Whether the task's input is still the one that its result would be stored under.
     is_current: Callable[[], bool]
-    #: The number of the program's calls that each call of the task stands for.
+    #: How many of the program's calls each call in the task counts as. It is above 1 if a batch is sent as one call.
     weight: int = 1
 
     def __call__(self, line: Line, outcomes: Sequence[Outcome]) -> None:
@@ -93,18 +97,22 @@ class Receipt:
 
 
 class Keeper:
-    """Stores and finds the results, open jobs and package lists of one executor or `replace_pools` block.
+    """Saves and looks up what a later run needs to resume the work of one executor or `replace_pools` context.
 
-    Implements `JobJournal` and `OfferMemory`. Thread-safe.
+    That is the results of calls, the jobs that are still open (as a `JobJournal`), and the list of packages that the
+    server offers (as an `OfferMemory`). Thread-safe.
     """
 
     def __init__(self, store: Store, *, reuses: bool) -> None:
         self.store, self.reuses = store, reuses
-        #: The number of calls whose results a resumed run would find.
+        #: The number of this run's calls whose results are in the store, so that a rerun with `--resume` would skip
+        #: them.
         self.kept_calls = 0
-        #: Fingerprints by the hash of the packed definitions, since taking one is as slow as packing.
+        #: A cache from the hash of serialised code to its fingerprint, a hash that stays equal from run to run.
+        #: Computing a fingerprint is as slow as serialising the code.
         self.fingerprints: dict[str, Fingerprint | None] = {}
-        #: The scopes (hashes of code and settings) in which a device's result has had output, log records or files.
+        #: The hashes of code and settings whose calls have printed, logged or written files on a device. Local results
+        #: of such calls are not stored, because those effects could not be replayed.
         self.scopes_with_effects: set[str] = set()
         #: After an outage, the `time.monotonic()` until which results are neither looked up nor stored.
         self.paused_until = 0.0
@@ -116,7 +124,10 @@ class Keeper:
         self._reasons_for_computing: dict[str, None] = {}
 
     def remember_offer(self, server: str, offer: Offer) -> None:
-        """Records the packages that a server offers for later runs, as a row of `scopes` that has no results."""
+        """Saves the list of packages that a server offers, so that a later run can resume while that server is away.
+
+        The list is stored in the database's table `scopes`, as a row to which no results belong.
+        """
         parts = {field: json.dumps(value) for field, value in offer._asdict().items()}
         self.store.begin_scope(digest_of([json.dumps([server, parts]).encode()]), server, _PACKAGES_RECORD_NAME, parts)
 
@@ -125,7 +136,10 @@ class Keeper:
         return Offer(**{field: json.loads(text) for field, text in parts.items()}) if parts else None
 
     def begin(self, function: str, inputs: Inputs, conditions: Sequence[str], api: ApiClient) -> None:
-        """Registers these inputs in the store. When resuming, also indexes their results and picks up left jobs."""
+        """Registers a function's code and settings (`inputs`) in the result database, before its first call is sent.
+
+        When resuming, also loads the index of the results stored for these inputs, and takes over killed runs' jobs.
+        """
         with _lock:
             if self.reuses and self.left_jobs is None:
                 if (place := (self.store, api.http.url)) not in _left_jobs:
@@ -155,7 +169,11 @@ class Keeper:
         return f"{changed[0]} has changed" if changed else f"no results of {function} were kept for this code and data"
 
     def keys(self, scope: str, prefix: str, calls: Iterable[str]) -> list[bytes]:
-        """Returns the key for the text of each call, in the order of submission. All texts begin with `prefix`."""
+        """Returns the key under which each serialised call's result is stored. Call this in the order of submission.
+
+        A key is the hash of `prefix` and the call. Each repeat of an equal call with the same code and settings
+        (`scope`) gets a different key.
+        """
         keys, begun = [], hashlib.blake2s(prefix.encode(), digest_size=KEY_BYTES)
         for text in calls:
             digest = begun.copy()
@@ -163,7 +181,8 @@ class Keeper:
             keys.append(digest.digest())
         with _lock:
             seen, repeats = _submitted_keys[scope]
-            if seen.isdisjoint(keys) and len(set(keys)) == len(keys):  # The usual case needs no loop in Python.
+            # Fast path: no call is a repeat, so no key needs a repeat count.
+            if seen.isdisjoint(keys) and len(set(keys)) == len(keys):
                 seen.update(keys)
                 return keys
             for position, key in enumerate(keys):
@@ -174,7 +193,7 @@ class Keeper:
         return keys
 
     def find(self, scope: str, conditions: Sequence[str], keys: Sequence[bytes]) -> Places:
-        """Finds the stored results of some keys. Each key is found only once."""
+        """Locates the stored results for call keys. A key that is found is removed from the index, to be used once."""
         found: Places = defaultdict(dict)
         index = self._result_indexes.get((scope, *conditions))
         for position, key in enumerate(keys if index else ()):
@@ -183,7 +202,7 @@ class Keeper:
         return found
 
     def note_effects(self, scope: str, function: str) -> None:
-        """Records that a device's result has had output, log records or files."""
+        """Records that a function prints, logs or writes files on devices, so that its local results are not stored."""
         if self.reuses and not self.scopes_with_effects:
             write_line(
                 f"note: the results that this machine computes for {function} are not kept, because it prints, logs or "

@@ -1,7 +1,8 @@
-"""The jobs that killed runs of this program have left on the server.
+"""Takes over the jobs that killed runs of this program have left on the server, when the program is resumed.
 
-Their results go to the store as they arrive. A call that one of them is still computing waits for it, instead of being
-sent again. Once this run has a job of its own, the left jobs that no call waits for are cancelled.
+Their results are saved in the resume store as they arrive. A call that such a job is still computing waits for that
+job, instead of being sent again. Soon after this run submits a job of its own, the old jobs that no call waits for are
+cancelled.
 """
 
 from __future__ import annotations
@@ -26,9 +27,9 @@ from .._transport._reasons import reason_in
 from .._transport._results import Line, Restorer, call_lines
 from ._store import Label, Places, Store
 
-#: The server sends finished results at once, so a pause of this length means that there are no more.
+#: The server streams a job's finished results without delay, so a silence this long means that all have arrived.
 _PAUSE_SECONDS = 2.0
-#: The time that the server gets for its first response.
+#: How long a resumed run waits for the server's first response about the jobs of a killed run.
 _RESPONSE_SECONDS = 10.0
 #: Once its first job is accepted, a run has this long to submit calls that a killed run's jobs are computing. Jobs that
 #: no call waits for are then cancelled.
@@ -39,19 +40,21 @@ _MAX_JOBS_PER_REQUEST = 256
 @dataclass(eq=False)
 class _LeftJob:
     id: str
-    #: The items whose results have not arrived, by index.
+    #: The job's items (each a call or a chunk of calls) whose results have not arrived, by their index in the job.
     items: dict[int, _LeftItem] = field(default_factory=dict)
     size: int = 0
-    #: The `seq` of the latest result, and the number of finished items that the server has reported first.
+    #: The sequence number of the last result received, and the number of finished items in the server's first progress
+    #: report. Once the former reaches the latter, all results that were ready at the start have arrived.
     last_result_seq: int = 0
     first_completed_count: int | None = None
-    #: The `time.monotonic()` until which the server may still send results that the job has already finished.
+    #: The `time.monotonic()` at which to stop waiting for results that the job had finished before this run began.
     results_deadline: float = field(default_factory=lambda: time.monotonic() + _RESPONSE_SECONDS)
     #: The server's reason why none of the job's items is running.
     waiting_reason: str | None = None
     #: The number of this run's tasks that wait for items of the job.
     waiting_tasks: int = 0
-    #: Whether the server has accepted a request that follows the job, and has been asked for its finished items.
+    #: `is_followed` says that the server has accepted the request to stream this job's results. `is_checked` says that
+    #: the server has been asked which of the job's items are finished.
     is_followed: bool = False
     is_checked: bool = False
 
@@ -62,12 +65,15 @@ class _LeftItem:
     label: Label
     #: The row id of the item's result in the resume store, once it is stored.
     message: int | None = None
-    #: The waits of the tasks that need this item's result. None once the item has ended.
+    #: The futures of this run's tasks that wait for this job item's result. None once the item has ended.
     claims: list[_Claim] | None = field(default_factory=list)
 
 
 class _Claim(Future[Places]):
-    """A future with which one task waits for items of a killed run's jobs. Its result locates their stored outcomes."""
+    """A future for the results of one task's calls, which the jobs of a killed run are already computing.
+
+    Its value tells where in the resume store these results are.
+    """
 
     def __init__(self, places: Sequence[tuple[_LeftItem, int]]) -> None:
         """`places` has, for each call of the task, the job item that computes it and the call's position there."""
@@ -81,7 +87,8 @@ class _Claim(Future[Places]):
         for position, (item, position_in_item) in enumerate(self._places):
             if item.message is not None:
                 found[item.message][position_in_item] = position
-        with contextlib.suppress(InvalidStateError):  # The task was cancelled.
+        # The future is already cancelled if the task that waited for it was cancelled.
+        with contextlib.suppress(InvalidStateError):
             self.set_result(found)
 
 
@@ -92,7 +99,7 @@ class LeftJobs:
     """
 
     def __init__(self, store: Store, api: ApiClient, program: str) -> None:
-        """Starts following the jobs, and blocks until the results that they have already finished are stored."""
+        """Starts streaming the results of killed runs' jobs, and blocks until those that are finished are stored."""
         self._store, self._api, self._releases = store, api, Releases(api.http)
         self._jobs_changed = threading.Condition()
         self._jobs: dict[str, _LeftJob] = {}
@@ -107,8 +114,8 @@ class LeftJobs:
         with self._jobs_changed:
             while not self._is_caught_up():
                 self._jobs_changed.wait(_PAUSE_SECONDS / 10)
-            #: For each call, by `(scope, key)`: the job item that is computing it, and the call's position in that
-            #: item.
+            #: Maps each call, identified by the hash of its code and settings and the hash of its arguments, to the
+            #: killed run's job item that is computing it and to the call's position in that item.
             self._item_and_position_by_key = {
                 (item.label.scope, key): (item, position)
                 for job in self._jobs.values()
@@ -127,9 +134,9 @@ class LeftJobs:
         return has_all or all(job.results_deadline < time.monotonic() for job in jobs)
 
     def claim(self, scope: str, conditions: Sequence[str], keys: Sequence[bytes]) -> Future[Places] | None:
-        """Returns a future for the calls with these keys, or None unless a killed run's jobs compute all of them.
+        """Returns a future for the results of the given calls if a killed run's jobs compute all of them, or else None.
 
-        Cancel the future when it is no longer needed.
+        Cancel the future when it is no longer needed, so that those jobs can be cancelled too.
         """
         if not self._item_and_position_by_key or not all(
             (scope, key) in self._item_and_position_by_key for key in keys
@@ -162,7 +169,7 @@ class LeftJobs:
             write_line(f"note: picking up the job {job.id} of the earlier run, which is {state}")
 
     def _drop_delivered_items(self, job: _LeftJob) -> None:
-        """Stops waiting for the items that the job's shard map shows as finished.
+        """Stops waiting for the items of a killed run's job that the server reports as already finished.
 
         The server has deleted the results that the killed run had received, so those that the run did not store, such
         as errors, would never arrive.
@@ -201,7 +208,7 @@ class LeftJobs:
             self._cancel_and_delete(job)
 
     def close(self) -> None:
-        """Cancels the jobs that are still running, as the end of a program does with its own."""
+        """Cancels the killed runs' jobs that are still running, just as a program cancels its own jobs at exit."""
         for job in list(self._jobs.values()):
             self._cancel_and_delete(job)
         self._releases.flush()
@@ -230,7 +237,10 @@ class LeftJobs:
             claim.resolve()
 
     def _follow_jobs(self, group: Sequence[_LeftJob]) -> None:
-        """Reads the results of some jobs until they end. An outage is waited out only if some call needs them."""
+        """Streams the results of a killed run's jobs until these jobs end.
+
+        If the server is unreachable, this keeps retrying only while a call of this run waits for one of the jobs.
+        """
         backoff = self._api.backoff()
         try:
             while jobs := [job for job in group if job.id in self._jobs]:
@@ -245,7 +255,9 @@ class LeftJobs:
                             backoff.extend()
                     if any(job.id in self._jobs for job in jobs):
                         backoff.wait(Unreachable(f"{self._api.http.url} stopped sending the results of calls"))
-        except (ClusterError, OSError, OutOfTime):  # The waiting calls are sent, and report the error.
+        except (ClusterError, OSError, OutOfTime):
+            # Give up on the old jobs. The calls that waited for them are submitted anew, and report the error if it
+            # lasts.
             pass
         finally:
             for job in group:
@@ -268,9 +280,11 @@ class LeftJobs:
 
     def _store_result(self, job: _LeftJob, line: Line) -> None:
         restorer, number = Restorer(self._api, line.get("buffers", ())), None
-        job.results_deadline = math.inf  # The download of a large result is no pause.
+        # Suspend the timeout for further results, because downloading a large result may take longer than that.
+        job.results_deadline = math.inf
         if item := job.items.get(line["index"]):
-            with contextlib.suppress(ClusterError, ValueError, TypeError):  # The device's result is malformed.
+            # Skip a result that is malformed or cannot be downloaded. A call that needs it is computed again.
+            with contextlib.suppress(ClusterError, ValueError, TypeError):
                 message = restorer.value(line.get("value"))
                 if isinstance(message, bytes):
                     number = self._store.keep(item.label, message, restorer.digest_of(message))

@@ -1,4 +1,4 @@
-"""The SQLite database of results that a later run can reuse. The guide to long runs states its limits."""
+"""The SQLite database of results that a later run can reuse. `docs/LONG_RUNS.md` states its size and age limits."""
 
 from __future__ import annotations
 
@@ -25,7 +25,8 @@ if TYPE_CHECKING:
 
 FILE_NAME, LARGE_DIRECTORY = "results.sqlite", "large"
 KEY_BYTES = 16
-#: The placeholder that is stored instead of the key of a call that has not succeeded.
+#: One stored row holds the results of several calls, with a key for each. A failed call gets this placeholder key, so
+#: that its result is never reused.
 NO_KEY = bytes(KEY_BYTES)
 _MAX_BYTES = 4 << 30
 _MAX_AGE_SECONDS = 30 * 24 * 3600
@@ -34,7 +35,8 @@ _BUSY_SECONDS = 30.0
 #: SQLite's page size. Larger pages need fewer system calls, which dominate the cost of writing medium-sized results,
 #: but each commit writes a few whole pages.
 _PAGE_BYTES = 16 << 10
-#: A message of this size gets a file of its own, because SQLite would write it twice, at four times the CPU time.
+#: A result of at least this size is stored in a separate file, because SQLite would write it twice (to its log and to
+#: the database), at four times the CPU time.
 _LARGE_BYTES = 1 << 20
 _SIZE_PRAGMAS = ("page_count", "freelist_count", "page_size")
 _FORMAT_1 = (
@@ -47,7 +49,8 @@ _FORMAT_1 = (
     "CREATE TABLE jobs (job TEXT PRIMARY KEY, run TEXT, server TEXT, program TEXT, items TEXT, created_at REAL)",
 )
 _FORMAT_2 = (
-    # A row with `file_bytes` has the SHA-256 of its message in place of the message, whose file is named by the `id`.
+    # A large result is stored in a file named after its row's `id`. In that row, `file_bytes` is the file's size, and
+    # `message` holds the file's SHA-256 instead of the result.
     "ALTER TABLE results ADD COLUMN file_bytes INTEGER",
     "CREATE INDEX results_in_files ON results (file_bytes) WHERE file_bytes IS NOT NULL",
 )
@@ -56,18 +59,22 @@ _MIGRATIONS = (_FORMAT_1, _FORMAT_2)
 
 
 class Label(NamedTuple):
-    """Identifies the calls whose results a stored message holds, and the trust conditions under which they ran."""
+    """The metadata of a stored result: which calls it belongs to, and under which trust conditions they ran.
+
+    `scope` is the hash of the calls' code and settings. `conditions` lists, for example, their group and redundancy.
+    """
 
     scope: str
     conditions: Sequence[str]
-    #: The keys of the calls, concatenated. Each has `KEY_BYTES`.
+    #: The hashes that identify the calls by their arguments, concatenated. Each is `KEY_BYTES` long.
     keys: bytes
 
     def key_list(self) -> list[bytes]:
         return [self.keys[start : start + KEY_BYTES] for start in range(0, len(self.keys), KEY_BYTES)]
 
 
-#: Locates stored results: `{message id: {position in the message: position among the requested calls}}`.
+#: Locates stored results, where one row holds the results of several calls:
+#: `{row id: {position in the row: position among the requested calls}}`.
 Places = dict[int, dict[int, int]]
 
 
@@ -84,26 +91,30 @@ def default_directory() -> Path:
 
 
 class Store:
-    """The thread-safe database of results. No method raises: after a failure, it prints one note and acts as if empty.
+    """The thread-safe database of results that a later run can reuse.
 
-    A store that is only full can still be read.
+    No method raises: after a failure, the store prints one note and then acts as if it were empty. If it has merely
+    reached its size limit, it stops storing results but can still be read.
     """
 
     def __init__(self, directory: Path) -> None:
         self._directory, self._run_id, self._opened_at = directory, uuid.uuid4().hex, time.time()
         self._lock = threading.Lock()
         self._database: sqlite3.Connection | None = None
-        #: Locks this run's own file, which tells other runs that this one is alive and its jobs are not abandoned.
+        #: Holds the lock on this run's `.run` file, which tells other runs that this one is alive and still owns its
+        #: jobs.
         self._run_lock: sqlite3.Connection | None = None
         self._removed_jobs: list[str] = []
         self._max_bytes = 0
-        #: The total size of the results stored as separate files, as of this run's last write or eviction of one.
+        #: The total size of the large results that are stored as separate files. It is recounted when this run adds or
+        #: deletes such files.
         self._file_bytes = 0
         self._is_closed = self._is_full = False
 
     @contextlib.contextmanager
     def _reporting_errors(self) -> Iterator[None]:
-        with no_fork(), self._lock:  # A child that uses SQLite itself must not inherit one of its locks.
+        # Block `fork` meanwhile: a child would inherit SQLite's internal locks while held, and could hang using SQLite.
+        with no_fork(), self._lock:
             try:
                 yield
             except Exception as error:
@@ -124,23 +135,26 @@ class Store:
         return self._database
 
     def _connect(self) -> sqlite3.Connection:
-        import sqlite3  # Some builds of Python lack it.
+        import sqlite3  # Imported only when needed, because some builds of Python lack `sqlite3`.
 
         self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         path = self._directory / FILE_NAME
-        if not path.exists():  # SQLite gives its journal the permissions of this file.
+        # Create the database readable by its owner only. SQLite gives its journal files the same permissions.
+        if not path.exists():
             path.touch(mode=0o600)
         database = self._database = sqlite3.connect(path, timeout=_BUSY_SECONDS, check_same_thread=False)
         atexit.register(self.close)
         if (version := database.execute("PRAGMA user_version").fetchone()[0]) > len(_MIGRATIONS):
             raise OSError(f"a newer version of cluster-client has written it, in format {version}")
-        # Without syncing, a power failure may lose the last results, but leaves the database intact.
+        # `synchronous = NORMAL` skips the fsync at each commit. A power failure may then lose the last results, but
+        # leaves the database intact.
         database.executescript("PRAGMA foreign_keys = ON; PRAGMA synchronous = NORMAL")
         database.executescript(f"PRAGMA page_size = {_PAGE_BYTES}; PRAGMA auto_vacuum = FULL")
         _use_write_ahead_log(database)
         with database:
             database.execute("BEGIN IMMEDIATE")
-            version = database.execute("PRAGMA user_version").fetchone()[0]  # Another run may have migrated it.
+            # Read the version again under the write lock, because another run may have migrated the database meanwhile.
+            version = database.execute("PRAGMA user_version").fetchone()[0]
             for number, statements in enumerate(_MIGRATIONS[version:], version + 1):
                 for statement in (*statements, f"PRAGMA user_version = {number}"):
                     database.execute(statement)
@@ -170,7 +184,7 @@ class Store:
         self._lock, self._is_closed = threading.Lock(), True
         atexit.unregister(self.close)
 
-    # Results
+    # Storing and reading the results of calls
 
     def begin_scope(self, scope: str, program: str, function: str, parts: Mapping[str, str]) -> None:
         """Marks a scope (a hash of code and settings) as used by this run, which protects its results from eviction."""
@@ -182,7 +196,10 @@ class Store:
             )
 
     def earlier_parts(self, program: str, function: str) -> Mapping[str, str] | None:
-        """Returns the hash of each input with which an earlier run of the program last called the function."""
+        """Returns the hashes of the code, packages and other inputs with which an earlier run last used the function.
+
+        Comparing them with the current ones tells the user what has changed. Returns None if there was no such use.
+        """
         with self._reporting_errors():
             query = "SELECT parts FROM scopes WHERE program = ? AND function = ? AND used_at < ? ORDER BY used_at DESC"
             for (parts,) in self._open_database.execute(
@@ -192,7 +209,10 @@ class Store:
         return None
 
     def keep(self, label: Label, message: bytes, digest: str | None = None) -> int | None:
-        """Stores a result message, and returns its row id, or None if not stored. `digest` is its SHA-256, if known."""
+        """Stores a task's encoded result, and returns its row id, or None if it was not stored.
+
+        `digest` is the SHA-256 of `message`, if the caller already knows it.
+        """
         is_large = len(message) >= _LARGE_BYTES
         content = (digest or hashlib.sha256(message).hexdigest()).encode() if is_large else message
         with self._reporting_errors(), self._open_database as database:
@@ -205,7 +225,8 @@ class Store:
             )
             if added.rowcount <= 0:
                 return None
-            if is_large:  # The file is whole before its row is committed.
+            # Write a large result's file before its row is committed, so that no row refers to a partly written file.
+            if is_large:
                 (self._directory / LARGE_DIRECTORY).mkdir(mode=0o700, exist_ok=True)
                 self._file_of(added.lastrowid).write_bytes(message)
                 self._count_file_bytes(database)
@@ -245,12 +266,15 @@ class Store:
         rows = database.execute("SELECT id FROM results WHERE file_bytes IS NOT NULL")
         listed = {self._file_of(number) for (number,) in rows}
         for path in set((self._directory / LARGE_DIRECTORY).glob("*.message")) - listed:
-            with contextlib.suppress(OSError):  # On Windows, another run may be reading it.
+            with contextlib.suppress(OSError):  # On Windows, a file cannot be deleted while another run is reading it.
                 path.unlink()
         self._count_file_bytes(database)
 
     def index(self, scope: str, conditions: Sequence[str]) -> dict[bytes, tuple[int, int]]:
-        """Maps each call's key to its message id and position there. The latest result that meets `conditions` wins."""
+        """Lists the stored results for one hash of code and settings, as `{call key: (row id, position in the row)}`.
+
+        Only results that were obtained under all trust `conditions` count. If a call has several, the latest wins.
+        """
         found: dict[bytes, tuple[int, int]] = {}
         with self._reporting_errors():
             query = "SELECT id, conditions, keys FROM results WHERE scope = ? ORDER BY id"
@@ -277,7 +301,7 @@ class Store:
                     return (label, message) if hashlib.sha256(message).hexdigest().encode() == content else None
         return None
 
-    # Jobs
+    # Recording the jobs that are open on the server, so that a later run can take them over
 
     def add_job(self, job: str, server: str, program: str, labels: Sequence[Label | None]) -> None:
         """Records which calls each item of a job computes, so that a later run can use it if this one is killed."""
@@ -300,7 +324,10 @@ class Store:
             database.execute("DELETE FROM jobs WHERE job = ?", [self._removed_jobs.pop()])
 
     def left_jobs(self, server: str, program: str) -> dict[str, list[Label | None]]:
-        """Returns the jobs that ended runs of the program have left open, each with the labels of its items."""
+        """Returns the jobs that earlier runs of the program, which are no longer alive, have left on the server.
+
+        Each job id maps to a list that identifies the calls in each of the job's items.
+        """
         with self._reporting_errors():
             query = "SELECT job, run, items FROM jobs WHERE server = ? AND program = ?"
             rows = self._open_database.execute(query, [server, program]).fetchall()
@@ -312,7 +339,7 @@ class Store:
         return self._directory / f"{run}.run"
 
     def _remove_if_ended(self, run: str) -> bool:
-        """Returns whether a run has ended, and then deletes its file."""
+        """Returns whether a run's process has ended, which its unlocked lock file shows. If so, deletes that file."""
         import sqlite3
 
         try:
@@ -324,7 +351,10 @@ class Store:
 
 
 def _lock_file(path: Path) -> sqlite3.Connection:
-    """Locks a file through SQLite, which does that on every platform. The lock ends with the process."""
+    """Takes an exclusive lock on a file, using SQLite because its locking works on every platform.
+
+    The lock is released when the returned connection is closed or the process ends.
+    """
     import sqlite3
 
     connection = sqlite3.connect(path, timeout=0, check_same_thread=False)
@@ -353,9 +383,9 @@ def _use_write_ahead_log(database: sqlite3.Connection) -> None:
 
 
 def _checksum(label: Label, message: bytes) -> int:
-    """Returns a CRC-32 of a result and its label.
+    """Returns a CRC-32 of a stored result and its metadata.
 
-    SQLite detects damage to its structure, but not to a value's bytes.
+    SQLite detects damage to its own structure, but not to the bytes of a stored value.
     """
     return zlib.crc32(message, zlib.crc32(json.dumps([label.scope, label.conditions]).encode() + label.keys))
 

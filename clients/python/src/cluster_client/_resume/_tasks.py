@@ -1,4 +1,4 @@
-"""The tasks of a client that keeps results. Calls with a stored result are left out of their task."""
+"""Creates tasks for a client that stores results for resuming. Calls that already have a stored result are not sent."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ from ._keeper import Keeper
 from ._store import KEY_BYTES, Label, Places
 
 _MAX_FINGERPRINTS = 64
-#: After the server has failed to list its packages, a hybrid run stores no results for this long, so that it does not
-#: wait for the server again.
+#: After the server has failed to list its packages, a hybrid run neither looks up nor stores results for this long.
+#: Both need that list, and each further request would wait for the unreachable server again.
 _PAUSE_SECONDS = 60.0
 
 
 class _Scope(NamedTuple):
-    """The calls of one submission that have the same inputs."""
+    """The inputs that calls of one `submit` or `map` have in common: their code and the files shared with devices."""
 
     definitions: Packed
     shared: SharedFiles | None
@@ -51,7 +51,7 @@ class KeptTasks(ExactTasks):
         self._conditions = conditions_of(sending.options.fields, api.http.url)
         self._conditions += ["compared with this machine"] if pool.is_compared else []
         self._scope: _Scope | None = None
-        #: Caches the most recently packed code, without and with its fingerprint.
+        #: A cache of the most recently serialised code: as it was serialised, and with its run-independent hash added.
         self._latest_definitions: tuple[Packed, Packed] | None = None
         pool.sharing.is_always_exact |= keeper.reuses
 
@@ -114,7 +114,11 @@ class KeptTasks(ExactTasks):
         *,
         is_divisible: bool = False,
     ) -> Task:
-        """Returns the task for the calls in `parts`, whose keys are joined in `keys`."""
+        """Creates a task whose result will be stored for resuming.
+
+        `parts` holds the serialised function, followed by each call's arguments. `keys` holds the concatenated keys
+        under which the calls' results are stored.
+        """
 
         def single(position: int) -> Task:
             key, alone = keys[position * KEY_BYTES : (position + 1) * KEY_BYTES], (parts[0], parts[position + 1])
@@ -150,7 +154,9 @@ class KeptTasks(ExactTasks):
         )
 
     def _scope_of(self, name: str, definitions: Packed, parts: Sequence[Part]) -> _Scope:
-        # A stored result is never unpickled, and the inputs of a call that runs on this machine are not known.
+        # Results are neither stored nor reused in three cases: with `results="pickle"`, because a device's stored
+        # result is never unpickled; for a function that must run on this machine, because its inputs are not known; and
+        # for a while after a server outage.
         if self._options.unpickles or self._is_local or time.monotonic() < self._keeper.paused_until:
             return _Scope(definitions, None, None)
         try:
@@ -164,7 +170,8 @@ class KeptTasks(ExactTasks):
                 ):
                     self._keeper.begin(name, inputs, self._conditions, self._api)
                 self._scope = _Scope(definitions, shared, inputs.scope if inputs else None)
-        except (ClusterError, OSError, OutOfTime) as error:  # The task meets the same error, and reports it.
+        except (ClusterError, OSError, OutOfTime) as error:
+            # Go on without storing results. Sending the task will hit the same error, and report it to the user.
             if self._pool.is_hybrid and isinstance(error, Unreachable | OutOfTime):
                 self._keeper.paused_until = time.monotonic() + _PAUSE_SECONDS
             return _Scope(definitions, None, None)
@@ -173,7 +180,10 @@ class KeptTasks(ExactTasks):
     def _read_stored(
         self, name: str, scope: _Scope, parts: Sequence[Part], places: Places, *, is_whole: bool
     ) -> dict[int, Outcome]:
-        """Reads the stored results, by the positions of their calls. With `is_whole`, returns all or none."""
+        """Returns the reusable stored results of a task's calls, keyed by each call's position in the task.
+
+        With `is_whole`, returns nothing unless every call has such a result.
+        """
         calls = len(parts) - 1
         if is_whole and sum(map(len, places.values())) < calls:
             return {}
@@ -183,7 +193,10 @@ class KeptTasks(ExactTasks):
     def _wait_for_left_jobs(
         self, task: Task, scope: _Scope, parts: Sequence[Part], keys: Sequence[bytes], *, is_whole: bool
     ) -> None:
-        """Holds a task back if a killed run's jobs are computing its calls. A hybrid run never waits for devices."""
+        """Makes a task wait for a killed run's jobs, instead of being sent, if those are already computing its calls.
+
+        This does not apply to hybrid runs, whose local processes can compute the calls at once.
+        """
         assert scope.digest
         left_jobs = None if self._pool.is_hybrid or task.done() else self._keeper.left_jobs
         if left_jobs is None or (claim := left_jobs.claim(scope.digest, self._conditions, keys)) is None:
@@ -204,7 +217,10 @@ def _is_current_on_device(finder: Finder, shared: str | None, files: ItemFiles) 
 
 
 def _is_current_here(sharing: Sharing, shared: str | None, *, is_exact: bool) -> bool:
-    """Whether the shared files still have the digest `shared`. `is_exact` says that it was computed from all files."""
+    """Whether the files that `share=` sends to devices still have the hash `shared`, which is None if there are none.
+
+    `is_exact` says that this hash came from a fresh scan of all files. A hash from a cached scan is not trusted.
+    """
     try:
         return shared is None or (is_exact and sharing.snapshot(is_forced=True)[0].digest == shared)
     except (ClusterError, OSError):
