@@ -1,6 +1,7 @@
-"""Encoding of checkpoints: the Python client's closed value format, plus the names of the classes.
+"""Serializes the checkpoints from which a long-running Python shard resumes.
 
-docs/dev/PYTHON_VALUES.md specifies the format.
+They use the Python client's format for results (see docs/dev/PYTHON_VALUES.md), extended with the names of the classes
+whose instances they contain.
 """
 
 import binascii

@@ -39,13 +39,15 @@ _SLOTS_SECONDS = 10.0
 class BaseExecutor(Executor, ABC):
     """An executor whose jobs share warm interpreters on devices."""
 
-    #: Whether values keep their Python types instead of becoming JSON. Such a client also shows calls' output, and
-    #: sends packages as they are installed here.
+    #: Whether arguments and results keep their Python types (`ClusterExecutor`) instead of becoming JSON
+    #: (`Cluster`). If so, the client also shows what calls print, and sends devices the pure-Python packages
+    #: that are installed here.
     _is_exact = False
     _task_limit: TaskLimit | None = None
-    #: Whether `shutdown` and the end of the program wait for the calls.
+    #: Whether `shutdown()` and interpreter exit wait for the submitted calls to finish.
     _awaits_calls = True
-    #: Whether calls also run on this machine, so that nothing may wait for the server.
+    #: Whether the executor has `hybrid=True`, and so runs calls in local processes as well as on devices. It must then
+    #: keep working while the server is unreachable.
     _is_hybrid = False
     # The default `chunksize` of `map`. None lets it grow with the number of calls.
     _chunksize: int | None = None
@@ -71,7 +73,8 @@ class BaseExecutor(Executor, ABC):
         self._route: Route = self._dispatcher
         self._options = Options(packages, files, fields, initializer, variables or {})
         self._progress, self._max_in_flight = progress, max_in_flight
-        #: The names of the functions that were mapped.
+        #: The names of the functions passed to `map` so far. Only the first `map` of a function marks a job to stay in
+        #: the server's job list.
         self._mapped: set[str] = set()
         self._slots = (0, -_SLOTS_SECONDS)
         self._is_shut = False
@@ -154,9 +157,9 @@ class BaseExecutor(Executor, ABC):
 
     @property
     def _submitting(self) -> Sending:
-        """The `Sending` settings that all `submit` calls share.
+        """The job settings that all `submit` calls of this executor share.
 
-        They are rebuilt when the process's restrictions change.
+        They are rebuilt when `replace_pools` changes the device group or the privacy that it imposes on the process.
         """
         restrictions = _restrictions.current()
         if self._submissions is None or self._submissions[0] != restrictions:

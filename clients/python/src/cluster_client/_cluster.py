@@ -28,12 +28,15 @@ _LANGUAGES = {".js": "javascript", ".mjs": "javascript", ".py": "python", ".wasm
 
 
 class Cluster(BaseExecutor):
-    """A server with its devices. Arguments and results are JSON values or bytes; `ClusterExecutor` keeps others exact.
+    """A client that runs functions and whole programs on a server's devices.
 
-    Without `url` and `key`, CLUSTER_HOST and CLIENT_API_KEY apply, then `cluster login`, then a running `cluster up`.
-    `packages` and `files` are for all functions that are sent: packages by their names or as paths of wheels, files by
-    the names below `/data` under which functions open them. `progress=False` shows no bars. `options` are fields of
-    every submission, such as `redundancy="quorum"`. `retry_seconds` limits the wait for a server that has gone away.
+    Arguments and results are JSON values or bytes. Use `ClusterExecutor` for other Python types.
+
+    Without `url` and `key`, the client uses CLUSTER_HOST and CLIENT_API_KEY, then what `cluster login` stored, then a
+    running `cluster up`. `packages` and `files` apply to every function that is sent. `packages` lists package names or
+    paths of wheels. `files` is keyed by the names below `/data` under which functions open the files. `progress=False`
+    hides the progress bars. `options` are fields of every job submission, such as `redundancy="quorum"`.
+    `retry_seconds` limits how long the client waits for a server that has become unreachable.
     """
 
     def __init__(
@@ -50,7 +53,8 @@ class Cluster(BaseExecutor):
         super().__init__(url, key, packages, files or {}, progress, options)
         self._api.limit_retries(retry_seconds)
         self._uploads, self._recent = self._connection.uploads, RecentFunction()
-        #: The kinds of conversion to JSON that the user has already been warned of.
+        #: The lossy conversions to JSON that the user has already been warned of, so that each
+        #: warning appears only once.
         self._warned: set[str] = set()
 
     def submit(self, fn: Callable[..., _T], /, *args: Any, **kwargs: Any) -> Future[_T]:
@@ -157,7 +161,9 @@ class Cluster(BaseExecutor):
         `reading` says how to read a file where the server would guess wrong: `types="zip:text"`, `header=3`,
         `delimiter="tab"`, `sheet="Prices"`, `format="lines"`, `encoding="cp1252"`, `quote="none"`, `comment="#"`.
         """
-        self._fields_with({})  # A restricted process must not upload to another server.
+        # Called only for its checks: it raises if `replace_pools` has restricted this process to a device group of
+        # another server, so that the dataset is not uploaded to this one.
+        self._fields_with({})
         return self._uploads.dataset(source, {name: str(value) for name, value in reading.items()})
 
 

@@ -14,10 +14,12 @@ from ._codec._stand_ins import class_of
 
 # The relative tolerance for floats, because math libraries round differently.
 _TOLERANCE = 1e-9
-#: A tuple, dict or object with up to this many members counts as a record: each member is a separate `Field`.
+#: In a tuple, dict or object with up to this many members, the comparison reports a difference for each member. In a
+#: larger one, it reports only the first difference.
 _MAX_FIELDS = 8
 
-#: The names that lead to a part of a result, such as its score or its run time. All members of a list are one field.
+#: The keys, attribute names or tuple indices that lead to one part of a result, such as its score or its run time. A
+#: list counts as one part, with all its elements.
 Field = tuple[str, ...]
 
 
@@ -43,7 +45,7 @@ def compared(local: Any, remote: Any) -> Comparison:
 
 
 def differences(local: Any, remote: Any) -> dict[Field, str]:
-    """Compares a local result with a device's, and describes the first difference in each field."""
+    """Compares a local result with a device's. Describes the first difference in each part, such as a dict entry."""
     return dict(_Walk().differences(local, remote, "result", ()))
 
 
@@ -84,7 +86,11 @@ def _is_close(here: Any, there: Any) -> bool:
 
 
 def _members(here: Any, there: Any, path: str) -> Iterable[tuple[Any, Any, str, str | None]] | None:
-    """The parts to compare, the most general first, each with its path and its name. None for a value without parts."""
+    """Splits two values into the pairs of parts to compare, or returns None if they have no parts.
+
+    Each entry is `(local part, device's part, path for messages, key or index)`. Keys, lengths and axes are
+    compared before the contents.
+    """
     if isinstance(here, Mapping):
         if here.keys() != there.keys():
             return [(set(here), set(there), f"{path}.keys()", None)]

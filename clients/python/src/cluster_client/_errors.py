@@ -12,7 +12,8 @@ from typing import Any
 
 # The longest `KeyError` text that is parsed. A set literal with chosen hashes would take quadratic time.
 _MAX_LITERAL = 2000
-#: The advice that `_device/_sandbox.py` puts into the exceptions of job code.
+#: Matches the advice that `_device/_sandbox.py` adds to an exception when code tries something
+#: that a browser cannot do.
 _SANDBOX_ADVICE = re.compile(r"Devices have no .{0,200}")
 
 
@@ -30,12 +31,12 @@ POSITION_NOTE = "The map failed at item "
 
 
 def note_position(error: BaseException, position: int) -> None:
-    """Notes on a call's exception which item of a map has raised it."""
+    """Adds a note to an exception, with the index of the `map` input whose call raised it."""
     vars(error).setdefault("__notes__", []).append(f"{POSITION_NOTE}{position:,}, counted from 0.")
 
 
 def mention_hybrid(error: BaseException) -> None:
-    """Notes on an error that only devices have caused that hybrid execution would have avoided it."""
+    """Adds a note that suggests `hybrid=True` to an error that would not have occurred if the call had run locally."""
     notes, text = (
         vars(error).setdefault("__notes__", []),
         advice("With hybrid=True, calls that devices cannot run are left to this machine."),
@@ -105,7 +106,10 @@ class RanLocally(UserWarning):
 
 
 class UntrustedOutput(_WarningWithAdvice):
-    """A call without `group` has written a kind of file that may run code when it is loaded."""
+    """Warns that a call has written an output file of a type that may run code when it is loaded.
+
+    Not issued if `group=` restricts the calls to a group of trusted devices.
+    """
 
 
 class SecretUpload(_WarningWithAdvice):
@@ -121,7 +125,9 @@ class RemoteError(ClusterError):
         self.type = type
 
     def __str__(self) -> str:
-        message = Exception.__str__(self)  # The text is job code's, and names no option of this package.
+        # Bypass `ClusterError.__str__`, which rewrites this package's option names as command-line flags. This message
+        # comes from the user's code, and must stay unchanged.
+        message = Exception.__str__(self)
         return f"{self.type}: {message}" if message else self.type
 
 

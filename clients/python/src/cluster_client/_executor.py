@@ -45,7 +45,8 @@ _T = TypeVar("_T")
 #: Set around a submission that will run on this machine if it raises `CannotTravel`.
 CAN_RUN_LOCALLY = contextvars.ContextVar("can_run_locally", default=False)
 
-#: Libraries keep this many more calls submitted to a hybrid executor, so that devices which join find some waiting.
+#: Libraries such as Dask read `_max_workers` to decide how many calls to keep submitted. With `hybrid=True`, it is
+#: raised by this number, so that a device that joins finds calls waiting.
 _SPARE_HYBRID_CALLS = 16
 #: Arguments of the standard library's other pools, with their replacements.
 _OTHER_POOL_ARGUMENTS = {
@@ -57,29 +58,39 @@ _OTHER_POOL_ARGUMENTS = {
 
 
 class _KeptHybridTasks(KeptTasks, HybridTasks):
-    """Creates the tasks of a hybrid executor with `resume=`. Only calls without a stored result are run."""
+    """Creates the tasks of an executor with both `hybrid=True` and `resume=`.
+
+    Only the calls whose results no earlier run has saved are run.
+    """
 
 
 class ClusterExecutor(BaseExecutor):
-    """Runs calls on a cluster's devices. Values arrive exactly as they are, or the call raises `CannotTravel`.
+    """An executor that runs calls on a cluster's devices, as a replacement for `ProcessPoolExecutor`.
+
+    Arguments and results keep their exact types and values. A call for which that is impossible raises `CannotTravel`.
 
     `max_workers` limits the calls in flight; by default there is no limit. `initializer(*initargs)` runs once in each
-    interpreter, before its first call. Without `url` and `key`, CLUSTER_HOST and CLIENT_API_KEY apply, then what
-    `cluster login` stored, then a running `cluster up`. `packages` adds to those that functions import. Calls read the
-    files and directories in `share`, and write to the directories in `outputs`, by their ordinary paths. `files` appear
-    below `/data`. `env` lists the environment variables to send, or maps their names to values. Other keywords are
-    fields of every submission, such as `redundancy="quorum"` or `group="lab"`. With a group, `results="pickle"` returns
-    anything that can be pickled, and lets the group's devices and the server run code on this machine. `result_types`
-    names further classes that results may contain. `retry_seconds` limits the wait for a server that has gone away.
+    interpreter, before its first call. Without `url` and `key`, the executor uses CLUSTER_HOST and CLIENT_API_KEY, then
+    what `cluster login` stored, then a running `cluster up`. `retry_seconds` limits how long it waits for a server that
+    has become unreachable.
 
-    With `hybrid=True`, `local_workers` processes on this machine compute too, and take whatever devices cannot do.
-    Devices are first compared with them, unless `compare=False`.
+    Devices get the packages that the functions import, and those in `packages`. Calls read the files and directories in
+    `share`, and write to the directories in `outputs`, by their ordinary paths. `files` appear below `/data`. `env`
+    lists the environment variables to send, or maps their names to values.
 
-    `resume=True`, or a directory, keeps the results on this machine, and reuses those of earlier runs.
+    Other keywords are fields of every job submission, such as `redundancy="quorum"` or `group="lab"`. With a group,
+    `results="pickle"` allows any result that can be pickled, and lets the group's devices and the server run code on
+    this machine. `result_types` names further classes that results may contain.
+
+    With `hybrid=True`, `local_workers` processes on this machine compute too, and run the calls that devices cannot.
+    The devices' results are first compared with local ones, unless `compare=False`.
+
+    `resume=True`, or a directory, saves the results on this machine, and reuses those of earlier runs.
     """
 
     _is_exact = True
-    #: Whether the executor reports how many results were reused. For replaced pools, their block reports instead.
+    #: Whether `shutdown` tells the user how many results of earlier runs were reused. False for the pools that
+    #: `replace_pools` creates, because it reports once for all of them.
     _reports_reuse = True
     _latest_tasks: tuple[object, ExactTasks] | None = None
 
@@ -235,10 +246,15 @@ class ClusterExecutor(BaseExecutor):
     def _submit_call(
         self, function: Callable[..., Any], args: tuple[Any, ...], kwargs: Mapping[str, Any], submitted: Submitted
     ) -> CallFuture:
-        """Submits one call. A loop of `submit` calls shares one task factory while its recorded settings hold."""
+        """Submits one call.
+
+        Repeated `submit` calls from the same place, as in a loop, reuse one task factory for as long as the process's
+        settings stay the same.
+        """
         sending, latest, self._latest_tasks = self._submitting, self._latest_tasks, None
         place = threading.get_ident(), CAN_RUN_LOCALLY.get(), len(sys.modules), _call_stack()
-        # Cache the factory only for plain functions. Other callables may hold large data, which it would keep alive.
+        # Cache the task factory only for plain functions. Other callables may hold large data, which the
+        # cache would keep alive.
         is_plain = type(function) in (FunctionType, BuiltinFunctionType)
         key = (sending, getattr(function, "__code__", None), name_of(function), place) if is_plain else None
         tasks = latest[1] if latest and latest[0] == key and latest[1].is_current() else self._tasks(sending)

@@ -1,8 +1,9 @@
-"""Lets the program fork while this package's threads run.
+"""Makes it safe for the user's program to fork while this package's background threads run.
 
-A forked child inherits every lock in the state that it had, but none of the other threads. If one of them was
-importing a module or printing at that moment, the child would hang at its own import or print. So these threads hold
-`no_fork` while they do such things, and a fork waits for it. They never hold it while they wait for the network.
+A forked child inherits every lock in its current state, but none of the other threads. If another thread was importing
+a module or printing during the fork, the child would hang at its own import or print. So this package's threads hold
+the lock `no_fork()` while they do such things, and a fork waits for that lock. They never hold it while they wait for
+the network.
 """
 
 from __future__ import annotations
@@ -13,14 +14,15 @@ import os
 import sys
 import threading
 
-#: A fork goes ahead after this long, because the thread that holds the lock might be waiting for the forking one.
+#: How long a fork waits for the `no_fork()` lock before it proceeds anyway. This avoids a deadlock if the thread that
+#: holds the lock is waiting for the forking thread.
 _MAX_WAIT_SECONDS = 5.0
 
 _lock = threading.RLock()
 
 
 def no_fork() -> contextlib.AbstractContextManager[object]:
-    """Delays a fork by another thread until the block has ended."""
+    """Returns a context manager that makes a fork by another thread wait until the `with` block has ended."""
     return _lock
 
 

@@ -65,7 +65,7 @@ class Guard:
             self._check_results(fields)
 
     def check_with_server(self, fields: Mapping[str, Any]) -> None:
-        """Checks that the groups named in `fields` exist, asking the server unless they are already known."""
+        """Raises unless the device groups that a job's options name exist. The server's list of groups is cached."""
         names = [it for it in (group_of(fields), fields.get("verifyOn")) if it is not None]
         if not names and not fields.get("private"):
             return

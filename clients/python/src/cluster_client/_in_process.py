@@ -1,7 +1,8 @@
-"""Runs an item in a native worker process on the caller's machine, from the same input that a device would get.
+"""Runs a task in a worker process on the user's machine, from the same serialized input that a device would get.
 
-So it sees the same globals and settings, and needs neither the caller's `__main__` nor functions that `pickle` can
-name. Only the worker processes import this module.
+The calls therefore see the same globals and settings as on a device. The worker process does not need to
+import the user's `__main__`, and can run functions that `pickle` cannot, such as lambdas. Only worker
+processes import this module.
 """
 
 from __future__ import annotations
@@ -23,25 +24,31 @@ from ._device._concern import Item
 
 _MAX_PAYLOADS = 4
 
-#: The most recently used packed code by its key, so that large code is sent to each process only once.
+#: An LRU cache of the user's serialized code by its hash, so that large code need not be sent with every task.
 _payloads: dict[str, bytes] = {}
 
 
 @functools.cache
 def _prepare() -> None:
     _runner.run_natively()
-    # This process runs on the caller's machine, so it need not imitate that machine's properties as devices do.
+    # Disable the setting with which devices imitate properties of the user's machine and process. This worker process
+    # already runs on that machine.
     _settings.SETTINGS["builtins"] = Setting(lambda _: {}, lambda *_: None, "process's facts")
-    logging.root.handlers.clear()  # A forked process would emit each record itself, and return it too.
+    # Remove the log handlers that a fork has inherited. Log records are returned to the parent with the result, so they
+    # would otherwise be emitted twice.
+    logging.root.handlers.clear()
 
 
 def run_item(
     text: str, files: Mapping[str, bytes], args: dict[str, Any], directory: str, *, shows_output: bool
 ) -> bytes | None:
-    """Returns the result's message, or None without running anything if it lacks definitions that were left out.
+    """Runs the calls of one task in this worker process, and returns their encoded result.
 
-    `text` is the JSON of the callable and the calls, and `files` has the files that it names. `args` are like those
-    of a job, but each entry is a key with its payload or None. Unless `shows_output`, output is only in the result.
+    `text` is the JSON of the callable and the calls, and `files` has the contents of the files that it names. `args`
+    resembles a job's arguments, but its "definitions" and "initializer" are `(hash, serialized code)` pairs. The code
+    may be None if this process is expected to have it cached. If it has not, nothing runs and None is returned.
+
+    Printed output always goes into the result. With `shows_output`, it is also written to stdout and stderr.
     """
     _prepare()
     entries = {name: args[name] for name in ("definitions", "initializer") if args[name]}

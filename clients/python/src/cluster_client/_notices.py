@@ -31,8 +31,8 @@ def _explain_version(text: str) -> str | None:
     return f"uses {feature} of Python 3.{sys.version_info[1]}, which devices lack: they run {version[:8]} in a browser"
 
 
-#: The explanation for each kind of device notice that depends only on the notice's text. `ExactTasks` adds the kinds
-#: that depend on the submission.
+#: A device reports each event that may change a call's result with a kind and a text. This maps a kind to the function
+#: that turns the text into a message for the user. `ExactTasks` adds the kinds that need details of the submission.
 KINDS: Mapping[str, Explain] = {
     "fact": _facts.REPORTS.get,
     "version": _explain_version,
@@ -47,7 +47,10 @@ KINDS: Mapping[str, Explain] = {
 
 
 def explained(kinds: Mapping[str, Explain], notices: object, withheld: Mapping[str, str]) -> Iterator[str]:
-    """Yields the explanation of each notice from a device, without issuing warnings as `Notices.read` does."""
+    """Yields a message for each event that a device has reported, such as reading a variable that was not sent.
+
+    Unlike `Notices.read`, it issues no warnings.
+    """
     for notice in notices if isinstance(notices, list) else ():
         match notice:
             case (int(), "global", str(text)) if text in withheld:

@@ -358,13 +358,16 @@ class _Result(standard.AsyncResult[Any]):
         self._owner: Pool | None = pool
         self._callbacks = callback, error_callback
         self._outcome: Outcome = None, None
-        #: The running map behind this result, if there is one. None once the result is ready.
+        #: For the result of a `map`, the object that tracks its unfinished calls. None otherwise, and once it is ready.
         self.mapped: Mapped | None = None
         self._chunksize = 1
 
     @property
     def _number_left(self) -> int:
-        """The number of a map's unfinished chunks. Programs multiply it by `_chunksize` to show their progress."""
+        """The number of a map's unfinished chunks.
+
+        It imitates a private attribute of `multiprocessing`'s `MapResult`, which programs read to show progress.
+        """
         mapped = self.mapped
         return -(-mapped.unfinished_calls // self._chunksize) if mapped else 0
 
@@ -424,12 +427,15 @@ class _Results(standard.IMapIterator):  # type: ignore[type-arg]
 
     @property
     def _index(self) -> int:
-        """The number of chunks whose results are ready or were read. Programs show it as their progress."""
+        """The number of chunks whose results are ready or were read.
+
+        It imitates a private attribute of `multiprocessing`'s `IMapIterator`, which programs read to show progress.
+        """
         return self._released
 
     @property
     def _length(self) -> int | None:
-        """The number of chunks, once the input has ended."""
+        """The total number of chunks, or None until the input is exhausted, as in the standard `IMapIterator`."""
         return self._submitted if self._is_read else None
 
     def feed(self, mapped: Mapped | Exception, iterable: Iterable[Any], chunksize: int) -> None:

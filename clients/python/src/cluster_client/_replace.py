@@ -60,10 +60,15 @@ class Replacement:
         self.has_pools = False
 
     def new_session(self) -> str:
-        """Returns a new session name that counts as part of the block's program, but has its own interpreters."""
+        """Returns a new session name, so that a pool gets its own interpreters on devices.
+
+        All names of one `replace_pools` call share a prefix, from which the server knows that
+        they belong to one script.
+        """
         return f"{stem_of(self.executor._options.fields['session'])}-{uuid.uuid4().hex[:12]}"
 
-    # The members below implement `_hybrid._hooks.Block`, through which local pools join a hybrid run.
+    # The members below implement the protocol `_hybrid._hooks.Block`. With `hybrid=True`, the program's own process
+    # pools use it to send some of their calls to devices.
 
     @property
     def run(self) -> HybridRun:
@@ -90,7 +95,8 @@ class Replacement:
             with no_fork():
                 pack = functools.partial(packed_initializer, has_fingerprint=executor._keeper is not None)
                 packed = None if initializer is None else pack(initializer, initargs)
-            # An initializer may configure libraries, which other pools must not inherit.
+            # A pool with an initializer gets its own session, and thus its own interpreters on devices. The initializer
+            # may configure libraries, and other pools must not inherit that.
             session = {"session": self.new_session()} if packed else {}
             sending = executor._sending(replace(executor._options, fields=fields | session, initializer=packed))
             sharing = Sharing(self.options["share"], self.options["outputs"], initargs)
@@ -104,7 +110,10 @@ class Replacement:
 
 
 class _HybridBlock(ClusterExecutor):
-    """Holds the connection and the options of a hybrid block. It gets no calls, so it needs no processes."""
+    """Holds the server connection and the options for `replace_pools(hybrid=True)`.
+
+    Calls go to the program's own pools, never to this executor, so it starts no local processes.
+    """
 
     def _start_hybrid(self, *_: object) -> None:
         self._hybrid_run.bar = RunBar() if self._progress else None
@@ -121,11 +130,14 @@ _generations = itertools.count(1)
 
 @contextlib.contextmanager
 def replace_pools(**options: Any) -> Iterator[None]:
-    """Runs the process pools that any thread opens during the block on the cluster, also those of libraries.
+    """Redirects every process pool that is opened inside the `with` block to the cluster, in any thread or library.
 
     This covers `multiprocessing.Pool`, `ProcessPoolExecutor` and joblib's process backends. `options` are those of
-    `ClusterExecutor`. The size of a pool describes this machine, so only `max_workers` here limits the cluster.
-    With `hybrid=True`, the pools keep their processes and devices help them, also the pools of loky and pathos.
+    `ClusterExecutor`. The number of processes that a pool asks for does not limit its use of the cluster. Pass
+    `max_workers` to this function for that.
+
+    With `hybrid=True`, the pools keep their local processes, and devices take over some of their calls. This mode also
+    covers the pools of loky and pathos.
     """
     replacement = begin(options)
     with replacement.executor:
@@ -155,13 +167,19 @@ def begin(options: dict[str, Any]) -> Replacement:
 
 
 def _current_hybrid() -> Replacement | None:
-    """The newest `replace_pools` block, if it is hybrid. None in a forked child, whose pools stay as they are."""
+    """Returns the state of the innermost active `replace_pools` call if it has `hybrid=True`, or else None.
+
+    Also returns None in a forked child process, whose pools run locally only.
+    """
     block = _active[-1] if _active else None
     return block if block and block.executor._is_hybrid and block.process == os.getpid() else None
 
 
 def _current() -> Replacement | None:
-    """The newest `replace_pools` block, unless hybrid. A forked child gets new state, as it lacks the threads."""
+    """Returns the state of the innermost active `replace_pools` call, or None if there is none or it is hybrid.
+
+    In a forked child, the state is first rebuilt, because the parent's background threads do not exist there.
+    """
     if _active and _active[-1].executor._is_hybrid:
         return None
     if _active and _active[-1].process != os.getpid():
@@ -223,7 +241,7 @@ class _Executor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[misc, unu
 
 
 class _LocalExecutor(ProcessPoolExecutor):
-    """A standard executor, which is not replaced because it is a subclass."""
+    """A `ProcessPoolExecutor` that runs locally: `replace_pools` redirects that class, but not its subclasses."""
 
 
 def _run_locally(pool: LazyPool, warned: Warned, task: Task, request: Request) -> None:

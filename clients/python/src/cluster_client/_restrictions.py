@@ -1,7 +1,7 @@
-"""The restrictions of the open `replace_pools` blocks, which every client of this process inherits.
+"""Tracks the options `group`, `verify_on` and `private` of the active `replace_pools` calls.
 
-They apply to all threads, because a block's pools may be opened by any of them. Child processes that do not fork get
-them through an environment variable.
+Every client in this process inherits these restrictions. They apply to all threads, because any thread may open a pool
+while `replace_pools` is active. Child processes that are not forked get them through an environment variable.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _VARIABLE = "CLUSTER_RESTRICTIONS"
 
 
 class Restriction(NamedTuple):
-    """The options with which a `replace_pools` block keeps its data from some devices or from other API keys."""
+    """The options of a `replace_pools` call that limit which devices run or verify its jobs, and who can see them."""
 
     url: str
     group: str | None
@@ -29,7 +29,10 @@ class Restriction(NamedTuple):
 
     @classmethod
     def of(cls, url: str, fields: Mapping[str, Any]) -> Restriction | None:
-        """The restriction in the fields of a submission to the server at `url`, if they have one."""
+        """Extracts `group`, `verifyOn` and `private` from the fields of a job for the server at `url`.
+
+        None if all are unset.
+        """
         restriction = cls(url, group_of(fields), fields.get("verifyOn"), bool(fields.get("private")))
         return restriction if any(restriction[1:]) else None
 
@@ -47,12 +50,12 @@ _changes = 0
 
 
 def current() -> tuple[Restriction, ...]:
-    """Returns the group and privacy restrictions of all open `replace_pools` blocks, including inherited ones."""
+    """Returns the device group and privacy options of the active `replace_pools` calls, also in parent processes."""
     return _open
 
 
 def changes() -> int:
-    """The number of `replace_pools` blocks so far that have added a restriction."""
+    """How often `replace_pools` has imposed a device group or privacy restriction that was not already in force."""
     return _changes
 
 
@@ -79,7 +82,10 @@ def _replace_all(restrictions: tuple[Restriction, ...]) -> None:
 
 
 def inherited(url: str, fields: Mapping[str, Any]) -> dict[str, Any]:
-    """Adds the restrictions that hold now to the fields of a submission. Raises if these contradict one."""
+    """Returns a job's `fields` with the device group and privacy options of all active `replace_pools` calls added.
+
+    Raises `ClusterError` if the fields or the server `url` conflict with those options.
+    """
     fields = dict(fields)
     for outer in _open:
         if outer.group and outer.url != url:

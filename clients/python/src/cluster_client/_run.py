@@ -100,7 +100,8 @@ def run(given: argparse.Namespace) -> int:
     has_cwd = not getattr(sys.flags, "safe_path", sys.flags.isolated)
     if not given.is_module:
         sys.path[:has_cwd] = [str(path.resolve().parent)] * has_cwd if is_file else [str(path)]
-    # Results from `spawn` and `forkserver` processes refer to the script's classes through the module `__mp_main__`.
+    # Register the script as `__mp_main__` too. Child processes that `multiprocessing` starts with `spawn` or
+    # `forkserver` use that name for it, so their pickled results refer to the script's classes by it.
     main = sys.modules["__main__"] = sys.modules["__mp_main__"] = types.ModuleType("__main__")
     vars(main)["__builtins__"] = builtins
     _errors.ADVICE_FILTERS.append(_as_flags)
@@ -126,7 +127,8 @@ def run(given: argparse.Namespace) -> int:
         below = error.__traceback__ and error.__traceback__.tb_next
         sys.last_value = BaseException.with_traceback(error, below)
         sys.excepthook(type(error), error, below)
-        if sys.version_info < (3, 11):  # Later versions print the notes, which hold the advice, themselves.
+        # Before Python 3.11, tracebacks omit an exception's `__notes__`, where this package puts its advice.
+        if sys.version_info < (3, 11):
             sys.stderr.writelines(f"{note}\n" for note in vars(error).get("__notes__", ()))
         return 1
     return 0
@@ -145,7 +147,10 @@ def _note_unused(replacement: _replace.Replacement, name: str, process: int) -> 
 
 
 def _forget_shadowed_modules(directory: str) -> None:
-    """Unloads the standard modules that this command has imported, if the program has its own of the same name."""
+    """Removes a standard module from `sys.modules` if the script's directory has a module of the same name.
+
+    The script then imports its own module, as it would if plain `python` had started it.
+    """
     standard = Path(sysconfig.get_path("stdlib"))
     for found in pkgutil.iter_modules([directory]):
         origin = getattr(getattr(sys.modules.get(found.name), "__spec__", None), "origin", None)

@@ -1,7 +1,7 @@
-"""Finds secrets in the bytes that go to devices: masks the client's API key, and warns of other secrets.
+"""Searches the bytes that go to devices for secrets. It masks the client's API key, and warns of other secrets.
 
-The search works on serialized data, so it covers pickles, JSON, source code and files alike. A mask has the length of
-the key, which keeps all of these formats valid.
+The search works on serialized data, so it covers pickles, JSON, source code and files alike. The key is replaced with
+the same number of asterisks, which keeps all of these formats valid.
 """
 
 from __future__ import annotations
@@ -23,18 +23,20 @@ from urllib.parse import quote
 from ._device._facts import ARGUMENTS
 from ._errors import DeviceDiffers, SecretUpload
 
-#: The minimum length of an API key on the server. Masking a shorter string could damage unrelated data.
+#: The server's minimum length for an API key. A shorter key is not masked, because it could match unrelated data.
 _MIN_KEY_LENGTH = 16
-#: A shorter value is not treated as a secret, because such values are mostly switches and counts.
+#: The value of an environment variable or option is not treated as a secret if it is shorter than this, because short
+#: values are mostly flags and numbers.
 _MIN_SECRET_LENGTH = 6
 _SECRET_NAME = re.compile(r"(token|secrets?|passw(or)?d|passphrase|credentials?|apikey|mnemonic)(?![a-z])|_pwd$")
-#: Names that may mean a secret, but can be harmless, as in `--sort-key date`. A plain word as value does not count.
+#: Words in the name of a variable or option that may indicate a secret, but can be harmless, as in `--sort-key date`.
+#: With such a name, the value counts as a secret only if it is not a short plain word or number.
 _AMBIGUOUS_NAME = re.compile(r"(?<![a-z])(key|pass|auth|pat)(?![a-z])")
 _NAME_OF_REFERENCE = re.compile(r"[_.-](file|path|dir|url|id|name|type|user|username)$")
 _PLAIN_WORD = re.compile(r"[A-Za-z_]{1,15}|\d{1,15}")
 _URL_PASSWORD = re.compile(r"://[^/:@\s]*:([^/@\s]+)@")
 _OPTION = re.compile(r"(-{0,2}[A-Za-z][\w.-]*)=(.*)|(--?[A-Za-z][\w.-]*)", re.DOTALL)
-#: JSON has this text before each value that is encoded in base64.
+#: The key with which this package's JSON marks binary data, whose value is base64 and must be searched as such.
 _BYTES_FIELD = b'"$bytes":'
 
 
@@ -48,23 +50,24 @@ class Source(NamedTuple):
 class Scan(NamedTuple):
     """The result of searching bytes for the API key and other secrets."""
 
-    #: The bytes to send, with the API key masked. They are the original object if they hold no key.
+    #: The scanned bytes with the API key replaced by asterisks. If they contain no key, this is the same object.
     content: bytes
-    #: The values of the secrets, other than the API key, that occur in the scanned bytes.
+    #: The other secrets, such as passwords, that occur in the scanned bytes and that the user was not yet warned of.
     secrets: frozenset[str]
 
 
 class Secrets:
-    """The secrets that one client knows of."""
+    """Searches outgoing data for a client's API key, and for secrets from the environment and the command line."""
 
     def __init__(self, key: str, warn: Callable[[Warning], None]) -> None:
         self._warn = warn
         keys = {it.strip() for it in (key, os.environ.get("CLIENT_API_KEY", ""))}
         self._keys = {it for it in keys if len(it) >= _MIN_KEY_LENGTH and it.isascii()}
         self._masks = {form: b"*" * len(form) for it in self._keys for form in _spellings(it)}
-        # numpy stores text as UTF-32.
+        # Also mask the API key in its UTF-32 encoding, which numpy uses for arrays of strings.
         self._masks |= {_wide(it): _wide("*" * len(it)) for it in self._keys}
-        #: The most bytes that one occurrence of a key or a secret takes.
+        #: The length in bytes of the longest pattern that is searched for. Data that is scanned in parts needs this
+        #: much overlap between them.
         self.longest = max(map(len, self._masks), default=1)
         self._sources: dict[str, set[Source]] = {}
         self._reported: set[str] = set()
@@ -72,7 +75,10 @@ class Secrets:
         self.refresh()
 
     def refresh(self) -> bool:
-        """Adds the secrets that the process has now. Returns whether one is new, which outdates earlier scans."""
+        """Collects secrets from the current environment variables and command-line arguments.
+
+        Returns True if it found a new one, in which case data that was scanned before must be scanned again.
+        """
         sources = {value: set(found) for value, found in self._sources.items()}
         for source, text in (*_variables(), *_options(sys.orig_argv), *_options(sys.argv)):
             for value in _secrets_in(source.name, text) - self._keys:
@@ -82,10 +88,14 @@ class Secrets:
         return is_new
 
     def scan(self, content: bytes, *, has_base64: bool = False) -> Scan:
-        """Masks the API key and finds other secrets. With `has_base64`, `content` is JSON that may hold base64."""
+        """Replaces the API key in `content` with asterisks, and finds the other secrets in it.
+
+        With `has_base64`, `content` is JSON, and the base64 strings in it are searched too.
+        """
         has_base64 = has_base64 or _BYTES_FIELD in content
         for form, mask in self._masks.items():
-            # In an array of zeros, `replace` searches for UTF-32 several times more slowly than a regex.
+            # Look for the key's UTF-32 form with a regex first. In data with many zero bytes, `bytes.replace` searches
+            # for it several times more slowly.
             if b"\0" not in form or re.search(re.escape(form), content):
                 content = content.replace(form, mask)
             if has_base64 and (strings := list(_base64_with(form, content))):
@@ -117,9 +127,10 @@ class Secrets:
         return Scan(content, frozenset(value for scan in scans for value in scan.secrets))
 
     def report(self, subject: str, secrets: frozenset[str], env: Mapping[str, str | None] | None) -> None:
-        """Warns once of each secret in `subject` that the option `env` does not name. None means no such option.
+        """Warns that data for devices contains these secrets, once for each. `subject` names the data in the warning.
 
-        If a filter makes the warning an error, every attempt raises it.
+        There is no warning for a secret that the user sends on purpose with the option `env=`. `env` is None for a
+        client without that option. If a warning filter turns the warning into an error, it is raised every time.
         """
         for value in sorted(secrets - self._reported):
             sources = self._sources[value]
@@ -137,7 +148,7 @@ class Secrets:
             self._reported.add(value)
 
     def report_key(self, subject: str) -> None:
-        """Warns once that devices get a mask in place of the key."""
+        """Warns once that the API key was found in outgoing data and masked. `subject` names that data."""
         if not self._has_reported_key:
             text = f"{subject} contains your API key, which is never sent. Devices get asterisks in its place"
             self._warn(DeviceDiffers(text))
@@ -150,7 +161,7 @@ def _variables() -> Iterator[tuple[Source, str]]:
 
 
 def _options(arguments: list[str]) -> Iterator[tuple[Source, str]]:
-    """Yields the options of the forms `--name value`, `--name=value` and `name=value`."""
+    """Yields each command-line option with its value. Accepts `--name value`, `--name=value` and `name=value`."""
     texts = [*map(str, arguments)]
     for text, following in zip(texts, [*texts[1:], ""]):
         if found := _OPTION.fullmatch(text):
@@ -160,7 +171,10 @@ def _options(arguments: list[str]) -> Iterator[tuple[Source, str]]:
 
 @functools.lru_cache(maxsize=4096)
 def _secrets_in(name: str, text: str) -> frozenset[str]:
-    """The value of a variable or an option if its name suggests a secret, and the passwords of the URLs in it."""
+    """Returns the secrets in the value `text` of the environment variable or command-line option `name`.
+
+    These are the whole value if the name suggests a secret, and the password of any URL in the value.
+    """
     words, text = re.sub(r"(?<=[a-z])(?=[A-Z])", "_", name).lower(), text.strip()
     found = set(_URL_PASSWORD.findall(text))
     is_secret = _SECRET_NAME.search(words) or (_AMBIGUOUS_NAME.search(words) and not _PLAIN_WORD.fullmatch(text))
@@ -170,7 +184,10 @@ def _secrets_in(name: str, text: str) -> frozenset[str]:
 
 
 def _spellings(text: str) -> list[bytes]:
-    """Returns a key JSON-escaped, URL-escaped and plain. The plain form is last, as the others may contain it."""
+    """Returns an API key in its JSON-escaped, URL-escaped and plain forms, in the order in which to mask them.
+
+    The plain form is last, because the others may contain it.
+    """
     return [it.encode() for it in (json.dumps(text)[1:-1], quote(text, safe=""), text)]
 
 
@@ -180,7 +197,10 @@ def _wide(text: str) -> bytes:
 
 @functools.lru_cache(maxsize=256)
 def _patterns(secret: str) -> frozenset[bytes]:
-    """The bytes that reveal a secret. A plain word counts only as a whole string of a pickle or of JSON."""
+    """Returns the byte strings to search for in order to find a secret in serialized data.
+
+    A secret that is a plain word or number could occur by chance, so it must be a whole string in a pickle or JSON.
+    """
     if _PLAIN_WORD.fullmatch(secret):
         return frozenset((b"\x8c%c%s" % (len(secret), secret.encode()), f'"{secret}"'.encode()))
     escaped = json.dumps(secret, ensure_ascii=False)[1:-1]
@@ -200,6 +220,9 @@ def _base64_with(pattern: bytes, text: bytes) -> Iterator[tuple[slice, bytes]]:
 
 @functools.lru_cache(maxsize=256)
 def _base64_cores(pattern: bytes) -> list[bytes]:
-    """For each of the three alignments, the base64 characters that depend on nothing but `pattern`."""
+    """Returns three substrings, one of which occurs in the base64 encoding of any data that contains `pattern`.
+
+    There is one for each byte offset modulo 3, without the characters at the edges that depend on adjacent bytes.
+    """
     encoded = [base64.b64encode(bytes(offset) + pattern) for offset in range(3)]
     return [text[(8 * offset + 5) // 6 : 8 * (offset + len(pattern)) // 6] for offset, text in enumerate(encoded)]

@@ -31,7 +31,7 @@ _READ_SECONDS = 3600
 # Small files are limited by round trips, and large ones by memory.
 _PARALLEL_UPLOADS, _PARALLEL_SMALL_UPLOADS, _SMALL_BYTES = 6, 32, 1 << 20
 _MAX_REMEMBERED = 100_000
-#: The most files that one attempt to free the quota tries to delete.
+#: The maximum number of uploaded files that the client tries to delete at once when its storage quota is full.
 _MAX_DELETIONS = 256
 
 
@@ -83,7 +83,7 @@ class UploadFailed(Exception):
 
 
 class _Scanned(NamedTuple):
-    """The secrets in a blob, and the hash that it has once the key is masked."""
+    """The cached result of scanning a file: its hash after the API key is masked, and the other secrets in it."""
 
     hash: str
     secrets: frozenset[str]
@@ -96,7 +96,8 @@ class Uploads:
         self._api, self._secrets = api, secrets
         self._scanned: dict[str, _Scanned] = {}
         self._sent: set[str] = set()
-        #: The hashes of the large arguments of calls, oldest first.
+        #: The hashes of the large call arguments that were uploaded as files, oldest first. They may be deleted from
+        #: the server when the storage quota is full.
         self._arguments: dict[str, None] = {}
         #: Calls that wait with the same large argument share one copy of it.
         self._blobs: weakref.WeakValueDictionary[str, Blob] = weakref.WeakValueDictionary()
@@ -147,10 +148,13 @@ class Uploads:
         env: Mapping[str, str | None] | None,
         likely_missing: Iterable[Blob] = (),
     ) -> _T:
-        """Calls `post` with the JSON of a job, and uploads the job's `blobs` that the server lacks.
+        """Submits a job by calling `post` with its JSON, and uploads the files in `blobs` that the server lacks.
 
-        `env` is the option that may name secrets, if the client has one. The blobs in `likely_missing` are uploaded
-        without asking the server. Raises `UploadFailed`, or a warning that a filter has made an error.
+        The job and the files are first searched for secrets. `env` has the environment variables that the user sends on
+        purpose, which cause no warning, or is None for a client without that option. The files in `likely_missing` are
+        uploaded without asking the server first.
+
+        Raises `UploadFailed`, or the warning about a secret if a warning filter turns it into an error.
         """
         self._refresh_secrets()
         safe = {blob.hash: self._without_key(blob, env) for blob in blobs}
@@ -168,8 +172,10 @@ class Uploads:
             raise
 
     def delete_arguments(self, needed: Iterable[Blob]) -> bool:
-        """Frees the quota of the arguments of finished calls, which the server would keep for an hour. It refuses to
-        delete those of unfinished ones. Returns whether any was deleted.
+        """Deletes uploaded call arguments from the server to free storage quota, except those in `needed`.
+
+        The server would otherwise keep them for an hour. It refuses to delete those that unfinished calls use. Returns
+        whether any file was deleted.
         """
         kept = {self._scanned.get(blob.hash, blob).hash for blob in needed}
         has_deleted = False
@@ -213,7 +219,10 @@ class Uploads:
         return scan.content
 
     def _screened_parts(self, parts: Iterator[bytes]) -> Iterator[bytes]:
-        """Masks the API key and warns of secrets in a dataset's parts, including those that span two parts."""
+        """Yields the parts of a dataset with the API key masked, and warns of other secrets in them.
+
+        It also finds a key or secret that spans the boundary between two parts.
+        """
         screen = partial(self._screened, subject="A dataset", env=None)
         current, overlap = screen(next(parts, b"")), self._secrets.longest
         for following in map(screen, parts):

@@ -24,13 +24,14 @@ class Part(NamedTuple):
 
 
 class RunAgain(BaseException):
-    """Raised by the reader of a request that `may_run_again`: its result is void, and its input is sent once more.
+    """Raised while a device's result is read, to discard that result and send the task again.
 
-    The reader must bound the repeats. This is no `Exception`, because a device can make its call raise any of those.
+    It is allowed only for a request with `may_run_again` set, and the code that raises it must limit the number of
+    repeats. It does not derive from `Exception`, because a malicious device can make the client raise any `Exception`.
     """
 
     def __init__(self, attachment: Part | None = None) -> None:
-        """`attachment` replaces that of the request, if the device has lacked shared files."""
+        """If the device lacked some shared files, `attachment` is the new set of files to send with the task."""
         super().__init__()
         self.attachment = attachment
 

@@ -76,7 +76,10 @@ def _notes(error: BaseException) -> list[str]:
 
 
 def summary_of(error: BaseException) -> str:
-    """Describes an exception with its notes, without running its `__str__` on a device's data."""
+    """Describes an exception by its type, its string arguments and its notes.
+
+    It avoids `str(error)`, which could run library code on untrusted data from a device.
+    """
     texts = (it for it in vars(BaseException)["args"].__get__(error) if type(it) is str)
     return "\n".join((": ".join((type(error).__name__, *texts)), *_notes(error)))[:_MAX_CHARACTERS]
 

@@ -63,7 +63,8 @@ def _shared_executor(**options: Any) -> ClusterExecutor:
     """
     try:
         server = account(None, None)
-    except ClusterError:  # The executor raises this too, unless it can do without a server.
+    except ClusterError:
+        # No server was found. Creating the executor raises the same error, unless it has `hybrid=True`.
         server = None
     return _cached_executor((server, os.getpid(), current_restrictions()), **options)
 
@@ -75,7 +76,8 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
     supports_retrieve_callback = True
     supports_timeout = True
     parallel: Any = None
-    #: Whether the most recently finished batch was answered from the resume store.
+    #: Whether the results of the most recently finished batch came from an earlier run (`resume=`)
+    #: instead of being computed.
     _was_reused = False
 
     def __init__(self, executor: ClusterExecutor | None = None, **options: Any) -> None:
@@ -125,16 +127,20 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         return self._executor._max_workers if n_jobs is None or n_jobs < 0 else n_jobs
 
     def compute_batch_size(self) -> int:
-        """Returns 1 with a seed, as random streams follow batches and automatic sizes differ from run to run.
+        """Returns joblib's automatic batch size, or 1 if the executor has a seed or a time limit.
 
-        Also returns 1 with a time limit, because that applies to a whole batch.
+        Each batch gets its own stream of random numbers, and automatic sizes vary, so a seeded run would not be
+        reproducible. A time limit applies to a whole batch rather than to each task.
         """
         options = self._executor._options
         is_fixed = options.has_time_limit or seed_of(options.fields) is not None
         return 1 if is_fixed else int(super().compute_batch_size())
 
     def batch_completed(self, batch_size: int, duration: float) -> None:
-        """Ignores reused batches. They take no time, so batches would grow, and no longer match the stored ones."""
+        """Feeds a batch's duration to joblib's automatic batch sizing, unless its results came from an earlier run.
+
+        Such a batch takes no time, so later batches would grow, and no longer match the saved ones.
+        """
         if not self._was_reused:
             super().batch_completed(batch_size, duration)
 
@@ -245,7 +251,10 @@ class _DefaultBackend(ClusterBackend):
 
 
 def _restrictions(options: dict[str, Any]) -> dict[str, Any]:
-    """Extracts the executor's options. Misspelt ones are errors, since ignoring a group would reach every device."""
+    """Picks the options for `ClusterExecutor`, such as `group`, out of joblib's backend options.
+
+    Raises `TypeError` for a likely misspelling, because ignoring a mistyped `group` would send tasks to every device.
+    """
     known = _RESTRICTIONS + _HYBRID_OPTIONS
     for name in options.keys() - set(known):
         meant = difflib.get_close_matches(name.lower(), known, cutoff=0.75)

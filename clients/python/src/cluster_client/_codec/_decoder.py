@@ -1,10 +1,12 @@
-"""The decoder of the closed value format, which docs/dev/PYTHON_VALUES.md specifies. Also runs on devices.
+"""Decodes the format that replaces pickle for results (see docs/dev/PYTHON_VALUES.md). Also runs on devices.
 
-Messages are untrusted. A tag selects one of the functions below, and a message names nothing to call.
+Messages are untrusted. The type tag of each encoded value selects one of the functions below, so a message
+cannot name code to call.
 
-Time and memory are proportional to the size of a message. Most tags do a fixed amount of work for each byte. A tag that
-can do more calls `Decoder.spend` first. A tag whose value stands for more members than its bytes, such as a range or an
-empty array, adds them to `Decoder.implied`, and such a value never reaches code that might expand it.
+Decoding takes time and memory proportional to the size of a message. Most tags need a fixed amount of work for each
+byte. The function of a tag that can need more first charges it to a budget, with `Decoder.spend`. Some values, such as
+a range or an empty array, stand for more elements than they have bytes. Those elements are counted in
+`Decoder.implied`, and such a value is never passed to code that might expand it.
 """
 
 from __future__ import annotations
@@ -44,7 +46,8 @@ _MAX_REDUCED_BITS = 4096
 _MAX_LINEAGE = 64
 #: A class's own `__str__` may expand this many implied members when the caller prints the exception.
 _MAX_SHOWN_MEMBERS = 100_000
-#: An attribute, key or label with such a name would make IPython call a function just to show the result.
+#: Matches the names of IPython's display hooks, such as `_repr_html_`. If an untrusted result had a function under such
+#: an attribute, key or label, a notebook would call it just to show the result.
 _DISPLAY_HOOK = re.compile(r'"_(repr|ipython)_\w+_"')
 _RAW_TEXT = ("path", "userstring", "object", "timezone", "windowspath")
 
@@ -134,7 +137,8 @@ class Decoder:
         self.classes, self.policy = classes, policy or Policy()
         #: The members that the values so far stand for without having them in memory.
         self.implied = 0
-        #: The paths and callables so far. The methods of a library must not get them in place of plain data.
+        #: The number of file paths and callables decoded so far. They are counted so that a forged result cannot pass
+        #: one to a library's method that expects a number or a string.
         self.paths = 0
         self.has_references = False
         #: An exception must arrive, so an attribute whose class this program lacks becomes None.

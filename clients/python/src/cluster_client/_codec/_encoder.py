@@ -1,4 +1,7 @@
-"""The encoder of the closed value format, which docs/dev/PYTHON_VALUES.md specifies. Also runs on devices."""
+"""Encodes values in the format that replaces pickle for results (see docs/dev/PYTHON_VALUES.md).
+
+Also runs on devices.
+"""
 
 from __future__ import annotations
 
@@ -119,9 +122,12 @@ class Encoder:
     def __init__(
         self, classes: Sequence[type] = (), admitted: Collection[str] = (), references: Sequence[object] = ()
     ) -> None:
-        """`references` are the functions and classes that the receiver has sent, and knows by their position."""
+        """`references` lists the functions and classes that the message's receiver sent with its call.
+
+        The encoder writes each of them as its index in that list.
+        """
         self.references = {id(value): number for number, value in enumerate(references)}
-        #: How many of them have been written.
+        #: How many times a function or class from `references` has been encoded so far.
         self.written_references = 0
         #: The qualified names of the caller's `result_types`.
         self.admitted = admitted

@@ -17,7 +17,11 @@ _IMPLIED_PER_BYTE = 4
 
 
 class Exposed(NamedTuple):
-    """Some nodes, with the bytes of their buffers, their implied members, and their number of paths and callables."""
+    """An encoded part of an untrusted result, with the counts that decide whether library code may safely receive it.
+
+    `body_bytes` is the size of its binary buffers, `implied` the number of elements that it stands for without storing
+    them (as a range does), and `paths` the number of file paths and callables in it.
+    """
 
     nodes: Sequence[Any]
     body_bytes: int

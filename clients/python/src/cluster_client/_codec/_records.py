@@ -88,7 +88,10 @@ def encode(encoder: Any, value: Any) -> Any:
 
 
 def _computes(kind: type) -> bool:
-    """Whether the methods of a listed class compute with its attributes, rather than only store and print them."""
+    """Whether a library class is on an adapter's allowlist and has methods that compute with its attributes.
+
+    False for the allowed classes that only store and print their attributes.
+    """
     return _registry.is_listed(kind) and not _registry.is_listed(kind, as_holder=True)
 
 

@@ -72,7 +72,8 @@ class Policy(NamedTuple):
     packages: frozenset[str] = frozenset()
     #: Whether a stand-in that lacks methods or operators is an error, because the call can run locally instead.
     is_strict: bool = False
-    #: The functions and classes that were sent with the call. A result may refer to them by number.
+    #: The functions and classes that were sent to the device with the call. The device's result can contain one of them
+    #: by giving its index in this list.
     references: Sequence[object] = ()
 
     def admits(self, kind: type) -> bool:

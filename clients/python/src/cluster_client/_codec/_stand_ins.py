@@ -31,7 +31,8 @@ _OF_PLAIN_DATA = frozenset(name for it in _format.STORAGE for name in dir(it))
 _ORDER = ("__lt__", "__le__", "__gt__", "__ge__")
 _ARITHMETIC = "add sub mul matmul truediv floordiv mod divmod pow lshift rshift and xor or".split()  # noqa: SIM905
 _OTHER_OPERATORS = "neg pos abs invert bool int float index len contains getitem setitem delitem iter next call"
-#: Python takes an `AttributeError` from the lookup of these methods to mean that the class lacks them.
+#: The names of operator methods, such as `__add__`. If looking one up raises `AttributeError`, Python takes that to
+#: mean that the class does not support the operator.
 _OPERATORS = frozenset(f"__{side}{name}__" for name in _ARITHMETIC for side in ("", "r", "i"))
 _OPERATORS |= {f"__{name}__" for name in _OTHER_OPERATORS.split()}
 #: By the `id` of a stand-in: its `_version`, and the device's texts by method. An attribute would count as a field.
@@ -149,10 +150,13 @@ def loses_operators(kind: type) -> bool:
 
 
 def _is_trusted(cls: Any, frame: types.FrameType, name: str = "") -> bool:
-    """Whether both a stand-in's class and the code that uses its member `name` belong to the call.
+    """Whether the code running in `frame` may use the real member `name` of a library class on data from a device.
 
-    Libraries call hooks such as `_repr_html_` on any value that they get, so none may use those. Other private members
-    are only for the packages that define the class.
+    `cls` is the stand-in for that class: a subclass that blocks its methods. The class must come from a package that
+    the submitted function imports, and the code must be the user's own or belong to such a package.
+
+    Libraries call hooks such as `_repr_html_` on any value that they get, so no library may use those. A library may
+    use other private members only if it defines the class or one of its bases.
     """
     module = str(frame.f_globals.get("__name__"))
     user, owner = module.partition(".")[0], _format.package_of(cls)

@@ -1,8 +1,9 @@
-"""Decides how much of an automatic chunk a device runs.
+"""Decides how many calls of a `map` chunk a device runs, if the client chose the chunk size automatically.
 
-After a slow call, the rest of the chunk goes back to the caller, who shares it out. That would leave the devices idle
-while the caller is away. So once slow calls are the rule in a job, a device says so and runs its chunks whole. A caller
-that is there then replaces the job's chunks with single calls.
+After a slow call, the device returns the chunk's remaining calls unrun, and the client resubmits them one by one. That
+would leave the devices idle while the client is disconnected. So once several chunks of a job in a row were slow, the
+device reports the job as slow and runs its chunks to the end. If the client is connected, it then cancels the job and
+resubmits the unfinished chunks as single calls.
 """
 
 from __future__ import annotations
@@ -12,22 +13,26 @@ from time import monotonic
 from typing import Any
 
 _SLOW_SECONDS = 0.2
-#: Slow calls are the rule once this many consecutive items of a job have had one.
+#: A job counts as slow once this many of its chunks in a row have each had a slow call on this interpreter.
 _SLOW_ITEMS = 3
 _MAX_JOBS = 256
 
-#: The number of consecutive items with a slow call, by the `maySplit` of their job.
+#: For each job, how many of its chunks in a row have had a slow call. The key is the job's `maySplit`
+#: argument, a random id.
 _streaks: dict[str, int] = {}
 
 
 class Chunk:
-    """The calls of one item."""
+    """The function calls that a device gets as one job item. Iterating over them may stop early after a slow call."""
 
     def __init__(self, calls: Sequence[Any], args: Mapping[str, Any]) -> None:
         self._calls, self._job = calls, args.get("maySplit")
 
     def __iter__(self) -> Iterator[tuple[int, Any]]:
-        """Enumerates the calls to make. The failures of the others are null."""
+        """Yields `(position, call)` for each call to run, and may stop after a slow one.
+
+        The runner reports each call that was not yielded with null as its error, so that the client resubmits it.
+        """
         if not self._job:
             yield from enumerate(self._calls)
             return
@@ -44,5 +49,5 @@ class Chunk:
 
     @property
     def is_job_slow(self) -> bool:
-        """Whether this interpreter will run the job's next chunk whole."""
+        """Whether so many of the job's chunks in a row were slow that this interpreter no longer stops them early."""
         return _streaks.get(self._job or "", 0) >= _SLOW_ITEMS

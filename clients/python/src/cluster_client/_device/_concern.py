@@ -19,7 +19,7 @@ class Item:
     """The item that is running."""
 
     def __init__(self, args: Mapping[str, Any], state: bytes, packages: Mapping[str, Any]) -> None:
-        #: The job's arguments, from `_batch.Batch.job`.
+        #: The arguments that all items of the job share, as the client built them in `_batch.Batch.job`.
         self.args = args
         #: The caller's settings, for `_settings`.
         self.state = state
@@ -28,7 +28,8 @@ class Item:
         self.digests: Mapping[str, str] = packages.get("digests", {})
         #: Whether the result is compared byte for byte with that of another device, which has run other items before.
         self.is_checked: bool = not args["isCaptured"]
-        #: Further parts of the result, by the names under which `ExactReader` reads them.
+        #: Extra data to return with the calls' values, such as "logs" or "files". The client's `ExactReader` reads
+        #: each entry by its name.
         self.sections: dict[str, Any] = {}
         # Sections that ask the caller to resend the item, for example with more files. They replace the result.
         self.again: dict[str, Any] = {}

@@ -1,4 +1,7 @@
-"""Exceptions to the warning filters: warnings that always appear, and some that never do. The client uses this too."""
+"""Helpers that override Python's warning filters, to force some warnings to appear and to silence others.
+
+Both the devices and the client use this module.
+"""
 
 from __future__ import annotations
 
@@ -14,12 +17,15 @@ _SENT_SOURCE = "<sent source>"
 
 
 def current() -> list[Any]:
-    """A copy of the filters of this context."""
+    """Returns a copy of the warning filters that are currently in effect."""
     return list(_active())
 
 
 def _active() -> Any:
-    """With `context_aware_warnings`, `catch_warnings` leaves `warnings.filters` alone."""
+    """Returns the list of warning filters that is in effect, not a copy.
+
+    With Python's flag `context_aware_warnings`, that list is not `warnings.filters` inside `catch_warnings`.
+    """
     return getattr(warnings, "_get_filters", lambda: warnings.filters)()
 
 
@@ -36,13 +42,13 @@ def _ignoring(file: str) -> Iterator[None]:
 
 
 def parse_quietly(text: str, file: str = _SENT_SOURCE, mode: str = "exec") -> Any:
-    """Like `ast.parse`, without the warnings that Python has given when it loaded the code."""
+    """Like `ast.parse`, but silences warnings such as `SyntaxWarning`, which Python showed when it loaded the code."""
     with _ignoring(file):
         return ast.parse(text, file, mode)
 
 
 def compile_quietly(source: str | ast.Module, flags: int = 0, file: str = _SENT_SOURCE) -> CodeType:
-    """Compiles a module, without the warnings that Python has given when it loaded the code."""
+    """Compiles a module, and silences warnings such as `SyntaxWarning`, which Python showed when it loaded the code."""
     with _ignoring(file):
         code: CodeType = compile(source, file, "exec", flags, dont_inherit=True)
     return code

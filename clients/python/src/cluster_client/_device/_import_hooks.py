@@ -24,7 +24,7 @@ def when_imported(name: str, callback: Callable[[Any], None]) -> None:
 
 
 def while_importing(name: str, context: Callable[[], contextlib.AbstractContextManager[None]]) -> None:
-    """Runs the code of a module that is not imported yet within a context."""
+    """Arranges that, when the module `name` is imported later, its top-level code runs inside `with context():`."""
     _contexts[name] = context
     when_imported(name, lambda _: None)
 

@@ -13,9 +13,10 @@ from ._concern import is_library, module_of
 from ._import_hooks import while_importing
 
 _MODULES = ("multiprocessing.resource_tracker", "multiprocessing.shared_memory", "multiprocessing.synchronize")
-#: The functions that those modules take from each extension module.
+#: For each C extension module that Pyodide lacks, the names that `multiprocessing` needs from it.
 _EXTENSIONS = {"_multiprocessing": ("SemLock", "sem_unlink"), "_posixshmem": ("shm_open", "shm_unlink")}
-#: The packages whose frames lie between an import statement and this module. `_cluster` is the devices' runtime.
+#: The packages whose stack frames are skipped to find the code that contains the `import` statement. `_cluster` is the
+#: Python runtime of devices.
 _IMPORT_SYSTEM = ("importlib", "_frozen_importlib", "multiprocessing", "_cluster", "cluster_client", "contextlib")
 
 
@@ -26,7 +27,10 @@ def install() -> None:
 
 @contextlib.contextmanager
 def _with_placeholders() -> Iterator[None]:
-    """Provides the extension modules only during an import, because joblib, for one, tests for them directly."""
+    """Puts fake versions of the missing C extension modules into `sys.modules` for the duration of one import.
+
+    They are removed afterwards, because libraries such as joblib import them to test whether multiprocessing works.
+    """
     added = [] if _is_probe() else [name for name in _EXTENSIONS if name not in sys.modules]
     sys.modules.update({name: _placeholder(name) for name in added})
     try:
@@ -37,7 +41,10 @@ def _with_placeholders() -> Iterator[None]:
 
 
 def _is_probe() -> bool:
-    """Whether a library imports within `try`. It then has a fallback, which works better than a placeholder."""
+    """Whether the current import comes from a library's `try` block.
+
+    Such a library handles the `ImportError` itself, which works better than giving it a fake module.
+    """
     frame = sys._getframe()
     while frame.f_back and module_of(frame).partition(".")[0] in _IMPORT_SYSTEM:
         frame = frame.f_back
@@ -49,7 +56,8 @@ def _placeholder(name: str) -> ModuleType:
     def refuse(*_: object, **__: object) -> NoReturn:
         raise ModuleNotFoundError(f"No module named {name!r}", name=name)
 
-    vars(refuse)["SEM_VALUE_MAX"] = 2**31 - 1  # `synchronize` reads this attribute of `SemLock`.
+    # `multiprocessing.synchronize` reads `SemLock.SEM_VALUE_MAX` when it is imported.
+    vars(refuse)["SEM_VALUE_MAX"] = 2**31 - 1
     module = ModuleType(name)
     vars(module).update(dict.fromkeys(_EXTENSIONS[name], refuse))
     return module

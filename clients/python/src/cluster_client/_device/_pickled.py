@@ -11,7 +11,7 @@ from .._codec._format import Unsupported
 
 
 class _Pickler(pickle.Pickler):
-    """Refers to the caller's classes and functions by number, since a name may not find them there."""
+    """Pickles the classes and functions that the client sent as indices, since it may not find them by name."""
 
     def __init__(self, file: io.BytesIO, sent: Sequence[object]) -> None:
         super().__init__(file, protocol=5)
@@ -30,7 +30,7 @@ def packed(value: object, classes: Sequence[type], references: Sequence[object])
 
 
 def pickled(value: object, classes: Sequence[type], references: Sequence[object]) -> tuple[str, bytes]:
-    """Like `packed`, but never in the closed format."""
+    """Pickles a result, even plain data. Returns `("pickle", bytes)`, or `("unpicklable", error text)` on failure."""
     file = io.BytesIO()
     try:
         _Pickler(file, [*classes, *references]).dump(value)

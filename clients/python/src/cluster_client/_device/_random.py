@@ -1,4 +1,4 @@
-"""Moves a shard to the stream of random numbers that the caller has chosen (see `_dispatch/_seeds.py`)."""
+"""Reseeds a device's random number generators with a state that the client has chosen (see `_dispatch/_seeds.py`)."""
 
 from __future__ import annotations
 
@@ -8,8 +8,9 @@ import sys
 from collections.abc import Sequence
 from typing import Any
 
-#: The sandbox's generator, xoshiro128** 1.1 (Blackman and Vigna), which `os.urandom` draws from. The sandbox puts its
-#: own back before each shard. The script returns the number with which the runtime would seed Python's generators.
+#: JavaScript that replaces `Math.random`, which `os.urandom` draws from, with the sandbox's algorithm (xoshiro128**
+#: 1.1, by Blackman and Vigna) in the state `a, b, c, d`. It returns the seed for Python's generators, derived as the
+#: runtime does it. The sandbox restores its own `Math.random` before each shard.
 _SCRIPT = """
 const next = () => {
   const scrambled = Math.imul(b, 5), shifted = b << 9;
@@ -28,6 +29,6 @@ def _install() -> Any:
 
 
 def use_stream(state: Sequence[int]) -> None:
-    """Continues as if the shard had started from this state."""
+    """Reseeds JavaScript's and Python's random number generators as if the shard had started with this RNG state."""
     if sys.platform == "emscripten":
         importlib.import_module("_cluster.seeding").reseed(int(_install()(*state)))

@@ -68,7 +68,8 @@ class Scope:
         self.spelled: dict[re.Pattern[str], bool] = {}
         self.definitions: list[Any] = []
         self.classes: list[type] = []
-        #: The functions and classes that results may refer to, in the order of `Packed.references`.
+        #: The functions and classes that the client sent. A result contains one of them as its index in this list, so
+        #: the order must match the client's `Packed.references`.
         self.references: list[object] = []
         self.annotators: list[_annotations.Annotator] = []
         #: Whether the definitions that are being loaded may fail.
@@ -168,7 +169,7 @@ def note_packages(names: Sequence[str]) -> None:
 
 
 def note_references(references: Sequence[object]) -> None:
-    """Records the functions and classes that results may refer to."""
+    """Records the functions and classes that the client sent, so that a result can contain one of them as an index."""
     _active.references += references
 
 

@@ -1,11 +1,16 @@
-"""The entry point on devices: runs the calls of one item.
+"""The entry point on devices: runs the function calls in one item of a job.
 
-An item is `[number, callable, call, ...]`. The number selects one of the job's `definitions`, each `[key, base64]`, or
-`[key, null]` if it is in the file `/data/cluster-client/KEY`. For `Cluster` the callable is null and each call is JSON.
-For `ClusterExecutor` both are `[pickle, buffer, ...]`, and the result is a message in the closed value format.
-The caller's `state` is one more entry like those. Modules that act around calls are subclasses of `Concern`. With
-`share` or `outputs`, an object for `_files` follows the calls. With a seed, a list of the number and the state for
-`_random` may take the place of the number.
+An item is the list `[number, callable, call, ...]`. `number` is an index into the job's `definitions`, which hold the
+user's serialized code. Each of those is `[key, base64]`, or `[key, null]` if the code is in the file
+`/data/cluster-client/KEY`. The job's `state`, which holds the settings of the user's process, has the same form.
+
+For a `Cluster`, the callable is null and each call is JSON. For a `ClusterExecutor`, the callable and each call are
+`[pickle, buffer, ...]`, and the result is encoded with `_codec`.
+
+With the options `share` or `outputs`, an object that `_files` reads follows the calls. In a seeded job, `number` may be
+replaced with a list of that number and the generator state for `_random`.
+
+Subclasses of `Concern` provide the hooks that run before and after the calls.
 """
 
 from __future__ import annotations
@@ -69,7 +74,10 @@ _runs_on_callers_machine = False
 
 
 def run_natively() -> None:
-    """Leaves out the concerns that stand in for the caller's machine, for a process that runs on it."""
+    """Configures the runner for a worker process on the user's own machine.
+
+    It drops the hooks with which a device imitates that machine, such as those for its files.
+    """
     global _CONCERNS, _BEGIN_CALL, _END_CALL, _runs_on_callers_machine
     _CONCERNS, _runs_on_callers_machine = (_output, logs, MissingGlobals(), Settings()), True
     _BEGIN_CALL, _END_CALL = _hooks("begin_call"), _hooks("end_call")[::-1]
@@ -285,8 +293,10 @@ def _unpickled(parts: Sequence[bytes]) -> Any:
 
 
 def _run_json(function: Any, calls: Sequence[Any], args: dict[str, Any]) -> list[Any]:
-    """Runs an item of a `Cluster`. Returns `[values, {position: error}, names of the types that JSON changes]`,
-    and then "slow" if the job is.
+    """Runs the calls of one job item for a `Cluster`, whose arguments and results are JSON.
+
+    Returns `[values, {position: error}, names of the result types that JSON does not preserve]`. The string "slow" is
+    appended if the job's calls have been consistently slow.
     """
     values: list[Any] = []
     errors: dict[str, Any] = {}

@@ -114,7 +114,9 @@ class Sandbox(Concern):
         self._is_installed = self._is_checked = False
         #: The kind, the error, and whether the caller's code has asked for it directly.
         self._raised: list[tuple[str, Exception, bool]] = []
-        if sys.platform == "emscripten":  # The program imports libraries before the first item.
+        # Install the `multiprocessing` import hooks now, because the job's program imports libraries before
+        # the first `begin_item`.
+        if sys.platform == "emscripten":
             _multiprocessing.install()
 
     def begin_item(self, item: Item) -> None:

@@ -35,14 +35,15 @@ class AcceptedJob:
         #: The tasks without a result, by index.
         self.tasks = dict(enumerate(batch.tasks))
         self._payloads: dict[str, Blob] = {}
-        #: The tasks' inputs, for resubmission if the job ends early. Uploaded arguments are reduced to their hashes,
-        #: except in a chunk that can be split, which holds its arguments anyway.
+        #: The input of each task, saved for resubmission if the job ends early. To save memory, uploaded arguments are
+        #: replaced with their hashes, except in a chunk that can be split into single calls, which holds them anyway.
         self.requests = {
             index: task.request if task.single else self._with_shared_payload(task.request.without_uploads())
             for index, task in self.tasks.items()
             if task.request
         }
-        #: Whether the job has chunks that can be split, and whether it is being cancelled in order to split them.
+        #: `has_chunks`: the job has chunks of calls that could be resubmitted one call at a time. `is_replaced`: the
+        #: job is being cancelled in order to do that.
         self.has_chunks, self.is_replaced = any(task.single for task in batch.tasks), False
         #: The tasks that are not done, including those whose results are being read.
         self.open = set(batch.tasks)
@@ -64,7 +65,10 @@ class AcceptedJob:
         self.output = LiveOutput(job)
 
     def _with_shared_payload(self, request: Request) -> Request:
-        """Makes unfinished calls share one copy of equal large code, which `submit` packs again for each call."""
+        """Returns the request with its serialized code, if large, replaced with one shared copy of the same bytes.
+
+        This saves memory, because `submit` serializes the code again for each call.
+        """
         definitions = request.definitions
         if len(definitions.payload) <= _MAX_UNSHARED_BYTES:
             return request

@@ -22,7 +22,8 @@ _MAX_BYTES = 7 << 20
 _MAX_ITEMS = 100_000
 # Bytes and files of one batch, so that devices start while the files of later calls are still uploading.
 _MAX_UPLOADS = 4 << 20, 64
-# The smaller upload limits (bytes, files) for a batch of a map that may be split, while devices are idle.
+# Smaller upload limits (bytes, files), so that devices start sooner. They apply to a batch of a `map` with automatic
+# chunks while the client has no other task in flight.
 _FIRST_UPLOADS = 512 << 10, 32
 _MAX_ITEM_FILES, _MAX_DEFINITION_FILES = 1024, 16
 # The bytes reserved for the other fields of `args`, and for the key of each entry.
@@ -41,7 +42,8 @@ class Batch:
         self.tasks: list[Task] = []
         #: The files that items name.
         self.item_blobs: dict[str, Blob] = {}
-        #: Whether devices may request optional modules, in which case any task may have to run again. Set by `job()`.
+        #: Whether the job lets a device ask for an optional Python module that was not sent. Any task may then have to
+        #: run again with that module. Set by `job()`.
         self.offers_modules = False
         self._items: list[str] = []
         self._bytes = self._upload_bytes = self._uploads = 0
@@ -118,7 +120,10 @@ class Batch:
 
     @property
     def env(self) -> Variables | None:
-        """The option `env` of the tasks, or None for those of a `Cluster`, which has no such option."""
+        """The environment variables that the user chose to send with `env=`.
+
+        None for a `Cluster`, which lacks that option.
+        """
         return self.sending.options.variables if self._state else None
 
     def users_of(self, digest: str) -> list[Task]:

@@ -20,7 +20,10 @@ class Connection:
     def __init__(
         self, url: str | None, key: str | None, session: object, *, is_exact: bool, is_optional: bool = False
     ) -> None:
-        """`is_exact` is true for a `ClusterExecutor`. With `is_optional`, the client can do without the server."""
+        """`is_exact` is true for a `ClusterExecutor`, whose values keep their Python types, and false for a `Cluster`.
+
+        `is_optional` is true if the client can also run calls locally, so that a missing server is not an error.
+        """
         #: The error from looking up the server and key, if that failed for a client that can run without a server.
         self.problem: ClusterError | None = None
         try:

@@ -44,7 +44,8 @@ _IDLE_SECONDS = 2.0
 _LARGE_JOB_BYTES = 4 << 20
 #: A `seq` beyond that of any result.
 _ALL_RESULTS = 2**31 - 1
-#: Only this many calls are split at the first sign that a map is slow, because it may be slow only at its start.
+#: When a `map` first turns out to be slow, only about this many of its calls are taken out of their chunks and
+#: resubmitted one by one, because it may be slow only at its start.
 _FIRST_SPLIT_CALLS = 10_000
 #: Errors that concern a whole job, so that repeating single calls would not help.
 _JOB_ERRORS = (JobFailed, Refused, Unreachable, CancelledError)
@@ -73,9 +74,11 @@ class Dispatcher:
         self._stored = StoredTasks()
         self._notes: set[str] = set()
         self.script = script
-        #: A callback that runs a task locally, used when the program would unpickle a device's result for it.
+        #: A callback that runs a task in a local process instead of on a device. It is used if the task returns pickled
+        #: data, which would be unsafe to unpickle if it came from a device.
         self.run_locally: Callable[[Task, Request], None] | None = None
-        # In a hybrid run, a device's result may be discarded, so nothing waits for these tasks or shows output early.
+        # False in hybrid mode, where a local process may finish a call first and the device's result is discarded. The
+        # program then does not wait for this dispatcher's tasks at exit, nor show their output while they run.
         self._is_watched = not connection.is_optional
         if self._is_watched:
             script.open(self)
@@ -93,7 +96,7 @@ class Dispatcher:
         self.enqueue(tasks)
 
     def enqueue(self, tasks: Iterable[Task]) -> None:
-        """Queues tasks for sending, without adding them to the program's count of submitted calls."""
+        """Queues tasks for sending. Unlike `submit`, it does not count them as new calls in the progress reports."""
         local: list[Task] = []
         stored: list[Task] = []
         held: list[Task] = []
@@ -101,7 +104,8 @@ class Dispatcher:
             for task in tasks:
                 if task.done():
                     continue
-                # The order of these lines ensures that `abandon` can end the task wherever Ctrl-C interrupts them.
+                # Register the callback before recording the task, and record it before queuing it. Wherever Ctrl-C
+                # interrupts these lines, `abandon` can then still cancel the task and clean up after it.
                 task.add_done_callback(self._settled)
                 self._open[task] = None
                 if task.sending.is_awaited:
@@ -124,7 +128,10 @@ class Dispatcher:
         self._stored.run_soon([partial(task.context.run, self._take_earlier, task)])
 
     def _take_earlier(self, task: Task) -> None:
-        """Gives a task the outcomes of an earlier run's job, and sends the calls that have not succeeded there."""
+        """Completes a task with the results of the job that a killed run of the program left on the server.
+
+        Calls that did not succeed in that job are submitted again.
+        """
         earlier, request, task.earlier = task.earlier, task.request, None
         if task.done() or earlier is None or request is None:
             return
@@ -184,7 +191,11 @@ class Dispatcher:
         return counts
 
     def activity(self, sending: Sending) -> tuple[float, str | None]:
-        """Returns the summed progress fractions of the running tasks, and the reason if no task is running."""
+        """Returns two values for the progress bar of the `map` whose tasks share `sending`.
+
+        They are the sum of the fractions done that its running tasks have reported, and the reason why one of its
+        jobs is waiting, or None.
+        """
         with self._lock:
             jobs = [job for job in self._jobs.values() if job.sending is sending]
             reported = (len(it.tasks) - (1 - it.progress) * it.size for it in jobs if it.progress is not None)
@@ -211,7 +222,9 @@ class Dispatcher:
             job = self._open.pop(task, None)
             self._awaited.discard(task)
             task.single = task.explain_timeout = None
-            if task.job:  # Until then, a thread may be building the job.
+            # Free the task's input only if the server has accepted its job. Before that, another thread may be reading
+            # the input to build the job.
+            if task.job:
                 task.request = None
             if job:
                 self._leave(job, task)
@@ -306,7 +319,8 @@ class Dispatcher:
             self._sent()
         for task in users:
             request = task.request
-            # If the request has shared files attached, any of its calls may be the one that needs the failed file.
+            # Whether the failed upload may concern only some calls of the task, so that the others can succeed alone.
+            # That is so if the file is an argument of a call, or if the task has files from `share=` attached.
             is_of_one_call = request and (
                 request.attachment or any(blob.hash == failed.hash for part in request.parts[1:] for blob in part.blobs)
             )
@@ -348,7 +362,8 @@ class Dispatcher:
         job, blobs = batch.job()
         likely_missing = [it for it in batch.item_blobs.values() if not callable(it.content)]
         env, backoff = batch.env, self._api.backoff()
-        del batch  # The arguments are freed once the server has accepted the job.
+        # Drop this reference, so that the calls' arguments can be freed as soon as the server accepts the job.
+        del batch
         post = partial(self._streams.submit, follower, receive=self._receive)
         while True:
             try:
@@ -453,10 +468,13 @@ class Dispatcher:
         except ResultIsPickle as error:
             self._run_locally(task, error)
         except Exception as error:
-            # The server limits the time of a whole chunk, so its calls get a limit each by running alone.
+            # A chunk that timed out is retried one call at a time. The server's time limit applies to a whole chunk, so
+            # each call then gets the full limit.
             is_repeated = isinstance(error, TimeoutError) or task.sending.repeats_failed_chunks
             if not (is_repeated and not isinstance(error, _JOB_ERRORS) and self._split(task)):
-                task.fail(BaseException.with_traceback(error, None))  # A device can shadow the method.
+                # Call `with_traceback` through the class: an exception from a device may have an
+                # attribute of that name.
+                task.fail(BaseException.with_traceback(error, None))
         else:
             task.complete(value)
 
@@ -472,16 +490,16 @@ class Dispatcher:
             task.fail(failure)
 
     def _detach(self, task: Task) -> None:
-        """Takes a task out of its job, while its future stays running."""
+        """Stops tracking a task as part of its server job, so that it can run elsewhere. Its future stays open."""
         with self._lock:
             if job := self._open.get(task):
                 self._open[task] = None
                 self._leave(job, task)
 
     def _split(self, chunk: Task, returned: list[Outcome] | None = None) -> bool:
-        """Submits the calls of a chunk one by one, or only those that a device has `returned` as postponed. The chunk's
-        future completes when all are done.
+        """Resubmits the calls of a chunk as one task each, and completes the chunk's future when all are done.
 
+        If `returned` has the chunk's outcomes so far, only the calls marked `Postponed` (not run) are resubmitted.
         Returns False if the chunk cannot be split.
         """
         if (new_single := chunk.single) is None:
@@ -531,8 +549,9 @@ class Dispatcher:
                 self._wake()
 
     def _replace(self, job: AcceptedJob) -> None:
-        """Cancels a job of slow calls, whose chunks devices would now run whole. Its finished results still arrive, and
-        `_repeat` then sends the other calls singly.
+        """Cancels a job that a device has reported as slow, so that its chunks can be spread over more devices.
+
+        Results that are already finished still arrive. `_repeat` then resubmits the other calls one by one.
         """
         with self._lock:
             if job.sending.may_split and job.has_chunks:
@@ -541,12 +560,16 @@ class Dispatcher:
                     self._releases.cancel(job.id)
 
     def _repeat(self, job: AcceptedJob, tasks: dict[int, Task], requests: dict[int, Request]) -> None:
-        """Submits the tasks that a job has left without a result. The caller holds the lock, so they form few jobs."""
+        """Resubmits the tasks that had no result when their job ended early.
+
+        Call this with the lock held, so that all are queued before the next batch is built, and form few new jobs.
+        """
         calls_to_split = 0
         if job.is_replaced:
             calls_to_split = sys.maxsize if job.sending.was_slow else _FIRST_SPLIT_CALLS
             job.sending.was_slow = True
-        # Remaining chunks get their own job. In one with the slow single calls, they would soon be split too.
+        # The chunks that stay whole go into a job of their own. If they shared one with the slow single calls, devices
+        # would report that job as slow, and these chunks would be split too.
         needs_own_job = job.is_replaced
         for index, task in tasks.items():
             if calls_to_split > 0 and task.context.run(self._split, task):

@@ -44,15 +44,15 @@ _CHECKED_LOGS = (
 
 @dataclass
 class Warned:
-    """The warnings already issued, so that none is repeated.
+    """Records the warnings that were already issued, so that none is repeated.
 
-    The pools of one `replace_pools` block share one record.
+    All process pools that are opened inside one `with replace_pools()` statement share one instance.
     """
 
     notices: Notices = field(default_factory=Notices)
     statements: Statements = field(default_factory=Statements)
     texts: set[str] = field(default_factory=set)
-    #: The `warnings` registry for the warnings of calls.
+    #: The `registry` for `warnings.warn_explicit`, which suppresses repeats of the warnings that calls raise.
     registry: dict[Any, Any] = field(default_factory=dict)
 
     def warn_once(self, text: str) -> None:
@@ -67,39 +67,55 @@ class PoolState:
 
     sharing: Sharing
     warned: Warned = field(default_factory=Warned)
-    #: Identifies the pool on devices, which keep separate module variables for each generation, even in one session.
+    #: Tells apart the pools that use the same interpreters on devices one after another. A device keeps separate module
+    #: globals for each value, so a new pool does not see those of an earlier one.
     generation: int = 0
-    #: For a pool that packs code only once, as a process pool does not see later changes of globals either: the packed
-    #: code by the ids of its definitions, which the entry keeps alive.
+    #: A cache of serialized code, for a pool that serializes each function only once, because a real process pool does
+    #: not see later changes to globals either. None for other pools. The key is the ids of the functions and classes,
+    #: and the entry keeps them alive.
     frozen: dict[tuple[int, ...], tuple[list[object], Packed]] | None = None
-    #: Whether the pool comes from `replace_pools`, so that its user may be a library that unpickles the results.
+    #: Whether this is a standard process pool that `replace_pools` has redirected to the cluster. It may then belong to
+    #: a library that unpickles the results, which is unsafe for results from devices.
     is_replaced: bool = False
     is_hybrid: bool = False
-    #: Whether devices' results are compared with local ones, which makes the warnings that are guessed from the
-    #: caller's source code unnecessary.
+    #: Whether hybrid mode checks devices' results against local ones. If so, the client omits the warnings about
+    #: possible differences that it derives from the user's source code.
     is_compared: bool = False
-    #: The error from packing a hybrid executor's initializer, if that failed. No call can then go to a device.
+    #: The error from serializing the initializer of a `hybrid=True` executor. If set, all calls must run locally.
     refusal: CannotTravel | None = None
 
 
 class KeptCall(Protocol):
-    """The place in the resume store for the result of one task."""
+    """One task's entry in the store on disk that saves results, so that a later run with `resume=` can reuse them."""
 
     def stored(self, reader: ExactReader) -> Outcome | None:
-        """Returns a call's result from an earlier run, and replays its output and files. Call this only once."""
+        """Returns the result that an earlier run saved for this call, or None.
+
+        It also prints the call's saved output and writes its files, so call it only once.
+        """
 
     def watch(self, reader: ExactReader) -> None:
-        """Keeps the result of a device once the reader has accepted it."""
+        """Arranges for a device's result to be saved for later runs, once `reader` has decoded and accepted it."""
 
     def keep_local(self, values: Sequence[Any]) -> None:
-        """Stores the values that a local process computed. Devices must have been shown to compute the same."""
+        """Saves values from a local process for later runs.
+
+        Call this only after a comparison has shown that devices compute the same values.
+        """
 
 
 class ExactTasks:
-    """Creates the tasks of one `submit` or `map`, with the caller's settings as they were when it was constructed."""
+    """Creates the tasks of one `submit` or `map` of a `ClusterExecutor`.
+
+    The tasks carry a snapshot of the process's settings, such as its warning filters, taken when
+    this object is created.
+    """
 
     def __init__(self, sending: Sending, pool: PoolState, *, is_strict: bool = False) -> None:
-        """With `is_strict`, a result that would lack methods here is refused, because the call can run locally."""
+        """`is_strict` is for calls that can be rerun locally.
+
+        It rejects a device's result that contains library objects whose methods would be disabled here for safety.
+        """
         self.sending, self._pool, self._is_strict = sending, pool, is_strict or pool.is_hybrid
         self._options = options = sending.options
         self._state, self._origin = Snapshot(options.variables, pool.generation), Origin.here()
@@ -107,19 +123,23 @@ class ExactTasks:
         self._files = Submission(pool.sharing, sending.uploads, pool.warned.notices, has_data, has_group)
         self.directory = working_directory()
         self._refuses_pickles = pool.is_replaced and not options.unpickles
-        #: Whether the function has turned out to pickle its results, so that devices must not get it.
+        #: Whether the function must run locally because it pickles its results, which is unsafe to accept from devices.
         self._is_local = False
-        #: Caches the latest packed code and the data derived from it, which the tasks of a batch share.
+        #: The most recently used serialized code, with the settings for decoding its results and reporting its
+        #: warnings. Consecutive tasks with the same code share them.
         self._latest: tuple[Packed, SentCode, Reporting] | None = None
 
     @property
     def is_reusable(self) -> bool:
-        """Whether later submissions may reuse this factory: it records no files, which may change, and is small."""
+        """Whether later `submit` calls may reuse this task factory.
+
+        It must not hold a snapshot of files, which may change, nor large serialized code.
+        """
         has_files = self._pool.sharing.is_used or bool(self._options.files)
         return not has_files and self._latest is not None and len(self._latest[0].payload) <= _MAX_REUSED_BYTES
 
     def is_current(self) -> bool:
-        """Whether the caller still has the directory and the settings that the factory has recorded."""
+        """Whether the working directory and the process's settings are unchanged since this object was created."""
         return self.directory == working_directory() and self._state.is_current()
 
     def packer(self, function: Callable[..., Any]) -> Packer:
@@ -185,9 +205,10 @@ class ExactTasks:
         return task
 
     def attempt(self, name: str, definitions: Packed, parts: Sequence[Part], kept: KeptCall | None = None) -> Task:
-        """Creates one device run of a hybrid task, which yields a `TentativeResult`.
+        """Creates a task that tries calls on a device in hybrid mode, where a local process may run them too.
 
-        Raises if devices lack a setting.
+        Its result is a `TentativeResult`, which can still be discarded. Raises `CannotTravel` if the calls must stay
+        local, for example because a library setting cannot be sent.
         """
         if self._is_local:
             raise ResultIsPickle(name)
@@ -208,14 +229,17 @@ class ExactTasks:
         weight: int,  # noqa: ARG002
         earlier: KeptCall | None,  # noqa: ARG002
     ) -> KeptCall | None:
-        """Returns the task's resume store entry, or None without a store. `earlier` is that of its last packing."""
+        """Returns the entry in which the task's result is saved for `resume=`, or None if results are not saved.
+
+        `earlier` is the entry from the last time that the task was serialized, and is reused if it still matches.
+        """
         return None
 
     def stored(self, name: str, definitions: Packed, parts: Sequence[Part], kept: KeptCall) -> Outcome | None:
         return kept.stored(self._reader(name, definitions, parts)[0])
 
     def _keep_result(self, task: Task, kept: KeptCall) -> None:
-        """Arranges for the task's result to be written to its entry in the resume store."""
+        """Arranges for the task's result to be saved in the entry `kept`, so that a later run can reuse it."""
         assert isinstance(task.reader, ExactReader)
         kept.watch(task.reader)
 
@@ -269,7 +293,8 @@ class ExactTasks:
     def _sent_code(self, name: str, definitions: Packed) -> SentCode:
         codes = [code for code in (definitions, self._options.initializer) if code]
         references = [reference for code in codes for reference in code.references]
-        # A hybrid run allows no stand-ins for library objects in results, as a local call would return the real object.
+        # In results, library objects of unapproved classes have their methods disabled, except the ordinary methods of
+        # these packages. Hybrid mode names none, because it can run the call locally to get the real object.
         packages = frozenset() if self._pool.is_hybrid else _packages_of(codes)
         policy = _registry.Policy(self._options.result_types, packages, self._is_strict, references)
         source_paths = {file: path for code in reversed(codes) for file, path in code.source_paths.items()}
@@ -301,7 +326,7 @@ class ExactTasks:
             warned.warn_once(text)
 
     def _unsent_settings(self, definitions: Packed) -> list[str]:
-        """Describes the settings that devices do not get, of the packages that the definitions import."""
+        """Returns a message for each library setting that cannot be sent to devices, if the code uses the library."""
         packages = {module.partition(".")[0] for module in definitions.needs.imports}
         return [problem for package, problem in self._state.problems if package in packages]
 

@@ -30,9 +30,13 @@ def register(client: _Client) -> None:
 
 
 def run_first(hook: Callable[[], None]) -> None:
-    """Waits for the calls and then runs `hook`, before the exit hooks that process pools have added so far."""
+    """Registers exit handlers that wait for all submitted calls and then run `hook`.
+
+    They run before the exit handlers that process pools have registered so far.
+    """
     for function in (hook, _wait):
-        with contextlib.suppress(RuntimeError):  # The interpreter is exiting already.
+        # Registering an exit handler raises `RuntimeError` if the interpreter is already exiting.
+        with contextlib.suppress(RuntimeError):
             threading._register_atexit(function)  # type: ignore[attr-defined]
 
 

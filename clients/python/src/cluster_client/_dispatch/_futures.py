@@ -1,4 +1,4 @@
-"""The futures of calls and of chunks."""
+"""The `Future` subclasses for a single submitted call and for a chunk of a `map`'s calls."""
 
 from __future__ import annotations
 
@@ -42,27 +42,29 @@ class CallFuture(Future[Any]):
 
 
 class Submitted(NamedTuple):
-    """Marks the task of a `submit`, whose result is the value of its only call."""
+    """Marks a task as created by `submit` rather than `map`, so its future returns one value instead of a list."""
 
-    #: Converts the value, for a call that an adapter has rewritten.
+    #: Converts the returned value to what the original call would return, if a library adapter has rewritten the call.
     finish: Callable[[Any], Any] | None = None
-    #: The number of the program's calls that the task stands for. A batch of joblib has several.
+    #: How many calls the task counts as in progress reports. It is 1, unless the submitted call runs a joblib batch.
     calls: int = 1
 
 
 class EarlierAttempt(NamedTuple):
-    """The job items, left by a killed run, that are still computing all calls of a task."""
+    """Work that a killed run of the program left on the server, and that covers all calls of a new task."""
 
-    #: Completes when all of the killed run's items for the task have ended.
+    #: A future that completes when the server jobs of the killed run have finished all their work on this task.
     ended: Future[Any]
-    #: Returns the successful outcomes by their positions in the request, and replays their output and files.
+    #: Returns the killed run's successful results by the position of the call in the task. It also prints those calls'
+    #: output and writes their files.
     outcomes: Callable[[], dict[int, Outcome]]
 
 
 class Task(CallFuture):
-    """The future of one request. Unless it is `submitted`, its result is the list of its calls' outcomes.
+    """The future of one or more calls that are sent to a device together.
 
-    It can be cancelled until it has started. Only the route that has the task assigns to its fields.
+    For a task from `submit`, the result is the call's value. Otherwise it is a list with a `(value, exception)` pair
+    for each call. A task can be cancelled until it has started. Only the `Route` that runs it assigns to its fields.
     """
 
     def __init__(
@@ -72,7 +74,10 @@ class Task(CallFuture):
         submitted: Submitted | None = None,
         single: Callable[[int], Task] | None = None,
     ) -> None:
-        """`single` creates a task for the call at one position of a chunk that may be split."""
+        """`single` is given for a chunk of calls that may be split.
+
+        `single(n)` creates a task for its nth call alone.
+        """
         super().__init__()
         self.sending, self.name, self.reader, self.single = request.sending, request.name, reader, single
         #: The task's input. Set to None once it is no longer needed, which frees the arguments.
@@ -81,19 +86,23 @@ class Task(CallFuture):
         self.calls = submitted.calls if submitted else len(request.parts) - 1
         #: The submitter's context variables, from which a notebook knows under which cell to show the task's output.
         self.context = contextvars.copy_context()
-        #: The last job that the server has accepted with this task.
+        #: The id of the latest server job that contains this task, or None until the server has accepted one.
         self.job: str | None = None
-        #: The output lines that were shown during earlier runs of the task, and that this run has not printed yet.
+        #: If the task is being run again, the printed lines that the user has already seen, so that
+        #: they are not shown twice.
         self.replayed: Counter[tuple[int, str]] | None = None
-        #: Whether the task must not share a job with those before it in the queue.
+        #: Whether this task must start a new server job, instead of being batched with the tasks queued before it.
         self.opens_job = False
-        #: The program's progress record, to which the task's end must be reported. None once that is done.
+        #: The counter of the program's calls, which must be told when this task ends. None once it has been told.
         self.script: Script | None = None
-        #: The stored outcomes of calls that were left out of the request, by their positions in the result.
+        #: The results saved by an earlier run for some calls of this chunk, by position. Those calls are not sent, and
+        #: `complete` merges these results with the new ones.
         self.reused: dict[int, Outcome] = {}
-        #: Whether all outcomes come from an earlier run, so that there is nothing to send.
+        #: Whether an earlier run of the program has computed the results of all calls, so that
+        #: nothing needs to be sent.
         self.is_stored = False
-        #: A killed run's unfinished work on the same calls. The task is not sent until that work has ended.
+        #: Work on the same calls that a killed run of the program left on the server. The task waits for it, and sends
+        #: only the calls that did not succeed there.
         self.earlier: EarlierAttempt | None = None
         self._is_started = False
 
@@ -106,7 +115,7 @@ class Task(CallFuture):
             return not self.done()
 
     def complete(self, outcomes: list[Outcome]) -> None:
-        """Sets the future's result or exception from the outcomes of its calls, unless it is done."""
+        """Completes the future from the `(value, exception)` pair of each call. Does nothing if it is already done."""
         if self.reused:
             reused, computed, self.reused = self.reused, iter(outcomes), {}
             outcomes = [reused.get(position) or next(computed) for position in range(len(reused) + len(outcomes))]
@@ -140,7 +149,10 @@ class Task(CallFuture):
         return is_cancelled
 
     def _count(self, done: int, errors: Sequence[tuple[BaseException, int]]) -> None:
-        """Reports the calls as ended, only once. Runs before the future wakes a thread that could end the program."""
+        """Adds the task's finished, failed and cancelled calls to the program's progress counts, at most once.
+
+        Call this before completing the future, because a thread that waits for it may then exit the program.
+        """
         with self._condition:
             script, self.script = self.script, None
         if script:

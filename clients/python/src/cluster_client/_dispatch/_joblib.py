@@ -18,7 +18,10 @@ _FILTERED = ("builtins", "numpy", "scipy", "sklearn")
 
 
 def joblib_batch(items: Sequence[Any], nesting_level: int) -> tuple[Callable[..., list[Any]], list[Any]]:
-    """Returns the callable for a batch, which has the name of its first task, and the callable's argument."""
+    """Turns a batch of joblib tasks into a callable that runs them all, and the list of calls to pass to it.
+
+    The callable is named after the first task's function, for messages and job lists.
+    """
     calls = [(_portable(function), arguments, named) for function, arguments, named in items]
     batch = partial(run_batch, nesting_level)
     batch.__qualname__ = name_of(calls[0][0]).removesuffix("()")  # type: ignore[attr-defined]

@@ -1,4 +1,4 @@
-"""The tasks of a `Cluster`, whose arguments and results are JSON."""
+"""Creates the tasks of the `Cluster` client, which sends arguments and receives results as JSON."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ from ._sending import Sending
 
 
 class JsonTasks:
-    """Creates a `Cluster`'s JSON tasks. `warned` has the kinds of conversion that the user has been warned of."""
+    """Creates the tasks of the `Cluster` client, whose arguments and results are JSON.
+
+    `warned` records the lossy conversions to JSON that the user was warned of, so that no warning repeats.
+    """
 
     def __init__(self, sending: Sending, warned: set[str]) -> None:
         self.sending, self._warned = sending, warned

@@ -35,7 +35,7 @@ _USUAL_ITEMS = 1_000
 # That many calls at the start go alone, so that the first results come soon.
 _HEAD_FACTOR, _MIN_SHARES = 4, 64
 
-#: The substitute for a call that cannot be packed: its error, or a task that runs it on this machine.
+#: Takes the place of a call whose arguments cannot be serialized: either the error, or a task that runs it locally.
 _Unsent = CannotTravel | Task
 
 
@@ -54,7 +54,8 @@ class Plan:
     #: Returns twice the number of slots, which may take a request.
     parallelism: Callable[[], int]
     seeds: Seeds
-    #: Whether the `map` itself names a seed. Repeating it with the same arguments then repeats its random numbers.
+    #: Whether `seed=` was passed to this `map` rather than to the executor. Another `map` with the same seed, function
+    #: and arguments then gets the same random numbers.
     has_own_seed: bool
 
 
@@ -82,8 +83,8 @@ class Mapped:
         self._size = _FIRST_CALLS if plan.count is None else min(max(plan.count, 1), _MAX_CALLS)
         self._is_seeded = seed_of(options.fields) is not None
         self._streams = None if plan.has_own_seed else plan.seeds.streams(options.fields)
-        #: The number of calls that the last batch lacked because the input was slow. A seeded map submits these before
-        #: it starts the next batch.
+        #: How many calls the last batch was short of its planned size, for example because the input iterator was slow.
+        #: A seeded map submits exactly that many next, so that its chunk boundaries do not depend on timing.
         self._missing = 0
         self._chunks: deque[_Chunk] = deque()
         #: The next batch is submitted when fewer chunks than this are left.
@@ -133,7 +134,7 @@ class Mapped:
 
     @property
     def unfinished_calls(self) -> int:
-        """The number of submitted calls whose chunks have not ended."""
+        """The number of submitted calls that belong to chunks which have not finished yet."""
         return self._packed - self._finished
 
     def _count_finished(self, calls: int, _: object) -> None:
@@ -156,7 +157,8 @@ class Mapped:
         """Submits up to `size` calls, and returns the number of chunks."""
         first, wanted = self._packed, self._missing or size
         length = self._plan.chunksize or (1 if self._plan.buffersize else -(-size // _USUAL_ITEMS))
-        # Each chunk of a seeded map has its own random stream, so chunks must not depend on the speed of the input.
+        # With a seed, each chunk gets its own random numbers, so chunk boundaries must be reproducible. A slow input
+        # iterator may therefore end the batch early only after a whole chunk.
         calls = self._gathered(wanted, length if self._is_seeded else 1)
         if self._is_seeded and self._arguments and not self._plan.buffersize:
             self._missing = wanted - len(calls)
@@ -175,7 +177,10 @@ class Mapped:
         return len(chunks)
 
     def _gathered(self, size: int, step: int) -> list[tuple[tuple[Any, ...], Part | _Unsent]]:
-        """Packs up to `size` calls. If the input is slow, it stops early at a multiple of `step`."""
+        """Reads and serializes the arguments of up to `size` calls.
+
+        If the input iterator is slow, it returns early, once the number of calls is a multiple of `step`.
+        """
         calls: list[tuple[tuple[Any, ...], Part | _Unsent]] = []
         remaining, seconds_left = _MAX_BYTES, _GATHER_SECONDS
         counted: set[str] = set()
@@ -249,7 +254,11 @@ class Mapped:
         return chunks
 
     def _chunks_of(self, definitions: Packed, parts: Sequence[Part]) -> list[_Chunk]:
-        """Returns one chunk, or one for each call if the files of some call cannot be attached."""
+        """Creates one chunk for these calls.
+
+        If the shared files that they need cannot be attached, it creates one chunk for each call instead, so that only
+        the affected calls fail.
+        """
         calls, sending = len(parts) - 1, self._sending
         stream = next(self._streams) if self._streams else None
         is_divisible = calls > 1 and (

@@ -1,4 +1,4 @@
-"""Runs requests in a pool of processes on this machine instead of on a device."""
+"""Runs serialized calls in a pool of processes on this machine instead of on a device."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ from ._futures import Task
 from ._reading import ExactReader
 from ._request import Request
 
-#: Packed code up to this size goes with every task. Larger code is sent only to a process that turns out to lack it.
+#: Serialized code up to this size is sent with every task. Larger code is sent only after the worker process reports
+#: that it has no cached copy.
 _INLINE_PAYLOAD_BYTES = 256 << 10
 
 #: A callback that receives the outcomes of a task's calls, or else the error of the whole task.
@@ -45,7 +46,9 @@ class LazyPool:
             executor = self._executor
         try:
             return executor.submit(function, *args, **kwargs)
-        except RuntimeError:  # A process has died, or the interpreter is exiting, which the next executor reports too.
+        except RuntimeError:
+            # Either a worker process has died and broken the pool, so retry with a new pool, or the interpreter is
+            # exiting, in which case the new pool raises the same error.
             with self._lock:
                 if self._executor in (executor, None):
                     self._executor = self._new_executor()
@@ -59,11 +62,12 @@ class LazyPool:
 
 
 class NativeRun:
-    """One run of a `ClusterExecutor`'s task in a process of `pool`. It starts at once."""
+    """Runs one task of a `ClusterExecutor` in a local process of `pool`. Creating the object starts the run."""
 
     def __init__(self, pool: LazyPool, task: Task, request: Request, directory: str, on_end: OnEnd) -> None:
         self._pool, self._task, self._request, self._directory, self._on_end = pool, task, request, directory, on_end
-        # A child process writes directly to this process's output, unless a notebook or a test has replaced the stream.
+        # Whether the worker process can print directly to the inherited stdout and stderr. It cannot if a notebook or a
+        # test has replaced `sys.stdout` or `sys.stderr`, and its output is then shown from its result.
         self._shows_output = sys.stdout is sys.__stdout__ and sys.stderr is sys.__stderr__
         self._submit(_INLINE_PAYLOAD_BYTES)
 
@@ -111,7 +115,7 @@ def working_directory() -> str:
 
 
 def run_natively(pool: LazyPool, task: Task, request: Request) -> None:
-    """Runs a task that devices must not get in a local process, and completes its future."""
+    """Runs a task in a local worker process, because it must not go to a device, and completes the task's future."""
     if task.start():
         NativeRun(pool, task, request, working_directory(), partial(_complete, task))
 

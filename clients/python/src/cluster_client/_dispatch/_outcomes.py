@@ -31,7 +31,8 @@ def _malformed() -> ClusterError:
 
 def _value_of(line: Line) -> Any:
     if error := line.get("error"):
-        # The error locates the value as `result.0.0`, within the list of calls. The user knows it as `result`.
+        # The device's error message calls the return value `result.0.0`, after its position in the internal list of
+        # results. Shorten that to `result`, because the user never sees that list.
         message = str(error.get("message", "")).replace("result.0.0", "result")
         raise reported({**error, "message": message}, is_python=True)
     return line.get("value")
@@ -59,7 +60,7 @@ def json_outcomes(
 
 
 class SentCode(NamedTuple):
-    """The facts about a function and its initializer that decide how a result is decoded."""
+    """The information about a submitted function and its initializer that is needed to decode its results."""
 
     name: str
     #: The caller's files, by the names that tracebacks of devices have for them.
@@ -67,14 +68,19 @@ class SentCode(NamedTuple):
     #: The classes whose instances may come back.
     classes: Sequence[type] = ()
     policy: Policy = Policy()
-    #: Whether the values are pickles. This must come from the options of the submission, never from a response.
+    #: Whether to unpickle the returned values. Unpickling can run code, so this must come from the user's options,
+    #: never from the response of a server or a device.
     unpickles: bool = False
-    #: Whether a pickle among the values is refused, because an unknown library may unpickle it.
+    #: Whether to reject a result that contains pickled bytes, because the library that opened the pool may unpickle
+    #: them, and so run a device's code.
     refuses_pickles: bool = False
 
 
 class Message(NamedTuple):
-    """The decoded result of a `ClusterExecutor`'s item. The warnings and sections are still untrusted."""
+    """The decoded result that a device returned for one task of a `ClusterExecutor`.
+
+    The fields `warnings` and `sections` are not validated yet, and must be treated as untrusted.
+    """
 
     outcomes: list[Outcome]
     output: list[_output.Piece]
@@ -84,12 +90,13 @@ class Message(NamedTuple):
 
 
 def decoded(line: Line, count: int, code: SentCode, checks: Mapping[str, Callable[[object], None]] = {}) -> Message:
-    """Decodes a device's result for a `ClusterExecutor`.
+    """Decodes the result that a device returned for `count` calls of a `ClusterExecutor`.
 
-    `checks` get their sections first, and may raise `RunAgain`.
+    `checks` maps the names of optional parts of the result to functions. Each function is called with its part, if that
+    is present, and may raise `RunAgain` to have the task resubmitted.
     """
     message = _value_of(line)
-    with no_fork():  # Decoding imports the libraries of the values.
+    with no_fork():  # Decoding may import libraries such as numpy, and a fork during an import can hang the child.
         fields = _decoder.loads(message, code.classes, code.policy) if isinstance(message, bytes) else None
     match fields:
         case (list(values), dict(failures), list(output), list(warned), *rest) if len(values) == count:
@@ -112,7 +119,7 @@ def decoded(line: Line, count: int, code: SentCode, checks: Mapping[str, Callabl
 
 
 def warning_texts(warned: Sequence[object]) -> Iterator[str]:
-    """The texts of a message's warnings."""
+    """Yields the text of each well-formed warning in a device's result."""
     for warning in warned:
         match warning:
             case (Exception(), str(text), *_):
@@ -120,7 +127,7 @@ def warning_texts(warned: Sequence[object]) -> Iterator[str]:
 
 
 def issue_warnings(warned: Sequence[object], source_paths: Mapping[str, str], shown: dict[Any, Any]) -> None:
-    """Issues the warnings of a message that are not in the registry `shown`."""
+    """Issues the warnings from a device's result in this process. `shown` is the registry that suppresses repeats."""
     for warning in warned:
         _warn(warning, source_paths, shown)
 

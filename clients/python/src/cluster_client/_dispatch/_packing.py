@@ -109,7 +109,10 @@ def _inline(content: bytes | memoryview) -> str:
 
 @cache
 def _first_definition() -> Part:
-    """The packed callable that all functions sent as source share: a reference to the first packed definition."""
+    """Returns a pickled reference to function number 0 of the code that is sent with a task.
+
+    Every plain function that is sent as source has that number, so all of them can share this one pickle.
+    """
     return Part(f"[{_inline(ArgumentPickler().pickled(lambda: None)[0])}]")
 
 

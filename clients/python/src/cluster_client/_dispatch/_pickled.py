@@ -22,7 +22,11 @@ class _Unpickler(pickle.Unpickler):
 
 
 def outcome(packed: object, name: str, sent: Sequence[object]) -> tuple[Any, Exception | None]:
-    """Decodes a call's outcome from `_device._pickled.packed`. `sent` has the objects that it refers to by number."""
+    """Decodes one call's result under the option `results="pickle"`, and returns `(value, exception)`.
+
+    `packed` is the `(format, bytes)` pair from `_device._pickled.packed`. `sent` lists the classes and functions that
+    were sent to the device, which the pickle refers to by index.
+    """
     match packed:
         case ("closed", bytes(content)):
             return _decoder.loads(content), None

@@ -20,7 +20,7 @@ from .._forking import no_fork
 _FIRST_DRAW_SECONDS = 0.7
 _REDRAW_SECONDS = 1.0
 _WIDTH = 24
-#: The time between two lines in a log file.
+#: The time between two progress lines when standard error is redirected to a file.
 _LOG_SECONDS = 60.0
 
 
@@ -32,7 +32,7 @@ class State(NamedTuple):
     reported: float = 0.0
     # The reason why no call is running, such as "waiting for a device to connect".
     waiting: str | None = None
-    #: The number of all calls, if it was not known at the start.
+    #: The total number of calls, for a `map` that did not know it when the bar was created. Otherwise None.
     total: int | None = None
 
 
@@ -109,7 +109,8 @@ def _bar() -> Any:
     """Returns a bar for the notebook, terminal or log file, or None if standard error is none of these."""
     if notebook():
         return _NotebookBar()
-    with contextlib.suppress(AttributeError, OSError, ValueError):  # Standard error is closed, absent or replaced.
+    # These errors occur if `sys.stderr` is closed, is None, or was replaced with an object that is not a real file.
+    with contextlib.suppress(AttributeError, OSError, ValueError):
         if sys.stderr.isatty():
             return _TerminalBar()
         if stat.S_ISREG(os.fstat(sys.stderr.fileno()).st_mode):
@@ -127,7 +128,8 @@ def erase_bar() -> None:
 
 def write_line(line: str) -> None:
     """Writes a message for the user to standard error."""
-    with no_fork(), contextlib.suppress(AttributeError, OSError, ValueError):  # Standard error is closed or absent.
+    # Drop the message if `sys.stderr` is closed or None.
+    with no_fork(), contextlib.suppress(AttributeError, OSError, ValueError):
         erase_bar()
         sys.stderr.write(f"{line}\n")
         sys.stderr.flush()
@@ -161,7 +163,7 @@ class _TerminalBar:
 
 
 class _LogBar:
-    """Writes a line now and then, so that the log of a long run shows its progress. A short run writes nothing."""
+    """Shows progress in a log file, as one line each minute. A run that is shorter than that writes nothing."""
 
     def __init__(self) -> None:
         self._due = time.monotonic() + _LOG_SECONDS

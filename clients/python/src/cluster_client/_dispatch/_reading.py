@@ -22,16 +22,21 @@ from . import _output
 from ._outcomes import Message, SentCode, decoded, issue_warnings, warning_texts
 from ._unpickling import ResultIsPickle, holds_pickle
 
-#: The sections that a final result message may have. Any other may be a device's request to run the item again.
+#: The optional parts that a finished result may have. A result with any other part may be a device's request to run the
+#: task again, so it is not reused in a later run.
 _FINAL_SECTIONS = frozenset(("files", "logs", "notices", "seen", "slow"))
 
 
 class Reporting(NamedTuple):
-    """The destinations of tasks' warnings and log records. Holds no reference to the executor or the arguments."""
+    """The objects needed to show a task's warnings and log records to the user.
+
+    It holds no reference to the executor or the calls' arguments, so that those can be freed.
+    """
 
     origin: Origin
     notices: Notices
-    #: The explanation of each kind of notice, and the reason for each variable that was not sent.
+    #: `kinds` turns each type of report from a device, such as "a font is missing", into a message for the user.
+    #: `withheld` has the reason for each global variable that was not sent to devices.
     kinds: Mapping[str, Explain]
     withheld: Mapping[str, str]
     logs: Logs
@@ -40,7 +45,7 @@ class Reporting(NamedTuple):
 
 
 class ExactReader:
-    """Decodes the result of one `ClusterExecutor` task, and applies its output, warnings, logs and files."""
+    """Decodes the result of one `ClusterExecutor` task, shows its output, warnings and logs, and writes its files."""
 
     def __init__(
         self,
@@ -50,18 +55,25 @@ class ExactReader:
         files: ItemFiles,
         checks: Mapping[str, Callable[[object], None]],
     ) -> None:
-        """Each of `checks` inspects the result section of the same name first, and may raise `RunAgain`."""
+        """`checks` maps the names of optional parts of a device's result to functions.
+
+        Each function inspects its part before the result is used, and may raise `RunAgain` to resubmit the task.
+        """
         self._code, self._calls, self._reporting, self.files, self._checks = code, calls, reporting, files, checks
         self.name = code.name
-        #: Called with each device result and its outcomes, after its output is shown and its files are written.
+        #: A callback that gets a device's raw result and the decoded outcome of each call, after the calls' output was
+        #: shown and their files were written. It is used to save results for `resume=`.
         self.on_read: Callable[[Line, Sequence[Outcome]], None] | None = None
-        #: Called when a device's result in a hybrid run has output, log records or files, even if it is discarded.
+        #: A callback for hybrid mode. It runs when a device's result shows that the function has side effects (printed
+        #: output, log records or files), even if that result is then discarded.
         self.on_effects: Callable[[], None] | None = None
 
     def read(self, line: Line) -> list[Outcome]:
         message = self.decode(line)
         self.show(message, line.get("shown"))
-        self.write_files(message)  # This comes last, because only a call that has succeeded has outputs.
+        # Write the files after `show`, which can still fail a call by raising a warning as an error. The files of a
+        # failed call must not be written.
+        self.write_files(message)
         for _, error in message.outcomes:
             if error is not None and _is_fault_of_device(error):
                 mention_hybrid(error)
@@ -70,7 +82,10 @@ class ExactReader:
         return message.outcomes
 
     def read_stored(self, content: bytes, calls: int, wanted: Set[int]) -> dict[int, Outcome]:
-        """Replays a message of `calls` calls from the resume store. Returns the wanted outcomes that can be reused."""
+        """Decodes the result of a chunk that an earlier run saved, and replays its output and files.
+
+        `calls` is the number of calls in that chunk. Returns the reusable outcomes among the positions in `wanted`.
+        """
         try:
             message = decoded({"value": content}, calls, self._code)
             outcomes, sections = message.outcomes, message.sections
@@ -88,18 +103,20 @@ class ExactReader:
                 return {}
             self.write_files(message)
             self.show(message)
-        except Exception:  # The calls run again, and report the error if it is theirs.
+        except Exception:
+            # Treat a saved result that cannot be replayed as missing. Its calls then run again, and raise the error
+            # themselves if it was not caused by the saved copy.
             return {}
         return {n: outcomes[n] for n in usable if outcomes[n][1] is None}
 
     def read_native(self, content: bytes, *, has_shown_output: bool) -> list[Outcome]:
-        """Decodes the result of a process on this machine, whose values are pickles, and shows its output."""
+        """Decodes the result from a local worker process, which is trusted to return pickles, and shows its output."""
         message = decoded({"value": content}, self._calls, self._code._replace(unpickles=True))
         self.show(message._replace(output=[]) if has_shown_output else message)
         return message.outcomes
 
     def decode(self, line: Line) -> Message:
-        """Decodes a device's result, without any effect on the program."""
+        """Decodes a device's result without showing its output, issuing its warnings or writing its files."""
         with self.files.explaining_size():
             message = decoded(line, self._calls, self._code, self._checks)
         if self._code.refuses_pickles and holds_pickle(value for value, _ in message.outcomes):
@@ -107,7 +124,10 @@ class ExactReader:
         return message
 
     def objection(self, message: Message) -> str | None:
-        """Describes the first sign that the calls would have gone differently on this machine."""
+        """Returns a reason to suspect that the calls behaved differently on the device than they would locally.
+
+        Examples are an exception, an integer overflow and a missing file. Returns None if there is no such reason.
+        """
         name, reporting = self._code.name, self._reporting
         notices = explained(reporting.kinds, message.sections.get("notices"), reporting.withheld)
         files = self.files.differences(message.sections["files"], self._calls) if "files" in message.sections else ()
@@ -118,7 +138,10 @@ class ExactReader:
         return next(chain(sentences, errors, overflows), "It prints more than a device may return" if is_cut else None)
 
     def show(self, message: Message, shown: Any = None) -> None:
-        """Shows the output, warnings and log records. A warning that a filter makes an error fails its call."""
+        """Shows a result's printed output, warnings and log records.
+
+        If the user's warning filters turn a warning about a call into an error, that call fails.
+        """
         origin, notices, kinds, withheld, logs, registry = self._reporting
         _output.show(message.output, shown)
         issue_warnings(message.warnings, self._code.source_paths, registry)
@@ -127,7 +150,7 @@ class ExactReader:
         notices.read(origin, kinds, message.sections.get("notices"), message.outcomes, withheld)
 
     def write_files(self, message: Message) -> None:
-        """Writes the outputs of the calls that have succeeded. A call whose outputs are refused fails."""
+        """Writes the output files of the successful calls to disk. A call fails if one of its files is rejected."""
         if "files" in message.sections:
             self.files.read(message.sections["files"], message.outcomes)
 
@@ -137,12 +160,18 @@ def _has_effects(message: Message) -> bool:
 
 
 def _is_fault_of_device(error: Exception) -> bool:
-    """Whether an error comes from the limits of devices. The notes of a call's own exception explain such a limit."""
+    """Whether an error was caused by a limitation of devices, so that the call might succeed locally.
+
+    The client adds notes to a call's exception to explain such a limitation, so any note counts as a sign of one.
+    """
     return isinstance(error, CannotTravel) or bool(vars(error).get("__notes__"))
 
 
 class TentativeResult:
-    """A device's result whose output and files are not applied yet, so that a hybrid run can still discard it."""
+    """A device's result whose output is not shown and whose files are not written yet.
+
+    Hybrid mode can therefore still discard it and use the result of a local process.
+    """
 
     def __init__(self, reader: ExactReader, line: Line) -> None:
         began = time.thread_time()
@@ -158,7 +187,8 @@ class TentativeResult:
 
     def accept(self) -> list[Outcome]:
         with no_fork():
-            # The files come first: if they are refused, the calls run again on this machine, and print there.
+            # Write the files before showing the output. If a file is rejected, the calls run again locally, and their
+            # output would otherwise appear twice.
             self._reader.write_files(self._message)
             if self.objection or all(error is None for _, error in self._message.outcomes):
                 self._reader.show(self._message)
@@ -168,7 +198,10 @@ class TentativeResult:
 
 
 class TentativeReader(NamedTuple):
-    """Reads a device's result in a hybrid run without applying it. The only outcome is a `TentativeResult`."""
+    """Decodes a device's result in hybrid mode, without showing its output or writing its files.
+
+    It returns one `TentativeResult` for the whole task, which can be accepted or discarded later.
+    """
 
     reader: ExactReader
 

@@ -1,4 +1,4 @@
-"""The immutable input of one item, and the interface that reads its result."""
+"""`Request`, the immutable input of one task for a device, and `ResultReader`, which decodes the task's result."""
 
 from __future__ import annotations
 
@@ -21,17 +21,20 @@ class Request(NamedTuple):
     sending: Sending
     name: str
     definitions: Packed
-    #: The callable, followed by the arguments of each call.
+    #: The serialized callable, followed by the serialized arguments of each call.
     parts: Sequence[Part]
-    #: `state` has the caller's settings for a `ClusterExecutor`, and `session` overrides the client's session. Both
-    #: apply to a whole job.
+    #: `state` is a snapshot of the submitting process's settings, which only a `ClusterExecutor` sends.
+    #: `session` overrides the client's session name, which selects the interpreters on devices. Tasks share a
+    #: job only if both are equal.
     state: Snapshot | None = None
     session: str | None = None
-    #: The manifest of `share` and `outputs`, with the shared files that the calls get.
+    #: For the options `share=` and `outputs=`: the listing of the shared files, and those files that are sent along.
     attachment: Part | None = None
-    #: Whether the result may ask for another run, so that the input must be kept until the task is done.
+    #: Whether a device may ask for the task to be resubmitted, for example with a missing file. If so, this request
+    #: must stay in memory until the task is done.
     may_run_again: bool = False
-    #: Whether no device may get the request, because the program would unpickle its result.
+    #: Whether the calls must run locally, because the program would unpickle their results, which is unsafe for
+    #: results from a device.
     is_local: bool = False
     #: The random number stream for the calls, if the client has a seed.
     stream: RandomStream | None = None
@@ -41,7 +44,7 @@ class Request(NamedTuple):
         return (*self.parts, self.attachment) if self.attachment else self.parts
 
     def names(self, digest: str) -> bool:
-        """Whether the file with this hash holds the definitions or one of the arguments."""
+        """Whether the request needs the uploaded file with this hash, for its code, an argument or a shared file."""
         return self.definitions.key == digest or any(blob.hash == digest for it in self.item_parts for blob in it.blobs)
 
     def without_uploads(self) -> Request:
@@ -61,4 +64,7 @@ def _raise_expired() -> bytes:
 
 class ResultReader(Protocol):
     def read(self, line: Line) -> list[Outcome]:
-        """Returns the outcome of each call. Raises the error of an item that has failed as a whole, or `RunAgain`."""
+        """Decodes a task's result into a `(value, exception)` pair for each call.
+
+        Raises if the task failed as a whole, and raises `RunAgain` if it must be resubmitted.
+        """

@@ -1,6 +1,7 @@
-"""The two interfaces on the path of a call: a factory packs calls into tasks, and a route gives them their outcomes.
+"""The two interfaces that a submitted call passes through: `TaskFactory` and `Route`.
 
-`ClusterExecutor`, `Pool` and the joblib backend use only these, so a layer that implements them serves all three.
+A `TaskFactory` serializes calls into tasks, and a `Route` runs the tasks and completes their futures.
+`ClusterExecutor`, `Pool` and the joblib backend use only these interfaces, so one implementation serves all three.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from ._sending import Sending
 
 
 class TaskFactory(Protocol):
-    """Creates the tasks of one `submit` or `map`."""
+    """Serializes the calls of one executor `submit` or `map` into tasks, each a future for one or more calls."""
 
     sending: Sending
 
@@ -26,7 +27,7 @@ class TaskFactory(Protocol):
         """Returns a packer for the calls of a function, with the function's current state."""
 
     def check(self, definitions: Packed) -> None:
-        """Raises `CannotTravel` for packages that devices cannot have, before anything is sent."""
+        """Raises `CannotTravel`, before anything is sent, if the code needs a package that devices cannot have."""
 
     def task(
         self,
@@ -37,15 +38,21 @@ class TaskFactory(Protocol):
         submitted: Submitted | None = None,
         single: Callable[[int], Task] | None = None,
     ) -> Task:
-        """Returns the task for a callable and its calls. It has already failed if its files cannot be attached."""
+        """Creates the task for a serialized callable and the arguments of its calls, which are in `parts`.
+
+        If the shared files that the calls need cannot be attached, the returned task has already failed.
+        """
 
     def unsendable(
         self, arguments: tuple[Any, ...], named: Mapping[str, Any], error: CannotTravel, submitted: Submitted | None
     ) -> Task | None:
-        """Returns a task that runs a call of the latest function unpacked, because packing failed, or else None."""
+        """Handles a call that could not be serialized, of the function most recently passed to `packer`.
+
+        Returns a task that runs the call locally, or None if this factory cannot run calls locally.
+        """
 
     def shared_bytes(self, call: Part) -> int:
-        """The total size of the shared files that a call names."""
+        """Returns the total size of the files from `share=` whose paths appear in a call's arguments."""
 
 
 class Route(Protocol):
@@ -60,13 +67,17 @@ class Route(Protocol):
         """Cancels the tasks that have not started."""
 
     def abandon(self, tasks: Iterable[Task] | None = None) -> None:
-        """Cancels these tasks, or all, even if they are running."""
+        """Cancels the given tasks, or all tasks if none are given, even if they are already running."""
 
     def clean_up(self) -> None:
         """Releases the resources that the tasks have used. Call this after the last task has ended."""
 
     def explain_timeout(self) -> str | None:
-        """Returns the message for a timeout that may have expired before any unfinished call could start, or None."""
+        """Returns an explanation to put in a `TimeoutError` if no unfinished call has started yet, or else None."""
 
     def activity(self, sending: Sending) -> tuple[float, str | None]:
-        """Returns the summed progress fractions of the running tasks, and the reason if no task is running."""
+        """Returns two values for the progress bar of the `map` whose tasks share `sending`.
+
+        They are the sum of the fractions done that its running tasks have reported, and the reason why its
+        tasks are waiting, or None.
+        """

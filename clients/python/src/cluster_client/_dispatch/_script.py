@@ -70,7 +70,8 @@ class Script:
         self._sent, self._sent_at = b"", 0.0
         self._cancelled_at: float | None = None
         self._id: str | None = None
-        #: Whether the end of the program must not wait for the last report, because the calls needed no server.
+        #: Whether the program may exit without waiting to send its final progress report. True in hybrid mode, which
+        #: must also work without a server.
         self.is_optional = False
 
     def open(self, client: Client) -> None:
@@ -130,7 +131,7 @@ class Script:
         return str(self.timeline()["verdict"]["text"])
 
     def timeline(self) -> Any:
-        """Fetches the server's timeline of the devices' work for this program, without the individual time spans."""
+        """Fetches the server's summary of how devices spent their time on this program, without individual spans."""
         self._send()
         if self._id is None:
             raise ClusterError("The server has no timeline of these calls: wait for a result, or upgrade the server")

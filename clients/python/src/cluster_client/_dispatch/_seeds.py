@@ -1,8 +1,9 @@
-"""Gives each task of a seeded client its own stream of random numbers, however tasks are batched into jobs.
+"""Gives each task of a client with `seed=` its own stream of random numbers, however tasks are batched into jobs.
 
-The server derives a shard's stream from the job's seed and the shard's index, which starts at 0 in every job. So the
-client numbers the tasks itself, in the order of the program, and a task whose number is not its index carries the state
-of its stream. The tasks of a client's first `map` have the numbers 0, 1, 2 and so on, and keep the server's streams.
+The server derives a shard's stream from the job's seed and the shard's index, which starts at 0 in every job. Tasks in
+different jobs would thus get the same numbers. So the client numbers its tasks itself, in the order of submission. If a
+task's number differs from its index in the job, the task carries the generator state for that number. The tasks of a
+client's first `map` have the numbers 0, 1, 2 and so on, so they get the streams that the server would give them.
 """
 
 from __future__ import annotations
@@ -14,22 +15,28 @@ from collections import defaultdict
 from collections.abc import Hashable, Iterator, Mapping
 from typing import Any, NamedTuple
 
-#: Each `submit` or `map` reserves this many stream numbers, so that its streams never depend on another's progress.
+#: Each task gets its own numbered stream of random numbers. Each `submit` or `map` reserves this many stream numbers,
+#: so that its streams do not depend on how many tasks another one has created so far.
 _NUMBERS_PER_SUBMISSION = 1 << 32
 
 
 class RandomStream(NamedTuple):
     seed: int
     number: int
-    #: Sets the streams of a forked child's pools apart from its parent's and siblings'.
+    #: Extra bytes that are hashed with the seed, so that a forked child process gets other random numbers than its
+    #: parent and its siblings.
     process: bytes = b""
 
     def for_call(self, position: int) -> RandomStream:
-        """The stream of one call of this chunk, when that call is repeated alone."""
+        """Derives a separate random stream for the call at `position` in a chunk, when that call is retried alone."""
         return self._replace(process=b"%s/%d" % (self.process, position))
 
     def state_at(self, index: int) -> tuple[int, ...]:
-        """The generator state (see `shared/src/rng.rs`), or () if the shard at `index` gets this stream anyway."""
+        """Returns the initial state of this stream's random number generator, computed as in `shared/src/rng.rs`.
+
+        Returns () if the server gives the job's shard number `index` the same state anyway, so
+        that it need not be sent.
+        """
         if (self.number, self.process) == (index, b""):
             return ()
         digest = hashlib.sha256(b"cluster-rng-v1" + struct.pack("<QQ", self.seed, self.number) + self.process).digest()
@@ -37,7 +44,10 @@ class RandomStream(NamedTuple):
 
 
 class Seeds:
-    """Hands out the random streams of one client, or of all pools of a `replace_pools` block. Thread-safe."""
+    """Assigns a reproducible stream of random numbers to each task. Thread-safe.
+
+    Each client has one instance, but the pools inside one `with replace_pools()` statement share one.
+    """
 
     def __init__(self, process: bytes = b"") -> None:
         self._process = process
@@ -45,9 +55,10 @@ class Seeds:
         self._repeatable_submission_numbers: dict[tuple[int, Hashable], int] = {}
 
     def streams(self, fields: Mapping[str, Any], repeats: Hashable = None) -> Iterator[RandomStream] | None:
-        """Returns the streams for the tasks of the next submission, or None if it has no seed.
+        """Returns an iterator with one random stream for each task of a `submit` or `map`, or None without a seed.
 
-        Submissions with equal seeds and equal `repeats` other than None get the same streams.
+        Each call normally returns new streams. `repeats` is an optional key: calls with the same seed and the same key
+        return the same streams.
         """
         if (seed := seed_of(fields)) is None:
             return None

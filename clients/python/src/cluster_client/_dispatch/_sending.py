@@ -1,4 +1,4 @@
-"""The options of a `map` or of a client's `submit` calls, which their jobs share."""
+"""The options that are shared by all server jobs of one `map`, or of all `submit` calls of one client."""
 
 from __future__ import annotations
 
@@ -43,7 +43,10 @@ class Options:
 
     @property
     def unpickles(self) -> bool:
-        """Whether results are pickles. The fields `results` and `resultTypes` are not sent to the server."""
+        """Whether the user passed `results="pickle"`, so that devices return pickles.
+
+        Like `resultTypes`, this option is stored in `fields`, but is not sent to the server as a job field.
+        """
         return bool(self.fields.get("results") == "pickle")
 
     @property
@@ -52,7 +55,7 @@ class Options:
 
 
 class JobJournal(Protocol):
-    """Records the open jobs, so that a later run can find those of a killed one."""
+    """Records the unfinished server jobs, so that the program can find them again after it was killed and restarted."""
 
     def accepted(self, job: str, server: str, tasks: Sequence[Any]) -> None: ...
 
@@ -60,7 +63,10 @@ class JobJournal(Protocol):
 
 
 class Sending:
-    """The settings and state of tasks that may share a job: those of one `map`, or all `submit` calls of a client."""
+    """The options and the mutable state of a group of tasks that may be batched into the same server job.
+
+    Each `map` has its own instance, and all `submit` calls of a client share one.
+    """
 
     def __init__(self, finder: Finder, uploads: Uploads, options: Options, task_limit: TaskLimit | None = None) -> None:
         self.finder, self.uploads, self.options, self.task_limit = finder, uploads, options, task_limit
@@ -73,20 +79,21 @@ class Sending:
         self.has_bar = False
         #: Whether a device may stop a chunk after a slow call, and hand back the remaining calls without running them.
         self.may_split = False
-        #: Whether a chunk that fails as a whole is repeated call by call, to recover the results before the failure.
+        #: Whether a chunk of calls that fails as a whole is retried one call at a time, so that its good calls succeed.
         self.repeats_failed_chunks = False
-        #: Whether the chunks of a job have been replaced, because its calls were slow.
+        #: Whether a job of this `map` was already cancelled once, in order to resubmit its slow chunks as single calls.
         self.was_slow = False
-        #: The number of calls that have ended in chunks which were split and are not complete yet.
+        #: For the progress bar: the number of finished calls in unfinished chunks that are being rerun call by call.
         self.ended_in_split_chunks = 0
-        #: Whether the browser on the server's machine must not get the tasks.
+        #: Whether to keep the tasks from the browser that `cluster up` starts on the server's machine.
+        #: Hybrid mode sets this.
         self.needs_other_machine = False
         self.journal: JobJournal | None = None
         self._fixed = {name: uploads.blob(it) for name, it in options.files.items() if not isinstance(it, str | Path)}
 
     @cached_property
     def unsplit(self) -> Sending:
-        """A copy of these settings for tasks whose chunks devices must run whole."""
+        """A copy of this object with `may_split` off, so that devices run all calls of a chunk, even slow ones."""
         twin = copy.copy(self)
         twin.may_split = False
         return twin

@@ -1,4 +1,4 @@
-"""Completes the tasks whose outcomes are known from an earlier run."""
+"""Completes the futures of tasks whose results an earlier run of the program has saved, without running them."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ from ._futures import Task
 
 
 class StoredTasks:
-    """Completes tasks that have a stored result, in a separate thread.
+    """Completes the futures of tasks whose results an earlier run has saved.
 
-    A future's callback may submit the next call, which would otherwise recurse.
+    It uses a separate thread, because a future's callback may submit the next call, which would recurse otherwise.
     """
 
     def __init__(self) -> None:

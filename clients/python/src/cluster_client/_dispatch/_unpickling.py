@@ -1,7 +1,8 @@
-"""Recognises calls whose results a library will unpickle, which would run a device's code on this machine.
+"""Detects calls whose results a library would unpickle, which would let a device run code on this machine.
 
-A replaced pool may belong to a library that the user has never read. If its calls pickle their results, the library
-probably unpickles them. Either sign keeps a call on this machine: code that uses `dumps`, or a pickle in a result.
+A process pool that `replace_pools` has redirected to the cluster may belong to a library that the user has never read.
+If the pool's calls pickle their results, the library probably unpickles them. So a call runs locally if its code uses a
+pickler's `dumps`, or if a result from a device contains a pickle.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from .._errors import CannotTravel
 _PICKLERS = frozenset(("pickle", "_pickle", "cloudpickle", "dill"))
 _PLAIN = frozenset((int, float, complex, bool, str, type(None)))
 _OPCODES = {ord(opcode.code): opcode for opcode in pickletools.opcodes}
-#: The number of bytes that hold the length of an opcode's argument.
+#: The size in bytes of the length prefix, for each kind of variable-length argument of a pickle opcode.
 _LENGTH_BYTES = {
     pickletools.TAKEN_FROM_ARGUMENT1: 1,
     pickletools.TAKEN_FROM_ARGUMENT4: 4,
@@ -27,7 +28,7 @@ _LENGTH_BYTES = {
     pickletools.TAKEN_FROM_ARGUMENT8U: 8,
 }
 _HEADER = re.compile(rb"\x80[\x02-\x05]")
-#: The arguments of the opcodes that import a name: a module and an attribute, each on a line.
+#: Matches the argument of the pickle opcodes GLOBAL and INST: a module name and an attribute name, each on a line.
 _IMPORTED_NAME = re.compile(rb"[\w.\x80-\xff-]+\n[^\n]+\n")
 #: Data that still parses as a pickle after this many opcodes counts as a pickle, which bounds the time of the scan.
 _MAX_OPCODES = 10_000
@@ -42,7 +43,10 @@ class ResultIsPickle(CannotTravel):
 
 
 def pickles_results(callables: Iterable[object]) -> bool:
-    """Whether one of these functions, or a method of these classes and instances, uses the `dumps` of a pickler."""
+    """Whether any of these callables uses `dumps` from pickle, cloudpickle or dill.
+
+    For a class or an instance, its `__call__` method is examined.
+    """
     return any(_uses_dumps(function) for candidate in callables for function in _functions_of(candidate))
 
 
@@ -91,15 +95,16 @@ def holds_pickle(values: Iterable[object]) -> bool:
             if _is_pickle(memoryview(value).tobytes() if type(value) is not bytes else value):
                 return True
         elif not (callable(value) or isinstance(value, ModuleType)):
-            # `gc.get_referents` reads the members without running a method of the value.
+            # `gc.get_referents` lists an object's elements and attributes without calling any of its methods.
             pending += [member for member in gc.get_referents(value) if type(member) not in _PLAIN]
     return False
 
 
 def _is_pickle(content: bytes) -> bool:
-    """Whether bytes look like the output of `dumps`, or would make `loads` import a name before it fails.
+    """Whether bytes look like a pickle, or would make `pickle.loads` import a name even if it fails afterwards.
 
-    Arguments are skipped, not parsed, because `loads` accepts more spellings of them than `pickletools` does.
+    The arguments of opcodes are skipped rather than parsed, because `pickle.loads` accepts spellings of them that
+    `pickletools` rejects.
     """
     if _HEADER.match(content) and content.endswith(b"."):
         return True

@@ -129,7 +129,10 @@ class SharedFile:
         return True
 
     def identity(self) -> str:
-        """Identifies the content. A file that is too large for a copy is not read, so its metadata stands for it."""
+        """Returns a string that identifies this version of a shared file, normally the hash of its content.
+
+        For a file that was too large to copy into the snapshot, it returns the file's metadata, to avoid reading it.
+        """
         return self.blob().hash if self._has_copy else str(self.version.fields)
 
     def blob(self) -> Blob:

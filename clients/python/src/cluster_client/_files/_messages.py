@@ -128,7 +128,10 @@ class Explainer:
 
 
 def _with_example(text: str, kind: str, path: str, cwd: Path) -> str:
-    """Adds the value for `share` or `outputs` to a message, if the path is an ordinary one in the working directory."""
+    """Inserts an example such as `share="data"` or `outputs="results"` into a warning about a file access.
+
+    The text stays unchanged unless the path is inside the working directory and has only ordinary characters.
+    """
     names = names_below(path, on_device(cwd)) if path.startswith("/") else path.split("/")
     if not names or not all(re.fullmatch(r"\w[\w.-]{0,99}", name) for name in names):
         return text

@@ -36,7 +36,8 @@ _PROGRAM = re.compile(
 )
 #: The same for names that have this effect on a directory too.
 _PACKAGE = re.compile(r"\.(egg|egg-info|dist-info|app)$|^__pycache__$")
-#: Formats that hold only data, compressed or not. Any other file may run code when some tool loads it.
+#: Matches the extensions of formats that hold only data, optionally compressed. An output file of any other type may
+#: run code when some tool loads it.
 _DATA = re.compile(
     r"\.([ct]sv|txt|text|log|out|dat|bin|raw|md|json|jsonl|ndjson|geojson|xml|np[yz]|parquet|feather|arrow|orc|avro"
     r"|h5|hdf5?|nc|mat|fits|sqlite3?|db|xlsx|ods|safetensors|png|jpe?g|gif|bmp|tiff?|webp|avif|p[bgpn]m|svg|pdf|nii"
@@ -175,10 +176,11 @@ class Outputs:
     def write(
         self, outputs: list[Output], snapshot: Snapshot | None, name: str, limit: int, warn: Callable[[str], Any] | None
     ) -> int:
-        """Writes the files of one call, each whole. Raises `ClusterError`, and writes none if any is rejected.
+        """Writes the output files of one call to disk, each atomically.
 
-        Returns the number of files and new directories, which may be at most `limit`. `warn` gets the path of the first
-        file that is not known to be plain data, and may raise to reject it.
+        If any is rejected, it writes none and raises `ClusterError`. Returns the number of files and new directories,
+        which may be at most `limit`. `warn` is called with the path of the first file that is not known to be plain
+        data, and may raise to reject it.
         """
         path = next((it.path for it in outputs if _JOBLIB_CACHE.search(it.path)), "")
         if path:

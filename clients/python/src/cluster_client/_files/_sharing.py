@@ -52,7 +52,8 @@ class Sharing:
             if not root.real.exists() and not any(root.real.is_relative_to(it.real) for it in self.outputs.roots):
                 raise FileNotFoundError(errno.ENOENT, "share= names a path that does not exist", str(root.given))
         self.is_used = bool(self.roots or self.outputs.roots)
-        #: Whether each submission examines all shared files, however many there are.
+        #: Whether each `submit` or `map` rescans all files in `share=` for changes. Otherwise a recent scan is reused
+        #: if there are many files.
         self.is_always_exact = False
         self.explainer = Explainer(self.outputs, [it.real for it in (*self.roots, *self.outputs.roots)])
         self.initial_names = named_in(initargs, has_share=bool(self.roots))
@@ -196,7 +197,10 @@ class ItemFiles:
         return {"needed": self._read_shortage, "seen": self._read_seen} if self._sharing.roots else {}
 
     def attachment(self) -> Part | None:
-        """Returns the manifest with the files that the arguments name. Raises `ClusterError` if they are too large."""
+        """Returns the file data to send with a task: the listing of `share=`, and the files that its arguments name.
+
+        Returns None without `share=` and `outputs=`. Raises `ClusterError` if the files are too large.
+        """
         if not self._sharing.is_used:
             return None
         self._state = self._submission.state([name for names in self._groups for name in names])
@@ -292,7 +296,10 @@ class ItemFiles:
         return True
 
     def has_shared_files(self, digest: str | None) -> bool:
-        """Whether devices get the snapshot with this digest. None stands for an item without shared files."""
+        """Whether the snapshot of the `share=` files that this task sends to devices has the hash `digest`.
+
+        Always true for None, which stands for a task that uses no shared files.
+        """
         return digest is None or (self._state is not None and self._state.snapshot.digest == digest)
 
     def changes_existing_files(self, section: object, calls: int) -> bool:
@@ -300,7 +307,7 @@ class ItemFiles:
         return any(output.origin != "new" for of_call in outputs for output in of_call)
 
     def differences(self, section: object, calls: int) -> Iterator[str]:
-        """Describes the file accesses, reported by a device, that might have had another effect on this machine."""
+        """Yields a message for each file access of a device's calls that might have behaved differently locally."""
         report = _report.read_report(section, calls)
         events = [event for events in report.events.values() for event in events]
         if events:

@@ -123,7 +123,10 @@ class Snapshot:
 
     @cached_property
     def digest(self) -> str:
-        """A hash of all paths and contents, which is equal in every run until one of them changes."""
+        """A hash of the paths and contents of all shared files.
+
+        It is the same in every run until one of them changes.
+        """
         files = sorted((key, it.identity()) for key, it in self.files.items())
         content = json.dumps([files, sorted(self.directories), sorted(self._links.items())])
         return hashlib.sha256(content.encode()).hexdigest()

@@ -71,7 +71,9 @@ class LocalCluster(ClusterExecutor):
     ) -> None:
         if {"url", "key"} & submission_fields.keys():
             raise TypeError("LocalCluster has its own url and key. Use ClusterExecutor for an existing server")
-        worker = worker and not hybrid  # The browser would get none of the calls, and takes seconds to start.
+        # With `hybrid=True`, do not start the local browser worker. Local processes already use this machine, so the
+        # browser would get no calls, and it takes seconds to start.
+        worker = worker and not hybrid
         values = {"--threads": threads, "--port": port, "--data-dir": data_dir}
         flags = [f"{flag}={value}" for flag, value in values.items() if value is not None]
         flags += [flag for flag, is_set in (("--no-worker", not worker), ("--local-only", local_only)) if is_set]

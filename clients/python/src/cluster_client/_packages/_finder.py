@@ -86,10 +86,11 @@ class Finder:
         """`sends_installed` takes pure-Python packages from this machine instead of the package index."""
         self._api, self._sends_installed = api, sends_installed
         self.warns_of_versions = True
-        #: Whether a package lookup waits for an unreachable server to return. It holds the finder's lock meanwhile.
+        #: Whether fetching the server's package list keeps retrying while the server is unreachable. Other threads that
+        #: need this `Finder` are blocked meanwhile.
         self.is_patient = True
-        #: The package lists of earlier runs, with which a resumed run finds its results while the server is
-        #: unreachable.
+        #: The server's package list as saved by earlier runs. Saved results are keyed by package versions, so a run
+        #: with `resume=` needs this list to find them while the server is unreachable.
         self.memory: OfferMemory | None = None
         self._is_offer_current: bool | None = True
         self._lock = threading.RLock()
@@ -101,7 +102,8 @@ class Finder:
         self._offered: set[str] = set()
         self._index = Index()
         self._built: dict[Installed | Path, Path] = {}
-        #: Caches the results of `identity`, by the `id` of an entry of `_found`.
+        #: Caches the package versions and wheel hashes that `identity()` returns, by the `id` of the
+        #: search result in `_found`.
         self._identities: dict[int, list[object]] = {}
         self._snapshot: Environment | None = None
         self._messages = Messages()
@@ -141,7 +143,10 @@ class Finder:
         return found.packages, found.for_devices
 
     def identity(self, wanted: Sequence[str | Path], needs: Needs) -> list[object]:
-        """The versions of the packages that devices get for this code, or may ask for, and the hashes of wheels."""
+        """Describes the packages that devices would use for some code, so that a change to them can be detected.
+
+        It lists the versions of the required and the optional packages, and the hashes of the wheels to upload.
+        """
         with self._lock:
             found = self._exactly(_asked(wanted), needs)
             if id(found) not in self._identities:
@@ -278,7 +283,10 @@ class Finder:
         return _Found(packages, resolution, used, self._for_devices(resolver, resolution, needs))
 
     def _lacks_source(self, module: str, owners: Sequence[Installed]) -> bool:
-        """Whether a module is the caller's but cannot be sent. A package with its name would be unrelated code."""
+        """Whether a module is the user's own, but cannot be sent because it exists only in compiled form.
+
+        A published package with the same name must not be used instead, because it would be unrelated code.
+        """
         if not owners or owners[0].info or not all(is_own_path(str(path)) for path in locations_of(module)):
             return False
         has_bytecode_only = any(path.suffix == ".pyc" for path in locations_of(module))
@@ -355,7 +363,9 @@ class Finder:
         memory = self.memory
         earlier = memory.earlier_offer(self._api.http.url) if memory else None
         seconds = None if self.is_patient else _IMPATIENT_SECONDS
-        if earlier or (memory and not self.is_patient):  # Do not block a caller that can do without the server.
+        # Do not wait for an unreachable server if an earlier run has saved its package list, or if the client saves
+        # results and can run calls locally.
+        if earlier or (memory and not self.is_patient):
             seconds = 0.0
         try:
             offer = offer_of(self._api, None if seconds is None else time.monotonic() + seconds)
@@ -369,7 +379,10 @@ class Finder:
         return offer
 
     def is_offer_current(self) -> bool:
-        """Whether the package list in use is still the server's. Asks the server if the list is from an earlier run."""
+        """Whether the package list in use matches the one that the server offers.
+
+        If the list was saved by an earlier run, this asks the server, and returns False while that is unreachable.
+        """
         if self._is_offer_current is None:
             with contextlib.suppress(ClusterError, OutOfTime):
                 self._is_offer_current = offer_of(self._api, time.monotonic()) == self._offer

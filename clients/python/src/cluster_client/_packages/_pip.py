@@ -1,6 +1,6 @@
-"""pip's arguments for a wheel of the devices' platform, and the parser of its log.
+"""The arguments with which pip downloads a wheel for Pyodide, and functions that read pip's log after a failure.
 
-The `cluster` command embeds this file too, so it imports nothing from its package.
+The `cluster` command-line tool embeds this file on its own, so it must not import other modules of `cluster_client`.
 """
 
 from __future__ import annotations
@@ -22,12 +22,15 @@ def _last_search(log: Path) -> str:
 
 
 def is_listed(log: Path, name: str) -> bool:
-    """Whether the index has any file of the package that pip did not find."""
+    """Whether pip's log shows that the package index has any file of the package `name`, even for another platform."""
     file = rf"(Found|Skipping) link.*/{name.replace('-', '[-_.]')}-\d[^/]*\.(whl|tar|zip)"
     return re.search(file, _last_search(log), re.IGNORECASE) is not None
 
 
 def index_failure(log: Path, name: str) -> str | None:
-    """The address and error of an index that has failed. pip itself reports that only as "no matching distribution"."""
+    """Returns the URL and the error from pip's log if a package index could not be fetched, or else None.
+
+    pip's own error message reports that only as "no matching distribution".
+    """
     failure = re.search(r"Could not fetch URL (\S+: (?!404 ).*) - skipping", _last_search(log))
     return failure[1] if failure and not is_listed(log, name) else None

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from .._errors import CannotTravel
 
-#: The values of PEP 508 markers on devices. The server and the command line read the same file.
+#: The values of PEP 508 environment markers on devices. The server and the `cluster` command embed the same JSON file.
 _MARKERS = json.loads(resources.files(__package__).joinpath("markers.json").read_text("utf-8"))
 _NAME = re.compile(r"\s*([A-Za-z0-9][\w.-]*)\s*(?:\[([^]]*)\])?")
 _REQUIRES = re.compile(rb"(?im)^(Requires-Dist:[^@;\r\n]*)(?:@ *\S+)?([^\r\n]*)")

@@ -84,9 +84,10 @@ class ArgumentPickler:
 
 
 def _library_callables_in(value: object) -> Iterator[object]:
-    """Yields the functions and classes of libraries that arguments hold as values, so that results may refer to them.
+    """Yields the library functions and classes that a call's arguments contain as values, such as `numpy.mean`.
 
-    The pickler sees more of them, such as `getattr`, which only rebuild other values. Devices must not return those.
+    A device's result may contain these. It must not contain the other callables that pickling the arguments refers to,
+    such as `getattr`, which serve only to rebuild values.
     """
     pending = [value]
     for member in pending:
@@ -132,7 +133,10 @@ def is_definition(value: object) -> bool:
 
 
 def is_own_module(module: ModuleType) -> bool:
-    """Whether a module is the caller's, or was created at run time or loaded from a path and cannot be imported."""
+    """Whether a module must be sent to devices because they cannot import it.
+
+    That holds for the user's own modules, and for those created at run time or loaded directly from a file path.
+    """
     name = module.__name__
     if (imported := sys.modules.get(name)) is not module:
         file = str(vars(module).get("__file__"))
@@ -157,7 +161,8 @@ def is_own_class(kind: type) -> bool:
         return False
     if module in ("abc", "types"):
         return "." not in kind.__qualname__ and bool(kind.__flags__ & 1 << 9)  # Py_TPFLAGS_HEAPTYPE
-    if module not in sys.modules and is_python_class(kind):  # The class's module was loaded from a path.
+    # A module that is missing from `sys.modules` was loaded from a file path, so devices cannot import its class.
+    if module not in sys.modules and is_python_class(kind):
         return True
     return any(isinstance(it, FunctionType) and not is_attached(it.__globals__) for it in vars(kind).values())
 

@@ -1,4 +1,7 @@
-"""Hashes of definitions that are equal in every run, wherever the code stands in its file and whatever its comments."""
+"""Hashes the user's functions and classes, so that a later run can tell whether saved results are still valid.
+
+The hashes are the same in every run, and ignore comments and the position of the code in its file.
+"""
 
 from __future__ import annotations
 
@@ -21,16 +24,21 @@ from ._withheld import Withheld
 
 
 class Fingerprint(NamedTuple):
-    #: The hash of all code and globals that devices get. Only this hash decides whether a result is reused.
+    #: One hash of all code and globals that are sent to devices. If it changes, results of earlier runs are not reused.
     whole: str
     #: The hashes of single functions, classes and globals by name, to tell the user what has changed.
     parts: Mapping[str, str]
 
 
 def fingerprint_of(definitions: Sequence[object]) -> Fingerprint | None:
-    """Hashes functions and classes with all that they use, omitting details of one run. Returns None on failure."""
+    """Hashes functions and classes, with the code and globals that they use.
+
+    Returns None on failure. Details that differ from run to run, such as memory addresses, are left out.
+    """
     for withheld in (None, Withheld({}, attempt)):
-        with contextlib.suppress(Exception):  # Without a fingerprint, calls still run, but results are not stored.
+        # A failure to hash the code is not an error. The calls still run, but their results are
+        # not saved for later runs.
+        with contextlib.suppress(Exception):
             pickler = _StablePickler(withheld)
             whole = digest_of([Payload(definitions, Mode.EXECUTOR, pickler).finish()])
             for definition, namespace in pickler.code:
@@ -76,7 +84,7 @@ class _StablePickler(Pickler):
 
 
 def _is_set_of_strings(value: Any) -> bool:
-    """Whether the value's order differs from run to run only because Python salts the hashes of strings."""
+    """Whether a value is a set of strings, whose order differs between runs because Python randomizes string hashes."""
     return type(value) in (set, frozenset) and all(type(it) is str for it in value)
 
 

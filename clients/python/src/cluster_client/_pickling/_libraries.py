@@ -210,6 +210,8 @@ def _callable(value: Any, needs: Needs) -> Any:
         name = str(getattr(value, "__name__", "")).replace("prefixmatch", "match")
         if (public := sys.modules.get(_EXPORTERS.get(home, ""))) and getattr(public, name, None) is value:
             return getattr, (public, name)
-        if home.partition(".")[0] in sys.modules:  # Otherwise it was loaded from a path, and is no package.
+        # Record the module as a dependency only if its package is in `sys.modules`. Otherwise it was loaded from a file
+        # path, and is not a package that devices could install.
+        if home.partition(".")[0] in sys.modules:
             needs.note(home, getattr(value, "__qualname__", None) or type(value).__qualname__)
     return NotImplemented

@@ -1,4 +1,4 @@
-"""The content that the caller's source files had when they were loaded, so that a later edit changes no result.
+"""Keeps the user's source files as they were when Python loaded them, so that editing one later changes no result.
 
 Python keeps only bytecode, and devices need source. Importing this module therefore copies the files that are loaded
 already, and wraps the standard loader to copy those that follow. A finder in `sys.meta_path` would not do, because it
@@ -22,12 +22,12 @@ from types import CodeType, ModuleType
 
 _STARTED = time.time()
 _LIBRARIES = tuple(f"{directory}{os.sep}" for directory in (Path(os.__file__).parent, Path(__file__).parent.parent))
-#: The content of each file at each of its loads, the latest first.
+#: For each source file of the user, the distinct contents that it had when Python loaded it, the latest first.
 _contents: dict[str, list[bytes]] = {}
 
 
 def remember(file: str) -> None:
-    """Copies a source file of the caller that is being loaded."""
+    """Saves the current content of a source file that Python is loading, unless the file belongs to a library."""
     if not _is_of_library(file):
         with contextlib.suppress(OSError):
             content = Path(file).read_bytes()
@@ -40,14 +40,14 @@ def content_of(path: Path) -> bytes:
 
 
 def is_editable(file: str) -> bool:
-    """Whether code with this file name comes from a file of the caller, rather than from a library or a cell."""
+    """Whether a code object's file name is that of one of the user's files, not of a library or a notebook cell."""
     entry = linecache.cache.get(file, ())
     is_cell = len(entry) == 4 and entry[1] is None
     return file in _contents or (not is_cell and not _is_of_library(file) and os.path.isfile(file))  # noqa: PTH113
 
 
 def versions(file: str) -> Iterator[Sequence[str]]:
-    """Yields the lines that a file may have had when code was loaded from it, the likeliest first."""
+    """Yields the lines of each version of a source file that loaded code may have come from, the likeliest first."""
     yield from map(_lines, _contents.get(file, ()))
     if file not in _contents:
         yield linecache.getlines(file)
@@ -56,7 +56,7 @@ def versions(file: str) -> Iterator[Sequence[str]]:
 
 
 def is_unchanged(file: str) -> bool:
-    """Whether a file is older than the import of this package. A file that does not exist counts as unchanged."""
+    """Whether a file was last modified before `cluster_client` was imported. A missing file counts as unchanged."""
     try:
         return Path(file).stat().st_mtime < _STARTED
     except OSError:
@@ -64,7 +64,10 @@ def is_unchanged(file: str) -> bool:
 
 
 def presumed_lines(file: str) -> Sequence[str]:
-    """The version of a file that has presumably been loaded. Empty if there is no copy and the file has changed."""
+    """Returns the lines that a source file most likely had when Python loaded it.
+
+    The result is empty if no copy was saved then, and the file has been modified since `cluster_client` was imported.
+    """
     return next(versions(file)) if file in _contents or is_unchanged(file) else ()
 
 
@@ -91,7 +94,8 @@ def _watch_loads() -> None:
 
     SourceFileLoader.get_code = get_code_and_remember  # type: ignore[method-assign, assignment]
     for module in list(sys.modules.values()):
-        # Reading an attribute would load a lazy module. IPython's `%run` has no loader, and may run an edited file.
+        # Read `__dict__` directly, because normal attribute access would load a lazy module. Skip modules without a
+        # loader, such as a script under IPython's `%run`, whose file may be edited and run again unnoticed.
         namespace = object.__getattribute__(module, "__dict__") if issubclass(type(module), ModuleType) else {}
         if namespace.get("__loader__") and str(file := namespace.get("__file__")).endswith(".py"):
             remember(str(file))

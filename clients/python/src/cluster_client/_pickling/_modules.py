@@ -36,7 +36,10 @@ def is_of_python(name: str) -> bool:
 
 
 def is_own(name: str) -> bool:
-    """Whether a module is the caller's own: neither in the standard library nor installed. Its file decides."""
+    """Whether a module is the user's own code, rather than part of the standard library or of an installed package.
+
+    This is decided by the location of the module's file.
+    """
     top = name.partition(".")[0]
     if top in ("__main__", "__mp_main__"):
         return True
@@ -143,7 +146,7 @@ class Needs:
             self.modules.setdefault(top, user)
 
     def covers(self, other: Needs) -> bool:
-        """Whether these needs already include all modules that `other` would make devices get."""
+        """Whether these module requirements already include all of those in `other`."""
         return (
             self.imports >= other.imports
             and self.optional >= other.optional

@@ -31,7 +31,8 @@ class Payload:
         self._done: set[tuple[int, str, int]] = set()
         self._classes = 0
         self._dump(list(definitions))
-        #: The functions and classes that results may refer to.
+        #: The functions and classes that are sent to devices. A result can contain one of them by
+        #: its index in this list.
         self.references: list[object] = []
         if mode is Mode.EXECUTOR:
             sent = {id(value): value for value in (*definitions, *pickler.seen.values())}
@@ -57,7 +58,10 @@ class Payload:
         return Stamp(unnamed, searched=(it for it, _ in self.pickler.namespaces))
 
     def complete_stamp(self) -> Stamp | None:
-        """Returns a `Stamp` that detects any change to the pickled code faster than pickling again, or None."""
+        """Returns a snapshot that detects any later change to the pickled code and its globals, without pickling again.
+
+        Returns None if a snapshot could miss a change, or if the pickle is too large.
+        """
         pickler = self.pickler
         if pickler.searched or pickler.has_unlisted_inputs or pickler.file.tell() > _MAX_STAMPED_BYTES:
             return None

@@ -83,9 +83,12 @@ class Pickler(pickle.Pickler):
         self.is_code_only: bool = parent.is_code_only if parent else False
         #: The definitions so far by `id`.
         self.seen: dict[int, object] = {}
-        #: The globals that were looked up, whether or not they exist, by the `id` of their namespace.
+        #: The names of the globals that the pickled code uses, including undefined ones. Each entry is
+        #: `(globals dict, names)`, keyed by the `id` of the dict.
         self.variables: dict[int, tuple[Namespace, set[str]]] = {}
-        #: Whether the stream would also change with a new variable of a module, or with a new file on the import path.
+        #: Whether the pickle depends on more than the globals in `variables`, so that checking those cannot
+        #: prove it unchanged. That is so if it includes all variables of a module, or if the code imports a
+        #: module that is not loaded yet.
         self.has_unlisted_inputs = False
         self._mode, self._parent, self._withheld = mode, parent, withheld
         self._libraries = _libraries.Reducer(self.needs, mode)

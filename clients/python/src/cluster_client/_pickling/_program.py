@@ -97,7 +97,7 @@ class Packed(NamedTuple):
     namespaces: Sequence[tuple[dict[str, Any], bool]]
     #: The reason for each variable that was not sent, by the text of its `global` notice.
     withheld: Mapping[str, str] = {}
-    #: The functions and classes that results may refer to.
+    #: The functions and classes that are sent to devices. A result can contain one of them by its index in this list.
     references: Sequence[object] = ()
     #: A hash of the code that is stable across runs. Set only for a client that stores results for resuming.
     fingerprint: Fingerprint | None = None
@@ -106,8 +106,9 @@ class Packed(NamedTuple):
 # Cached results that needed a search for computed names, which pickles all of a script's code.
 _searches: dict[object, tuple[Stamp, Packed]] = {}
 _MAX_SEARCHES = 4
-#: Caches packed code for which a `Stamp` detects every change. The key has the ids of the definitions, which each entry
-#: keeps alive.
+#: Caches serialized code, each entry with a `Stamp`: a snapshot that tells whether the code or its globals
+#: have changed. The key contains the ids of the functions and classes, and the entry keeps them alive so
+#: that the ids stay unique.
 _unchanged: dict[object, tuple[Stamp, Packed, Sequence[object]]] = {}
 _MAX_UNCHANGED = 16
 #: Only pickling shows which class the code needs. The next function is usually the same as the last.

@@ -84,7 +84,7 @@ def of_function(function: FunctionType, *, is_decorated: bool = False) -> Defini
 
 
 def _of_file(function: FunctionType, is_decorated: bool) -> Definition:
-    """Finds a function in the version of its file that it was loaded from."""
+    """Finds a function's source code in its file, as the file was when the function was loaded."""
     code, name = function.__code__, f"{function.__qualname__}()"
     verified = next((lines for lines in _loaded.versions(code.co_filename) if _compiles_to(lines, code)), None)
     lines = verified or _loaded.presumed_lines(code.co_filename)
@@ -132,7 +132,7 @@ def _compiles_to(lines: Sequence[str], code: CodeType) -> bool:
 
 @lru_cache(maxsize=32)
 def _codes_in(text: str, flags: int) -> dict[tuple[str, int], list[CodeType]]:
-    """The code objects of a module's source, by their name and first line. Empty if it does not compile."""
+    """Compiles a module's source, and returns all its code objects by name and first line. Empty on a syntax error."""
     try:
         codes = [compile_quietly(text, flags | ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)]
     except (SyntaxError, ValueError):
@@ -357,7 +357,8 @@ def _normalized(code: CodeType) -> list[object]:
     found: list[object] = [code.co_argcount, code.co_kwonlyargcount, code.co_varnames]
     instructions = list(dis.get_instructions(code))
     for it, following in zip(instructions, [*instructions[1:], instructions[-1]]):
-        # Python 3.10 loads the qualified name of a nested function as a constant.
+        # Python 3.10 loads a nested function's qualified name as a constant before `MAKE_FUNCTION`. Leave that
+        # instruction out of the comparison, because the name depends on the enclosing scope.
         is_qualified_name = following.opname == "MAKE_FUNCTION" and isinstance(it.argval, str)
         if it.opname not in _IGNORED_INSTRUCTIONS and not is_qualified_name:
             value = None if it.opcode in dis.hasjrel or it.opcode in dis.hasjabs else it.argval

@@ -16,7 +16,8 @@ _MAX_DEPTH = 6
 _CONTAINERS = frozenset((tuple, list, set, frozenset, dict))
 _IMMUTABLE = frozenset((int, float, complex, str, bytes, bool, range, type(None), CodeType, MemberDescriptorType))
 _METHOD_WRAPPERS = frozenset((property, classmethod, staticmethod))
-#: Sentinels for the end of a container, a variable that does not exist, and a container whose members were left out.
+#: Markers in a snapshot's flat list of objects: `_END` closes a container, `_UNSET` is an undefined variable, and
+#: `_OPAQUE` is a container that was not recorded, for example because it is too large.
 _END, _UNSET, _OPAQUE = range(0), range(1), object()
 
 Namespace = dict[str, Any]
@@ -32,7 +33,11 @@ class Stamp:
         searched: Iterable[Namespace] = (),
         variables: Iterable[tuple[Namespace, Collection[str]]] = (),
     ) -> None:
-        """The stamp covers all code in the namespaces `searched`, and the whole values of `variables`."""
+        """Takes a snapshot of the functions and classes in `definitions`, and of some globals.
+
+        From each dict of globals in `searched`, it records which functions, classes and modules are there. For each
+        `(globals, names)` pair in `variables`, it records the named values, including the elements of containers.
+        """
         self._definitions, self._searched, self._variables = list(definitions), list(searched), list(variables)
         self._parts = self._current()
 
@@ -42,7 +47,10 @@ class Stamp:
         return len(parts) == len(self._parts) and all(map(operator.is_, parts, self._parts))
 
     def is_complete(self) -> bool:
-        """Whether the stamp detects every change. An array, for example, can change and keep its identity."""
+        """Whether comparing the recorded objects by identity detects every possible change.
+
+        It does not if one of them, such as an array, can be modified in place without the snapshot noticing.
+        """
         if not all(isinstance(value, FunctionType | type) for value in self._definitions):
             return False
         methods = (
@@ -71,7 +79,11 @@ def _may_be_code(value: object) -> bool:
 
 
 def _is_constant(value: object) -> bool:
-    """Whether a value's pickle can change only if another object that the stamp tracks is replaced."""
+    """Whether comparing by identity is enough to detect a change to this value.
+
+    That holds for immutable values, modules and library functions, and for values whose contents the snapshot records
+    separately, such as lists.
+    """
     kind = type(value)
     if kind in _IMMUTABLE or kind in _CONTAINERS or kind in _METHOD_WRAPPERS or issubclass(kind, ModuleType):
         return True
@@ -90,7 +102,8 @@ def _add_function(parts: list[object], function: FunctionType) -> None:
 
 def _add_class(parts: list[object], kind: type) -> None:
     parts += kind.__bases__
-    # Skip dunder attributes other than callables: they describe the class itself, and `pickle` adds `__slotnames__`.
+    # Skip dunder attributes that are not callable. They are metadata, and `pickle` itself adds one (`__slotnames__`),
+    # which would look like a change to the class.
     attributes = {name: value for name, value in vars(kind).items() if not name.startswith("__") or callable(value)}
     _add_members(parts, attributes, _MAX_DEPTH)
     for method in _source.methods_of(kind):

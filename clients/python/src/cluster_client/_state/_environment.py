@@ -51,7 +51,10 @@ def variables_of(env: Env | None) -> Variables:
 
 @functools.lru_cache(maxsize=4)
 def _decoded(names: tuple[str | bytes, ...]) -> frozenset[str]:
-    """Decodes the names of environment variables. Cached, so that many waiting submissions share one set."""
+    """Decodes the names of environment variables.
+
+    It is cached so that the snapshots of many pending `submit` calls share one set in memory.
+    """
     return frozenset(map(os.fsdecode, names))
 
 
@@ -61,7 +64,8 @@ class Environment:
     def __init__(self, variables: Variables) -> None:
         # The values to send. None stands for a variable that is not set here.
         self.sent = {name: os.environ.get(name) if value is None else value for name, value in variables.items()}
-        # Listing `os.environ` itself decodes each name, which would take a third of the time of a `submit`.
+        # Read the raw names from `os.environ._data`. Iterating over `os.environ` decodes each name, which would take a
+        # third of the time of a `submit`.
         self.names = _decoded(tuple(getattr(os.environ, "_data", os.environ)))
 
     def explain_read(self, name: str) -> str | None:

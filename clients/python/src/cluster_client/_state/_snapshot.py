@@ -22,7 +22,8 @@ from ._environment import Environment, Variables
 from ._logs import Logs
 
 _ATOMS = (str, int, float, bool, type(None))
-#: The settings that are read differently here than on devices, by the name of their module.
+#: Functions that read a module's settings on the user's machine, by module name. They are needed for the modules whose
+#: settings are read differently on devices.
 _READERS: dict[str, Callable[[Any], Values]] = {
     "time": _time_zone.read,
     "logging": functools.partial(_logs.read, kind=logging.Handler),
@@ -64,7 +65,7 @@ class _Reading:
 
 
 class Snapshot:
-    """The caller's settings in the form that devices get."""
+    """The settings of the user's process, such as its time zone and warning filters, pickled for devices to apply."""
 
     def __init__(self, variables: Variables, generation: int = 0) -> None:
         self._variables, self._generation = variables, generation
@@ -79,11 +80,12 @@ class Snapshot:
         self.logs = Logs(self._settings["logging"])
 
     def is_current(self) -> bool:
-        """Whether the submitting thread still has these settings."""
+        """Whether the settings that the current thread sees, such as its warning filters, still equal this snapshot."""
         now = _Reading(self._variables, self._generation)
         return (
             now.settings == self._settings
-            # Compare the order of the warning filters too: dict equality ignores it, but the first match counts.
+            # Compare the order of the warning filters too. Dict equality ignores it, but Python applies the
+            # first filter that matches.
             and list(now.settings.get("warnings", ())) == list(self._settings.get("warnings", ()))
             and (now.problems, now.environment.names) == (self.problems, self.environment.names)
         )
@@ -102,5 +104,8 @@ def _is_plain(value: Any) -> bool:
 
 @functools.lru_cache(maxsize=4)
 def _prepared(content: bytes) -> tuple[bytes, str, dict[str, Values]]:
-    """Hashes and unpickles the caller's settings. Cached, so that many waiting submissions share one copy."""
+    """Returns the pickled settings of the user's process with their hash and their unpickled form.
+
+    It is cached so that the snapshots of many pending `submit` calls share one copy in memory.
+    """
     return content, hashlib.sha256(content).hexdigest(), pickle.loads(content)

@@ -37,7 +37,8 @@ class ApiClient:
 
     def __init__(self, http: Http) -> None:
         self.http = http
-        #: How long to retry once the server has responded before. It may be restarting, or the network may be down.
+        #: How long to retry a failed request if the server has responded at least once before. The default has no
+        #: limit, because the server may only be restarting, or the network may be down.
         self.retry_seconds = math.inf
         # Whether the server has ever responded.
         self.has_responded = False
@@ -48,7 +49,10 @@ class ApiClient:
         self.reports_outages = True
 
     def limit_retries(self, seconds: float | None) -> None:
-        """Applies the option `retry_seconds`."""
+        """Validates the user's option `retry_seconds`, and limits how long a request is retried.
+
+        None changes nothing.
+        """
         if seconds is None:
             return
         if isinstance(seconds, bool) or not isinstance(seconds, int | float):
@@ -132,7 +136,7 @@ class ApiClient:
         return None
 
     def _wait_or_raise(self, backoff: Backoff, status: int, headers: Message, content: bytes) -> None:
-        """Handles an error response. Returns when the request should be repeated."""
+        """Handles an HTTP error response. If a retry may help, waits for the backoff and returns. Otherwise raises."""
         rejection = error_of(self.http.url, status, content)
         rejection.retry_after = headers.get("retry-after")
         if not is_transient(status, headers):
@@ -165,9 +169,10 @@ class Backoff:
         self._reported: int | None = None
 
     def wait(self, error: Exception) -> None:
-        """Waits before the next attempt, for at least as long as the server's `Retry-After` has asked.
+        """Sleeps before the next attempt of a request, for at least as long as the server's `Retry-After` header asks.
 
-        Raises `error` if the retry period is over, or TimeoutError if the caller's deadline is.
+        Raises `error` instead if the time allowed for retries would run out, or `TimeoutError` if the
+        caller's deadline would pass.
         """
         self._api.check_server()
         retry_after = error.retry_after if isinstance(error, Refused) else None
@@ -208,7 +213,7 @@ def is_transient(status: int, headers: Message) -> bool:
 
 
 def is_quota_full(error: Exception) -> bool:
-    """Whether the server has rejected something that would fit once enough of its storage is freed."""
+    """Whether an error is the server's response that its storage quota is full (507), and that a retry may succeed."""
     return isinstance(error, Refused) and error.status == 507 and error.retry_after is not None
 
 

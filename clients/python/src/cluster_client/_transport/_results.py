@@ -143,7 +143,7 @@ class Restorer:
         return _MAX_FILE_BYTES - self._remaining
 
     def digest_of(self, value: object) -> str | None:
-        """The verified SHA-256 of a value that is the content of a downloaded file."""
+        """If `value` is the content of a file that was downloaded, returns that file's verified SHA-256, else None."""
         return next((digest for digest, content in self._files.items() if content and content is value), None)
 
     def value(self, value: Any) -> Any:
