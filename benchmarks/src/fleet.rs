@@ -45,8 +45,9 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     Ok(figures(&run_with_tabs(setting, &venv, "fleet.py").await?))
 }
 
-/// Runs a benchmark script that first prints a list of ports, and then its measurements. One browser tab joins through
-/// each port.
+/// Runs the Python benchmark `name` against a new server, and returns the measurements that it prints.
+///
+/// The benchmark first prints a list of ports. For each port, one browser tab joins the server as a worker through it.
 pub(crate) async fn run_with_tabs<T: DeserializeOwned>(
     setting: &Setting,
     venv: &Path,
@@ -58,7 +59,8 @@ pub(crate) async fn run_with_tabs<T: DeserializeOwned>(
     let invite = invite["inviteUrl"].as_str().context("an invite")?;
     // Python sleeps in `Atomics.wait`.
     let flags = ["--enable-features=SharedArrayBuffer"];
-    // A call learns from its time zone which of three kinds of devices it runs on.
+    // Each browser gets its own time zone, from which the benchmark's Python code can tell which of three simulated
+    // kinds of device it runs on.
     let mut browsers = Vec::new();
     for zone in ["Etc/GMT-1", "Etc/GMT-2", "Etc/GMT-3"] {
         browsers.push(Browser::launch_with(BrowserKind::Chromium, &flags, &[("TZ", zone)]).await?);

@@ -1,4 +1,6 @@
-//! Unchanged scripts under `run --hybrid`, against plain Python and the ideal schedule. The scenarios are in
+//! Benchmarks unmodified Python scripts under `run --hybrid`, which shares work between local processes and devices.
+//!
+//! Their times are compared with plain Python and with an ideal schedule. The scenarios are in
 //! `clients/python/benchmarks/hybrid.py`.
 
 use anyhow::Result;

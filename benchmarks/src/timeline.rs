@@ -1,4 +1,5 @@
-//! The timeline of a large job: its stored size, and the time until the dashboard shows it.
+//! Benchmarks the timeline (the record of what each worker ran, and when) of a large job: its stored size, and the time
+//! that the dashboard takes to show it.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Long shards on simulated devices that visit briefly. The scheduler is real, and time is simulated, so the figures
-//! do not depend on this machine.
+//! Benchmarks long-running shards on simulated devices that stay connected only briefly. The scheduler is real, and
+//! time is simulated, so the figures do not depend on this machine.
 
 #[allow(dead_code, reason = "the scheduler's tests use the rest")]
 #[path = "../../crates/scheduler/tests/affinity/device.rs"]

@@ -1,4 +1,5 @@
-//! Exports of `format` for `pages/words.js`, so that scripts show numbers and durations as Rust's views do.
+//! Exports the Rust module `format` to `pages/words.js`, so that the dashboard's JavaScript and Rust code format
+//! numbers and durations alike.
 //!
 //! JavaScript passes floating-point numbers, which are rounded. A negative number or NaN counts as zero.
 

@@ -36,7 +36,8 @@ impl Feature {
     ];
 }
 
-/// A set of WebAssembly features, the GPU and a device's location, as bits.
+/// A bit set of the properties that a job can require of a device: WebAssembly features, a GPU, and being a different
+/// machine from the server.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct FeatureSet(pub u16);
 

@@ -12,7 +12,7 @@ const MAX_NAME_CHARS: usize = 64;
 /// Separates a session token from the digest of the device's secret. No token contains it.
 const PROOF_SEPARATOR: char = '~';
 
-/// The group of the browser that `cluster up` starts on the server's machine.
+/// The name of the device group that contains the browser which `cluster up` starts on the server's own machine.
 pub const LOCAL_GROUP: &str = "local";
 
 /// The name of a device group: 1 to 64 characters of `a-z 0-9 . _ -`.

@@ -12,10 +12,12 @@ pub fn shard_state(seed: u64, shard: u64) -> [u32; 4] {
     state(b"cluster-rng-v1", seed, &shard.to_le_bytes())
 }
 
-/// Like [`shard_state`], from SHA-256(`cluster-item-rng-v1` ‖ seed ‖ the item's JSON text).
+/// Returns the initial state of the random number generator for a dataset item, derived from
+/// SHA-256(`cluster-item-rng-v1` ‖ seed ‖ the item's JSON text).
 ///
-/// An item that starts with `{"$stream":"N"` gets the state of shard `N` instead. Clients number their calls in this
-/// way, so that a call's random numbers do not depend on the job that it is sent in.
+/// An item that starts with `{"$stream":"N"` instead gets the state that [`shard_state`] returns for shard `N`. Clients
+/// number their function calls in this way, so that a call's random numbers do not depend on the job that it is sent
+/// in.
 pub fn item_state(seed: u64, item: &str) -> [u32; 4] {
     match stream_of(item) {
         Some(stream) => shard_state(seed, stream),

@@ -375,8 +375,8 @@ impl Session {
         self.batches.resend_finished();
     }
 
-    /// Makes the session `token` the credential for later reconnects. An invite that was used to get it becomes the
-    /// fallback.
+    /// Stores the session `token` as the credential for later reconnects. If the worker joined with an invite, that
+    /// invite is kept as a second credential, to be tried if the server rejects the token.
     fn keep_token(&mut self, token: String) {
         let session = Credential::Session {
             token,

@@ -61,7 +61,7 @@ pub(crate) struct JoinRequest {
     /// Proves ownership of the worker id.
     pub(crate) secret: WorkerSecret,
     pub(crate) credential: Credential,
-    /// The credential to try if the server rejects the first.
+    /// A second credential (an invite or a session token), to be tried if the server rejects `credential`.
     pub(crate) fallback: Option<Credential>,
     /// The signing key: SPKI DER in standard base64.
     pub(crate) signing_key: String,

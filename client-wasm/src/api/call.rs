@@ -1,4 +1,4 @@
-//! A single API request, which `pages/requests.js` sends.
+//! Makes one request to the server's API, by calling the JavaScript function `sendRequest` in `pages/requests.js`.
 
 use js_sys::{Error, Object, Reflect};
 use serde::de::DeserializeOwned;
@@ -107,8 +107,8 @@ pub(super) async fn send_as(
     response.map(JsCast::unchecked_into).map_err(error_from)
 }
 
-/// Converts an exception of the JavaScript function `sendRequest` into a `CallError`. An exception without an HTTP
-/// status is no `ApiError`, and means that the server is unreachable.
+/// Converts an exception of the JavaScript function `sendRequest` into a `CallError`. An exception with an HTTP status
+/// is an error response from the server. Any other exception means that the server is unreachable.
 fn error_from(thrown: JsValue) -> CallError {
     let status = Reflect::get(&thrown, &"status".into());
     let Some(status) = status.ok().and_then(|status| status.as_f64()) else {

@@ -235,7 +235,8 @@ impl FollowedJob {
         self.task().is_some_and(|task| is_example(task.code_bytes))
     }
 
-    /// Returns the server's estimate of the time left, unless the connection is broken.
+    /// Returns the server's estimate of the job's remaining time, or `None` while the connection to the server is
+    /// broken.
     pub fn time_left_ms(&self) -> Option<u64> {
         self.state
             .as_ref()?
@@ -243,7 +244,8 @@ impl FollowedJob {
             .filter(|_| self.link != Link::Broken)
     }
 
-    /// Estimates the rate; `None` once the job is over, or while the connection is broken.
+    /// Estimates how fast the job progresses. Returns `None` once the job is over, or while the connection to the
+    /// server is broken.
     pub fn estimate(&self, now: UnixMillis) -> Option<Estimate> {
         if self.is_over() || self.link == Link::Broken {
             return None;

@@ -23,7 +23,10 @@ export class ChunkResults {
   readonly #offset: number;
   readonly #signal: AbortSignal;
   readonly #count: number;
-  /** If the server abandoned the job: the new jobs for each range of missing items, keyed by the range's first index. */
+  /**
+   * The jobs that resubmit items left without a result when the server abandoned this job because the client was away.
+   * There is one for each range of missing items, keyed by the range's first index.
+   */
   readonly #repeats = new Map<number, ChunkResults>();
   readonly #unread = new Map<number, Row>();
   /** The `seq` of each item whose result did not fit into `#unread`. */
@@ -37,7 +40,9 @@ export class ChunkResults {
   #end: { readonly error: Error | undefined } | undefined;
   #wake = (): void => undefined;
 
-  /** `offset` is the index of the first item in the whole map. */
+  /**
+   * Submits the items of `part` as one job. `offset` is the index of its first item among all items passed to `map`.
+   */
   constructor(http: Http, session: Session, part: Part, offset: number, signal: AbortSignal) {
     const { fields, files } = part.submission;
     this.#http = http;
@@ -116,14 +121,18 @@ export class ChunkResults {
     }
   }
 
-  /** Waits for an item's result. If the job was abandoned without it, submits all missing items again. */
+  /**
+   * Waits for the result of the item at index `first`. If the server gave up on the job before that result arrived,
+   * submits all items without a result again, and returns the new job that has this item.
+   */
   async #rowOrRepeat(job: CallJob, first: number): Promise<Row | ChunkResults> {
     try {
       return await this.#prefetcherOf(job).waitFor(this.#receive(job, first));
     } catch (error) {
       if (!(error instanceof Abandoned)) throw error;
     }
-    // If a result that was received earlier and then dropped is missing too, the server has deleted all results.
+    // `#dropped` lists results that did not fit into memory, and were to be fetched again. If the server no longer has
+    // this one, it has deleted them all, so they must all be computed again.
     if (this.#dropped.has(first)) this.#dropped.clear();
     const isMissing = (index: number): boolean => index < this.#count && !this.#unread.has(index) && !this.#dropped.has(index);
     const repeatFrom = (start: number): ChunkResults => {
@@ -131,7 +140,8 @@ export class ChunkResults {
       while (isMissing(end)) end += 1;
       const part = { ...this.#part, items: this.#part.items.slice(start, end) };
       const repeat = new ChunkResults(this.#http, this.#session, part, this.#offset + start, this.#signal);
-      // Ignore a failed submission here: the reader gets the error when it reaches these items.
+      // Ignore a failed submission here. The code that iterates over the results gets the error when it reaches these
+      // items.
       repeat.accepted.catch(() => undefined);
       job.withdraw(end - start);
       this.#repeats.set(start, repeat);

@@ -47,7 +47,10 @@ export interface ClusterOptions extends Abortable, AccessOptions, Pick<JobOption
   readonly key?: string;
   /** Lets several clients or processes of one key share warm executors. Random if it is left out. */
   readonly session?: string;
-  /** Limits the wait for a server that has gone away after it had responded. By default there is no limit. */
+  /**
+   * How long to retry requests, in milliseconds, when a server that has responded before becomes unreachable. By
+   * default there is no limit.
+   */
   readonly retryMs?: number;
 }
 

@@ -20,7 +20,7 @@ export interface Frame extends Row {
 export interface Ending {
   readonly status: 'done' | 'failed' | 'cancelled' | 'unknown';
   readonly error?: string | null;
-  /** Whether the server has cancelled the job or deleted its results, because no client came for them. */
+  /** Whether the server has cancelled the job or deleted its results, because no client fetched the results in time. */
   readonly abandoned?: boolean;
 }
 

@@ -63,8 +63,9 @@ const __name = (it) => it;
 `;
 
 /**
- * Builds the program for a function. The function comes first, so that errors have the line numbers of its source.
- * With `hasStreams`, each item is wrapped in an object with the number of its random stream.
+ * Builds the source code that devices run to call `fn`. The function's own text comes first, so that line numbers in
+ * errors match it. If `hasStreams` is true, the code expects each input item to be wrapped in an object that also has
+ * the id of the item's random number stream.
  */
 export async function sourceOf(fn: unknown, uses: Uses, call: keyof typeof CALLS, hasStreams = false): Promise<Source> {
   const expression = callableOf(fn);

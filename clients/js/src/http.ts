@@ -59,7 +59,10 @@ export class Http {
   /** Hashes of files that were uploaded. The server may have deleted them since. */
   readonly uploaded = new Set<string>();
   readonly notices = new WaitNotices();
-  /** Masks the API key in content for devices, and warns of other secrets. `storage.ts` applies it to bodies. */
+  /**
+   * Masks the API key in code and data that are sent to devices, and warns of other secrets in them. `storage.ts`
+   * applies this filter to request bodies.
+   */
   readonly secrets: SecretFilter;
   readonly #base: string;
   /** The authentication headers. */
@@ -172,7 +175,10 @@ export class Http {
     return isComplete;
   }
 
-  /** Runs `store`, which uploads or submits calls, again and again until the storage quota has space for them. */
+  /**
+   * Calls `store`, which uploads data or submits a job, and retries it for as long as the server's storage quota is
+   * full.
+   */
   async waitForQuota<T>(signal: AbortSignal | undefined, store: () => Promise<T>): Promise<T> {
     const backoff = new Backoff(this.retryMs);
     try {

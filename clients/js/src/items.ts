@@ -22,7 +22,10 @@ const MIN_FILE_BYTES = 16 << 10;
 export interface Item {
   readonly json: string;
   readonly buffers: readonly Bytes[];
-  /** The number of the call's random stream, if it has a seed (`seeds.ts`). */
+  /**
+   * Selects the sequence of random numbers that the call for this item gets (see `seeds.ts`). It is `undefined` if the
+   * call has no seed.
+   */
   readonly stream: bigint | undefined;
 }
 

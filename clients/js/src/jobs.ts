@@ -32,7 +32,10 @@ export interface JobOptions extends AccessOptions {
   readonly timeoutMs?: number;
   /** The job's scheduling weight relative to other jobs, 1 to 100. */
   readonly priority?: number;
-  /** The seed of `Math.random`. Each call of `map` and `submit` draws its own numbers. Pass values above 2⁵³ as strings. */
+  /**
+   * The seed of `Math.random` on devices. Each function call that `map` or `submit` makes gets its own sequence of
+   * random numbers from it. Pass values above 2⁵³ as strings.
+   */
   readonly seed?: number | string;
   readonly random?: 'seeded' | 'system';
   /** False: a straggler is never duplicated on a second device. */

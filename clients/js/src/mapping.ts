@@ -16,7 +16,10 @@ import { LinkedAbort, sleep, throwIfAborted, unlessAborted } from './waiting.js'
 
 /** The number of chunks that are submitted ahead of the one being read. */
 const MAX_AHEAD = 2;
-/** `map` submits further chunks of an array only while the chunks with unread results total fewer bytes than this. */
+/**
+ * When `map` is given an array, it submits chunks in advance until the chunks whose results the caller has not read yet
+ * total this many bytes.
+ */
 const MAX_AHEAD_BYTES = 32 << 20;
 const FIRST_ITEMS = 1_000;
 const MAX_ITEMS = 50_000;
@@ -36,7 +39,7 @@ interface Chunk {
   readonly items: readonly Item[];
   /** The index of the first item. */
   readonly offset: number;
-  /** The size of the items, with their buffers. */
+  /** The approximate size of the chunk's items in bytes: their JSON text plus their binary buffers. */
   readonly bytes: number;
 }
 
@@ -145,7 +148,9 @@ export interface Mapping {
   readonly draft: () => Promise<Draft>;
   /** Identifies the function: its first job stays in the job list. */
   readonly source: string;
-  /** Returns the random stream number for the next item; `undefined` if the map has no seed. */
+  /**
+   * Returns the id of the random number stream for the next item. The field is `undefined` if `map` was given no seed.
+   */
   readonly nextStream: NextStream | undefined;
   readonly signal: AbortSignal | undefined;
 }
@@ -161,7 +166,10 @@ export async function* mapped<Result>(
   const chunker = new Chunker(items, nextStream);
   /** Submitted jobs that were not read to their end, oldest first. */
   const open: ChunkResults[] = [];
-  /** For each chunk, the number of its jobs and its size. */
+  /**
+   * One entry for each chunk of items that is submitted ahead of reading: the number of its jobs, and its size in
+   * bytes.
+   */
   const ahead: Promise<{ jobs: number; bytes: number }>[] = [];
   let aheadBytes = 0;
   let program: Promise<Draft> | undefined;

@@ -1,8 +1,9 @@
 /**
- * Downloads the files of a job's results ahead of the reader of `map`, and acknowledges them.
+ * Downloads a job's result files before the caller of `map` asks for them, and acknowledges them so that the server can
+ * delete them.
  *
- * Files that wait on the server fill its quota, and then the job has to wait. So they wait in memory,
- * and the job is paused when too many do.
+ * Files that stay on the server fill its storage quota, which blocks the job. They are therefore kept in the client's
+ * memory instead, and the job is paused when they take too much of it.
  */
 
 import { Downloads } from './downloads.js';
@@ -13,8 +14,8 @@ import type { CallJob } from './session.js';
 /** A job that is not yet being read is paused at this many results with files, so that it leaves quota for earlier jobs. */
 const MAX_EARLY_FILE_ROWS = 8;
 /**
- * The download limit for the result files of a job that is not yet being read. They are downloaded early because on the
- * server they could block the job that is being read.
+ * The most bytes of result files to download for a job whose results the caller is not reading yet. Left on the server,
+ * these files could fill its storage quota and block the job that the caller is reading.
  */
 const MAX_EARLY_BYTES = 64 << 20;
 /** The job is paused at this size of unread files, and resumed at half of it. */
@@ -58,7 +59,10 @@ export class Prefetcher {
     void this.#drain();
   }
 
-  /** Pauses the job unless the reader has reached it, so that its results leave quota for earlier jobs. */
+  /**
+   * Pauses the job unless the caller has begun to read its results. That leaves the server's storage quota to the
+   * earlier jobs, whose results are read first.
+   */
   pauseUntilRead(): void {
     if (!this.#isStarted) this.#pausing ??= this.#job.setPaused(true).catch(() => undefined);
   }

@@ -29,7 +29,9 @@ export interface JobCounter {
   start(started: number): void;
   /** Ends this many calls, or all that are left. */
   end(outcome: 'done' | 'cancelled' | ItemError, calls?: number): void;
-  /** Stops counting this many unfinished calls, because another job runs them again. */
+  /**
+   * Removes this many unfinished function calls from the progress counts, because they were resubmitted in another job.
+   */
   withdraw(calls: number): void;
 }
 

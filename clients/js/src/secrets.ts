@@ -18,9 +18,12 @@ const URL_PASSWORD = /^[\w+.-]+:\/\/[^/:@]*:([^/@]+)@/;
 const MIN_SECRET_LENGTH = 8;
 /** The chunks of a stream overlap by this much, so that a secret on a boundary is found. */
 const OVERLAP_BYTES = 16 << 10;
-/** The largest step of the search for secrets, in bytes. A larger step would save less than its larger index costs. */
+/**
+ * The search for secrets samples the content at intervals of at most this many bytes. A longer interval needs a larger
+ * lookup table, which would cost more time than it saves.
+ */
 const MAX_STRIDE = 13;
-/** The key is overwritten with this letter, which is valid in any name, string or URL. */
+/** An API key found in outgoing content is overwritten with this letter, which is valid in any name, string or URL. */
 const MASK = 'x';
 
 const KEY_WARNING = `Your API key is in the code or data for devices, so they get '${MASK.repeat(4)}…' in its place. Send only the values that they need`;
@@ -96,8 +99,8 @@ export class SecretFilter {
 }
 
 /**
- * Yields each occurrence of the needles with its position, in one pass. It looks up four bytes at every `stride`-th
- * position, which is often enough to hit the start of every needle.
+ * Yields each occurrence of the byte patterns `needles` in `content`, with its position, in one pass. For speed, it
+ * samples four bytes at regular intervals, which are short enough that a sample falls inside every occurrence.
  */
 function* occurrences(needles: readonly Needle[], content: Uint8Array): Generator<[Needle, number]> {
   const viewOf = ({ buffer, byteOffset, length }: Uint8Array): DataView => new DataView(buffer, byteOffset, length);
@@ -130,8 +133,8 @@ function keyNeedles(key: string): Needle[] {
 }
 
 /**
- * Returns the text encodings of a secret: plain, URL-encoded, and JSON-escaped up to three times, which is the nesting
- * depth of a constant in a request's code.
+ * Returns the forms in which a secret may appear in text: plain, URL-encoded, and JSON-escaped one to three times. A
+ * string constant in a job's code is escaped three times by the time it is in the request body.
  */
 function textForms(value: string): string[] {
   const escaped = (text: string): string => JSON.stringify(text).slice(1, -1);
@@ -158,7 +161,7 @@ function namedSecrets(entries: readonly (readonly [string, string | undefined])[
   });
 }
 
-/** Returns the names and values of `--name=value` and `--name value`. */
+/** Returns the name and value of each command-line option of the form `--name=value` or `--name value`. */
 function optionsOf(words: readonly string[]): [name: string, value: string | undefined][] {
   return words.flatMap((word, index): [string, string | undefined][] => {
     const [, name, value = words[index + 1]] = /^(--?[\w-]+)(?:=(.*))?$/s.exec(word) ?? [];

@@ -23,7 +23,10 @@ const MAX_JOBS_PER_STREAM = 256;
 const LISTED_AFTER_MS = 5_000;
 const MAX_REMEMBERED = 1_000;
 
-/** The error for a job that the server abandoned while this client was away. Its missing items must be resubmitted. */
+/**
+ * The error for a job that the server cancelled, or whose results it deleted, because this client was disconnected for
+ * too long. The items without a result must be submitted again.
+ */
 export class Abandoned extends ClusterError {}
 
 /** A submission, with the callbacks for its results. */
@@ -49,7 +52,9 @@ export interface CallJob {
   setPaused(isPaused: boolean): Promise<void>;
   /** Stops receiving rows, but keeps following the job, so that the server does not treat it as abandoned. */
   skipRows(): void;
-  /** Stops counting this many unfinished calls, because another job repeats them. */
+  /**
+   * Removes this many unfinished function calls from the progress counts, because they were resubmitted in another job.
+   */
   withdraw(calls: number): void;
   /** Cancels the job if it is unfinished. Then deletes it, unless it ran long or is the first with this `listedAs`. */
   close(isFinished: boolean, listedAs?: string): Promise<void>;

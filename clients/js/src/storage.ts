@@ -1,8 +1,9 @@
 /**
- * Uploads of files, by their SHA-256, and of datasets; and the bodies of submissions. All pass the `SecretFilter` here.
+ * Uploads files (addressed by their SHA-256) and datasets, and builds the request bodies that submit jobs. All this
+ * content passes through the `SecretFilter`, which masks API keys.
  *
- * Large input is sent in parts, each a file of its own. The server keeps them, so a repeated upload skips those that
- * have arrived.
+ * Large input is uploaded in parts, each a file of its own. The server keeps the parts, so a repeated upload skips
+ * those that have already arrived.
  */
 
 import { ClusterError } from './errors.js';

@@ -68,7 +68,8 @@ void test('the key is masked in small buffers at any offset, and the original is
   for (const prefix of ['', 'a', 'ab']) {
     const buffer = Buffer.from(`${prefix}${KEY}.`);
     const [received] = (await cluster.submit(same, buffer)) as [Uint8Array];
-    // The key's first and last byte may differ from the mask: their base64 digits also encode a neighbouring byte.
+    // The masked API key's first and last byte need not be `x`: their base64 digits also encode a neighbouring byte,
+    // and are therefore left unchanged.
     assert.match(Buffer.from(received).toString('latin1'), new RegExp(`^${prefix}.x{${String(KEY.length - 2)}}.\\.$`, 's'));
   }
   const file = new TextEncoder().encode(KEY);

@@ -1,4 +1,4 @@
-/** The random numbers of seeded calls, on real devices. */
+/** Tests of the random numbers that remote function calls get when a seed is set. They run on real devices. */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -13,8 +13,8 @@ const zeros = (count: number): number[] => new Array<number>(count).fill(0);
 const seeded = (seed: number | string = 7): Cluster => new Cluster().with({ seed });
 
 /**
- * Returns the random numbers that the shards of a plain job draw. A program with only one map, or one batch of calls,
- * must draw the same.
+ * Returns the random number that each shard of an ordinary job draws with this seed. The tests expect the same numbers
+ * from a client's first `map`, or its first series of `submit` calls.
  */
 const shardNumbers = (count: number, seed = 7): Promise<number[]> => new Cluster().run<number[]>(draw, { items: zeros(count), seed }).result();
 

@@ -145,7 +145,10 @@ void test('a 404 for /api/calls suggests a server upgrade', async (t) => {
   await assert.rejects(cluster.submit(same, 1), /no route \/api\/calls: upgrade it/);
 });
 
-/** A mock response that abandons the first job after the results of items 0 and 2, and completes all other jobs. */
+/**
+ * A mock server response that ends the first job as abandoned (cancelled for lack of a client) after sending the
+ * results of items 0 and 2. All other jobs complete.
+ */
 const abandoning: Results = (job, response) => {
   if (job.id !== '0') {
     echo(job, response);

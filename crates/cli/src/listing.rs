@@ -46,7 +46,8 @@ pub(crate) fn show<R>(
         .for_each(|line| output::out(&output::one_line(line)));
 }
 
-/// Formats the server's estimate as `3 minutes left`. The cell is empty without one.
+/// Formats a job's estimated remaining time for a table cell, such as `3 minutes left`. Returns an empty string for
+/// `None`.
 pub(crate) fn time_left_cell(ms: Option<u64>) -> String {
     let left = ms.map(|ms| HumanDuration(Duration::from_millis(ms.max(1_000))));
     left.map_or_else(String::new, |left| format!("{left} left"))

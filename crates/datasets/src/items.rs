@@ -90,7 +90,8 @@ impl<'s> Items<'s> {
         Ok(())
     }
 
-    /// Records that `count` NaN or infinite values became `null`, for the note in the summary.
+    /// Records that `count` NaN or infinite values were replaced by `null`, so that the dataset's summary can tell the
+    /// user.
     pub(crate) fn count_non_finite(&mut self, count: u64) {
         self.non_finite += count;
     }

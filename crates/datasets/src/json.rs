@@ -55,7 +55,8 @@ pub(crate) fn is_value(text: &[u8]) -> bool {
     serde_json::from_slice::<IgnoredAny>(&json).is_ok()
 }
 
-/// Validates one JSON value that starts in `line`, and makes it an item.
+/// Validates one JSON value and appends it to `items`. `line` is the number of the input line on which the value
+/// starts.
 fn push(json: &[u8], line: u64, items: &mut Items<'_>) -> Result<(), DatasetError> {
     if serde_json::from_slice::<IgnoredAny>(json).is_ok() {
         return items.push(json, line);

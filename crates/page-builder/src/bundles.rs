@@ -70,7 +70,8 @@ fn python(root: &Path, directory: &Path) -> Result<Vec<u8>> {
     {
         hash.update(Sha256::digest(read(path)?));
     }
-    // The cached file starts with the hash of its sources, so each new bundle replaces the last.
+    // The cache is a single file, which each new bundle overwrites. It starts with the hash of the bundle's sources,
+    // which shows whether it is up to date.
     let key = hash.finalize().to_vec();
     let cached = directory.join(format!("quality-{PYTHON_QUALITY}.cached"));
     if let Some(bundle) = fs::read(&cached).unwrap_or_default().strip_prefix(&key[..]) {

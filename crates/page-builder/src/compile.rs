@@ -56,7 +56,8 @@ fn remapped_paths(root: &Path, profile: &str) -> String {
     let home = std::env::var_os("CARGO_HOME").map(PathBuf::from);
     let home = home.or_else(|| std::env::home_dir().map(|home| home.join(".cargo")));
     let remap = |from: &Path, to: &str| format!("--remap-path-prefix={}={to}", from.display());
-    // The flags of a development build do not name its clone, so that other clones can reuse its dependencies.
+    // Development builds do not remap the repository's path. The flag would differ between checkouts, and keep them
+    // from sharing compiled dependencies.
     let mut flags = Vec::from_iter((profile != "dev").then(|| remap(root, "cluster")));
     flags.extend(home.map(|home| remap(&home.join("registry/src"), "crates")));
     flags.join("\u{1f}")

@@ -36,8 +36,8 @@ pub(crate) enum SlotState {
     Disposed,
     /// Revoked, but its result still counts if it arrives first.
     Taken,
-    /// Revoked like `Taken`, but after a timeout or once the worker was told to stop. A heartbeat that still lists the
-    /// attempt does not restore it.
+    /// The attempt was revoked after a timeout, or its worker has been told to stop it. Unlike in the state `Taken`,
+    /// the worker does not get the attempt back by listing it in a heartbeat.
     Late,
     /// No result is expected any more.
     Over,

@@ -140,7 +140,8 @@ pub enum Event {
     Control { job: JobId, command: Command },
     /// The storage quota for program results was reached, or space was freed.
     ResultsFull(QuotaExceeded),
-    /// The jobs that no client waits for at present. They get lower priority than their owners' other jobs.
+    /// Lists the jobs whose results no client is waiting for at present. Such a job gets lower priority than the other
+    /// jobs of the same API key.
     Unfollowed(Vec<JobId>),
     /// The time given by `next_deadline` has arrived.
     Tick,

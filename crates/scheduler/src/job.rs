@@ -58,7 +58,7 @@ const LATE_MS: u64 = 30_000;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Horizon {
     pub(crate) at: Millis,
-    /// The time that a shard takes the quickest worker, in milliseconds.
+    /// The time that the fastest worker needs for one shard of the job, in milliseconds.
     pub(crate) quickest_ms: u64,
     /// The number of unassigned shards when it was computed.
     pub(crate) backlog: u64,

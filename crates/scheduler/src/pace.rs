@@ -1,10 +1,12 @@
-//! The run-time model: a shard takes its workload's *size* times its worker's *slowness*.
+//! Predicts run times: a shard takes its *size* (amount of work) times its worker's *slowness* (inverse speed).
 //!
-//! Both factors are learned from observed times, as logarithms. Size is the median of the latest results, so a surprise
-//! that most workers share is the workload's doing. The *spread* of sizes comes from consecutive results of one worker,
-//! which wrong estimates of slowness cannot inflate. Slowness is a Kalman filter of the rest, in which a result counts
-//! for less the more shards differ. The filter also learns how fast speeds change in this fleet, so after a surprise it
-//! doubts the workers that it has not seen for a while.
+//! Both factors are learned from observed run times, as logarithms. Size is the median over the latest results, so a
+//! change that most workers show is attributed to the shards. The *spread* (standard deviation) of sizes is estimated
+//! from consecutive results of the same worker, so errors in the estimates of slowness cannot inflate it.
+//!
+//! A Kalman filter estimates each worker's slowness from the part of a run time that size does not explain. The larger
+//! the spread, the less weight one result gets. The filter also learns how quickly workers' speeds change. After an
+//! unexpected change, it therefore becomes less certain about the workers that have not returned a result recently.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -16,33 +18,37 @@ use crate::event::Environment;
 const FIRST_SIZE_MS: f64 = 100.0;
 /// Results from which size and spread are taken.
 const MEMORY: usize = 16;
-/// The standard deviation of log slowness between workers, and the upper limit on the standard error of one worker's
-/// estimate as it ages.
+/// Standard deviations of the logarithm of a worker's slowness (inverse speed). `FLEET_SPREAD` is the variation between
+/// workers. `MAX_ERROR` caps the uncertainty of one worker's estimate, which grows while it returns no results.
 const FLEET_SPREAD: f64 = 0.7;
 const MAX_ERROR: f64 = 1.5;
-/// Lower limits on two standard deviations of log slowness: its drift per round, and the noise of one measurement.
+/// Minimum standard deviations of the logarithm of a worker's slowness (inverse speed). `DRIFT` is for its change in
+/// the time that an average shard takes, and `MIN_NOISE` is for the error of one measurement.
 const DRIFT: f64 = 0.07;
 const MIN_NOISE: f64 = 0.05;
-/// Share of an observed change of speed that other workers are expected to have too.
+/// When one worker's speed changes, this fraction of the squared change is added to the variance that is expected of
+/// all workers' speeds.
 const SHARED_CHANGE: f64 = 0.6;
-/// A deviation that two results in a row share counts as a change of speed only beyond this multiple of the variance
-/// of one measurement. The value was fitted to the simulated fleets.
+/// If two consecutive run times of a worker miss their prediction in the same direction, its speed may have changed.
+/// That is assumed only if the squared error exceeds this multiple of the measurement variance. The value was tuned in
+/// simulations.
 const CHANGE_NOISE_FACTOR: f64 = 1.4;
-/// The factor from the median difference of consecutive log run times to their standard deviation. It would be 1.05 for
-/// a normal distribution, and is larger to allow for the sampling error of so few differences.
+/// Converts the median absolute difference between consecutive log run times into an estimate of the standard deviation
+/// of log run times. The factor would be 1.05 for a normal distribution, and is larger because the sample is small.
 const SPREAD_PER_MEDIAN_STEP: f64 = 1.35;
-/// The standard error of a worker's estimate after a sudden slowdown, as a fraction of that slowdown. It is large
-/// because two long shards in a row look the same as a slowdown.
+/// After a worker suddenly seems slower, the standard error of its estimated speed is at least this fraction of the
+/// slowdown. The fraction is large because two long shards in a row look the same as a slowdown.
 const SLOWDOWN_ERROR: f64 = 0.6;
-/// The standard error of the slowdown that is inferred when another worker finishes the same shard first, as a fraction
-/// of that slowdown.
+/// When two workers run the same shard, the one that loses the race may be estimated to be slower than before. The
+/// standard error of the new estimate grows by this fraction of that correction.
 const RACE_ERROR: f64 = 0.4;
-/// The number of standard errors that an optimistic estimate subtracts from a worker's log slowness, before and after
-/// the worker has shown its speed in a job.
+/// The number of standard errors by which an optimistic run-time estimate assumes a worker to be faster than measured.
+/// `CONFIDENCE` applies until the worker has returned a result of the job, and `PROVEN_CONFIDENCE` afterwards.
 const CONFIDENCE: f64 = 2.0;
 const PROVEN_CONFIDENCE: f64 = 0.3;
-/// Until a worker has shown its speed in a job, the optimistic estimate takes it to be at most this many times as slow as a
-/// typical worker. Two long shards in a row would otherwise leave it out of all later jobs.
+/// Until a worker has returned a result of a job, optimistic run-time estimates assume that it is at most this many
+/// times as slow as a typical worker. Otherwise two long shards in a row could make it seem too slow for all later
+/// jobs.
 const MAX_UNPROVEN_RATIO: f64 = 5.0;
 /// Largest believed change of a worker's speed.
 const MAX_RATIO: f64 = 32.0;
@@ -60,9 +66,10 @@ const MAX_DORMANT: usize = 256;
 /// How fast the speeds of workers change.
 #[derive(Debug, Clone, Copy, Default)]
 struct Drift {
-    /// The model's clock. In a round, each slot of the fleet returns one result on average.
+    /// The time that has passed, measured in rounds. A round is as many results as all workers together have slots.
     rounds: f64,
-    /// The variance that an estimate of log slowness gains in each round, learned from recent changes of speed.
+    /// How much the variance of each worker's speed estimate (on a log scale) grows per unit of `rounds`. It is learned
+    /// from recent changes of speed.
     variance: f64,
 }
 
@@ -72,14 +79,15 @@ pub(crate) struct Pace {
     log_slowness: f64,
     /// The variance of `log_slowness` at the time of its last update.
     variance: f64,
-    /// The part of the last result's deviation from the predicted log run time that `log_slowness` has not absorbed.
+    /// The prediction error of the worker's last log run time that remains after `log_slowness` was updated from it.
     residual: f64,
     /// The deviation of the last sample if it was an outlier, or 0. It counts until the next sample confirms or refutes it.
     outlier: f64,
     /// The time of the last result that was no outlier.
     steady_at: Millis,
     measured_in_round: Option<f64>,
-    /// The environment and the log run time of the last result.
+    /// The `Environment` (job, or session of related jobs) of the worker's last result, and the logarithm of its run
+    /// time.
     latest: Option<(Environment, f64)>,
 }
 
@@ -112,7 +120,10 @@ impl Pace {
         (now.since(self.steady_at) as f64) < 0.95 * run_ms
     }
 
-    /// Updates the worker's slowness from one result. Returns the squared change of log slowness that the result shows.
+    /// Updates the estimate of a worker's slowness from one result, whose log run time missed the prediction by
+    /// `deviation`.
+    ///
+    /// Returns the square of the change in log slowness that was detected, or 0 if there was none.
     fn note(
         &mut self,
         (deviation, run_ms): (f64, f64),
@@ -129,8 +140,8 @@ impl Pace {
             // The shard was long.
             return 0.0;
         }
-        // Shard sizes are independent, so a deviation that two results in a row share is attributed to the worker's
-        // speed.
+        // Shard sizes are independent of each other. So if two consecutive run times miss their prediction in the same
+        // direction, the common part of the error is attributed to a change in the worker's speed.
         let repeated = (earlier * deviation.signum()).clamp(0.0, deviation.abs());
         if is_outlier && repeated < JITTER {
             (self.outlier, self.residual) = (deviation, deviation);
@@ -200,20 +211,22 @@ impl Workload {
         }
     }
 
-    /// Returns the minimum time that a shard runs before it gets a speculative copy. It grows with the longest shard
-    /// that was copied in vain.
+    /// Returns how long a shard must run before it is duplicated on another worker for being late. The time grows with
+    /// the longest shard whose duplicate turned out to be useless.
     pub(crate) fn backoff_ms(&self) -> f64 {
         4.0 * self.longest_ms
     }
 
-    /// Returns the saving that a speculative copy must be forecast to bring, as a fraction of its own run time. If
-    /// shard sizes vary a little, even a forecast tie is worth a copy. If they vary widely, the estimates of slowness
-    /// are too uncertain for that.
+    /// Returns how much earlier a duplicate of a running shard must be predicted to finish for it to be started, as a
+    /// fraction of the duplicate's run time.
+    ///
+    /// If shard sizes vary a little, even a predicted tie is worth a duplicate. If they vary widely, the estimates of
+    /// workers' speeds are too uncertain for that.
     pub(crate) fn copy_margin(&self) -> f64 {
         0.15 - self.spread + 1.3 * self.spread.powi(2)
     }
 
-    /// Returns the logarithm of the mean size divided by the median size.
+    /// Returns the logarithm of the ratio of the mean shard size to the median, assuming that sizes are log-normal.
     fn skew(&self) -> f64 {
         self.spread.powi(2).min(2.0) / 2.0
     }
@@ -320,8 +333,8 @@ impl RunModel {
 
     /// Returns the mean time that a shard takes a slot of a worker, in milliseconds.
     pub(crate) fn run_ms(&self, environment: Environment, pace: &Pace) -> f64 {
-        // Shrink a fast worker's estimate towards the typical one (James-Stein shrinkage). Otherwise a lead that is
-        // only noise would draw shards away from idle workers.
+        // If the worker seems faster than a typical one, shrink its estimate towards the typical speed (James-Stein
+        // shrinkage). Otherwise measurement noise could make shards queue for this worker while others are idle.
         let lead = self.typical - self.log_slowness(pace);
         let chance = pace.current_variance(self.drift);
         let doubt = if lead > 0.0 {
@@ -336,8 +349,8 @@ impl RunModel {
         )
     }
 
-    /// Returns an optimistic run time of a shard on a worker. Unlike [`RunModel::run_ms`], it ignores a single late
-    /// result, and the uncertain part of the worker's slowness.
+    /// Returns an optimistic estimate of a shard's run time on a worker. Unlike [`RunModel::run_ms`], it ignores a
+    /// single unusually slow result, and discounts the worker's slowness by the uncertainty of that estimate.
     pub(crate) fn optimistic_ms(
         &self,
         environment: Environment,
@@ -352,9 +365,11 @@ impl RunModel {
         (workload.log_size + log_slowness + workload.skew()).exp()
     }
 
-    /// Returns the expected total time of a shard that has run for `elapsed_ms`, and its size as a multiple of the mean.
-    /// A long run is attributed to the shard's size and the worker's slowness in proportion to their variances. Only the
-    /// shard's part would also slow down a copy on another worker.
+    /// Returns the expected total run time of a shard that has run for `elapsed_ms`, and its estimated amount of work
+    /// as a multiple of the mean.
+    ///
+    /// A long run may be due to a large shard or to a slow worker, and is split between the two in proportion to their
+    /// variances. Only a large shard would also take long on another worker.
     pub(crate) fn total_and_size(
         &self,
         environment: Environment,
@@ -364,8 +379,8 @@ impl RunModel {
     ) -> (f64, f64) {
         let workload = self.workload(environment);
         let of_shard = workload.spread.powi(2) + MIN_NOISE.powi(2);
-        // Cap the worker's variance: if shards are alike, a long run is left to the rules for overdue shards, which
-        // limit the time wasted on copies.
+        // Cap the variance of the worker's speed. If all shards are about the same size, a long run is then handled by
+        // the separate check for overdue shards, which limits the time wasted on running shards twice.
         let of_worker = (1.25 * pace.current_variance(self.drift)).min(1.6 * of_shard);
         let log_usual = workload.log_size + self.least_log_slowness(pace, is_proven);
         let deviation = (of_shard + of_worker).sqrt();
@@ -386,9 +401,11 @@ impl RunModel {
         (log_slowness + pace.outlier.min(0.0)).min(at_least.max(self.typical))
     }
 
-    /// Returns an upper limit on a worker's log slowness: about twice the slowness that its latest result implies at
-    /// the current shard size. When shards become longer, the workers that report first seem slow until the size has
-    /// caught up.
+    /// Returns an upper limit on the logarithm of a worker's slowness: about twice the slowness that its latest run
+    /// time implies at the current estimate of the shard size.
+    ///
+    /// When a job's shards become longer, the first workers to finish one seem slow. This limit corrects their
+    /// estimates once the estimate of the size has caught up.
     fn most_log_slowness(&self, environment: Environment, pace: &Pace) -> f64 {
         let workload = self.workload(environment);
         let is_current = pace.measured_in_round > Some(workload.since_round);
@@ -473,7 +490,8 @@ impl RunModel {
         let lead = (loser_ms / winner_ms.max(MIN_TELLING_MS)).ln();
         if lead > JITTER {
             let at_least = self.log_slowness(winner) + lead.min(MAX_RATIO.ln());
-            // If the loser is slower than estimated, assume that it was about halfway through the shard.
+            // If the worker that lost the race is slower than estimated, assume that it was about halfway through the
+            // shard.
             loser.log_slowness = if at_least > before {
                 at_least + 0.8
             } else {

@@ -85,7 +85,8 @@ pub struct Scheduler {
     uncommitted: Uncommitted,
     /// Storage quota state. Affected jobs that store results wait.
     quota_exceeded: QuotaExceeded,
-    /// The jobs that no client waits for. They get lower priority than their owners' other jobs.
+    /// The jobs whose results no client is waiting for. Such a job gets lower priority than the other jobs of the same
+    /// API key.
     unfollowed: BTreeSet<JobId>,
     queues: Queues,
     /// Scan cursors for jobs with suspect shards or requirements, workers to clear, and busy and idle ones.

@@ -59,7 +59,8 @@ pub(crate) struct Share {
     pub(crate) capacity: u32,
     /// The last time at which the worker stopped loading or uploading for the job.
     pub(crate) excused_until: Millis,
-    /// The assignment time of the first attempt that has ended without a result since the worker's last result.
+    /// If the worker has given up or lost shards of the job since its last result, the time at which the first of them
+    /// was assigned. `None` otherwise.
     pub(crate) unproductive_since: Option<Millis>,
 }
 
@@ -338,7 +339,7 @@ impl Session {
         self.is_active() && (self.is_clearing || (self.is_alone && self.held > 0))
     }
 
-    /// Whether each of the worker's slots can be given a shard once it is free.
+    /// Whether the worker currently accepts new shards on all of its slots (a slot runs one shard at a time).
     pub(crate) const fn offers_all_slots(&self) -> bool {
         self.is_active()
             && !self.is_reserved()

@@ -5,7 +5,8 @@ use shared::time::UnixMillis;
 
 use crate::error::StoreFuture;
 
-/// The limit on stored revocations, and separately on stored session actions and on workers with revoked tokens.
+/// The maximum number of stored entries in each of three lists: revoked invites, drained or ended worker sessions, and
+/// workers whose session tokens were revoked.
 pub const MAX_ADMIN_ACTIONS: usize = 100_000;
 /// Once this many revocations are stored, only known invites can be revoked.
 pub(crate) const MAX_UNKNOWN_REVOKED: usize = MAX_ADMIN_ACTIONS / 2;
@@ -29,8 +30,10 @@ pub trait AdminActionStore {
         until: UnixMillis,
     ) -> StoreFuture<()>;
 
-    /// Revokes a worker's session tokens of all generations before `generation`, which is also the time at which the
-    /// revocation expires. The limit is the same as for the revocations of invites.
+    /// Revokes the session tokens of `worker` whose generation (a version number in each token) is below `generation`.
+    ///
+    /// A generation is a timestamp, and also serves as the expiry time of this revocation. At most
+    /// [`MAX_ADMIN_ACTIONS`] such revocations are stored.
     fn revoke_tokens(&self, worker: WorkerId, generation: UnixMillis) -> StoreFuture<()>;
 
     /// Bans a worker, and every other worker with the same secret. Returns `None` for an unknown worker.
@@ -83,7 +86,8 @@ pub struct StoredAdminActions {
     pub revoked: Vec<(String, UnixMillis)>,
     /// Session actions, each with its expiry.
     pub sessions: Vec<(WorkerSessionId, SessionAction, UnixMillis)>,
-    /// Workers with revoked session tokens, each with its first valid generation.
+    /// The workers whose session tokens were revoked, each with the lowest token generation (a version number in each
+    /// token) that is still valid.
     pub token_generations: Vec<(WorkerId, UnixMillis)>,
     /// Banned workers, each with the digest of its secret.
     pub banned: Vec<(WorkerId, Digest32)>,

@@ -72,7 +72,7 @@ pub trait BlobIndex {
     /// Deletes the rows of those `files` that nothing refers to, and returns them.
     fn remove_orphans(&self, files: Vec<Digest32>) -> StoreFuture<Vec<Stored>>;
 
-    /// Returns the bytes that are used in the database, per API key and for its file.
+    /// Returns the database's storage usage in bytes: that of each API key, and the size of the database file.
     fn job_usage(&self) -> StoreFuture<DatabaseUsage>;
 
     /// Lists all blobs, once for each owner.
@@ -85,10 +85,11 @@ pub trait BlobIndex {
     fn get_chunk(&self, chunk: BlobChunk) -> StoreFuture<Option<Vec<u8>>>;
 }
 
-/// The bytes that jobs, results, checkpoints, logs, timelines, reports of scripts and idempotency records take.
+/// The database space in bytes that is taken by jobs, results, checkpoints, logs, timelines, clients' progress reports
+/// and idempotency records.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DatabaseUsage {
-    /// The bytes that each API key is charged for. Keys without any are left out.
+    /// The bytes that count against each API key's storage quota. Keys that use no space are left out.
     pub by_key: BTreeMap<Arc<str>, u64>,
     /// The used size of the database's file, if that is on the local disk.
     pub file_bytes: Option<u64>,

@@ -1,5 +1,7 @@
-//! Saves the persistent clocks ([`OwnTimes`]) in their database row, and resumes them from it at start. They are mostly
-//! saved together with other writes, at no extra cost.
+//! Saves the readings of the server's two persistent monotonic clocks ([`OwnTimes`]) in the database, and restores them
+//! at start-up.
+//!
+//! The readings are usually saved in a transaction that writes other data anyway.
 
 use shared::time::{Millis, UnixMillis};
 
@@ -54,8 +56,10 @@ impl ClockSaver {
     }
 }
 
-/// Resumes the clocks from their saved readings. Without any, they start from wall time, except that running time
-/// starts no later than the end of the latest job, which is the last moment known to have passed.
+/// Restores the server's monotonic clocks from their saved readings.
+///
+/// If none are saved, the clocks start from wall time. The clock for data retention then starts no later than the end
+/// of the latest job, so that a wall clock that is set ahead cannot make jobs expire.
 pub(super) fn resume(db: &mut dyn Sql) -> SqlResult<Clock> {
     let sql = "SELECT running_ms, signing_ms FROM own_times WHERE id = 1";
     let saved = db.first(sql, &[], |row| {

@@ -14,7 +14,8 @@ pub trait IdempotencyStore {
     /// Returns the response stored for this idempotency key within the last [`KEPT_MS`].
     fn stored_response(&self, name: IdempotencyKey) -> StoreFuture<Option<StoredResponse>>;
 
-    /// Deletes the records that are older than [`KEPT_MS`], which frees their quota.
+    /// Deletes the idempotency records that are older than [`KEPT_MS`], so that they no longer count against storage
+    /// quotas.
     fn expire_responses(&self) -> StoreFuture<()>;
 }
 

@@ -1,4 +1,5 @@
-//! The job list. It reads only short columns, so that a job which a filter rejects costs little.
+//! The store's interface for listing jobs. It reads only a few short columns of each job, so that filtering out a job
+//! is cheap.
 
 use scheduler::Ending;
 use shared::ids::{ClientSessionId, JobId};
@@ -17,11 +18,11 @@ pub trait JobListStore {
     ) -> StoreFuture<Vec<JobHeader>>;
 }
 
-/// Selects whether a list reads all jobs or scripts, or only the unfinished ones.
+/// Selects whether a query that lists jobs or client sessions returns all of them, or only the unfinished ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ListScope {
     All,
-    /// Only the jobs or scripts that may be unfinished, however many newer ones have ended.
+    /// Lists only the entries that may still be running. They are found even if many newer entries have ended.
     Unfinished,
 }
 
@@ -33,7 +34,8 @@ pub struct JobHeader {
     pub name: String,
     /// The client session that submitted the job, if the job runs function calls.
     pub session: Option<ClientSessionId>,
-    /// Whether the job's session appears in the viewer's list of scripts.
+    /// Whether the client session that submitted the job has sent a progress report that the requesting API key may
+    /// see. The dashboard then lists that session as a script.
     pub is_in_listed_script: bool,
     /// `None` while the job is unfinished.
     pub ending: Option<Ending>,

@@ -9,8 +9,8 @@ use crate::records::{decode_result, encode_result};
 pub(super) const SINGLE: i16 = 1;
 pub(super) const REDUCED: i16 = 2;
 pub(super) const FAILED: i16 = 3;
-/// The outcome code of a job that an earlier release cancelled, deleting its rows. The usage triggers charge no rows
-/// for this code.
+/// The outcome code that earlier releases stored for a cancelled job, whose result rows they deleted. The database
+/// triggers that track storage usage therefore count no result rows for a job with this code.
 const CANCELLED_WITHOUT_ROWS: i16 = 4;
 /// The job counts as deleted, and its remaining rows are being swept.
 pub(super) const REMOVED: i16 = 5;

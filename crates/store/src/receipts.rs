@@ -13,8 +13,10 @@ pub trait ReceiptStore {
     /// Returns which results have been deleted, or `None` for a job that keeps them all.
     fn receipt(&self, job: JobId) -> StoreFuture<Option<Receipt>>;
 
-    /// Returns some jobs, with their owners, that hold results which no client will fetch: those that ended and were
-    /// last acknowledged before `before` on the running clock, and those that failed.
+    /// Returns a batch of jobs, with their owners, whose stored results no client is expected to fetch.
+    ///
+    /// These are failed jobs, and jobs whose end and last acknowledgement by a client were both earlier than `before`,
+    /// which is a reading of `Clock::running`.
     fn abandoned_results(&self, before: UnixMillis) -> StoreFuture<Vec<(JobId, String)>>;
 
     /// Returns whether an active client has yet to acknowledge a file, or any result of `job`.

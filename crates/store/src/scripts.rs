@@ -8,10 +8,11 @@ use crate::error::StoreFuture;
 use crate::job_list::ListScope;
 use crate::viewer::Viewer;
 
-/// A script without open calls counts as ended this many milliseconds after its last report, until it reports again.
+/// A user's script with no unfinished function calls counts as ended when its client has sent no progress report for
+/// this many milliseconds. A new report makes it active again.
 pub const SCRIPT_IDLE_MS: u64 = 600_000;
 
-/// A client's report, encoded for the database.
+/// A client's progress report about a user's running script, encoded for the database.
 #[derive(Debug, Clone)]
 pub struct NewReport {
     pub(crate) session: ClientSessionId,
@@ -37,10 +38,10 @@ impl NewReport {
     }
 }
 
-/// Selects whether a query reads only the summary of each script report, or all of it.
+/// Selects whether a query reads clients' progress reports in full, or only their short summaries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReportDetail {
-    /// The [summary](SessionReport::summary), which takes under 1 KiB.
+    /// Reads only the [summary](SessionReport::summary) of each progress report, which takes under 1 KiB.
     Summary,
     Whole,
 }
@@ -67,10 +68,12 @@ pub struct StoredReport {
 }
 
 pub trait ScriptStore {
-    /// Replaces a client's report without a check of the quota, and returns whether that client is cancelled.
+    /// Stores a client's progress report in place of its previous one, without checking the storage quota. Returns
+    /// whether a user has cancelled that client's run.
     fn report_session(&self, report: NewReport) -> StoreFuture<bool>;
 
-    /// Returns the length of a client's report, or 0 if it has none.
+    /// Returns the size in bytes of the progress report that is stored for `client` in the session `id`, or 0 if there
+    /// is none.
     fn report_bytes(&self, id: ClientSessionId, client: String) -> StoreFuture<u64>;
 
     /// Returns `None` also if a report or a timeline of another key's session is private.
@@ -81,8 +84,8 @@ pub trait ScriptStore {
         detail: ReportDetail,
     ) -> StoreFuture<Option<StoredSession>>;
 
-    /// Returns the sessions that `viewer` may see, with the summaries of their reports. They come newest first,
-    /// starting after this creation time and id.
+    /// Returns up to `limit` client sessions that `viewer` may see, newest first, with the summaries of their progress
+    /// reports. `after` is the creation time and id of the last session of the previous page.
     fn sessions(
         &self,
         viewer: Viewer,
@@ -94,10 +97,12 @@ pub trait ScriptStore {
     /// Marks the session's present clients as cancelled.
     fn cancel_session(&self, id: ClientSessionId) -> StoreFuture<()>;
 
-    /// Deletes a session's reports and its timeline.
+    /// Deletes a client session's progress reports and its timeline (the record of what each worker ran for it).
     fn remove_session(&self, id: ClientSessionId) -> StoreFuture<()>;
 
-    /// Deletes the reports and timelines of the sessions that have not changed since this running time, and the oldest
-    /// ones beyond the limits.
+    /// Deletes the progress reports and timelines of the client sessions that have not changed since `since`, a reading
+    /// of `Clock::running`.
+    ///
+    /// Also deletes the oldest ones of an API key that has more than the maximum number.
     fn expire_sessions(&self, since: UnixMillis) -> StoreFuture<()>;
 }

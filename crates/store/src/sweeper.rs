@@ -1,6 +1,6 @@
-//! The schedule for deleting expired jobs, and the rows of failed jobs.
+//! Decides when to delete expired jobs, and the result rows of failed jobs.
 //!
-//! Deletion runs in slices between other transactions.
+//! The deletion runs in small batches between other transactions.
 
 use std::fmt::Display;
 use std::time::{Duration, Instant};

@@ -1,6 +1,7 @@
-//! Store traits whose SQL is the same in both databases, implemented once for every [`SqlStore`].
+//! Implements the store traits whose SQL is the same in SQLite and PostgreSQL, once for every [`SqlStore`].
 //!
-//! Jobs share only a part: SQLite serves one node and PostgreSQL many, so they keep shards in different tables.
+//! Only some of the queries for jobs are shared. SQLite serves one server node and PostgreSQL several, so they keep
+//! shards in different tables.
 
 mod admin_actions;
 mod backend;

@@ -1,12 +1,13 @@
-//! Storage of the timelines of jobs and sessions. The store treats them as opaque bytes, and no job result depends on
-//! them.
+//! Storage of timelines: the records of what each worker ran, and when, for a job or client session. The store treats
+//! them as opaque bytes, and no job result depends on them.
 
 use serde::{Deserialize, Serialize};
 use shared::ids::{ClientSessionId, JobId};
 
 use crate::error::StoreFuture;
 
-/// The most parts that are stored per timeline. The newest are kept.
+/// Each server process stores its own part of a timeline (the record of worker activity for a job or session). This is
+/// the maximum number of parts per timeline. The newest are kept.
 pub const MAX_TIMELINE_PARTS: usize = 64;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

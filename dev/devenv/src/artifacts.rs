@@ -132,7 +132,7 @@ pub fn python_client_directory(target: &Path) -> PathBuf {
     target.join("python-client")
 }
 
-/// The virtual environment in `target` with the Python client's tools on [`OLDEST_PYTHON`].
+/// Returns the path below `target` of the virtual environment that tests the Python client on [`OLDEST_PYTHON`].
 pub fn oldest_python_client_directory(target: &Path) -> PathBuf {
     target.join("python-client-oldest")
 }

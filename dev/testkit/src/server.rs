@@ -58,7 +58,7 @@ impl ServerSetup {
         self
     }
 
-    /// Runs the server in another directory than its data directory.
+    /// Sets the server's working directory, which is its data directory by default.
     #[must_use]
     pub fn working_dir(mut self, directory: &Path) -> Self {
         self.working_dir = directory.to_owned();

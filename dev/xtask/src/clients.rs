@@ -19,7 +19,8 @@ pub(crate) struct PytestArgs {
     arguments: Vec<String>,
 }
 
-/// Runs pytest. Without `CLUSTER_HOST`, a Python process stands in for the devices.
+/// Runs the Python client's tests with pytest. Unless `CLUSTER_HOST` names a real server, a local Python process takes
+/// the place of the browser workers.
 pub(crate) fn pytest(args: &PytestArgs) -> Result<()> {
     let mut pytest = Command::new(venv_program(&ensure_python()?, "pytest"));
     tools::exec(
@@ -36,7 +37,8 @@ pub(crate) fn ensure() -> Result<()> {
     ensure_python().map(drop)
 }
 
-/// Installs the Python client and its tools, on the recommended Python if possible. Returns their environment.
+/// Installs the Python client and its test tools into a virtual environment, and returns its path. It uses the
+/// recommended version of Python if that is available, and otherwise the machine's own.
 fn ensure_python() -> Result<PathBuf> {
     let python = interpreters::ensure(RECOMMENDED_PYTHON).unwrap_or_else(|error| {
         println!("The Python client is tested on this machine's Python, because {error}.");
@@ -53,7 +55,8 @@ pub(crate) fn ensure_oldest_python() -> Result<()> {
     ensure_environment(&interpreters::ensure(OLDEST_PYTHON)?, &environment)
 }
 
-/// Creates a virtual environment with the test dependencies, in which `cluster_client` is that of this clone.
+/// Creates a virtual environment with the test dependencies, and an editable install of this checkout's
+/// `cluster_client`.
 fn ensure_environment(python: &Path, environment: &Path) -> Result<()> {
     let client = directory("python");
     let install = |arguments: &[&str]| {
@@ -63,7 +66,8 @@ fn ensure_environment(python: &Path, environment: &Path) -> Result<()> {
     };
     let project = fs::read_to_string(client.join("pyproject.toml"))?;
     let requirements = project.split("\n[tool.").next().unwrap_or(&project);
-    // A marker file records which clone the virtual environment imports from, as clones share a target directory in CI.
+    // A marker file records which checkout the virtual environment imports the client from, because several checkouts
+    // share one target directory in CI.
     let (clone_marker, clone) = (environment.join("clone"), client.display().to_string());
     let inputs = format!("{python:?} {environment:?} {requirements}");
     tools::ensure_directory(environment, &inputs, || {
@@ -76,7 +80,8 @@ fn ensure_environment(python: &Path, environment: &Path) -> Result<()> {
         install(&["--no-deps", "--editable", "."])?;
         fs::write(&clone_marker, &clone)?;
     }
-    // With PYTHONDONTWRITEBYTECODE, every process that a test starts would compile the client again.
+    // Compile the client to bytecode now. If PYTHONDONTWRITEBYTECODE is set, every process that a test starts would
+    // otherwise compile it again.
     let mut compile = Command::new(venv_program(environment, "python"));
     compile.args(["-m", "compileall", "-q", "src"]);
     tools::run(compile.current_dir(&client))

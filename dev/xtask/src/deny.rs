@@ -110,7 +110,8 @@ fn check(rules: &[&str]) -> Result<()> {
     )
 }
 
-/// Returns a command for the installed cargo-deny, or else installs the version in [`PINNED`].
+/// Returns a command that runs cargo-deny. If cargo-deny is not installed, first installs the version that the file
+/// [`PINNED`] specifies.
 fn program() -> Result<Command> {
     if tools::is_installed(PROGRAM) {
         return Ok(Command::new(PROGRAM));

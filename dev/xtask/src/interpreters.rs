@@ -1,4 +1,5 @@
-//! Particular versions of Python. Debian has only one, so others come from conda-forge, into the target directory.
+//! Provides the Python versions that the tests need. Debian ships only one, so the others are installed from
+//! conda-forge into Cargo's target directory.
 
 use std::path::PathBuf;
 use std::process::Command;

@@ -22,7 +22,8 @@ pub(crate) fn run() -> Result<()> {
     tools::beside(others, || {
         quick()?;
         tools::step("clippy for wasm32", || {
-            // Lint in the target directory of the pages' build, which has already compiled their macros.
+            // Use the target directory in which the web pages are built, because their procedural macros are already
+            // compiled there.
             let pages = tools::target_dir()?.join(build_pages::TARGET);
             let directory = format!("--target-dir={}", pages.display());
             clippy(&[["--target", tools::WASM_TARGET, &directory], PAGE_CRATES].concat())

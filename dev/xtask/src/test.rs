@@ -48,8 +48,8 @@ const SHORT_MODELS: [(&str, &str); 3] = [
 /// The instruction limits of the Valgrind test hold for optimised parsers, which take too long to build for every tier.
 const OPTIMISED_PARSERS: &str = "--config=profile.dev.package.datasets.opt-level=2";
 
-/// The Cargo flag that optimises the scheduler, without which the long simulations take many minutes. For the short
-/// ones, optimising takes longer than it saves.
+/// The Cargo flag that compiles the scheduler with optimisation, without which the long simulation tests take many
+/// minutes. It is not used for the short tests, where the longer compilation would cost more than it saves.
 const OPTIMISED_SCHEDULER: &str = "--config=profile.dev.package.scheduler.opt-level=1";
 
 /// The choice of tests for one run.

@@ -209,7 +209,8 @@ pub(crate) fn ensure_faketime() -> Result<bool> {
     Ok(is_installed("faketime") || (install("faketime")? && is_installed("faketime")))
 }
 
-/// Installs JavaScriptCore's shell if it is missing and we can. Returns whether it is available.
+/// Installs `jsc`, the shell of Safari's JavaScript engine, if it is missing and can be installed. Returns whether it
+/// is available.
 pub(crate) fn ensure_jsc() -> Result<bool> {
     let is_there = || succeeds("jsc", "--help");
     Ok(is_there() || (install("libjavascriptcoregtk-4.0-bin")? && is_there()))

@@ -1,4 +1,5 @@
-//! Paging of the lists of jobs and scripts, whose filters may reject most rows.
+//! Pagination for the API routes that list jobs and client sessions. Their filters may reject most database rows, so
+//! filling a page can take several queries.
 
 use std::collections::HashMap;
 
@@ -17,9 +18,11 @@ pub(super) fn page_size(query: &HashMap<String, String>) -> Result<usize, ApiErr
     }
 }
 
-/// Yields the numbers of rows to read, one batch after another, until a page is full. The first batch is the page and one
-/// row, which shows whether there is a next page. Each further one doubles, up to `max_batch`. They end after `max_rows`,
-/// so that a search for something rare returns a cursor to continue with.
+/// Yields the row limits for the successive database queries that fill one page of a filtered list.
+///
+/// The first limit is `page_size + 1`, where the extra row shows whether there is a next page. Each further limit
+/// doubles, up to `max_batch`. The iterator ends after `max_rows` rows in total, so that a search for something rare
+/// returns a cursor instead of scanning the whole table.
 pub(super) fn batch_sizes(
     page_size: usize,
     max_batch: usize,

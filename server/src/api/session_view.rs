@@ -11,13 +11,14 @@ use crate::http::problem::ApiError;
 /// Clients report every 10 s while they have open calls. In milliseconds.
 const LOST_MS: u64 = 60_000;
 
-/// Returns the list entry of a session that was read with the summaries of its reports.
+/// Builds a client session's entry for the list of scripts. The summaries of its clients' progress reports suffice for
+/// this.
 pub(super) fn row(session: &StoredSession) -> ScriptReport {
     sum(session).row
 }
 
-/// Returns the view of a session that was read with its whole reports. They may take 16 MiB, so they are parsed on a
-/// blocking thread.
+/// Builds the detailed view of a client session from its clients' complete progress reports. These may total 16 MiB, so
+/// they are parsed on a blocking thread.
 pub(super) async fn view(session: StoredSession) -> Result<SessionView, ApiError> {
     let view = tokio::task::spawn_blocking(move || sum(&session));
     view.await.map_err(|_| ApiError::Internal)
@@ -40,8 +41,8 @@ fn sum(session: &StoredSession) -> SessionView {
     };
     for stored in &session.reports {
         if let Ok(report) = serde_json::from_slice::<SessionReport>(&stored.data) {
-            // Show the time left even if the client is away, because the devices go on with the script's unfinished
-            // jobs.
+            // Show the estimated remaining time even if the client has stopped sending progress reports, as long as the
+            // session has an unfinished job. The workers continue to run that job.
             if session.has_unfinished_job || status(stored, &report) == SessionStatus::Running {
                 let left_ms = report
                     .time_left_ms
@@ -53,7 +54,8 @@ fn sum(session: &StoredSession) -> SessionView {
         view.functions.truncate(MAX_SESSION_ENTRIES);
         view.exceptions.truncate(MAX_SESSION_ENTRIES);
     }
-    // Lists show a script in place of its jobs, so no report may make an unfinished job look ended.
+    // A session with an unfinished job counts as running, whatever its clients have reported. Lists show the session
+    // instead of its jobs, so that job would otherwise seem to have ended.
     if session.has_unfinished_job {
         view.row.status = SessionStatus::Running;
     }
@@ -76,7 +78,9 @@ fn add(
         if status != SessionStatus::Running {
             function.calls.running = 0;
         }
-        // The calls of a client that is away stay open for as long as devices can finish them.
+        // Once a client is no longer running, its unfinished function calls count as cancelled. The exception is a
+        // client that has only lost contact while the session has an unfinished job, because workers may still finish
+        // its calls.
         if status != SessionStatus::Running
             && !(status == SessionStatus::Lost && has_unfinished_job)
         {
@@ -93,7 +97,8 @@ fn add(
         }
     }
     for mut new in report.exceptions {
-        // Reports that earlier releases stored may list any number of jobs per exception.
+        // Limit the job ids that are listed for each exception. Earlier releases stored clients' progress reports
+        // without this limit.
         new.jobs.truncate(MAX_EXCEPTION_JOBS);
         let is_same = |it: &&mut CallException| {
             (&it.function, &it.kind, &it.file, it.line)

@@ -57,7 +57,8 @@ pub(crate) async fn report(
     report.time_left_ms = estimate.await.unwrap_or_default();
     let report = NewReport::new(id, client.owner(), &report);
     let claim = app.client_keys.claim_to_submit(client.owner());
-    // The report's reservation must last until it is stored, even if the client disconnects.
+    // Store the progress report in a task that survives a disconnect of the client. Otherwise the storage quota
+    // reserved for the report could be released before the write has finished.
     let stored =
         run_to_completion(async move { Ok(app.storage.report_session(report, claim).await?) });
     Ok(Json(SessionReported {
@@ -185,7 +186,8 @@ pub(super) fn id_of(id: Id) -> Result<ClientSessionId, ApiError> {
         .ok_or(ApiError::UnknownSession)
 }
 
-/// Returns a session with the summaries of its reports, if the client may see it.
+/// Loads the client session `id` with the summaries of its progress reports. Fails if the caller's API key may not see
+/// it.
 pub(super) async fn visible(
     app: &App,
     client: &ApiClient,

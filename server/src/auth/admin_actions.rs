@@ -41,7 +41,8 @@ pub(crate) struct NewAdminActions {
 struct Known {
     revoked: HashMap<String, UnixMillis>,
     sessions: HashMap<WorkerSessionId, (SessionAction, UnixMillis)>,
-    /// For each worker whose session tokens were revoked, the oldest token generation that is still valid.
+    /// For each worker whose session tokens were revoked, the lowest generation (a version number in each token) that
+    /// is still valid.
     token_generations: HashMap<WorkerId, UnixMillis>,
     banned_workers: HashSet<WorkerId>,
     banned_secrets: HashSet<Digest32>,
@@ -117,7 +118,8 @@ impl AdminActions {
             .map(|(action, _)| *action)
     }
 
-    /// Returns the generation for the tokens of a worker that joins with an invite now.
+    /// Returns the generation to put into a new session token for `worker`. A generation is a version number, and the
+    /// worker's tokens with a lower one are revoked.
     pub(crate) fn token_generation(&self, worker: &WorkerId) -> UnixMillis {
         self.known().token_generation(worker)
     }
@@ -127,7 +129,7 @@ impl AdminActions {
         let known = self.known();
         let is_current = match known.sessions.get(&claims.session) {
             Some((SessionAction::End, _)) => false,
-            // A draining worker still needs its token to finish its shards.
+            // A worker that was told to finish its running shards and leave (a drain) still needs its token until then.
             Some((SessionAction::Drain, _)) => true,
             None => claims.generation >= known.token_generation(&claims.worker),
         };
@@ -160,8 +162,8 @@ impl AdminActions {
         Ok(())
     }
 
-    /// Applies an admin action to a worker's session, and revokes the tokens of its earlier sessions, each of which would
-    /// open a new one.
+    /// Drains or ends a worker's session, as `action` says. Also revokes the session tokens that the worker got
+    /// earlier, with which it could otherwise open a new session.
     pub(crate) async fn dismiss(
         &self,
         worker: &WorkerId,
@@ -169,8 +171,9 @@ impl AdminActions {
         action: SessionAction,
     ) -> Result<(), StoreError> {
         self.apply(session, action).await?;
-        // Revoke by generation, not by time of issue: a crash or another node's clock could give an existing token a
-        // time of issue after this moment.
+        // Revoke the worker's tokens by raising the minimum generation (a version number in each token). Comparing
+        // times of issue would be unsafe: after a crash, or on another node's clock, an existing token may be dated in
+        // the future.
         let generation = self.end().max(self.token_generation(worker).plus(1));
         self.store.revoke_tokens(worker.clone(), generation).await?;
         self.known().revoke_tokens(worker, generation);

@@ -21,7 +21,8 @@ use crate::limits::input::MAX_SESSION_TOKEN_BYTES;
 /// The maximum of `DEVICE_ABSENCE_DAYS`.
 pub(crate) const MAX_ABSENCE_DAYS: u64 = 365;
 
-/// The generation of the tokens of a worker that was never drained or disconnected.
+/// The generation (version number) in a worker's session tokens until an admin first revokes them, by draining or
+/// disconnecting the worker.
 pub(crate) const FIRST_GENERATION: UnixMillis = UnixMillis(0);
 
 const VERSION: &str = "s1";
@@ -37,8 +38,10 @@ pub(crate) struct SessionClaims {
     /// The group of that invite.
     #[serde(skip)]
     pub group: Option<GroupName>,
-    /// Draining or disconnecting a worker raises its generation, which revokes the tokens that it got until then. In a
-    /// token it follows the other fields, because the tokens of earlier releases lack it.
+    /// A version number for revoking tokens. When an admin drains or disconnects a worker, the worker's minimum
+    /// generation rises, and its earlier tokens become invalid.
+    ///
+    /// It is encoded after the other fields, because tokens from earlier releases do not have it.
     #[serde(skip)]
     pub generation: UnixMillis,
 }

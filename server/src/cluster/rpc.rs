@@ -54,7 +54,8 @@ pub(crate) enum RpcRequest {
     MayUpload(WorkerSessionId, JobId),
     /// Response: `CheckpointGrant`, if the session holds the shard on the responding node.
     Checkpoint(CheckpointRequest),
-    /// Response: `Vec<JobId>`, the call jobs that no client has followed on the responding node for this long.
+    /// Asks a node for the jobs of function calls whose results no client has waited for on that node for this long.
+    /// The response is a `Vec<JobId>`.
     Unfollowed(Duration),
     /// Response: none, once the node has stored its part of this timeline.
     SaveTimeline(TimelineSubject),

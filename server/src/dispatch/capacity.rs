@@ -43,7 +43,8 @@ pub(crate) enum Overloaded {
     /// The memory for checkpoints in transfer is used up.
     #[error("too many checkpoints are being transferred")]
     Checkpoints,
-    /// The storage quota is full until results are acknowledged or deleted.
+    /// A result cannot be stored, because the storage quota is full until clients fetch other results or jobs are
+    /// deleted.
     #[error("the storage has no space for this result yet")]
     Results,
     #[error("the database write queue is full")]

@@ -93,7 +93,8 @@ fn general_reason(
     }
 }
 
-/// Whether a job is neither paused, nor blocked, nor being loaded.
+/// Whether a job can make progress now: it is not paused, nothing such as a lack of workers blocks it, and it is not
+/// waiting for workers to load its code.
 pub(super) fn is_working(progress: &JobProgress, has_workers: bool) -> bool {
     !is_blocked(progress, has_workers) && progress.loading == 0
 }

@@ -18,9 +18,9 @@ use super::ready::ReadyJob;
 use super::worker::{Join, Report};
 use crate::auth::admin_actions::Dismissed;
 
-/// A message to the dispatcher, whose type is `D`.
+/// A message to the dispatcher task. The type parameter `D` is the type of the dispatcher's state.
 pub(super) enum Message<D> {
-    /// A closure that reads the dispatcher's state, and sends its own reply.
+    /// A closure that is run on the dispatcher's state, and sends its own reply.
     Query(Box<dyn FnOnce(&mut D) + Send>),
     Submit(Box<ReadyJob>, oneshot::Sender<JobView>),
     Control(JobId, Command, oneshot::Sender<Option<u64>>),
@@ -93,7 +93,7 @@ impl LiveJob {
         Some((done / progress.total as f64).min(1.0))
     }
 
-    /// Returns the estimated time left. It is withheld from the moment that the job is paused or blocked.
+    /// Returns the job's estimated remaining time in milliseconds, or `None` while the job is paused or cannot run.
     pub(crate) fn time_left_ms(&self) -> Option<u64> {
         self.time_left_ms
             .filter(|_| job_status::is_working(&self.view.progress, self.has_workers))

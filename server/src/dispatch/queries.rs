@@ -1,4 +1,5 @@
-//! Requests to the dispatcher that cause no scheduler step. Each is a closure that waits its turn in the mailbox.
+//! Requests to the dispatcher task that do not change the scheduler's state. Each is a closure that is sent through the
+//! task's message queue, and run there.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -213,7 +214,8 @@ impl Dispatch {
             .await
     }
 
-    /// Records the counts that a script's client has reported, and returns its time left in milliseconds.
+    /// Records how many function calls a client in the session `script` has submitted and finished. Returns that
+    /// client's estimated remaining time in milliseconds.
     pub(crate) async fn estimate_script(
         &self,
         script: ClientSessionId,

@@ -58,7 +58,8 @@ pub(super) struct RunningJob {
     estimate: TimeLeft,
     /// The last estimate of the time left that was published to clients, in milliseconds.
     pub(super) time_left_ms: Option<u64>,
-    /// Whether the job was paused, blocked or being loaded at the last observation.
+    /// Whether the job was unable to run when its remaining time was last estimated, because it was paused or blocked,
+    /// or workers were still loading it.
     is_waiting: bool,
     watchers: Watchers,
     /// The last time that the job was seen to have a watcher.
@@ -201,7 +202,8 @@ impl RunningJobs {
         unfollowed.collect()
     }
 
-    /// Whether a script has unfinished jobs, none of which can run.
+    /// Whether the client session `script` has at least one unfinished job, and all such jobs are currently unable to
+    /// run.
     pub(super) fn are_all_waiting(&self, script: ClientSessionId) -> bool {
         let jobs = self
             .jobs
@@ -245,7 +247,8 @@ impl RunningJob {
         self.watchers.changed();
     }
 
-    /// Updates the estimate of the time left. Changes below 2 % are not worth waking the watchers for.
+    /// Updates the estimate of the job's remaining time. Clients that watch the job are not notified of changes below
+    /// 2 %.
     pub(super) fn observe(&mut self, now: Millis, progress: &JobProgress, is_working: bool) {
         let done = self
             .progress

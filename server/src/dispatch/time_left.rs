@@ -1,17 +1,17 @@
-//! The estimate of the time that a job or a script still needs.
+//! Estimates the remaining time of a job, or of all function calls that a user's script has submitted.
 //!
-//! The estimate counts only working time, which stops while the work is paused, blocked or not observed. The rate is
-//! measured over the last third to half of that time, so it follows changes of the fleet, and averages over shards that
-//! end in waves.
+//! The rate of progress is measured in working time, which excludes periods in which the work is paused, blocked or not
+//! sampled. Only the most recent third to half of the working time is used. The rate therefore adapts when workers join
+//! or leave, but still averages over shards that finish in bursts.
 
 use shared::time::Millis;
 
-/// An interval between two observations counts as a pause if it is longer than this, in milliseconds.
+/// If two samples of the progress are more than this many milliseconds apart, the time between them counts as a pause.
 const MAX_INTERVAL_MS: u64 = 30_000;
-/// The shortest measurement that gives an estimate, in milliseconds.
+/// Progress must have been measured for at least this many milliseconds before the remaining time is estimated.
 const MIN_SPAN_MS: u64 = 2_000;
-/// The least time between the starts of two rate measurements, in milliseconds. It is also the least time without
-/// progress that counts as a stall.
+/// The start of the window over which the rate of progress is measured moves forward at most once in this many
+/// milliseconds. Work must also make no progress for at least this long to count as stalled.
 const WINDOW_MS: u64 = 20_000;
 
 /// The time worked, and the work done in that time.
@@ -23,12 +23,14 @@ struct Totals {
 
 #[derive(Debug, Default)]
 pub(super) struct TimeLeft {
-    /// The time and the work done at the last observation, unless the work was paused then.
+    /// The time of the previous progress sample, and the amount of work that was done by then. `None` if the work was
+    /// paused.
     previous: Option<(Millis, f64)>,
     worked_ms: u64,
     /// The number of observations that showed progress. At least two are needed to estimate a rate.
     steps: u64,
-    /// The totals at the start of the current measurement, at the start of the next one, and at the last progress.
+    /// Three snapshots of the time worked and the work done. The rate is measured from `start` to `latest`, the most
+    /// recent progress. `next_start` replaces `start` when the measurement window moves forward.
     start: Totals,
     next_start: Totals,
     latest: Totals,

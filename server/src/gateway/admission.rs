@@ -96,8 +96,9 @@ impl Gateway {
         loaded.map_err(|error| store_failed(&error))?;
         let resumes = allowed.resume() == Some(named.session);
         let generation = match allowed.by {
-            // The new token inherits the presented token's generation, so that a revocation during this admission
-            // covers both.
+            // If the worker presented a session token, the new token gets the same generation (the version number by
+            // which tokens are revoked). A revocation that happens while the worker is being admitted then covers both
+            // tokens.
             CredentialKind::Token { generation, .. } if named.worker == hello.worker => generation,
             CredentialKind::Invite | CredentialKind::Token { .. } => {
                 self.admin_actions.token_generation(&named.worker)

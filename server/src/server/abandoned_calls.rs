@@ -1,5 +1,5 @@
-//! Background task for the call jobs of clients that have disappeared. These jobs first get lower priority than the
-//! other jobs of their API key, and are later cancelled.
+//! Background task that handles jobs of function calls whose client has disappeared. Such a job first gets lower
+//! priority than the other jobs of its API key, and is later cancelled.
 
 use std::time::Duration;
 
@@ -10,7 +10,8 @@ use crate::app::App;
 use crate::cluster::rpc::RpcRequest;
 use crate::dispatch::Overloaded;
 
-/// A job loses priority after this long without a client, or after half of `CALLS_ABANDONED_SEC` if that is shorter.
+/// A job gets lower priority when no client has waited for its results for this long, or for half of the setting
+/// `CALLS_ABANDONED_SEC` if that is shorter.
 const YIELD_AFTER: Duration = Duration::from_secs(300);
 /// The longest interval between checks for abandoned jobs. A job may keep its low priority for this long after its
 /// client has returned.
@@ -36,7 +37,7 @@ async fn check(app: &App) -> Result<(), Overloaded> {
     Ok(())
 }
 
-/// Lists the call jobs that no client has followed on any node for `time`.
+/// Lists the jobs of function calls whose results no client has waited for, on any server node, during the last `time`.
 async fn unfollowed(app: &App, time: Duration) -> Result<Vec<JobId>, Overloaded> {
     let mut jobs = app.dispatch.unfollowed(time).await?;
     if !jobs.is_empty() {

@@ -1,5 +1,7 @@
-//! The periodic work for long shards: storing their output, sharing their progress, and removing obsolete checkpoints.
-//! Each refresh also updates the estimates of the jobs' time left.
+//! Background task for long-running shards: it stores their output, shares their progress with other server nodes, and
+//! removes obsolete checkpoints.
+//!
+//! It also updates the estimates of the jobs' remaining time.
 
 use std::time::Duration;
 

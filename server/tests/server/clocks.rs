@@ -67,7 +67,8 @@ impl Machine {
         self.database().execute_batch(&sql).unwrap();
     }
 
-    /// Makes a job fail, which starts a sweep at once. No worker can take the job, and the database rejects its pause.
+    /// Makes the server start its background cleanup at once, by making a job fail. The job is one that no worker may
+    /// run. It fails because a database trigger rejects the write when the test pauses it.
     async fn start_sweep(&self, server: &Process) {
         let (group, mut request) = (json!({"group": "nobody"}), shards(1));
         server.client.post("/api/invites/worker", &group).await;

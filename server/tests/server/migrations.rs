@@ -1,8 +1,8 @@
-//! Databases of every earlier schema: opened by this program, with all that was in them.
+//! Tests that the current server opens a database of every earlier schema version without losing data.
 //!
-//! `fixtures/schema/vN.sql` is what a server with schema N stored. Each line of `vN.ndjson` has the id and creation
-//! time of a job, and the position in `states.ndjson` of the state that this server reported. [`write_fixture`] writes
-//! all three, and is run before a schema gets its next version.
+//! `fixtures/schema/vN.sql` is a dump from a server with schema N. Each line of `vN.ndjson` has the id and creation
+//! time of a job, and the position in `states.ndjson` of the job state that the old server reported. [`write_fixture`]
+//! writes all three files, and must be run before the schema is changed.
 
 use std::fmt::Write;
 use std::path::PathBuf;

@@ -477,7 +477,7 @@ async fn drain_and_disconnect_revoke_the_tokens_of_earlier_visits() {
         let holder = Client::new(&server.url, &earlier_token);
         assert_eq!(holder.get("/api/worker/metrics").await.status, 401);
 
-        // Joining again with an invite does not make the earlier token valid again.
+        // The worker joins again with an invite. That must not make its revoked session token valid again.
         let invited = Worker::offer(&server.url, &device(number, &token)).await;
         valid.push(back(number, &invited, false));
         revoked.push(earlier);

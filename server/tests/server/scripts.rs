@@ -189,7 +189,8 @@ async fn script_with_an_unfinished_job_is_running_whatever_its_client_reports() 
 #[tokio::test]
 async fn list_entry_and_page_of_a_script_agree() {
     let server = TestServer::start().await;
-    // `g` reports more calls done than submitted. That excess must not cancel out the open calls of `f`.
+    // The function `g` reports more calls as done than were submitted. In the totals, that excess must not cancel out
+    // the unfinished calls of the function `f`.
     let functions = json!([
         {"name": "f", "calls": {"submitted": 5, "running": 2}},
         {"name": "g", "calls": {"submitted": 1, "done": 6}},
@@ -243,7 +244,8 @@ async fn reports_count_against_the_share_of_their_key_across_restarts() {
     assert!(upload.error(507).contains("of this key"));
     report(&server.client, json!({})).await;
 
-    // A report that does not grow is still stored, and deleting the script frees the quota.
+    // Although the storage quota is full, a progress report can be replaced by one of the same size. Deleting its
+    // session then frees space for another.
     let session = report(&ada, large(0)).await;
     assert_eq!(ada.delete(&session).await.status, 204);
     report(&ada, large(stored)).await;
@@ -262,7 +264,8 @@ async fn lists_read_neither_whole_reports_nor_the_jobs_that_a_filter_rejects() {
         .await;
     report(client, json!({})).await;
 
-    // Corrupt a job and the reports to detect reads: reading that job fails, and a corrupt report has no name.
+    // Corrupt one job and all full progress reports in the database, so that the test notices if a list request reads
+    // them: reading the job would fail, and a corrupt report would be listed without its name.
     let database = rusqlite::Connection::open(directory.path().join("data/cluster.db")).unwrap();
     let damage = format!(
         "UPDATE jobs SET spec = x'ff' WHERE id = x'{}'; UPDATE session_reports SET data = x'ff'",

@@ -43,7 +43,8 @@ impl JobStatus {
         }
     }
 
-    /// Returns the word by which lists show a job. `statusOf` in the dashboard's `words.js` follows the same rule.
+    /// Returns the one-word status that job lists show, such as `paused`. `statusOf` in the dashboard's `words.js` uses
+    /// the same rule.
     pub const fn word(self, control_state: ControlState) -> &'static str {
         match (self, control_state) {
             (_, ControlState::Cancelled) => "cancelled",

@@ -9,7 +9,7 @@ use crate::ids::{ClientSessionId, JobId};
 
 /// Maximum functions, and maximum distinct exceptions, of a session.
 pub const MAX_SESSION_ENTRIES: usize = 50;
-/// The number of jobs that a report keeps for each exception.
+/// The maximum number of job ids that a client's progress report lists for each exception.
 pub const MAX_EXCEPTION_JOBS: usize = 8;
 
 /// Numbers of calls. A submitted call waits, or is in exactly one of the other counts.
@@ -110,9 +110,11 @@ pub struct SessionReport {
 }
 
 impl SessionReport {
-    /// Returns a short report that gives the same [`ScriptReport`]: it has no exceptions, and its functions are summed.
+    /// Returns a shortened copy of this progress report, without exceptions and with the functions' call counts summed.
+    /// It has all that is needed to compute a list entry ([`ScriptReport`]).
     pub fn summary(&self) -> Self {
-        // Functions without open calls are summed apart, so that excess counts in one cannot hide another's open calls.
+        // Keep two sums, for the functions with and without unfinished calls. In a single sum, a function that reports
+        // more calls done than submitted could hide another function's unfinished calls.
         let mut sums = [CallCounts::default(); 2];
         for function in &self.functions {
             sums[usize::from(function.calls.open() > 0)].add(function.calls);

@@ -48,7 +48,8 @@ impl FromStr for IsoTime {
             u64::try_from(time.and_utc().timestamp_millis()).ok()
         };
         let time = Self(UnixMillis(millis().ok_or(NotIsoTime)?));
-        // The round trip rejects what the parsing above lets through, such as wrong separators.
+        // Format the parsed time and compare it with the input. That rejects errors which the parser above ignores,
+        // such as wrong separators.
         (time.to_string() == text).then_some(time).ok_or(NotIsoTime)
     }
 }

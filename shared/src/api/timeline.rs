@@ -93,8 +93,8 @@ impl TimelineDevice {
     }
 }
 
-/// Identifies a device in a text. The worker id comes first, because a volunteer can choose any name, also that of
-/// another device or worker.
+/// Formats a device's label for messages: its worker id, and then its name in quotes. The id comes first because a
+/// volunteer can choose any name, including that of another device.
 pub fn device_label(worker: &WorkerId, name: &str) -> String {
     match name == worker.as_str() {
         true => name.to_owned(),

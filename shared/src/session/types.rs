@@ -28,7 +28,8 @@ pub struct SessionConfig {
     pub secret: WorkerSecret,
     /// The credential to try first.
     pub credential: Credential,
-    /// The invite to try if a session token is rejected, or the token to try if a new invite is.
+    /// A second credential, to be tried if the server rejects `credential`. It is an invite if `credential` is a
+    /// session token, and the earlier session token if `credential` is a new invite.
     pub fallback: Option<Credential>,
     /// Shards that can run concurrently, at least 1.
     pub slots: u16,

@@ -39,7 +39,7 @@ enum HostEvent {
     RetryConfig,
     Battery(Option<JsValue>),
     DeviceChanged,
-    /// Another tab has changed the device's memory ceiling.
+    /// Another tab has changed the cap on this device's memory use, which is lowered after a crash.
     CeilingChanged,
     StartPressed,
     LeavePressed,
@@ -110,9 +110,9 @@ struct Host {
     battery: Option<JsValue>,
     settings: Settings,
     memory: MemoryBudget,
-    /// The memory ceiling that applies if the page or its sandbox dies now, in MB.
+    /// The cap in MB to put on this device's memory use if the page or its sandbox crashes now.
     crash_ceiling_mb: Option<u32>,
-    /// Distinguishes this page from its reloads and duplicates.
+    /// A random id of this page load. It differs after a reload, and in a duplicated tab.
     page_id: Nonce,
     /// The slots that this device allowed when the page opened, before the battery level was known.
     slots: u16,

@@ -21,8 +21,10 @@ pub(super) fn group(invite: &str) -> Option<String> {
     claims(invite)?.group
 }
 
-/// Whether a device with the session `token` should join with `invite` instead: the token stems from another invite,
-/// which may be about to be revoked. A public invite never replaces a group's token.
+/// Whether a device that already has the session `token` should join with `invite` instead.
+///
+/// It should if the token was issued for a different invite, which may be about to be revoked. However, a token that
+/// grants membership of a device group is never replaced by an invite without a group.
 pub(super) fn replaces(invite: &str, token: &str) -> bool {
     let Some(Claims {
         jti: Some(id),
@@ -32,8 +34,8 @@ pub(super) fn replaces(invite: &str, token: &str) -> bool {
     else {
         return false;
     };
-    // Only the server knows the layout of a token's claims, so search them for the invite's id, which they contain as
-    // text.
+    // Check whether the token was issued for this invite. Only the server can decode a token's payload, but the payload
+    // contains the invite's id as plain text, so a substring search suffices.
     let has_id = payload(token).is_some_and(|bytes| String::from_utf8_lossy(&bytes).contains(&id));
     !has_id && (group.is_some() || shared::group::of_token(token).is_none())
 }

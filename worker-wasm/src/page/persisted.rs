@@ -16,7 +16,8 @@ const SECRET: &str = "cluster_worker_secret";
 const TOKEN: &str = "cluster_session_token";
 const SIGNING_KEY: &str = "cluster_signing_key";
 const INVITE: &str = "cluster_worker_invite";
-/// The storage key for a copy of a newly opened invite, which is kept until the server has accepted or rejected it.
+/// The session storage key for an invite link that the volunteer has just opened. The entry is cleared once the server
+/// has accepted or rejected the invite.
 const UNTRIED_INVITE: &str = "cluster_untried_invite";
 const SETTINGS: &str = "cluster_worker_settings";
 const TRAFFIC: &str = "cluster_worker_traffic";
@@ -24,7 +25,8 @@ const PAUSE: &str = "cluster_worker_pause";
 const DEVICE_NAME: &str = "cluster_device_name";
 pub(super) const MEMORY_CEILING: &str = "cluster_memory_ceiling";
 const CRASH_CEILING: &str = "cluster_crash_ceiling";
-/// The storage key for the id of the page that last seemed to have crashed, and the memory ceiling before that crash.
+/// The local storage key for the id of the page that last seemed to have crashed, and the device's memory cap before
+/// that crash. The cap is restored from it if the page turns out to be alive.
 const LAST_CRASH: &str = "cluster_last_crash";
 
 /// Days for which a crash lowers the memory. Its cause may have been one job, or another program.
@@ -95,8 +97,8 @@ impl<S: KeyValueStore> PersistedState<S> {
         self.device.set(DEVICE_NAME, name.as_str());
     }
 
-    /// Stores in advance the memory ceiling in MB that applies if `page` crashes, since a crashed page can store
-    /// nothing.
+    /// Saves the cap in MB to put on the device's memory use if `page` crashes. It is saved in advance because a
+    /// crashed page can no longer store anything.
     pub(super) fn prepare_for_crash(&self, page: Nonce, ceiling_mb: Option<u32>) {
         let text = ceiling_mb.map_or_else(String::new, |ceiling| format!("{ceiling} {page}"));
         if self.tab.get(CRASH_CEILING).unwrap_or_default() != text {
@@ -104,9 +106,11 @@ impl<S: KeyValueStore> PersistedState<S> {
         }
     }
 
-    /// Applies the memory ceiling that an earlier page of this tab stored for the case of its crash, if any. A
-    /// duplicated tab inherits it from a page that is still running, so that page can [retract](Self::retract_crash)
-    /// it.
+    /// Lowers the device's memory cap if an earlier page of this tab crashed, which shows in the value that it left
+    /// behind with `prepare_for_crash`.
+    ///
+    /// A duplicated tab inherits that value from a page that is still running. The previous cap is therefore saved, so
+    /// that the running page can [restore](Self::retract_crash) it.
     pub(super) fn note_page_crash(&self, day: u32) {
         let prepared = self.tab.get(CRASH_CEILING).unwrap_or_default();
         let (ceiling_mb, page) = prepared.split_once(' ').unwrap_or((&prepared, ""));
@@ -118,8 +122,8 @@ impl<S: KeyValueStore> PersistedState<S> {
         }
     }
 
-    /// Restores the previous memory ceiling if another tab has wrongly recorded a crash of `page`, which is still
-    /// running.
+    /// Restores the device's previous memory cap if another tab has lowered it in the mistaken belief that `page` had
+    /// crashed.
     pub(super) fn retract_crash(&self, page: Nonce) {
         let last_crash = self.device.get(LAST_CRASH).unwrap_or_default();
         if let Some(previous) = last_crash.strip_prefix(&format!("{page} ")) {
@@ -196,8 +200,8 @@ impl<S: KeyValueStore> PersistedState<S> {
         WorkerSecret::from_bytes(*bytes.as_bytes())
     }
 
-    /// Returns the stored session token of `worker`, unless the stored invite is to a group that the token does not
-    /// grant. Without that exception, a volunteer who has joined before could never be added to a group.
+    /// Returns the stored session token of `worker`. Returns `None` if the stored invite is for a device group that the
+    /// token does not grant, so that a returning volunteer joins with that invite and enters the group.
     pub(super) fn token(&self, worker: &WorkerId) -> Option<String> {
         let is_own = |store: &S| store.get(WORKER).as_deref() == Some(worker.as_str());
         let token_in = |store: &S| store.get(TOKEN).filter(|_| is_own(store));
@@ -212,7 +216,8 @@ impl<S: KeyValueStore> PersistedState<S> {
             .filter(suffices)
     }
 
-    /// Returns the credential to try first: a new invite, or else the session token.
+    /// Returns the credential to present to the server first. That is the stored session token, unless there is none or
+    /// a newly opened invite replaces it. In those cases it is the stored invite.
     pub(super) fn credential(&self, worker: &WorkerId) -> Option<Credential> {
         match self.token(worker) {
             Some(token) if !self.has_new_invite_for(&token) => Some(session(token)),
@@ -220,7 +225,8 @@ impl<S: KeyValueStore> PersistedState<S> {
         }
     }
 
-    /// Returns the credential to try if the server rejects the one from `credential`.
+    /// Returns the second credential (an invite or a session token), to be tried if the server rejects the one that
+    /// `Self::credential` returns.
     pub(super) fn fallback(&self, worker: &WorkerId) -> Option<Credential> {
         match self.token(worker) {
             Some(token) if self.has_new_invite_for(&token) => Some(session(token)),
@@ -228,7 +234,8 @@ impl<S: KeyValueStore> PersistedState<S> {
         }
     }
 
-    /// Records that the invite was used or rejected, so that a session token comes first from now on.
+    /// Records that the server has accepted or rejected the newly opened invite. From now on, a stored session token is
+    /// tried before that invite.
     pub(super) fn mark_invite_tried(&self) {
         self.tab.set(UNTRIED_INVITE, "");
     }
@@ -238,9 +245,12 @@ impl<S: KeyValueStore> PersistedState<S> {
         invite::replaces(&invite, token)
     }
 
-    /// Stores the worker id and session token for this tab. They are stored for the whole device too, unless it has a
-    /// session under another id. Even then, a session in a group replaces one without a group, and a session from a new
-    /// invite replaces one from the old invite, so that new tabs use them too.
+    /// Stores the worker id and session token in this tab's storage, and usually also in the storage that all tabs
+    /// share.
+    ///
+    /// If the shared storage already has a session of another worker id, that session is replaced in only two cases:
+    /// the new one is in a device group and the old one is not, or the new one comes from a newer invite. New tabs then
+    /// use the new session.
     pub(super) fn joined(&self, worker: &WorkerId, token: &str) {
         let keep = |store: &S| {
             store.set(WORKER, worker.as_str());
@@ -306,7 +316,7 @@ mod tests {
         Some(super::session(token.into()))
     }
 
-    /// Returns an invite with this id, and a session token that stems from it.
+    /// Builds a fake invite with the id `id`, and a fake session token that looks as if it was issued for that invite.
     fn invite_and_token(id: &str, group: Option<&str>) -> (String, String) {
         let claims = serde_json::json!({"jti": id, "group": group}).to_string();
         let suffix = group.map_or_else(String::new, |group| format!(".{group}"));
@@ -362,7 +372,8 @@ mod tests {
         first_tab.joined(&first, &old_token);
         second_tab.save_invite(&new);
         second_tab.joined(&second, &new_token);
-        // Renewing the first tab's token must not replace the device's session from the new invite.
+        // The first tab renews its token from the old invite. That must not overwrite the token from the new invite in
+        // the storage that all tabs share.
         first_tab.joined(&first, &old_token);
         assert_eq!(tab_of(&device).credential(&second), session(&new_token));
     }

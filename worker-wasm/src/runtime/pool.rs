@@ -90,7 +90,8 @@ pub(crate) struct Pool {
     renewed: Option<Millis>,
     /// The duration of the latest interpreter start.
     start_ms: u64,
-    /// The last time that idle executors were evicted to free address space for WebAssembly memories.
+    /// The last time that idle executors (the Web Workers that run job code) were terminated to free address space for
+    /// WebAssembly memories.
     evicted_at: Option<Millis>,
     batch_sizers: IndexMap<JobId, BatchSizer>,
     crashes: IndexMap<JobId, Crashes>,
@@ -339,7 +340,8 @@ impl Pool {
         }
     }
 
-    /// Removes the results that failed only for lack of address space, and returns their attempts without blame.
+    /// Removes from `results` the failures that only mean that the browser had no address space for a WebAssembly
+    /// memory. Their shards are handed back to be run again, and do not count as failed.
     fn give_back_refused(
         &mut self,
         now: Millis,

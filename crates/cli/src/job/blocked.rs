@@ -24,8 +24,8 @@ impl BlockedNotice {
         self.reported.is_some()
     }
 
-    /// Prints why a job is waiting, if that reason has changed. The arguments after `progress` come from the job's
-    /// state.
+    /// Prints why a job is waiting, if that reason has changed since it was last printed. `control_state`, `waiting`
+    /// and `is_loading` come from the job's state as the server reports it.
     pub(crate) fn report(
         &mut self,
         progress: &Progress,

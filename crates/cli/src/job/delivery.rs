@@ -340,8 +340,8 @@ fn follow_into(
     Ok(end)
 }
 
-/// Moves the results of a job that is done to `path`. Incomplete results stay in the `.part` file, so that they neither
-/// pass for complete ones nor replace them.
+/// Renames the temporary `.part` file with a job's results to `path` if the job has completed. Otherwise the results
+/// stay in the `.part` file, so that they are not mistaken for complete results and do not overwrite any.
 fn conclude(mut part: PartialFile, path: &Path, end: &ResultsEnd) -> io::Result<()> {
     if end.status == "done" {
         part.finish()?;
@@ -403,7 +403,7 @@ fn fill_directory(
     Ok(end)
 }
 
-/// Downloads a table or an archive, once the job is done or cancelled.
+/// Waits until the job is done or cancelled, and then downloads its results to `path` as a table or an archive.
 fn download(
     client: &Client,
     job: &str,

@@ -10,7 +10,7 @@ use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::progress::Progress;
 use crate::terminal::{interrupt, output};
 
-/// A job's state, in one of the forms in which commands read it.
+/// An API response that contains a job's status. Commands poll for different types of such responses.
 pub(crate) trait PolledState: DeserializeOwned {
     fn status(&self) -> JobStatus;
 }
@@ -34,12 +34,12 @@ pub(crate) enum OnOutage {
     Report,
     /// Report the outage and wait, but fail if the server has never responded, because its address may be wrong.
     FailAtFirst,
-    /// Wait silently, because another request reports the outage.
+    /// Wait for the server without a message, because a concurrent request already tells the user about the outage.
     Ignore,
 }
 
-/// Passes each state of a job to `on_state`, and returns the final one; `None` on timeout. Fails after Ctrl-C if
-/// [`interrupt::notice`] was called.
+/// Polls a job until it ends, and passes each state to `on_state`. Returns the final state, or `None` on timeout.
+/// Ctrl-C makes it return an error if [`interrupt::notice`] has installed the signal handlers.
 pub(crate) fn until_ended<S: PolledState>(
     client: &Client,
     job: &str,

@@ -56,8 +56,8 @@ impl Bookmark {
         }
     }
 
-    /// Writes and locks the bookmark for `job`. Returns `None` if it cannot be written, or an identical command holds
-    /// it.
+    /// Writes the id `job` to the bookmark file, from which a repeated command resumes the job, and locks the file.
+    /// Returns `None` if the file cannot be written, or an identical running command has locked it.
     pub(crate) fn save(&self, job: &str) -> Option<SavedBookmark> {
         let path = self.0.clone()?;
         let mut locked = user_dirs::try_lock(&path).ok()??;
@@ -70,7 +70,8 @@ impl Bookmark {
     }
 }
 
-/// A bookmark that this process holds. Dropping it leaves the job for the next identical command.
+/// A locked file with the id of the job that this command waits for. Dropping the value unlocks the file but keeps it,
+/// so that the next identical command resumes the job.
 #[derive(Debug)]
 pub(crate) struct SavedBookmark {
     path: PathBuf,

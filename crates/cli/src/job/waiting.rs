@@ -1,4 +1,5 @@
-//! Waits for a job in the commands `submit`, `run-js` and `watch`, which keep the output format of the first release.
+//! Waits for a job to end in the commands `submit`, `run-js` and `watch`. For compatibility, their output has the same
+//! format as in the CLI's first release.
 
 use std::time::Duration;
 

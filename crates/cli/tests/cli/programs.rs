@@ -31,7 +31,8 @@ fn cluster(server: &Routes, directory: &Path, args: &[&str]) -> Output {
         .unwrap()
 }
 
-/// Counts the entries of a test's directory, except for the user's cache, since the directory is also `HOME`.
+/// Counts the entries of a test's directory. It is also the test's `HOME`, so the cache directories `.cache` and
+/// `Library` are not counted.
 fn count_entries(directory: &Path) -> usize {
     let names = fs::read_dir(directory).unwrap();
     let names = names.map(|entry| entry.unwrap().file_name());

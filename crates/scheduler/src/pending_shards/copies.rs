@@ -1,4 +1,5 @@
-//! Shards that another worker takes over while one holds them: moves and speculative copies.
+//! Tracks shards that are given to a second worker while the first still has them. A shard that has not started is
+//! moved, and a running one is duplicated (a speculative copy).
 
 use shared::ids::WorkerId;
 
@@ -6,10 +7,12 @@ use super::{Holder, Issued, PendingShards};
 use crate::candidates::Candidates;
 use crate::event::DeviceIdentity;
 
-/// The least timeout of an overdue shard's copy: this multiple of a typical run time, and at least `MIN_COPY_MS`.
+/// When a late shard is duplicated on a second worker, the duplicate may run for at least `COPY_FACTOR` times a typical
+/// shard's run time, and at least `MIN_COPY_MS`, before it is stopped.
 const COPY_FACTOR: u64 = 8;
 const MIN_COPY_MS: u64 = 5_000;
-/// The timeout of a copy is multiplied by this factor if its worker is known to be faster than the original's.
+/// The timeout of a shard's duplicate is multiplied by this factor if the shard's first worker is known to be slower
+/// than the second, or has stopped responding.
 const FASTER_FACTOR: u64 = 64;
 
 /// How an idle worker takes over a shard that another one holds.
@@ -75,7 +78,7 @@ impl PendingShards {
             .count() as u64
     }
 
-    /// Returns the least timeout of the shard's copy.
+    /// Returns the minimum time for which a duplicate of `shard` on a second worker may run before it is stopped.
     pub(crate) fn copy_timeout_ms(&self, shard: u64, typical_ms: u64) -> u64 {
         let timeout_ms = typical_ms.saturating_mul(COPY_FACTOR).max(MIN_COPY_MS);
         match self.copies.get(&shard) == Some(&Takeover::Guess) {

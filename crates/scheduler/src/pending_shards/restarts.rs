@@ -1,4 +1,5 @@
-//! Shards that another process may have assigned, before a restart or on another node, and the return of their workers.
+//! Tracks shards that this server may have assigned before a restart, or that another server node may have assigned,
+//! and handles workers that reconnect with such a shard.
 
 use std::ops::Range;
 

@@ -1,4 +1,5 @@
-//! Shards that are blamed for the loss of workers, and must run alone.
+//! Tracks shards that are suspected of crashing their workers. Such a shard is retried on a worker that runs nothing
+//! else.
 
 use shared::ids::WorkerId;
 use shared::time::Millis;

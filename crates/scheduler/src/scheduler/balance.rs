@@ -20,7 +20,8 @@ use crate::timers::Timer;
 const WORKERS_PER_LOOK: usize = 16;
 const ATTEMPTS_PER_LOOK: usize = 128;
 
-/// The time that a speculative copy must be forecast to save on top of `Workload::copy_margin`, in milliseconds.
+/// A running shard is duplicated on another worker only if that is predicted to save this many milliseconds, in
+/// addition to the relative margin `Workload::copy_margin`.
 const COPY_MARGIN_MS: f64 = 50.0;
 
 /// On a worker that has kept pace so far, an overdue shard is probably just long. One slot in this many may copy those.

@@ -112,8 +112,8 @@ impl Scheduler {
                 else {
                     continue;
                 };
-                // A copy gets at least as long as the original had run before it, so that successive copies get longer
-                // timeouts and one can finish.
+                // A shard's duplicate may run for at least as long as the original attempt had run when the duplicate
+                // was sent. Each further duplicate thus gets a longer timeout, until one has enough time to finish.
                 let timeout_ms = job.pending_shards.copy_timeout_ms(shard, typical_ms as u64);
                 let timeout_ms = timeout_ms.max(run.sent.since(first.run.sent));
                 if first.finish_ms.is_finite()

@@ -22,13 +22,18 @@ pub(super) const MARGIN_MS: f64 = 10.0;
 const MAX_ROUNDS: u64 = 32;
 /// Workers from which the horizon of a larger fleet is extrapolated. Session IDs are random, so the first are a sample.
 pub(super) const MAX_SAMPLE: usize = 128;
-/// The time that an overdue shard is expected to need, as a multiple of its run time so far. The factor justifies a copy
-/// even on a worker that seems slow, which is idle anyway and may have become faster.
+/// A shard that is far later than predicted is assumed to need this multiple of its elapsed time to finish.
+///
+/// The factor is high enough that the shard is duplicated even on an idle worker that seems slow. That worker has
+/// nothing else to do, and may have become faster.
 const OVERDUE_REST: f64 = 3.0;
-/// Workers that may be fast enough get shards once the horizon is beyond this many run times of the quickest worker. A
-/// shard that has run for this many typical run times shows that its worker has not become fast.
+/// A worker that seems slow gets shards to measure its speed again only if the job's unassigned shards would take
+/// longer than this many shard run times of the fastest worker.
+///
+/// Once such a shard has run for this many typical run times, its worker is taken to be still slow.
 const RETEST_ROUNDS: f64 = 1.5;
-/// Within its hold limit, a shard whose progress has risen this recently is not overdue, in milliseconds.
+/// A shard whose reported progress has risen within this many milliseconds is not treated as late, unless its worker
+/// has had it for longer than the absolute limit in `hold_limit.rs`.
 const PROGRESS_GRACE_MS: u64 = 60_000;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -37,7 +42,7 @@ pub(super) enum Phase {
     Waiting,
     /// The attempt runs, and is expected to take this multiple of a mean shard.
     Running { size: f64 },
-    /// The attempt has run for longer than the model explains, or has passed its hold limit.
+    /// The attempt has run much longer than predicted, or its worker has had it for longer than `hold_limit.rs` allows.
     Overdue,
 }
 
@@ -46,7 +51,8 @@ pub(super) enum Phase {
 pub(super) struct Outlook {
     pub(super) run: Run,
     pub(super) phase: Phase,
-    /// The forecast finish time. It is infinite if the worker is silent, or its heartbeats no longer list the attempt.
+    /// The predicted time until the attempt finishes, in milliseconds. It is infinite if the worker has stopped
+    /// responding, or its heartbeats no longer list the attempt.
     pub(super) finish_ms: f64,
 }
 
@@ -129,7 +135,7 @@ impl Scheduler {
         let run_ms = self
             .model
             .optimistic_ms(job.environment, &session.pace, is_proven);
-        // Until a worker has shown its speed in this job, expect it to be no faster than a typical worker.
+        // Until a worker has returned a result of this job, assume that it is no faster than a typical worker.
         let typical_ms = self.model.typical_ms(job.environment);
         let usual_ms = run_ms.max(typical_ms);
         let run_ms = if is_proven { run_ms } else { usual_ms };
@@ -159,7 +165,8 @@ impl Scheduler {
                 Some((done @ 1.., _)) => {
                     with_size(elapsed_ms * f64::from(FULL_PROGRESS) / f64::from(done))
                 }
-                // Before a job's first result, a shard is as likely to be in its first half as in its second.
+                // No run time is known before a job's first result, so assume that a running shard is about halfway
+                // done.
                 _ if !workload.is_measured() => {
                     with_size(run_ms.max(2.0 * (elapsed_ms - start_ms)).max(elapsed_ms))
                 }

@@ -1,7 +1,9 @@
-//! Leases on attempts: renewal, expiry, and revocation with or without blame.
+//! Renews and expires the leases under which workers hold shard attempts, and revokes attempts. A revocation may or may
+//! not count as a failure.
 //!
-//! An attempt that was taken from an absent worker is restored if the worker returns with it. Once the worker has been told
-//! to stop, it is not: a heartbeat that still lists the attempt has only crossed that message.
+//! If an attempt was taken from a disconnected worker, the worker gets it back when it reconnects and still has it.
+//! That no longer applies once the worker has been told to stop the attempt: a heartbeat that still lists the attempt
+//! was sent before the worker received that message.
 
 use std::collections::BTreeSet;
 
@@ -287,10 +289,13 @@ impl Scheduler {
         Some((job, slot.shard))
     }
 
-    /// Handles a worker that comes back with a revoked attempt, or with one whose ticket proves it to be attempt `number`. The
-    /// worker keeps the attempt if no other worker has the shard, or if it has begun. Other workers keep their attempts of the
-    /// shard if those have a slot. A draining worker keeps only started attempts. A finished result is awaited and gets a
-    /// disposition.
+    /// Decides whether a returning worker may keep an attempt that the scheduler has revoked or has no record of.
+    /// `number` says which try of the shard it is, according to the worker's signed assignment.
+    ///
+    /// The worker keeps the attempt if it has already started it, or if no other worker has the shard. Other workers
+    /// then lose the shard unless they are already running it. A worker that is draining (about to leave) keeps only
+    /// attempts that it has started. If the attempt has finished, the scheduler waits for its result, and tells the
+    /// worker whether it counted.
     pub(super) fn return_attempt(&mut self, holder: Holder, stage: Stage, number: u32) {
         let is_draining = self
             .sessions

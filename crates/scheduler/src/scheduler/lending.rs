@@ -18,7 +18,8 @@ use crate::timers::Timer;
 const HANDOVER_MS: f64 = 200.0;
 /// A node does not claim shards for this long after releasing some, in milliseconds.
 const LENT_MS: u64 = 1_000;
-/// A running shard moves only if that saves this share of its new run time, since its work so far is lost.
+/// A running shard is moved to another server node if restarting it there is predicted to save this fraction of its run
+/// time on that node. The margin is large because the work done so far is lost.
 const RESTART_MARGIN: f64 = 0.4;
 /// Run times that differ by up to this factor count as those of similar devices.
 const SIMILAR: f64 = 1.5;

@@ -57,8 +57,8 @@ impl Scheduler {
         self.take_back_blocked_uploads(id);
     }
 
-    /// Revokes a worker's attempts of the jobs whose results it cannot upload for lack of storage. They would keep the
-    /// worker from other jobs until space is freed, and would run into their time limits.
+    /// Takes back a worker's shards of each job for which the worker cannot upload results because the storage quota is
+    /// full. Otherwise those shards would block the worker until space is freed, and would exceed their time limits.
     pub(super) fn take_back_blocked_uploads(&mut self, id: WorkerSessionId) {
         let uploading = self.sessions.get(&id).into_iter();
         let blocked: Vec<JobId> = uploading

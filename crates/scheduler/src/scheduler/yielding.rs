@@ -1,4 +1,5 @@
-//! Jobs that no client waits for. They get only the slots that their owners' other jobs leave idle.
+//! Lowers the priority of jobs whose results no client is waiting for. Such a job gets only the worker slots that the
+//! other jobs of the same API key leave idle.
 
 use shared::ids::{JobId, WorkerSessionId};
 
@@ -6,8 +7,8 @@ use super::Scheduler;
 use super::filling::Filling;
 
 impl Scheduler {
-    /// Fills a worker's assignment batch from `jobs`. A job that no client waits for gets a turn only if the worker
-    /// would otherwise stay idle.
+    /// Chooses shards from `jobs` to assign to a worker. If no client is waiting for a job, and a client is waiting for
+    /// another job of the same API key, the first job is used only if the worker would otherwise stay idle.
     pub(super) fn fill_followed_first(
         &mut self,
         id: WorkerSessionId,

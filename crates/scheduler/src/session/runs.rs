@@ -39,7 +39,7 @@ pub(crate) struct Run {
     pub(crate) attempt: AttemptId,
     pub(crate) job: JobId,
     pub(crate) slot: Slot,
-    /// The time of the assignment, which nothing that the worker does can change.
+    /// The time at which the server assigned the attempt to the worker. The worker's messages never change it.
     pub(crate) sent: Millis,
     /// Run time so far, in milliseconds.
     pub(crate) run_ms: u64,

@@ -11,8 +11,8 @@ pub(crate) fn draw(seed: u64, index: u64) -> f64 {
     ShardRandom::new(shard_state(seed, index)).next_f64()
 }
 
-/// Returns the time of a job with one more device, as a multiple of the time without it, and a description. Shards
-/// differ from their mean by up to a share that is drawn from `jitter`.
+/// Simulates a random job with and without one extra device. Returns the ratio of the two durations, and a description
+/// of the scenario. `jitter` is the range from which the relative variation of the shards' run times is drawn.
 fn lengthening(seed: u64, max_devices: f64, jitter: (f64, f64)) -> (f64, String) {
     let mut random = ShardRandom::new(shard_state(seed, u64::MAX));
     let mut between = |low: f64, high: f64| low * (high / low).powf(random.next_f64());
@@ -70,7 +70,8 @@ fn lengthening(seed: u64, max_devices: f64, jitter: (f64, f64)) -> (f64, String)
     (with / without, text)
 }
 
-/// Describes the jobs that one more device lengthens by a tenth or more.
+/// Simulates `fleets` random jobs, and returns a description of each one that an extra device makes at least 10 %
+/// slower.
 fn lengthened(fleets: u64, max_devices: f64, jitter: (f64, f64)) -> Vec<String> {
     let all = (0..fleets).map(|seed| lengthening(seed, max_devices, jitter));
     let slower = all.filter(|(ratio, _)| *ratio >= 1.1);
@@ -88,8 +89,8 @@ fn one_more_device_lengthens_99_of_100_jobs_by_under_a_tenth() {
     assert!(slower.len() as u64 <= fleets / 100, "{slower:#?}");
 }
 
-/// The longest shards take 4 to 19 times as long as the shortest. An extra device slows about 1 job in 100, and the
-/// limit of 2 in 100 allows for sampling error.
+/// In these jobs, the longest shards take 4 to 19 times as long as the shortest. An extra device makes about 1 % of
+/// such jobs a tenth slower. The test accepts 2 %, to allow for sampling error.
 #[test]
 fn one_more_device_rarely_lengthens_a_job_of_uneven_shards_by_a_tenth() {
     let fleets = fleets_or(100);

@@ -1,4 +1,5 @@
-//! Efficiency of a script's maps when both the calls and the devices differ, and when speeds change.
+//! Tests how efficiently a series of parallel `map` operations is scheduled when the function calls differ in length,
+//! and the devices differ in speed or change their speed.
 
 use super::fleets::draw;
 use super::simulation::{DeviceSpec, Dynamics, JobSpec, STATIC, Scenario, simulate_with};
@@ -8,7 +9,8 @@ const SLOTS: usize = 2;
 const EVEN: [f64; 8] = [1.0; 8];
 const SPREAD: [f64; 8] = [1.0, 1.3, 1.7, 2.2, 3.0, 4.0, 6.0, 10.0];
 
-/// The run times of a map's calls in seconds, and the slowness of each device during it.
+/// One parallel `map`: the run time of each function call in seconds, and the factor by which each device multiplies
+/// it.
 #[derive(Clone)]
 struct Map {
     calls: Vec<f64>,
@@ -21,8 +23,8 @@ impl Map {
         Self { calls, slowness }
     }
 
-    /// Returns the map's duration if each call, in order, goes to the slot that would finish it first. This ideal
-    /// schedule needs all run times in advance.
+    /// Returns how long this parallel `map` takes if each function call, in order, goes to the worker slot that would
+    /// finish it first. This ideal schedule needs all run times in advance.
     fn ideal(&self) -> f64 {
         let mut free = vec![0.0; SLOTS * self.slowness.len()];
         for seconds in &self.calls {
@@ -36,9 +38,11 @@ impl Map {
         free.into_iter().fold(0.0, f64::max) + 2.0 * ROUND_TRIP
     }
 
-    /// Returns the map's duration under a scheduler that knows every device's speed and the mean call time, but no
-    /// single call's. That scheduler plans again whenever a call ends, pays nothing for messages meanwhile, and makes
-    /// no copies.
+    /// Returns how long this parallel `map` takes under a reference scheduler that knows each device's speed and the
+    /// mean time of a call, but not the times of individual calls.
+    ///
+    /// That scheduler plans again whenever a call ends, has no network delay between calls, and never runs a call
+    /// twice.
     fn without_foresight(&self) -> f64 {
         let slots = SLOTS * self.slowness.len();
         let mean_call = mean(&self.calls);
@@ -97,7 +101,8 @@ fn scenario(devices: usize, jobs: impl IntoIterator<Item = (usize, f64)>) -> Sce
     }
 }
 
-/// Runs the stages one after another in a warm session, and returns the efficiency of each.
+/// Simulates the `stages`, each a list of parallel `map` operations, in order after a warm-up job. Returns each stage's
+/// efficiency: its ideal duration divided by its simulated duration.
 fn efficiencies<const STAGES: usize>(seed: u64, stages: [Vec<Map>; STAGES]) -> [f64; STAGES] {
     let devices = stages[0][0].slowness.len();
     let warm_up = Map::new(vec![1.0; 4 * SLOTS * devices], &vec![1.0; devices]);
@@ -125,8 +130,9 @@ fn efficiencies<const STAGES: usize>(seed: u64, stages: [Vec<Map>; STAGES]) -> [
     })
 }
 
-/// The Python client sends 4,000 short calls and 48 long ones in chunks that shrink towards the end. Three chunks end
-/// after a long call, and the other long calls then form a job of their own.
+/// Returns the two jobs that the Python client makes of a `map` with 4,000 short calls and 48 long ones. The first job
+/// has chunks of calls that shrink towards the end, three of which contain a long call. The second has the other 45
+/// long calls.
 fn slow_calls_among_fast_ones() -> Vec<Map> {
     let chunks = [
         (0.02, 64),
@@ -152,7 +158,8 @@ fn devices_change_speed() -> Vec<Map> {
     rounds.concat()
 }
 
-/// Returns three stages on a random fleet. Each has other calls, and a third of the devices change speed between them.
+/// Returns three lists of parallel `map` operations for a random set of devices. The calls' run times differ from list
+/// to list, and about a third of the devices change their speed between lists.
 fn random_stages(seed: u64) -> [Vec<Map>; 3] {
     let mut draws = 0;
     let mut between = |low: f64, high: f64| {
@@ -203,8 +210,8 @@ fn estimates_recover_from_what_earlier_maps_taught() {
     );
 }
 
-/// The jobs with the long calls arrive before the job with the chunks of short calls has ended, so the scheduler's
-/// estimate of the shard size is still that of short calls.
+/// Two jobs of long calls arrive while a job of short calls is still running, so the scheduler still expects short run
+/// times. It must not conclude that the first devices to run a long call are slow.
 #[test]
 fn devices_that_first_meet_longer_calls_are_not_taken_for_slow_ones() {
     let chunks = slow_calls_among_fast_ones().remove(0).calls;
@@ -228,7 +235,8 @@ fn devices_that_first_meet_longer_calls_are_not_taken_for_slow_ones() {
         let ended_at = simulate_with(&scenario(EVEN.len(), jobs), dynamics).ended_at;
         ended_at.into_iter().flatten().fold(0.0, f64::max) - split_at
     }));
-    // The 45 long calls need three rounds of 2 s, so a run of more than 7 s has taken a fourth round.
+    // The 45 long calls take 2 s each, and fit into three waves on the available slots. A total of more than 7 s means
+    // that the scheduler needed a fourth wave.
     let with_fourth_round = seconds.iter().filter(|seconds| **seconds > 7.0).count();
     assert!(with_fourth_round <= 1, "{seconds:.1?}");
 }

@@ -1,5 +1,7 @@
-//! Backpressure for result files. An upload waits while the quota is filled by results on their way to a client. If no
-//! space is about to be freed, its whole job waits.
+//! Backpressure for the upload of result files when the storage quota is full.
+//!
+//! An upload waits if clients are about to fetch other results, which frees space. If no space is about to be freed,
+//! the upload's whole job is suspended until the file fits.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -57,7 +59,8 @@ impl BlobStore {
         Ok(None)
     }
 
-    /// Returns the keys with an unfinished job whose result file still does not fit, and forgets the other jobs.
+    /// Returns the API keys that own an unfinished job with a result file that still does not fit into the storage
+    /// quota. Jobs that have ended, or whose file now fits, are removed from the list of blocked jobs.
     pub(super) async fn keys_of_blocked_jobs(
         self: &Arc<Self>,
     ) -> Result<Vec<Arc<str>>, StoreError> {

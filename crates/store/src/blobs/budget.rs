@@ -27,11 +27,11 @@ pub(super) struct Budget {
     database: Mutex<Arc<Measurement>>,
 }
 
-/// The part of the quota that the database takes.
+/// A measurement of how much of the server's storage quota the database uses.
 #[derive(Debug, Default)]
 pub(super) struct Measurement {
     pub(super) bytes: u64,
-    /// The part of `bytes` that each API key is charged for.
+    /// The part of `bytes` that belongs to each API key, and counts against that key's quota.
     pub(super) by_key: BTreeMap<Arc<str>, u64>,
     /// The bytes that can still be stored; `None` if the quota or the disk is exhausted.
     pub(super) free: Option<u64>,

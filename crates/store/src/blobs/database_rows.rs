@@ -1,5 +1,5 @@
-//! Admission of checkpoints and of the reports of scripts, which are stored in the database and count against the quota
-//! like results.
+//! Checks the storage quota for checkpoints and for clients' progress reports. Both are stored as database rows, and
+//! count against the quota as job results do.
 
 use std::sync::Arc;
 
@@ -10,7 +10,8 @@ use super::handle::BlobStore;
 use super::reservation::Reservation;
 use crate::{CheckpointKey, NewReport, StoreError};
 
-/// Reports reserve quota in steps of this size, so that a script can update its counts while the quota is full.
+/// The size of a client's progress report is rounded up to a multiple of this for the quota check. A report that grows
+/// by only a few digits can then usually be updated even while the storage quota is full.
 const REPORT_STEP_BYTES: u64 = 1024;
 
 /// The quota for a checkpoint that is being received.
@@ -42,10 +43,12 @@ impl BlobStore {
         })
     }
 
-    /// Replaces a client's report, and returns whether that client is cancelled.
+    /// Stores a client's progress report in place of its previous one. Returns whether a user has cancelled that
+    /// client's run.
     ///
     /// # Errors
-    /// [`BlobError::Exhausted`] if the report has grown beyond the quota or the key's share.
+    /// [`BlobError::Exhausted`] if the report has grown, and no longer fits into the storage quota or its API key's
+    /// share of it.
     pub async fn report_session(
         self: &Arc<Self>,
         report: NewReport,
@@ -78,8 +81,8 @@ impl BlobStore {
         Ok(Some(reservation))
     }
 
-    /// Releases the quota reservation for a row that was written. The usage is measured first, so that the row's bytes
-    /// always count.
+    /// Releases the quota that was reserved for a database row, after the row was written. It measures the database's
+    /// usage first, so that there is no moment in which the row's bytes are not counted.
     async fn finish_growth(&self, growth: Option<Reservation>) -> Result<(), StoreError> {
         if growth.is_some() {
             self.measure_results().await?;

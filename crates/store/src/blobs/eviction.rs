@@ -47,7 +47,7 @@ impl BlobStore {
         Ok(())
     }
 
-    /// Updates the budget from the database.
+    /// Measures how much space the database uses, and records that in the accounting of the storage quota.
     pub(super) async fn measure_results(&self) -> Result<Arc<Measurement>, StoreError> {
         let usage = self.store.job_usage().await?;
         Ok(self.budget.measure(usage, self.directory.path()))

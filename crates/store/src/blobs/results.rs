@@ -9,14 +9,16 @@ use shared::ids::JobId;
 use super::budget::{Exhausted, Measurement};
 use super::usage::Account;
 
-/// A key is throttled only if it holds more than 1/`BLAMED_PART` of the database.
+/// An API key is throttled for exceeding its storage share only if its data is more than 1/`BLAMED_PART` of the
+/// database.
 const BLAMED_PART: u64 = 64;
 
 #[derive(Debug, Default)]
 pub struct Results {
     /// The keys that had used up their share at the last check.
     full: Mutex<Vec<Arc<str>>>,
-    /// The jobs with a result file that does not fit, each with the file's size on disk and the account that it needs.
+    /// The jobs that wait because a result file does not fit into the storage quota. Each has the file's size on disk,
+    /// and the account of the API key whose quota the file counts against.
     blocked_jobs: Mutex<BTreeMap<JobId, (u64, Account)>>,
 }
 

@@ -141,7 +141,8 @@ pub(crate) async fn failed_job_keeps_files_until_its_last_result_is_acknowledged
         store.add_result_file(result, file, 1).await.unwrap();
         add_rows(&*store, number, 1, &[0, 1], 10).await;
         end(&*store, number, 2, ending).await;
-        // The position of the last result must outlast the rows of a failed job, which the sweeper deletes.
+        // Wait until the background cleanup has deleted the failed job's result rows. The sequence number of the job's
+        // last result must still be available afterwards.
         let swept = async {
             while number == 1 && !stored(&*store, number).await.is_empty() {
                 tokio::time::sleep(Duration::from_millis(10)).await;

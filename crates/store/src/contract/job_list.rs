@@ -1,4 +1,4 @@
-//! Contract tests of the job list.
+//! Tests of listing jobs, which both database backends must pass.
 
 use scheduler::{Delta, Ending, JobEnd};
 use shared::ids::ClientSessionId;
@@ -43,7 +43,8 @@ pub(crate) async fn headers_are_paged_and_limited_to_their_scope(location: &dyn 
     );
     assert_eq!(page(ListScope::All, Some(9)).await, []);
 
-    // The job counts as part of a listed script only once the script is reported, and while the viewer may see it.
+    // `is_in_listed_script` must be true only after the job's client session has sent a progress report, and only while
+    // that report is not private to another API key.
     for (is_private, is_in_listed_script) in
         [(None, false), (Some(false), true), (Some(true), false)]
     {

@@ -179,7 +179,7 @@ pub(crate) async fn all_jobs(store: &dyn Store) -> Vec<StoredJob> {
     jobs
 }
 
-/// Returns the bytes in the database that a key is charged for.
+/// Returns the bytes in the database that count against the storage quota of the API key `key`.
 pub(crate) async fn usage(store: &dyn Store, key: &str) -> u64 {
     let usage = store.job_usage().await.unwrap();
     usage.by_key.get(key).copied().unwrap_or(0)

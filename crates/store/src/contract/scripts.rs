@@ -1,4 +1,5 @@
-//! Contract tests of scripts and their reports.
+//! Tests of storing the progress reports that clients send about users' running scripts. Both database backends must
+//! pass them.
 
 use scheduler::{Delta, JobEnd};
 use serde_json::json;
@@ -15,7 +16,7 @@ fn id(number: u8) -> ClientSessionId {
     ClientSessionId::from_bytes([number; 16])
 }
 
-/// Builds a report of the key "ada" with 50 functions.
+/// Builds a client's progress report that lists 50 functions, and belongs to the API key named "ada".
 pub(crate) fn report(session: ClientSessionId, client: &str, is_private: bool) -> NewReport {
     let function = json!({"name": "f".repeat(120), "calls": {"submitted": 2, "done": 1}});
     let report = json!({

@@ -1,4 +1,4 @@
-//! Contract tests of the bytes that each key is charged for.
+//! Tests of how many bytes count against each API key's storage quota. Both database backends must pass them.
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Delta, JobEnd};
@@ -23,8 +23,8 @@ fn of_ada(job: NewJob) -> NewJob {
     }
 }
 
-/// Asserts that the key "ada" is charged for `count` values of `LARGE_BYTES` and less than one more, and no other key
-/// for anything.
+/// Asserts that the storage usage of the API key "ada", divided by `LARGE_BYTES` and rounded down, is `count`, and that
+/// the server's own key uses no storage.
 async fn assert_large_values(store: &dyn Store, count: u64) {
     let used = usage(store, "ada").await;
     assert_eq!(used / LARGE_BYTES as u64, count, "{used} bytes");

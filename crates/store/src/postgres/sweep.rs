@@ -1,4 +1,5 @@
-//! PostgreSQL's part of the sweep: its queries, and the deletion of result rows.
+//! The PostgreSQL queries with which the background cleanup finds expired and failed jobs, and deletes their result
+//! rows.
 
 use shared::ids::JobId;
 use shared::time::UnixMillis;
@@ -8,13 +9,14 @@ use super::errors::PostgresError;
 use crate::sql::{Sql, SqlResult};
 use crate::tables::sweep::{self, ROW_COST_BYTES, SweepQueries};
 
-/// A slice takes few jobs, because each one costs several round trips.
+/// The queries that find jobs to clean up. Each returns at most 64, because every job costs several database round
+/// trips.
 const QUERIES: SweepQueries = SweepQueries {
     marked_jobs: "SELECT job, outcome FROM job_states WHERE sweep LIMIT 64",
     expired_jobs: "SELECT job FROM job_states WHERE outcome IS NOT NULL AND ended_ms < $1 ORDER BY ended_ms LIMIT 64",
 };
 
-/// Deletes one slice of expired jobs and results, and returns whether there may be more.
+/// Deletes one bounded batch of expired jobs and obsolete results. Returns whether there may be more to delete.
 pub(super) fn slice(
     connection: &mut PgConnection,
     expired_before: Option<UnixMillis>,
@@ -27,8 +29,8 @@ pub(super) fn slice(
     )?)
 }
 
-/// Deletes result rows of a job up to a cost of `max_cost` bytes, and returns the cost. Only the number of rows counts,
-/// because PostgreSQL frees their bytes later, in its vacuum.
+/// Deletes some of a job's result rows, within a work budget of `max_cost`, and returns the budget used. Each row costs
+/// `ROW_COST_BYTES` whatever its size, because PostgreSQL frees the space later, in its vacuum.
 fn delete_rows(db: &mut dyn Sql, job: JobId, max_cost: u64) -> SqlResult<u64> {
     let sql = "DELETE FROM job_rows WHERE job = $1 AND shard <= \
                (SELECT max(shard) FROM (SELECT shard FROM job_rows WHERE job = $1 ORDER BY shard LIMIT $2) few)";

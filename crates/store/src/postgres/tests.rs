@@ -108,7 +108,8 @@ async fn sweep_deletes_the_rows_of_a_failed_job_in_slices_and_the_job_once_it_ex
         ..delta(job_id(1), 1, 0..=0)
     };
     persist(&store, end).await.unwrap();
-    // Only this transaction sees the rows, so the store's own sweeper cannot delete them.
+    // Insert the rows in an uncommitted transaction, so that the store's background cleanup cannot delete them before
+    // the test does.
     let mut connection = node.connect();
     blocking(|| {
         let sql = "BEGIN; UPDATE job_states SET sweep = true WHERE outcome IS NOT NULL; \

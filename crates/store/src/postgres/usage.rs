@@ -1,4 +1,4 @@
-//! The bytes that each key has in the database, for quotas.
+//! Tracks how many bytes each API key stores in PostgreSQL, for storage quotas.
 //!
 //! Table sizes say nothing about owners and do not shrink after a delete. Instead triggers (see `schema/3.sql`) append
 //! each change of a row's size to `job_usage`. Appending takes no lock, so nodes never wait for each other.

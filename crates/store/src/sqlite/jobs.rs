@@ -18,7 +18,7 @@ use crate::sql::{Params, Sql};
 use crate::sqlite::context::WriteContext;
 use crate::tables::{SqlStore, jobs, programs, receipts};
 
-/// The SQL for the table of ended jobs with its index hint, and the column by which that index is ordered.
+/// A `FROM` clause that makes SQLite use the index of ended jobs, and the column by which that index is ordered.
 const ENDED: (&str, &str) = ("job_states INDEXED BY ended_jobs", "updated_ms");
 
 impl JobStore for SqliteStore {

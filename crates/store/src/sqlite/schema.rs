@@ -15,7 +15,7 @@ const APPLICATION_ID: i32 = 0x636c_7573;
 /// The first schema version with files and datasets.
 pub(super) const WITH_FILES: usize = 10;
 
-/// The first schema version with the columns of [`list_columns`].
+/// The first schema version with the denormalised columns that speed up list queries (see [`list_columns`]).
 const WITH_LIST_COLUMNS: usize = 20;
 
 /// Schema version `n` results from the first `n` migrations.

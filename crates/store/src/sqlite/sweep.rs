@@ -1,4 +1,5 @@
-//! SQLite's part of the sweep: its queries, the deletion of result rows, and shrinking the file afterwards.
+//! The SQLite side of the background cleanup: it finds expired and failed jobs, deletes their result rows, and then
+//! shrinks the database file.
 
 use rusqlite::{Connection, Transaction, TransactionBehavior, params};
 use shared::ids::JobId;
@@ -49,7 +50,8 @@ impl Sweeper {
     }
 }
 
-/// Returns whether any job is marked for sweeping or has expired. This check takes no write lock.
+/// Returns whether there is anything to clean up: a job that is marked for cleanup, or one that ended before
+/// `expired_before`. This check takes no write lock.
 fn is_due(db: &mut dyn Sql, expired_before: Option<UnixMillis>) -> SqlResult<bool> {
     if db.has(QUERIES.marked_jobs, &[])? {
         return Ok(true);
@@ -67,8 +69,8 @@ pub(super) fn delete_some_rows(
     Ok(delete_rows(transaction, job, SLICE_BYTES)? >= SLICE_BYTES)
 }
 
-/// Deletes result rows of a job up to a cost of about `max_cost` bytes, and returns the cost. Less than `max_cost`
-/// means that no rows remain.
+/// Deletes a job's result rows until their cost reaches `max_cost`, and returns that cost. A row costs its size in
+/// bytes plus `ROW_COST_BYTES`. A return value below `max_cost` means that no rows remain.
 fn delete_rows(transaction: &Transaction<'_>, job: JobId, max_cost: u64) -> rusqlite::Result<u64> {
     let sql = "SELECT shard, length(result) FROM job_rows WHERE job = ?1 ORDER BY shard";
     let mut statement = transaction.prepare_cached(sql)?;

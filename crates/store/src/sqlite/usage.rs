@@ -1,14 +1,15 @@
-//! The bytes that each key has in the database, for quotas.
+//! Tracks how many bytes each API key stores in SQLite, for storage quotas.
 //!
-//! Triggers (`schema/version_20.rs`) keep `job_usage` up to date. Result rows are too many for a trigger each, so
-//! whatever adds or deletes them updates their total in `job_states.row_bytes`.
+//! Triggers (`schema/version_20.rs`) keep the table `job_usage` up to date. A trigger for each result row would be too
+//! slow, so code that adds or deletes result rows must update their total size in `job_states.row_bytes`.
 
 use rusqlite::{Connection, params};
 use shared::ids::JobId;
 
 use crate::blob_index::DatabaseUsage;
 
-/// The bytes charged for the primary key and header of each result row. `schema/version_20.rs` uses the same number.
+/// The bytes that each result row counts against the storage quota in addition to its content, for its primary key and
+/// header. `schema/version_20.rs` uses the same number.
 pub(super) const ROW_OVERHEAD_BYTES: u64 = 32;
 
 pub(super) fn measure(connection: &Connection) -> rusqlite::Result<DatabaseUsage> {
@@ -23,7 +24,7 @@ pub(super) fn measure(connection: &Connection) -> rusqlite::Result<DatabaseUsage
     })
 }
 
-/// Sets a job's `row_bytes` from the result rows that it has now.
+/// Recomputes the total size of a job's result rows, and stores it in `job_states.row_bytes` for the storage quota.
 pub(crate) fn recount_rows(connection: &Connection, job: JobId) -> rusqlite::Result<()> {
     let sql = "UPDATE job_states SET row_bytes = \
                (SELECT coalesce(sum(?2 + length(result)), 0) FROM job_rows WHERE job = ?1) WHERE job = ?1";

@@ -92,8 +92,8 @@ impl<S: SqlStore> AdminActionStore for S {
         self.query(|db| {
             let sql = "SELECT jti, until_ms FROM revoked_invites ORDER BY jti";
             let revoked = db.all(sql, &[], |row| Ok((row.get("jti")?, row.time("until_ms")?)))?;
-            // Read the revoked tokens before the session actions, so that no revocation is seen without the drain
-            // before it.
+            // Dismissing a worker stores the session action (such as a drain) first, and then revokes its tokens. Read
+            // them in the opposite order, so that a revocation is never seen without its session action.
             let sql = "SELECT worker AS id, until_ms FROM revoked_tokens ORDER BY worker";
             let token_generations =
                 db.all(sql, &[], |row| Ok((worker_id(row)?, row.time("until_ms")?)))?;

@@ -1,4 +1,4 @@
-//! The query behind the job list.
+//! The SQL query that lists jobs page by page, for both SQLite and PostgreSQL.
 
 use shared::ids::{ClientSessionId, JobId};
 
@@ -24,7 +24,8 @@ impl<S: SqlStore> JobListStore for S {
                 None => i64::MAX,
                 Some(job) => {
                     let sql = format!("SELECT {serial} AS serial FROM jobs j WHERE id = $1");
-                    // If the cursor names an unknown job, the serial 0 makes the page empty.
+                    // If the paging cursor names an unknown job, use the serial number 0. No job has a lower one, so
+                    // the page is empty.
                     db.first(&sql, &[job.as_bytes()], |row| row.get("serial"))?.unwrap_or(0)
                 }
             };

@@ -17,7 +17,8 @@ use crate::sql::{Row, Sql, SqlResult};
 pub(crate) const ENDED_COLUMNS: &str =
     "id, created_ms, updated_ms, ended_ms, spec, owner, completed, failed_shards, outcome";
 
-/// Inserts a new job's blob references, receipt and idempotency record. `running` is the running clock's current time.
+/// Inserts the rows that accompany a new job: its references to stored files, the row that tracks which results the
+/// client has acknowledged, and its idempotency record. `running` is the current reading of `Clock::running`.
 pub(crate) fn insert_dependents(
     db: &mut dyn Sql,
     job: &NewJob,
@@ -45,7 +46,8 @@ pub(crate) fn private_to(db: &mut dyn Sql, job: JobId) -> SqlResult<Option<Strin
     db.first(sql, &[job.as_bytes()], |row| row.get("owner"))
 }
 
-/// Returns the reason why the outcome of a job rules out a retry of its failed shards, if it does.
+/// Checks whether a job's failed shards may be retried. Returns `None` if the job's outcome allows that, and otherwise
+/// the reason why not.
 pub(crate) fn refusal_to_reopen(db: &mut dyn Sql, job: JobId) -> SqlResult<Option<Reopening>> {
     let sql = "SELECT outcome FROM job_states WHERE job = $1 AND outcome IS DISTINCT FROM $2";
     let outcome: Option<Option<i16>> =
@@ -58,7 +60,8 @@ pub(crate) fn refusal_to_reopen(db: &mut dyn Sql, job: JobId) -> SqlResult<Optio
     })
 }
 
-/// Returns the query that counts the ended jobs in `states`, which is the table `job_states` with any hint for an index.
+/// Returns the SQL that counts the ended jobs by outcome. `states` is the table name `job_states`, optionally followed
+/// by an index hint.
 pub(crate) fn ended_counts_sql(states: &str) -> String {
     format!(
         "SELECT outcome, count(*) AS jobs, CAST(sum(completed) AS bigint) AS completed FROM {states} \
@@ -74,7 +77,8 @@ pub(crate) fn ended_newest_sql(states: &str, order: &str) -> String {
     )
 }
 
-/// Counts the ended jobs, and lists the `newest`. `states` and `order` must suit the database's index.
+/// Counts the ended jobs, and lists the latest ones, up to the number `newest`. `states` is the table name `job_states`
+/// with an optional index hint, and `order` is the time column by which that index is sorted.
 pub(crate) fn ended_jobs(
     db: &mut dyn Sql,
     (states, order): (&str, &str),
@@ -106,8 +110,8 @@ pub(crate) fn ended_job(row: &Row<'_>) -> SqlResult<EndedJob> {
     })
 }
 
-/// Reads a job without its skipped shards. `high_water` maps its number of shards to the index below which shards may
-/// have been assigned.
+/// Converts a database row into a `StoredJob`, leaving the set of skipped shards empty. The callback `high_water` gets
+/// the job's number of shards, and returns the index from which no shard has been assigned to a worker yet.
 pub(crate) fn stored_job(
     row: &Row<'_>,
     high_water: impl FnOnce(u64) -> SqlResult<u64>,

@@ -1,5 +1,5 @@
-//! The columns that copy a part of a long value, so that lists never read that value: a job's name and session, and the
-//! summary of a script's report.
+//! Denormalised columns that let list queries avoid reading large values. They hold a job's name and session, taken
+//! from its specification, and the summary of a client's progress report.
 
 use shared::api::SessionReport;
 use shared::job::JobSpec;
@@ -7,17 +7,17 @@ use shared::job::JobSpec;
 use crate::records::decode_spec;
 use crate::sql::{Sql, SqlResult};
 
-/// Returns the values of `jobs.name` and `jobs.session`.
+/// Extracts the values for the columns `jobs.name` and `jobs.session` from a job's specification.
 pub(super) fn of_job(spec: &JobSpec, owner: &str) -> (String, Option<[u8; 16]>) {
     let name = spec.program().map(|program| program.name.clone());
     let session = spec.calls_session(owner).map(|id| *id.as_bytes());
     (name.unwrap_or_default(), session)
 }
 
-/// Fills the list columns in rows that an earlier schema wrote. A value that cannot be decoded does not stop the
-/// migration.
+/// During a migration, fills the denormalised columns (job name, job session and progress summary) of existing rows. A
+/// value that cannot be decoded does not stop the migration.
 pub(crate) fn fill(db: &mut dyn Sql) -> SqlResult<()> {
-    // Specs and reports are read one at a time, because all of them may not fit into memory.
+    // Job specifications and progress reports are read one at a time, because together they may not fit into memory.
     for job in db.all("SELECT id FROM jobs", &[], |row| row.get::<[u8; 16]>("id"))? {
         let sql = "SELECT spec, owner FROM jobs WHERE id = $1";
         let columns = db.first(sql, &[&job], |row| {

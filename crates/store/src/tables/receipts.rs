@@ -32,7 +32,9 @@ impl<S: SqlStore> ReceiptStore for S {
     fn abandoned_results(&self, before: UnixMillis) -> StoreFuture<Vec<(JobId, String)>> {
         let failed_before = self.running().0.saturating_sub(AFTER_FAILURE_MS);
         self.query(move |db| {
-            // Jobs with the outcome 3 or 4 have lost their rows (`outcomes.rs`). SQLite keeps the order of a CROSS JOIN.
+            // The outcome codes are defined in `outcomes.rs`. The result rows of jobs with code 3 (failed) or 4
+            // (cancelled by an earlier release) are deleted anyway. CROSS JOIN makes SQLite join the tables in the
+            // order written.
             let sql = "SELECT r.job, j.owner FROM job_receipts r CROSS JOIN job_states s CROSS JOIN jobs j \
                        WHERE r.used_ms IS NOT NULL AND s.job = r.job AND j.id = r.job \
                        AND (s.outcome IN (2, 6, 7) AND greatest(r.used_ms, s.ended_ms) < $1 \

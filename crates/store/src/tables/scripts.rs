@@ -1,4 +1,4 @@
-//! The tables of scripts and of their clients' reports.
+//! The SQL for the tables that record users' scripts, and the progress reports that clients send while they run them.
 
 use shared::ids::ClientSessionId;
 use shared::time::UnixMillis;
@@ -13,17 +13,20 @@ use crate::scripts::{
 use crate::sql::{Params, Sql, SqlResult};
 use crate::viewer::Viewer;
 
-/// The most scripts that are stored per API key. The scripts with the latest reports are kept.
+/// The maximum number of users' scripts whose progress is stored for each API key. The most recently updated ones are
+/// kept.
 const MAX_SCRIPTS_PER_KEY: usize = 10_000;
-/// The most clients whose reports are stored per script. The clients with the latest reports are kept.
+/// Several client processes may report progress for the same script. This is the maximum number of them whose progress
+/// reports are stored. The most recently updated ones are kept.
 const MAX_CLIENTS: usize = 64;
 
-/// The SQL condition that the script `s` is private, because a report or one of its jobs is.
+/// The SQL condition that the row `s` of the table `scripts` is private, because a client's progress report or one of
+/// the script's jobs was marked as private.
 pub(super) const IS_PRIVATE: &str = "(s.private <> 0 OR EXISTS \
     (SELECT 1 FROM session_timelines t WHERE t.session = s.id AND t.private <> 0))";
 
-/// The condition that the script `s` has an unfinished job. The ids of its jobs end with the first 6 bytes of its own
-/// (see [`shared::ids::ScriptId`]).
+/// The SQL condition that the row `s` of the table `scripts` has an unfinished job. A job belongs to a script if the
+/// job's id ends with the first 6 bytes of the script's id (see [`shared::ids::ScriptId`]).
 const HAS_UNFINISHED_JOB: &str =
     "(substr(s.id, 1, 6) IN (SELECT substr(job, 11) FROM job_states WHERE outcome IS NULL))";
 
@@ -127,7 +130,10 @@ fn store_report(tx: &mut Tx<'_>, report: &NewReport) -> SqlResult<bool> {
     Ok(tx.db.first(sql, values, |row| row.get("cancelled"))? == Some(true))
 }
 
-/// Reads scripts with their reports. `$1` is the viewer's owner, and `selection` has the further conditions and the order.
+/// Reads rows of the table `scripts`, with their clients' progress reports.
+///
+/// `selection` is SQL with further conditions and the order. The parameter `$1` is the name of the requesting API key,
+/// or null to include all private scripts.
 fn read(
     db: &mut dyn Sql,
     selection: &str,

@@ -1,7 +1,7 @@
-//! Incremental deletion of expired jobs and of the results of failed jobs, in both databases.
+//! Deletes expired jobs and the results of failed jobs in small batches, in both SQLite and PostgreSQL.
 //!
-//! Age is measured on the running clock, so setting the wall clock expires nothing. A job becomes unknown with the
-//! first slice, and its rows follow.
+//! A job's age is measured on the monotonic `Clock::running`, so changing the wall clock expires nothing. The first
+//! batch marks an expired job as removed, which hides it from clients. Its rows are deleted after that.
 
 use shared::ids::JobId;
 use shared::time::UnixMillis;
@@ -12,23 +12,24 @@ use crate::sql::{Sql, SqlResult};
 
 /// The approximate bytes deleted per slice, which takes a few milliseconds.
 pub(crate) const SLICE_BYTES: u64 = 1024 * 1024;
-/// The cost that a slice is charged for deleting a result row, beyond the row's own bytes.
+/// Each batch of deletions has a work budget in bytes. Deleting a result row uses this much of it, plus the row's size.
 pub(crate) const ROW_COST_BYTES: u64 = 256;
-/// The cost that a slice is charged for deleting a job, beyond the job's own bytes.
+/// Each batch of deletions has a work budget in bytes. Deleting a job uses this much of it, plus the job's size.
 const JOB_COST_BYTES: u64 = 4096;
 
-/// The queries that find jobs to sweep. Each database uses its partial indexes only with its own form of them.
+/// The queries that find jobs to clean up. SQLite and PostgreSQL each supply their own, because they need different SQL
+/// in order to use their partial indexes.
 pub(crate) struct SweepQueries {
-    /// Selects `job` and `outcome` of as many jobs marked for sweeping as one slice may handle.
+    /// The SQL that selects the columns `job` and `outcome` for one batch of the jobs that are marked for cleanup.
     pub(crate) marked_jobs: &'static str,
-    /// Selects `job` of as many jobs that ended before `$1` as one slice may handle.
+    /// The SQL that selects the column `job` for one batch of the jobs that ended before the time `$1`.
     pub(crate) expired_jobs: &'static str,
 }
 
-/// Deletes about [`SLICE_BYTES`], and returns whether there may be more.
+/// Deletes one batch of about [`SLICE_BYTES`] of expired jobs and obsolete results. Returns whether there may be more.
 ///
-/// `delete_rows` deletes result rows of a job up to a cost in bytes, and returns the cost. Less than the given limit
-/// means that no rows remain.
+/// The callback `delete_rows` deletes a job's result rows within a budget in bytes, and returns how much of the budget
+/// it used. If it used less than all, the job has no rows left.
 pub(crate) fn delete_slice(
     db: &mut dyn Sql,
     queries: &SweepQueries,
@@ -60,8 +61,8 @@ pub(crate) fn delete_slice(
     Ok(!marked.is_empty())
 }
 
-/// Ends the sweep of a job that has no rows left, and deletes the job itself if it is marked as removed. Returns the
-/// cost in bytes.
+/// Finishes the cleanup of a job whose result rows are all deleted. It deletes the job itself if that is marked as
+/// removed, and otherwise clears its cleanup flag. Returns the bytes to deduct from the batch's work budget.
 fn finish_job(db: &mut dyn Sql, job: JobId, outcome: i16) -> SqlResult<u64> {
     let sql = if outcome == REMOVED {
         programs::release(db, job)?;

@@ -1,4 +1,5 @@
-//! The tables of the timelines of jobs and sessions.
+//! The SQL for the tables that store timelines: the records of what each worker ran, and when, for a job or client
+//! session.
 
 use shared::ids::ClientSessionId;
 use shared::time::UnixMillis;
@@ -8,10 +9,11 @@ use crate::error::StoreFuture;
 use crate::sql::{Param, Params, Sql, SqlResult};
 use crate::timelines::{MAX_TIMELINE_PARTS, TimelineKey, TimelineStore, TimelineSubject};
 
-/// The most timeline parts that are stored for all sessions of one API key. The newest are kept.
+/// A client session's timeline of worker activity is stored in parts, one row each. This is the maximum number of such
+/// rows for each API key. The newest are kept.
 const MAX_PARTS_PER_KEY: usize = 10_000;
-/// How long the timeline of a session without a report is kept, in milliseconds. Nobody can read or delete it, although
-/// it counts against its key's quota.
+/// How long a session's timeline is kept if its client has never sent a progress report, in milliseconds. The time is
+/// short because the API can neither show nor delete such a timeline, although it counts against the storage quota.
 const UNREPORTED_KEPT_MS: u64 = 24 * 3600 * 1000;
 
 impl<S: SqlStore> TimelineStore for S {
@@ -62,7 +64,8 @@ pub(super) fn remove_session(db: &mut dyn Sql, id: ClientSessionId) -> SqlResult
     db.execute(sql, &[id.as_bytes()]).map(drop)
 }
 
-/// Deletes the session timelines that have not changed since this running time, and the oldest parts beyond the limits.
+/// Deletes the timelines of the client sessions that have not changed since `since`, a reading of `Clock::running`.
+/// Also deletes the oldest timeline rows of each session or API key that has more than the maximum number.
 pub(super) fn expire_sessions(tx: &mut Tx<'_>, since: UnixMillis) -> SqlResult<()> {
     let sql = "DELETE FROM session_timelines WHERE (session, part) IN (SELECT session, part FROM (SELECT session, part, \
                max(used_ms) OVER (PARTITION BY session) AS last_ms, \

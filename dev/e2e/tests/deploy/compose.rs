@@ -72,7 +72,7 @@ fn compose_caddy_runs_on_read_only_root() {
     });
 }
 
-/// Stands in for `server-NUMBER`, and answers every request with that number.
+/// Starts a mock of the Compose service `server-NUMBER`, which responds to every HTTP request with `number`.
 fn serve_as_node(number: u8) {
     let listener = TcpListener::bind((Ipv4Addr::new(127, 0, 1, number), 8080)).unwrap();
     thread::spawn(move || {

@@ -15,7 +15,7 @@ use crate::groups::invite_to;
 
 /// The start of pytest's line for a skipped test.
 const SKIPPED: &str = "SKIPPED [";
-/// The marker expression for the Python tests of the default tier.
+/// The pytest marker expression (`-m`) that selects the Python tests for a default test run.
 const MAIN_PATHS: &str = "not (scientific or slow or full or faults or interpreters)";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -42,7 +42,8 @@ async fn python_client_suite_passes_from_h_to_z() -> Result<()> {
 async fn pass_python_files_but(ignored: &str) -> Result<()> {
     let mut tests = pytest(MAIN_PATHS)?;
     tests.arg(format!("--ignore-glob={ignored}"));
-    // If the oldest Python is the machine's only one, the tests of newer features and packages cannot run.
+    // Skipped tests normally count as a failure. They are allowed if the environment has the oldest supported Python,
+    // on which the tests of newer features and packages cannot run.
     let environment = artifacts::python_client_directory(&artifacts::target_dir()?);
     let is_oldest = environment
         .join(format!("lib/python{}", artifacts::OLDEST_PYTHON))
@@ -61,7 +62,8 @@ mod oldest_python {
     mod side_paths {
         use super::*;
 
-        /// A Python process stands in for the devices, and the tests that need real ones are skipped.
+        /// Runs the Python client's tests with a local Python process in place of browser workers. Tests that need a
+        /// real browser are skipped.
         #[test]
         fn python_tests_pass_with_a_process_as_the_device() -> Result<()> {
             pass_without_a_browser("device")
@@ -177,8 +179,8 @@ pub(crate) async fn pass_with_workers(
     net.close().await
 }
 
-/// Runs a test suite. It must succeed, and not print `skip_mark`, with which it reports a skipped test.
-/// Without a mark, it may skip tests.
+/// Runs the command `tests`, and fails if it does. If `skip_mark` is given, it is the text by which the test runner
+/// reports a skipped test, and output that contains it is a failure too.
 #[expect(
     clippy::print_stdout,
     reason = "long reports are cut, and the server's log precedes the error"

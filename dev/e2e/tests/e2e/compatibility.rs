@@ -1,6 +1,7 @@
 //! Runs the unmodified clients and CLI of an earlier commit against the current server, with real browser tabs.
 //!
-//! Only their test files that use a real server are run, because the others cannot notice a change of the server.
+//! Of the old clients' test files, only those that use a real server are run. The others cannot notice a change in the
+//! server.
 
 use std::fs;
 use std::process::Command;

@@ -242,7 +242,8 @@ async fn duplicated_or_hidden_page_does_not_count_as_crashed() -> Result<()> {
     )?;
     page.wait_until(&format!("!!{MARKER}")).await?;
 
-    // A duplicated tab inherits the crash marker and records a crash as it opens. The running page then retracts that.
+    // A running page keeps a marker in session storage, from which the tab's next page detects a crash. A duplicated
+    // tab inherits the marker and wrongly records a crash. The original page must then undo that record.
     let marker = page.evaluate(MARKER).await?;
     let copy = cluster.browser.open_beside(page, "about:blank").await?;
     copy.run_before_load(&format!("if (window === top) {MARKER} = {marker}"))

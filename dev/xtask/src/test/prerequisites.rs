@@ -28,8 +28,8 @@ pub(super) enum Need {
     /// Debian packages that test machines install.
     Machines,
     ClientTools,
-    /// The Python client's tools on the oldest supported Python too. The default environment must then use the
-    /// recommended Python.
+    /// A second virtual environment for the Python client's tests, with the oldest supported Python. The default
+    /// environment must then have the recommended Python, so that both versions are tested.
     OldestPython,
     PackageTools,
     Axe,

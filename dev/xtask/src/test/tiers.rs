@@ -1,7 +1,9 @@
-//! Test tiers: the table that gives each test its tier and its prerequisites, by its path.
+//! The table that assigns each test to a tier (how thorough a test run must be to include it), and lists the tools that
+//! it needs.
 //!
-//! A path starts with the name of the test's crate, such as `e2e::nodes::moving::…`. A test has the highest tier and
-//! all prerequisites of the rows that match it. A row that matches nothing is an error, so renames cannot go unnoticed.
+//! Rows match tests by path. A path starts with the name of the test's crate, such as `e2e::nodes::moving::…`. A test
+//! gets the highest tier and all prerequisites of the rows that match it. A row that matches nothing is an error, so
+//! renames cannot go unnoticed.
 
 use super::prerequisites::Need;
 
@@ -11,12 +13,14 @@ pub(super) enum Tier {
     Default,
     /// PostgreSQL, Firefox, the scientific wheels, HTTPS, old clients, and more browser tests.
     Extended,
-    /// Other systems, Valgrind, full-size models, simulated fleets, installer machines, endurance, benchmarks and the remaining browser
-    /// tests, with optimised pages.
+    /// The most thorough test run, with the web pages built with optimisation. It adds other operating systems,
+    /// Valgrind, full-size randomised tests, large simulations, installer and endurance tests, benchmarks and the
+    /// remaining browser tests.
     Full,
 }
 
-/// Paths of modules or tests, their lowest tier, and their prerequisites. `*::name` is a module of that name anywhere.
+/// A row of the test table: paths of modules or tests, the lowest tier (level of test run) that includes them, and the
+/// tools that they need. The path `*::name` matches a module of that name anywhere.
 type Row = (&'static [&'static str], Tier, &'static [Need]);
 
 #[rustfmt::skip]
@@ -74,7 +78,7 @@ const MAIN_PATHS: [&str; 12] = [
     "e2e::wasi_commands",
 ];
 
-/// Long tests that are left out of the default tier, because a shorter test there covers the same subject.
+/// Slow tests that a default test run leaves out, because it includes a faster test of the same feature.
 const LONG_VARIATIONS: &[&str] = &[
     "e2e::command_line::try_runs_first_shard_locally_and_counts_towards_quorum",
     "e2e::languages::deterministic_mode_gives_wasm_virtual_clocks",
@@ -166,7 +170,8 @@ const SMOKE: [&str; 3] = ["e2e::pi", "e2e::programs", "e2e::tutorial"];
 /// Server tests that `cargo xtask check` leaves out for their duration.
 const NOT_QUICK: [&str; 2] = ["server::bad_input", "server::shares"];
 
-/// Randomised tests. They run briefly in their own tier, and again at full size in the full tier.
+/// Randomised tests. An ordinary test run does few iterations of them, and the most thorough one (`Tier::Full`) also
+/// runs them at full size.
 const MODELS: [&str; 4] = [
     "scheduler::model",
     "scheduler::scheduler::tests::hostile",

@@ -1,4 +1,5 @@
-//! The route that lists jobs. Filters work on a job's header, so only the jobs of the page are loaded.
+//! The route that lists jobs. Filters are applied to a few short fields of each job (its `JobHeader`), so only the jobs
+//! that match are loaded in full.
 
 use std::collections::HashMap;
 
@@ -15,15 +16,16 @@ use crate::app::App;
 use crate::dispatch::job_status;
 use crate::http::problem::ApiError;
 
-/// The most job headers that one database query reads.
+/// The maximum number of jobs whose short summaries (`JobHeader`) one database query reads.
 const MAX_BATCH: usize = 1_000;
-/// The most job headers that one list request scans.
+/// The maximum number of jobs that one list request examines while it looks for matches of its filters.
 const MAX_SCANNED: usize = 10_000;
 
 #[derive(Debug)]
 struct ListQuery {
     status: Option<Wanted>,
-    /// A session's id, or `none` for the jobs outside the listed scripts.
+    /// Filters by client session: either a session's id, or `none` for the jobs that belong to no session that the
+    /// caller can see in the list of scripts.
     session: Option<String>,
     /// The search text, in lower case.
     text: Option<String>,
@@ -140,7 +142,7 @@ pub(crate) async fn list(
     Ok(Json(JobList { jobs, next }))
 }
 
-/// Loads a job's list entry if the query wants that job.
+/// Loads a job's entry for the job list. Returns `None` if the job does not match the request's filters.
 async fn entry(
     app: &App,
     query: &ListQuery,
@@ -162,7 +164,8 @@ async fn entry(
     Ok(is_wanted.then_some(state))
 }
 
-/// Returns false if a job's header, or the scheduler, shows that the query does not want its status.
+/// Cheaply checks a job against the request's status filter, without loading it from the database. Returns false only
+/// if the job certainly does not match.
 async fn may_have_status(
     app: &App,
     query: &ListQuery,

@@ -199,7 +199,8 @@ pub(crate) async fn results(
     Ok((headers, body).into_response())
 }
 
-/// Fails if the request covers results of calls that were deleted, because their client has them or they have expired.
+/// Returns an error if the request asks for results that the server has already deleted. The results of function calls
+/// are deleted once their client has acknowledged them, or when they expire.
 async fn check_not_deleted(app: &App, stored: &StoredJob, params: Params) -> Result<(), ApiError> {
     let received = match app.store.receipt(stored.job).await? {
         None | Some(Receipt::Through(0)) => return Ok(()),

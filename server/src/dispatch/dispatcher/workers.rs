@@ -1,4 +1,4 @@
-//! The dispatcher's handling of workers: their joining, reports, silence and dismissal.
+//! Handles workers in the dispatcher task: when they join, send messages, stop responding, or are removed by an admin.
 
 use scheduler::Event;
 use shared::ids::{JobId, WorkerSessionId};
@@ -35,7 +35,8 @@ impl Dispatcher {
         self.step(report.into_event(session)).await;
     }
 
-    /// Sends a worker its device record, and a description of each job in `jobs` from which it was given shards.
+    /// Sends a worker the name and work totals of its device, and a description of each job in `jobs` of which it was
+    /// given shards.
     pub(super) fn brief(&self, session: WorkerSessionId, device: DeviceRecord, jobs: Vec<JobId>) {
         let given = jobs
             .into_iter()

@@ -1,4 +1,4 @@
-//! Checkpoint access and reported progress.
+//! Grants workers access to the checkpoints of long-running shards, and tracks the progress that those shards report.
 
 use scheduler::{CheckpointAccess, Scheduler};
 use shared::envelope::LeafJob;

@@ -1,4 +1,4 @@
-//! Observation of jobs and scripts for the estimates of their time left.
+//! Feeds the progress of jobs, and of users' scripts that submit jobs, into the estimates of their remaining time.
 
 use std::collections::HashMap;
 
@@ -11,14 +11,16 @@ use super::EffectRunner;
 use crate::dispatch::job_status;
 use crate::dispatch::time_left::TimeLeft;
 
-/// The estimate for a script's client is dropped after this long without a report, in milliseconds.
+/// The estimate of a client's remaining time is discarded when it has sent no progress report for this many
+/// milliseconds.
 const FORGOTTEN_MS: u64 = 60_000;
 
-/// The estimate for each client of a script, with the time of its last report.
+/// Maps a session id and a client id to the estimate of that client's remaining time, and the time of its last progress
+/// report.
 pub(super) type ScriptEstimates = HashMap<(ClientSessionId, String), (TimeLeft, Millis)>;
 
 impl EffectRunner {
-    /// Updates the estimate of every job. Must be called about once a second.
+    /// Updates the estimated remaining time of every running job. Must be called about once a second.
     pub(in crate::dispatch) fn estimate_jobs(&mut self, scheduler: &Scheduler) {
         let (now, has_workers) = (self.parts.clock.mono(), self.has_workers());
         for (id, progress) in scheduler.progress() {
@@ -38,7 +40,9 @@ impl EffectRunner {
         self.jobs.get(job)?.time_left_ms
     }
 
-    /// Records a client's counts, and returns its time left. A script is paused while all of its jobs are.
+    /// Records how many function calls a client has submitted and finished, and returns its estimated remaining time in
+    /// milliseconds. Time in which none of the jobs of its session `script` can run does not count towards the
+    /// estimate.
     pub(in crate::dispatch) fn estimate_script(
         &mut self,
         script: ClientSessionId,

@@ -1,4 +1,4 @@
-//! Views of jobs and workers, for the API and for the workers themselves.
+//! Builds the snapshots of jobs' and workers' state that the API returns, and that are sent to workers.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -28,7 +28,8 @@ pub(crate) struct TestServer {
 /// Scripted workers answer pings only while a test waits for their messages.
 pub(super) const NEVER_SILENT: (&str, &str) = ("WORKER_SILENCE_MS", "3600000");
 
-/// Gives a new data directory the signing key of the test vectors, since generating one would be most of a test's time.
+/// Writes the signing key from `testdata/keys.json` into a new data directory. Generating a key would take most of a
+/// test's time.
 fn provide_secrets(data_dir: &Path) {
     let directory = store::data_dir::DataDir(data_dir);
     if directory.secrets().exists() {

@@ -34,7 +34,7 @@ struct KeyConfig {
 }
 
 impl Host {
-    /// Returns the credential to try first.
+    /// Returns the credential (an invite or a session token) that this tab presents to the server first.
     pub(super) fn credential(&self) -> Option<Credential> {
         let worker = self.persisted.worker(&self.random16());
         self.persisted.credential(&worker)
@@ -66,9 +66,12 @@ impl Host {
         }
     }
 
-    /// Handles the server's check of the credential. A rejection blocks the page, unless the worker is already working.
-    /// If only the session has ended, the stored invite is checked instead; if only a new invite is invalid, the
-    /// session is.
+    /// Handles the server's response to the question whether it would admit this device. An already working tab ignores
+    /// a rejection.
+    ///
+    /// After a rejection, the other stored credential is tried if possible: the session token after a new invite was
+    /// rejected, or the invite after the session has ended. Otherwise the page shows the reason, and does not let the
+    /// volunteer start.
     pub(super) fn on_entry_response(&mut self, body: Option<&str>) {
         let entry: Option<WorkerEntry> = body.and_then(|json| serde_json::from_str(json).ok());
         let is_full = entry.as_ref().is_some_and(|entry| entry.is_full);

@@ -45,15 +45,17 @@ impl Host {
                 .is_some_and(|it| it.has_attribute("data-unattended"))
     }
 
-    /// Records the memory ceiling to apply if the page or its sandbox crashes now. A hidden page stores none for the
-    /// tab's next page, because browsers discard hidden pages without any event, whatever memory they use.
+    /// Records the cap to put on this device's memory use if the page or its sandbox crashes now.
+    ///
+    /// A visible page also saves the cap in session storage, where the tab's next page finds it after a crash. A hidden
+    /// page does not, because browsers discard hidden pages without notice, which would be mistaken for a crash.
     pub(super) fn prepare_for_crash(&mut self, ceiling_mb: Option<u32>) {
         self.crash_ceiling_mb = ceiling_mb;
         let stored_mb = ceiling_mb.filter(|_| !self.document.hidden());
         self.persisted.prepare_for_crash(self.page_id, stored_mb);
     }
 
-    /// Lowers the device's memory ceiling if this tab's previous page crashed while it used much memory.
+    /// Lowers the cap on this device's memory use if this tab's previous page crashed while it used much memory.
     pub(super) fn learn_from_page_crash(&mut self) {
         if device::property(&self.document, "wasDiscarded") == Some(JsValue::TRUE) {
             self.prepare_for_crash(None);
@@ -62,7 +64,7 @@ impl Host {
         self.update_offer();
     }
 
-    /// Lowers the device's memory ceiling if the sandbox crashed while it used much memory.
+    /// Lowers the cap on this device's memory use if the sandbox that runs job code crashed while it used much memory.
     pub(super) fn learn_from_sandbox_crash(&mut self) {
         if let Some(ceiling_mb) = self.crash_ceiling_mb {
             self.persisted.lower_memory_ceiling(today(), ceiling_mb);

@@ -11,16 +11,18 @@ use crate::runtime::work::Purpose;
 
 /// Executors that are kept for each slot, memory permitting.
 pub(super) const WARM_PER_SLOT: usize = 4;
-/// The most executors with a job. V8 reserves gigabytes of address space for each WebAssembly memory, however small, and
-/// Chromium refuses the 126th in a process. The margin is for terminated executors, whose memories are freed late.
+/// The maximum number of executors (Web Workers) that have a job's code loaded.
+///
+/// V8 reserves gigabytes of address space for each WebAssembly memory, however small, and Chromium refuses the 126th in
+/// a process. The limit is lower than that because the memories of terminated executors are freed with a delay.
 pub(super) const MAX_EXECUTORS: usize = 100;
 /// Substrings of V8's errors for a failed allocation of a WebAssembly memory: from the memory's constructor, and from
 /// an instance's.
 const MEMORY_REFUSALS: [&str; 2] = ["could not allocate memory", "Cannot allocate Wasm memory"];
-/// The time within which evicted executors have returned their address space.
+/// The time in milliseconds that the browser is given to free the address space of terminated executors (Web Workers).
 pub(super) const RELEASE_MS: u64 = 3_000;
-/// The least time between two evictions that free address space. Job code can fake the allocation error, and must not
-/// be retried for ever.
+/// Idle executors (Web Workers) are terminated to recover from a failed memory allocation at most once in this many
+/// milliseconds. Job code can fake that error, and must not get unlimited retries.
 const EVICTION_PAUSE_MS: u64 = 60_000;
 
 impl Pool {
@@ -36,14 +38,18 @@ impl Pool {
             || self.top_up_for(purpose).is_some()
     }
 
-    /// Whether one more busy executor of `needed_mb` fits into memory and address space.
+    /// Whether one more executor (a Web Worker that runs job code) that needs `needed_mb` can run beside the busy ones,
+    /// within the limits on memory and on the number of executors.
     pub(super) fn fits_another(&self, needed_mb: u32) -> bool {
         self.busy() < MAX_EXECUTORS
             && self.memory_of(Executor::is_busy) + u64::from(needed_mb) <= self.memory_mb.into()
     }
 
-    /// Handles an error of an executor for `purpose`. If the browser refused a WebAssembly memory, evicts the idle
-    /// executors of other programs, which may hold the address space. Returns whether the work deserves another try.
+    /// Tries to recover if `error` says that the browser could not allocate a WebAssembly memory. Returns whether the
+    /// failed work should be retried.
+    ///
+    /// It frees address space by terminating the idle executors (Web Workers) of programs other than the one that
+    /// `purpose` identifies.
     pub(super) fn recover_address_space(
         &mut self,
         now: Millis,

@@ -1,4 +1,4 @@
-//! Detects how the input becomes items, from its paths and flags.
+//! Decides from the input paths and the flags how the input of `cluster map` is split into dataset items.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Tells the user how the input was read.
+//! Tells the user how the input files of `cluster map` were parsed into dataset items.
 
 use std::path::Path;
 

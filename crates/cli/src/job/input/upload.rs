@@ -1,4 +1,4 @@
-//! Uploads the input as one dataset.
+//! Uploads the input of `cluster map` to the server as one dataset.
 
 use std::fs::File;
 use std::io::{self, Read};

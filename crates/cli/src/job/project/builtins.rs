@@ -38,13 +38,14 @@ const INSPECT: Pinned = Pinned {
     version: "3.3.4",
     sha512: "u4Vfxdbk90CHXzAEgBxDFhS5NVkoHNc0CUs3wwm5tzz7UuKiB4KHGKhomn2ZknM1z24p/adxBdZ66/CmrnVrcQ==",
 };
-/// Pairs of a built-in module and another module that its patch in `node_polyfills.js` needs.
+/// Each pair names a built-in module of Node, and another module that `node_polyfills.js` needs in order to patch it.
 const DEPENDENCIES: [(&str, &str); 3] = [
     ("string_decoder", "buffer"),
     ("util", "cluster-polyfills/inspect.js"),
     ("zlib", "buffer"),
 ];
-/// Defines the global `Buffer`. The annotation lets esbuild drop it from a bundle that never names it.
+/// JavaScript that defines Node's global `Buffer`. The `@__PURE__` annotation lets esbuild drop the definition from a
+/// bundle that never uses `Buffer`.
 const GLOBALS: &str = "export const Buffer = /* @__PURE__ */ (() => require('buffer').Buffer)();";
 const MODULES: &str = "nodelibs/browser";
 /// The package runs `process.nextTick` on a timer. Timers end with their shard, which would block its queue for good.
@@ -74,8 +75,10 @@ pub(super) fn uses_buffer(code: &str) -> bool {
         .any(|(at, _)| !code[..at].ends_with(in_name))
 }
 
-/// Replaces the stubs of Node's pure built-in modules with polyfills, and returns the file that defines Node's globals.
-/// Many programs import a module without using it, so a failed download is no error.
+/// Writes polyfills for Node's built-in modules that need no operating system, such as `path`, over their stubs.
+///
+/// Returns the file that defines Node's globals. If the polyfills cannot be downloaded, it returns `None` instead of an
+/// error, because many programs import a module without using it.
 pub(super) fn write_pure(directory: &Path, root: &Path) -> io::Result<Option<PathBuf>> {
     let Some(polyfills) = package_or_note(&POLYFILLS, root, "Node's built-in modules") else {
         return Ok(None);

@@ -146,7 +146,8 @@ pub(super) fn run(
             .strip_prefix('/')?
             .strip_suffix(".js")
     });
-    // Packages for browsers only probe for `Buffer`, and must not find one unless the program is written for Node.
+    // Define the global `Buffer` only if the program seems to be written for Node. Browser libraries test for `Buffer`
+    // to detect Node, and should otherwise not find it.
     let own_files = metafile
         .inputs
         .keys()

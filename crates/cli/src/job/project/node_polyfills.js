@@ -15,7 +15,8 @@ function asBuffer({ Buffer }, data) {
 }
 
 /**
- * Lets the named functions of `object` take any binary data as their first argument.
+ * Wraps the functions of `object` that `names` lists, so that they accept any typed array or `ArrayBuffer` as their
+ * first argument.
  * @type {(object: Module, names: string[], buffer: Module) => void}
  */
 function acceptBytes(object, names, buffer) {
@@ -29,7 +30,7 @@ function acceptBytes(object, names, buffer) {
 const isBase64Url = (/** @type {unknown} */ encoding) => typeof encoding === 'string' && encoding.toLowerCase() === 'base64url';
 
 /**
- * Adds the encoding `base64url`. The package's `base64` already reads both alphabets.
+ * Adds the encoding `base64url` to the `Buffer` polyfill. Its `base64` decoder already accepts the URL-safe alphabet.
  * @param {Module} buffer
  */
 function addBase64Url({ Buffer }) {
@@ -40,7 +41,8 @@ function addBase64Url({ Buffer }) {
     isEncoding: (/** @type {unknown} */ encoding) => isEncoding(known(encoding)),
     byteLength: (/** @type {unknown} */ data, /** @type {unknown} */ encoding) => byteLength(data, known(encoding)),
   });
-  // `Buffer.from` decodes with `write`, into a buffer that it sizes as for UTF-8 and then shortens.
+  // Patching `write` also fixes `Buffer.from`, which calls it to decode a string. `Buffer.from` allocates enough space
+  // for the string as UTF-8, and trims the buffer afterwards.
   prototype.write = function (/** @type {string} */ text, /** @type {unknown[]} */ ...rest) {
     return write.call(this, text, ...rest.map(known));
   };
@@ -57,7 +59,8 @@ function addBase64Url({ Buffer }) {
 const unescapeQuery = (text) => new URLSearchParams(`=${String(text).replace(/[+&]/g, encodeURIComponent)}`).get('');
 
 /**
- * The correction of each module. Its second argument is the dependency that `builtins.rs` lists for the module.
+ * Functions that patch the polyfills of built-in modules to behave like current Node, by module name. A function's
+ * second argument is the helper module that `DEPENDENCIES` in `builtins.rs` lists for it.
  * @type {Record<string, (module: Module, dependency: Module) => unknown>}
  */
 const CORRECTIONS = {
@@ -74,7 +77,8 @@ const CORRECTIONS = {
 };
 
 /**
- * Returns the CommonJS form of a module of `@jspm/core`, corrected, and with the helpers that it lacks.
+ * Returns the CommonJS exports of the `@jspm/core` polyfill for Node's module `name`, after adding missing functions
+ * and applying the patch from `CORRECTIONS`.
  * @type {(name: string, exports: Module, dependency: Module) => object}
  */
 export function completed(name, { default: main = {}, ...named }, dependency) {

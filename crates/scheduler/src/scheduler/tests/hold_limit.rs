@@ -44,7 +44,7 @@ impl Healthy {
     }
 }
 
-/// A simulated device that returns a few results at most. Each schedule enables a random subset of its misbehaviours.
+/// A simulated faulty device that returns a few results at most. Each test run enables a random subset of its faults.
 struct Faulty {
     tricks: Vec<u64>,
     percent_active: u64,
@@ -106,7 +106,8 @@ impl Faulty {
     }
 }
 
-/// Runs a job beside a faulty device, and returns whether it ends within the bound of `docs/SCHEDULING.md`.
+/// Runs a job on one faulty device and some healthy ones. Returns whether the job ends within the worst-case time that
+/// `docs/SCHEDULING.md` promises.
 fn ends_in_time(seed: u64) -> bool {
     let mut rng = Rng::new(seed);
     let mut bench = Bench::new();
@@ -134,8 +135,8 @@ fn ends_in_time(seed: u64) -> bool {
     let mut healthy: Vec<Healthy> = healthy.collect();
     let job = bench.submit_with(1, run_ms.len() as u64, |job| job.start_ms = start_ms);
 
-    // One device may hold all shards of a small job. No result then shows their run time, and the scheduler
-    // assumes 6 s.
+    // In a small job, the faulty device may get all shards. The scheduler then has no result from which to learn a
+    // shard's run time, and assumes 6 s.
     let assumed_ms = if run_ms.len() < 20 { 6_000 } else { usual_ms };
     let hold_limit_ms = 5_000 + 4 * (start_ms + assumed_ms);
     let is_cut_short = longest_ms > 8 * usual_ms;
@@ -169,7 +170,8 @@ fn heartbeat_that_crosses_a_revocation_does_not_restore_the_attempt() {
     let bob = bench.join(2, 1);
     bench.step(Event::WorkerResponsive { session: alice });
     assert_eq!(bench.revoked(alice), [given[1].range()]);
-    // Alice sent this heartbeat during the outage, and drops the attempt when the revocation arrives.
+    // The worker `alice` sent this heartbeat before it learned that the attempt was revoked, so the heartbeat must not
+    // give the attempt back to it.
     bench.beat(alice, &given[1..], Stage::Running);
     assert!(!bench.held(alice).contains(&given[1]));
     assert_eq!(shards(&bench.held(bob)), [0, 1]);

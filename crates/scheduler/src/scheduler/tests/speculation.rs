@@ -123,7 +123,8 @@ fn long_job_copies_few_overdue_shards_at_once() {
         held.extend(bench.work(alice, &[first]));
     }
     let helpers: Vec<_> = (2..=13).map(|name| bench.join(name, 1)).collect();
-    // Stay below 5 s, after which the hold limit would allow a copy of each shard.
+    // Wait for less than 5 s in total. After that, the scheduler could duplicate every shard merely because its worker
+    // has had it for too long (see `hold_limit.rs`).
     for _ in 0..4 {
         bench.wait(1_000);
         bench.beat(alice, &held, Stage::Running);

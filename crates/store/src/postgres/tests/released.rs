@@ -1,7 +1,9 @@
-//! Dumps that released servers wrote. Each server was given the same work, and then killed with `kill -9`.
+//! Tests that PostgreSQL dumps written by earlier releases of the server migrate without loss of data.
 //!
-//! The key "ada" ran a job that collects 20 shards, with an idempotency key, and a job of one call in the session "a". It
-//! uploaded a file and a dataset, and cancelled a third job. A sum over 1,000 shards of `CLIENT_API_KEY` was under way.
+//! Each release was given the same work, and then killed with `kill -9`. The API key "ada" ran a job that collects the
+//! results of 20 shards, with an idempotency key, and a job of one function call in the session "a". It also uploaded a
+//! file and a dataset, and cancelled a third job. A job that sums 1,000 shards, submitted with `CLIENT_API_KEY`, was
+//! still running.
 
 use std::path::Path;
 
@@ -16,9 +18,9 @@ use crate::{
     IdempotencyKey, ListScope, Outcome, Page, ReportDetail, Store, TimelineSubject, Viewer,
 };
 
-/// The schema of each dump, and the commit of the server that wrote it.
+/// For each PostgreSQL dump of an earlier release, its schema version and the Git commit of the server that wrote it.
 const DUMPS: &[(u32, &str)] = &[(4, "16d254f"), (6, "7f26087"), (8, "6d065a5")];
-/// The number of completed shards of the unfinished sum job in each dump. Each shard's result is its index.
+/// Each database dump contains an unfinished job that sums its shards' indices. This many of its shards have completed.
 const COMPLETED: u64 = 4;
 
 #[tokio::test]
@@ -132,8 +134,10 @@ async fn assert_script(store: &dyn Store, owner: &str) {
     assert_eq!(timeline.unwrap().len(), 1);
 }
 
-/// Deletes the owner's jobs and session, and asserts that only the idempotency record stays charged. That holds
-/// only if the migrations counted every row that the triggers subtract.
+/// Deletes the jobs and the client session of the API key `owner`, and asserts that only its idempotency record still
+/// counts against its storage quota.
+///
+/// The delete triggers subtract each row's size, so this holds only if the migrations have counted every existing row.
 async fn assert_deletion_frees_quota(store: &dyn Store, owner: &str) {
     for job in all_jobs(store)
         .await

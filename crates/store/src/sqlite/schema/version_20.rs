@@ -1,8 +1,10 @@
-//! The migration to SQLite schema 20: usage per key, the columns that lists read, and revoked session tokens.
+//! The migration to SQLite schema 20. It adds the storage usage of each API key, denormalised columns for list queries,
+//! and revoked session tokens.
 //!
-//! The macros are part of the migration, and must not change either.
+//! A released migration must never change, and that includes the macros in this file.
 
-/// Expands to SQL that adds the owners and bytes which a query selects to `job_usage`.
+/// Expands to SQL that runs a query for pairs of an API key and a byte count, and adds each count to that key's storage
+/// usage in the table `job_usage`.
 macro_rules! charge {
     ($($query:expr),+) => {
         concat!(
@@ -12,8 +14,8 @@ macro_rules! charge {
     };
 }
 
-/// Expands to SQL that charges each present and future row of a table to its `owner`, with the length of one column
-/// plus a fixed overhead.
+/// Expands to SQL that counts each existing row of `$table` towards the storage usage of the API key in its `owner`
+/// column, and creates triggers that do so for later changes. A row counts as the length of `$column` plus `$overhead`.
 macro_rules! charge_rows {
     ($table:literal, $column:literal, $overhead:literal) => {
         concat!(
@@ -69,8 +71,10 @@ macro_rules! charge_rows {
     };
 }
 
-/// Expands to SQL for the bytes that a row of `job_states` is charged for. A removed job counts as nothing. Result rows
-/// do not count if the job failed or an earlier release cancelled it, because they are about to be deleted.
+/// Expands to an SQL expression for the bytes that a row of `job_states` adds to its API key's storage usage.
+///
+/// The bytes normally include the job's result rows. These are left out if the job failed or an earlier release
+/// cancelled it, because they are about to be deleted. A job that is marked as removed counts as 0 bytes.
 macro_rules! state_bytes {
     ($row:literal) => {
         concat!(
@@ -155,7 +159,8 @@ pub(super) const MIGRATION: &str = concat!(
     charge_rows!("session_timelines", "data", 0),
     charge_rows!("session_reports", "data", 1024),
     charge_rows!("answers", "body", 256),
-    // `job_states` needs no delete trigger: only the rows of removed jobs are deleted, and they count as 0 bytes.
+    // `job_states` needs no delete trigger: a row is deleted only after its job was marked as removed, and from then on
+    // it adds 0 bytes to the storage usage.
     charge!("SELECT owner, sum(", state_bytes!("s"), ") FROM job_states s JOIN jobs ON id = s.job GROUP BY owner"),
     "CREATE TRIGGER job_states_inserted AFTER INSERT ON job_states WHEN ", state_bytes!("NEW"), " <> 0 BEGIN ",
     charge!("SELECT owner, ", state_bytes!("NEW"), " FROM jobs WHERE id = NEW.job"),

@@ -35,7 +35,8 @@ impl Tab {
         self.collect();
     }
 
-    /// Simulates an executor that throws `error` for the first row of the latest message posted to it.
+    /// Simulates that an executor (a Web Worker that runs job code) throws `error` in the first shard of the batch that
+    /// was posted last.
     fn throw(&mut self, error: &str) {
         let (id, rows) = self.posts.last().unwrap().clone();
         let outcome = Outcome {

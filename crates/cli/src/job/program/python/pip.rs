@@ -12,8 +12,8 @@ use crate::local::engine;
 use crate::terminal::failure::Failure;
 
 const SCRIPT: &str = include_str!("pip_wheels.py");
-/// The source of the Python client's module `_pip`, which the resolver script imports, and the values that pip's
-/// environment markers have on devices.
+/// `PIP_MODULE` is the source of the Python client's module `_pip`, which `pip_wheels.py` imports. `MARKERS` has the
+/// values of pip's environment markers (such as `python_version`) on the devices that run jobs.
 const PIP_MODULE: &str =
     include_str!("../../../../../../clients/python/src/cluster_client/_packages/_pip.py");
 const MARKERS: &str =
