@@ -1,7 +1,6 @@
-"""Serializes the checkpoints from which a long-running Python shard resumes.
+"""Encoding of checkpoints: the Python client's closed value format, plus the names of the classes.
 
-They use the Python client's format for results (see docs/dev/PYTHON_VALUES.md), extended with the names of the classes
-whose instances they contain.
+docs/dev/PYTHON_VALUES.md specifies the format.
 """
 
 import binascii
