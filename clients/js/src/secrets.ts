@@ -66,7 +66,7 @@ export class SecretFilter {
     return filtered;
   }
 
-  /** Masks API keys and warns of other secrets like `bytes`, for content that arrives in chunks. */
+  /** Masks API keys and warns of other secrets, as the method `bytes` does, in content that arrives in chunks. */
   async *stream(chunks: AsyncIterable<Bytes>): AsyncGenerator<Bytes> {
     let held = new Uint8Array();
     for await (const chunk of chunks) {

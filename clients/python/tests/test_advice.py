@@ -57,7 +57,7 @@ def test_errors_of_failed_calls_name_flags_under_the_run_command(state, under_ru
         (["write"], "$(reboot)/b.csv", "outputs=", "as with"),
     ],
 )
-def test_advice_about_a_file_suggests_the_value_for_share_or_outputs(tmp_path, kinds, path, expected, unexpected):
+def test_file_warning_suggests_the_directory_to_share_or_to_write_to(tmp_path, kinds, path, expected, unexpected):
     (tmp_path / "data").mkdir()
     (tmp_path / "data/a.csv").touch()
     events = [(kind, f"{DEVICE_HOME}/{path}") for kind in kinds]

@@ -360,7 +360,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn directory_is_filled_again_after_a_failure_or_for_other_inputs() {
+    fn cached_directory_is_rebuilt_after_a_failure_or_when_its_inputs_change() {
         let parent = tempfile::tempdir().unwrap();
         let directory = parent.path().join("cached");
         let fill = |inputs, name| {

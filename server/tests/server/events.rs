@@ -58,7 +58,7 @@ fn thrown() -> ShardResult {
 }
 
 #[tokio::test]
-async fn shard_events_have_distinct_ids_and_the_last_event_has_the_collection() {
+async fn shard_events_have_distinct_ids_and_the_last_event_has_the_collected_results() {
     let server = TestServer::start().await;
     let client = &server.client;
     let reducer = json!({"type": "collect"});

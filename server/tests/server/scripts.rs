@@ -214,7 +214,7 @@ async fn list_entry_and_page_of_a_script_agree() {
 }
 
 #[tokio::test]
-async fn reports_count_against_the_share_of_their_key_across_restarts() {
+async fn reports_count_against_the_storage_quota_of_their_api_key_across_restarts() {
     const QUOTA: &[(&str, &str)] = &[("STORAGE_MAX_BYTES", "1mb")];
     let server = TestServer::with(QUOTA).await;
     let ada = holder(&server, "ada", "submit").await;

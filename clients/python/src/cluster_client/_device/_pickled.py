@@ -11,7 +11,7 @@ from .._codec._format import Unsupported
 
 
 class _Pickler(pickle.Pickler):
-    """Pickles the classes and functions that the client sent as indices, since it may not find them by name."""
+    """Writes an index in place of each class or function that the client sent. The client may not find it by name."""
 
     def __init__(self, file: io.BytesIO, sent: Sequence[object]) -> None:
         super().__init__(file, protocol=5)

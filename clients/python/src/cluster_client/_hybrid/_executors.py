@@ -97,8 +97,8 @@ class _WorkIdGate:
         while True:
             bypassing = self._read_submissions()
             work = self.lane.take() if bypassing is None else None
-            # Repeat only if the queue shared with devices has run empty, for example because its tasks were cancelled,
-            # while further submitted tasks wait to enter it.
+            # Look for a task again only if the queue shared with devices has run empty, for example because its tasks
+            # were cancelled, while further submitted tasks wait to enter it.
             if work or bypassing is not None or self.lane.queue or not self._work_id_queue.queue:
                 break
         while self._pending_completions:
