@@ -1,4 +1,4 @@
-// Exports of the dashboard's WebAssembly module: `src/lib.rs`, `src/format_exports.rs` and `src/components/form_exports.rs`.
+// Exports of the dashboard's WebAssembly module: `src/lib.rs` and `src/components/form_exports.rs`.
 export default function init(): Promise<unknown>;
 export function start_page(): void;
 export function load_request(request: string): void;
@@ -7,7 +7,3 @@ export function is_default_code(code: string): boolean;
 export function clear_input(): void;
 export function check_args(): void;
 export function show_code_error(text: string): void;
-export function format_count(number: number): string;
-export function format_counted(number: number, singular: string): string;
-export function format_duration(ms: number): string;
-export function format_time_left(ms: number): string;

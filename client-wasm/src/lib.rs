@@ -18,8 +18,6 @@ mod download;
 pub mod form;
 pub mod format;
 #[cfg(target_family = "wasm")]
-mod format_exports;
-#[cfg(target_family = "wasm")]
 mod inputs;
 pub mod job_stats;
 pub mod json;
