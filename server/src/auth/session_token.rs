@@ -41,7 +41,7 @@ pub(crate) struct SessionClaims {
     /// A version number for revoking tokens. When an admin drains or disconnects a worker, the worker's minimum
     /// generation rises, and its earlier tokens become invalid.
     ///
-    /// It is encoded after the other fields, because tokens from earlier releases do not have it.
+    /// The generation is encoded after the other fields, because tokens from earlier releases do not have it.
     #[serde(skip)]
     pub generation: UnixMillis,
 }

@@ -111,7 +111,7 @@ pub struct SessionReport {
 
 impl SessionReport {
     /// Returns a shortened copy of this progress report, without exceptions and with the functions' call counts summed.
-    /// It has all that is needed to compute a list entry ([`ScriptReport`]).
+    /// The copy has all that is needed to compute a list entry ([`ScriptReport`]).
     pub fn summary(&self) -> Self {
         // Keep two sums, for the functions with and without unfinished calls. In a single sum, a function that reports
         // more calls done than submitted could hide another function's unfinished calls.

@@ -23,8 +23,8 @@ pub(super) fn group(invite: &str) -> Option<String> {
 
 /// Whether a device that already has the session `token` should join with `invite` instead.
 ///
-/// It should if the token was issued for a different invite, which may be about to be revoked. However, a token that
-/// grants membership of a device group is never replaced by an invite without a group.
+/// The invite replaces a token that was issued for a different invite, which may be about to be revoked. However, a
+/// token that grants membership of a device group is never replaced by an invite without a group.
 pub(super) fn replaces(invite: &str, token: &str) -> bool {
     let Some(Claims {
         jti: Some(id),

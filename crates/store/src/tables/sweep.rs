@@ -10,11 +10,11 @@ use super::programs;
 use crate::outcomes::REMOVED;
 use crate::sql::{Sql, SqlResult};
 
-/// The approximate bytes deleted per slice, which takes a few milliseconds.
+/// The work budget of one batch of deletions (a slice), in bytes. Such a batch takes a few milliseconds.
 pub(crate) const SLICE_BYTES: u64 = 1024 * 1024;
-/// Each batch of deletions has a work budget in bytes. Deleting a result row uses this much of it, plus the row's size.
+/// The part of a batch's work budget that deleting a result row uses. SQLite adds the row's size.
 pub(crate) const ROW_COST_BYTES: u64 = 256;
-/// Each batch of deletions has a work budget in bytes. Deleting a job uses this much of it, plus the job's size.
+/// The part of a batch's work budget that deleting a job uses, in addition to the job's size.
 const JOB_COST_BYTES: u64 = 4096;
 
 /// The queries that find jobs to clean up. SQLite and PostgreSQL each supply their own, because they need different SQL

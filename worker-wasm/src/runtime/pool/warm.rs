@@ -48,8 +48,8 @@ impl Pool {
     /// Tries to recover if `error` says that the browser could not allocate a WebAssembly memory. Returns whether the
     /// failed work should be retried.
     ///
-    /// It frees address space by terminating the idle executors (Web Workers) of programs other than the one that
-    /// `purpose` identifies.
+    /// Recovery frees address space by terminating the idle executors (Web Workers) of programs other than the one
+    /// that `purpose` identifies.
     pub(super) fn recover_address_space(
         &mut self,
         now: Millis,

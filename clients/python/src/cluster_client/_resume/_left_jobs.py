@@ -256,7 +256,7 @@ class LeftJobs:
                     if any(job.id in self._jobs for job in jobs):
                         backoff.wait(Unreachable(f"{self._api.http.url} stopped sending the results of calls"))
         except (ClusterError, OSError, OutOfTime):
-            # Give up on the old jobs. The calls that waited for them are submitted anew, and report the error if it
+            # Give up on the old jobs. The calls that waited for them are submitted again, and report the error if it
             # lasts.
             pass
         finally:
