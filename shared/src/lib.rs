@@ -5,6 +5,7 @@
 //! everything runs identically natively and as wasm32, and can be replayed.
 
 pub mod api;
+pub mod browser;
 pub mod caption;
 pub mod cores;
 pub mod ellipsis;

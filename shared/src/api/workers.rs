@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{DeviceSummary, IsoTime, JsNumber};
+use super::{DeviceSummary, IsoTime, JsNumber, Language};
+use crate::browser::Browser;
 use crate::features::Feature;
 use crate::group::GroupName;
 use crate::ids::{JobId, WorkerId};
@@ -137,6 +138,12 @@ pub struct WorkerRow {
     /// Supported WebAssembly features.
     #[serde(default)]
     pub features: Vec<Feature>,
+    /// The browser that it claims to have, if that is a known one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub browser: Option<Browser>,
+    /// The languages that it can run. A language is listed until the device finds that its runtime does not start.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub languages: Vec<Language>,
     /// Whether the device has used up its daily data limit.
     #[serde(default)]
     pub data_limit_reached: bool,
@@ -177,6 +184,8 @@ impl WorkerRow {
             memory_mb: None,
             gpu: false,
             features: Vec::new(),
+            browser: None,
+            languages: Vec::new(),
             data_limit_reached: false,
             device: DeviceSummary::default(),
         }

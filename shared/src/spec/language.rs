@@ -19,6 +19,18 @@ pub enum Language {
 }
 
 impl Language {
+    /// All languages.
+    pub const ALL: [Self; 3] = [Self::Javascript, Self::Python, Self::Wasm];
+
+    /// Returns the name for messages.
+    pub const fn title(self) -> &'static str {
+        match self {
+            Self::Javascript => "JavaScript",
+            Self::Python => "Python",
+            Self::Wasm => "WASI",
+        }
+    }
+
     /// Returns whether an executor must load a runtime bundle first.
     pub fn needs_runtime(self) -> bool {
         self != Self::Javascript

@@ -1,0 +1,136 @@
+//! A device's browser engine and its major version.
+
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+/// A browser engine, named after its best-known browser.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Engine {
+    /// Also Chrome, Edge, Opera, Samsung Internet, Android's WebView and Qt WebEngine.
+    Chromium,
+    Firefox,
+    /// WebKit, as in every browser on iOS.
+    Safari,
+}
+
+impl Engine {
+    const ALL: [Self; 3] = [Self::Chromium, Self::Firefox, Self::Safari];
+
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Chromium => "Chromium",
+            Self::Firefox => "Firefox",
+            Self::Safari => "Safari",
+        }
+    }
+}
+
+/// The browser that a device claims to have: `Chromium`, `Firefox` or `Safari`, and the engine's major version, as in
+/// `Firefox 115`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schema", schemars(with = "String"))]
+#[serde(into = "String", try_from = "String")]
+pub struct Browser {
+    pub engine: Engine,
+    pub major: u16,
+}
+
+impl Browser {
+    /// Recognises a `User-Agent` string. Nothing of the untrusted text is kept but a number.
+    pub fn from_user_agent(user_agent: &str) -> Option<Self> {
+        let after = |mark: &str| {
+            let (_, rest) = user_agent.split_once(mark)?;
+            let digits = rest.split(|c: char| !c.is_ascii_digit()).next()?;
+            digits.parse::<u16>().ok()
+        };
+        let (engine, major) = if let Some(major) = after("Chrome/") {
+            (Engine::Chromium, major)
+        } else if user_agent.contains("AppleWebKit/") {
+            // Other browsers on iOS state only the system's version, which Safari has frozen at 18.
+            let versions = ["Version/", "iPhone OS ", "CPU OS "].map(after);
+            (Engine::Safari, versions.into_iter().flatten().max()?)
+        } else {
+            (Engine::Firefox, after("Firefox/")?)
+        };
+        Some(Self { engine, major })
+    }
+}
+
+impl fmt::Display for Browser {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{} {}", self.engine.name(), self.major)
+    }
+}
+
+/// A text that is not the name of a [`Browser`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("expected a browser and its major version, such as Firefox 115")]
+pub struct InvalidBrowser;
+
+impl FromStr for Browser {
+    type Err = InvalidBrowser;
+
+    fn from_str(text: &str) -> Result<Self, InvalidBrowser> {
+        let (name, major) = text.split_once(' ').ok_or(InvalidBrowser)?;
+        let engine = Engine::ALL.into_iter().find(|it| it.name() == name);
+        Ok(Self {
+            engine: engine.ok_or(InvalidBrowser)?,
+            major: major.parse().map_err(|_| InvalidBrowser)?,
+        })
+    }
+}
+
+impl TryFrom<String> for Browser {
+    type Error = InvalidBrowser;
+
+    fn try_from(text: String) -> Result<Self, InvalidBrowser> {
+        text.parse()
+    }
+}
+
+impl From<Browser> for String {
+    fn from(browser: Browser) -> Self {
+        browser.to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The expected browser, and the user agent after `Mozilla/5.0`.
+    const USER_AGENTS: &str = "\
+Chromium 90|(X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) QtWebEngine/6.2.4 Chrome/90.0.4430.228 Safari/537.36
+Chromium 141|(X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) HeadlessChrome/141.0.0.0 Safari/537.36
+Chromium 109|(Windows NT 6.1) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/109.0.0.0 Safari/537.36 Edg/109.0.1518.140
+Chromium 96|(Linux; Android 9) AppleWebKit/537.36 (KHTML, like Gecko) SamsungBrowser/17.0 Chrome/96.0.4664.104 Mobile Safari/537.36
+Chromium 95|(Linux; Android 5.1; wv) AppleWebKit/537.36 (KHTML, like Gecko) Version/4.0 Chrome/95.0.4638.74 Mobile Safari/537.36
+Firefox 115|(Windows NT 6.1; rv:109.0) Gecko/20100101 Firefox/115.0
+Safari 15|(Macintosh; Intel Mac OS X 10_15_7) AppleWebKit/605.1.15 (KHTML, like Gecko) Version/15.6.1 Safari/605.1.15
+Safari 26|(iPhone; CPU iPhone OS 18_6 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) Version/26.0 Mobile/15E148 Safari/604.1
+Safari 15|(iPhone; CPU iPhone OS 15_8 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) CriOS/125.0.6422.80 Mobile/15E148 Safari/604.1
+Safari 16|(iPad; CPU OS 16_7 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) FxiOS/130.0 Mobile/15E148 Safari/605.1.15";
+
+    #[test]
+    fn a_user_agent_yields_the_version_of_its_engine() {
+        for line in USER_AGENTS.lines() {
+            let (expected, rest) = line.split_once('|').unwrap();
+            let browser = Browser::from_user_agent(&format!("Mozilla/5.0 {rest}")).unwrap();
+            assert_eq!(serde_json::to_value(browser).unwrap(), expected);
+            assert_eq!(expected.parse(), Ok(browser));
+        }
+    }
+
+    #[test]
+    fn other_texts_are_no_browser() {
+        for text in ["", "curl/8.1", "Chrome/", "Chrome/99999", "Firefox/é"] {
+            assert_eq!(Browser::from_user_agent(text), None, "{text}");
+        }
+        for text in ["", "Firefox", "Lynx 2", "Safari -1"] {
+            assert_eq!(text.parse::<Browser>(), Err(InvalidBrowser), "{text}");
+        }
+    }
+}
