@@ -106,3 +106,27 @@ def test_another_group_or_server_is_refused_before_anything_is_sent(state, tmp_p
         with pytest.raises(ClusterError, match="restricted to the group 'lab'"):
             elsewhere.dataset([1])
     assert (state.jobs, other.requests) == ([], [])
+
+
+FORK_SERVER = """
+import contextlib, multiprocessing, sys
+from cluster_client import ClusterExecutor, replace_pools
+
+def call():
+    with ClusterExecutor() as executor:
+        executor.submit(abs, 1).result()
+
+if __name__ == "__main__":
+    for group in sys.argv[1:]:
+        child = multiprocessing.get_context("forkserver").Process(target=call)
+        with replace_pools(group=group) if group else contextlib.nullcontext():
+            child.start()
+            child.join()
+"""
+
+
+@pytest.mark.parametrize("blocks", [[None, "local"], ["local", None]])
+def test_child_of_a_running_fork_server_has_the_restrictions_of_its_own_start(state, tmp_path, blocks):
+    (script := tmp_path / "script.py").write_text(FORK_SERVER)
+    subprocess.run([sys.executable, script, *(group or "" for group in blocks)], check=True, timeout=200)
+    assert groups(state) == blocks

@@ -7,16 +7,25 @@ while `replace_pools` is active. Child processes that are not forked get them th
 from __future__ import annotations
 
 import contextlib
+import functools
 import json
 import os
 import threading
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
+from ._device._import_hooks import when_imported
 from ._errors import ClusterError
 from ._groups import group_of, merged
 
 _VARIABLE = "CLUSTER_RESTRICTIONS"
+#: Runs first in a child of `multiprocessing`. It imports nothing of ours, because `sys.path` is not restored yet.
+_ADOPT = f"""
+import os, sys
+os.environ["{_VARIABLE}"] = text
+if module := sys.modules.get("{__name__}"):
+    module._open = module._of_parent_process()
+"""
 
 
 class Restriction(NamedTuple):
@@ -61,6 +70,7 @@ def changes() -> int:
 
 def begin(restriction: Restriction) -> None:
     global _changes
+    _pass_to_children()
     with _lock:
         _changes += restriction not in _open
         _replace_all((*_open, restriction))
@@ -70,6 +80,25 @@ def end(restriction: Restriction) -> None:
     with _lock, contextlib.suppress(ValueError):
         position = _open.index(restriction)
         _replace_all((*_open[:position], *_open[position + 1 :]))
+
+
+class _Adoption:
+    """Gives the process that unpickles it the restrictions that held when it was pickled."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return exec, (_ADOPT, {"text": json.dumps(_open)})
+
+
+@functools.cache
+def _pass_to_children() -> None:
+    """Adds the restrictions to each child's start-up data, since a fork server has the environment of its own start."""
+
+    def patch(spawn: Any) -> None:
+        original = spawn.get_preparation_data
+        spawn.get_preparation_data = lambda name: original(name) | {_VARIABLE: _Adoption()}
+
+    for package in ("multiprocessing", "multiprocess"):
+        when_imported(f"{package}.spawn", patch)
 
 
 def _replace_all(restrictions: tuple[Restriction, ...]) -> None:
