@@ -40,6 +40,8 @@ class State:
         self.groups = ["local"]
         self.workers = [{"maxSlots": 1}]
         self.datasets = []
+        #: The reports that scripts have sent about their calls, and whether the responses cancel those scripts.
+        self.reports, self.cancels_scripts = [], False
         self.jobs = []
         # Pending faults: a request pattern, with a status and headers or None for a cut connection.
         self.faults = []
@@ -227,6 +229,9 @@ class Handler(BaseHTTPRequestHandler):
                 body = b"".join(state.files[it] for it in json.loads(body)["files"])
             state.datasets.append([json.loads(line) for line in body.splitlines()])
             return 201, {"dataset": str(len(state.datasets) - 1), "items": len(state.datasets[-1]), "bytes": len(body)}
+        if path == "/api/sessions":
+            state.reports.append(json.loads(body))
+            return 200, {"id": "0", "cancelled": state.cancels_scripts}
         if path == "/api/calls":
             return self._calls(body)
         if found := re.fullmatch(r"/api/jobs/(\d+)", path):

@@ -378,3 +378,23 @@ def test_chunk_sends_an_argument_that_its_calls_share_only_once(state, directory
     output, messages = run(directory, body, "--hybrid", definitions=definitions)
     assert output == [str(10 * sum(map(float, range(1500))))] and sides(messages)[1] > 0
     assert max(len(json.dumps(item)) for job in state.jobs for item in job.items) < 50_000
+
+
+@pytest.mark.parametrize("pool", ["multiprocessing.Pool(1)", "cluster_client.Pool(hybrid=True, local_workers=1)"])
+def test_server_learns_the_type_and_line_of_a_local_exception_but_none_of_its_text(state, directory, pool):
+    state.workers = []
+    body = f"""
+        with {pool} as pool:
+            pool.apply_async(download).wait()
+            while not os.path.exists("reported"):
+                pool.apply(pause)
+    """
+    definitions = "import cluster_client\ndef download(): raise OSError('confidential')"
+    with start(directory, body, "--hybrid", definitions=definitions):
+        try:
+            state.wait_for(lambda: state.reports and state.reports[-1]["exceptions"])
+        finally:
+            (directory / "reported").touch()
+    [error] = state.reports[-1]["exceptions"]
+    assert (error["type"], error["file"], error["line"]) == ("OSError", "script.py", PRELUDE.count("\n") + 3)
+    assert "confidential" not in json.dumps(state.reports)

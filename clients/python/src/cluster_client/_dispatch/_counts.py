@@ -7,7 +7,7 @@ from collections import Counter
 from pathlib import PureWindowsPath
 from typing import Any
 
-from .._errors import RemoteError, RemoteTraceback
+from .._errors import RemoteError
 
 #: The server's limit on functions, and on distinct exceptions.
 _MAX_ENTRIES = 50
@@ -31,9 +31,11 @@ class Counts:
         return self._functions[function]
 
     def add_exception(self, function: str, error: BaseException, count: int, job: str | None) -> bool:
-        """Returns whether it is the first of its kind in a job that can show it."""
+        """Returns whether it is the first of its kind in a job that can show it. `job` is None for a local call."""
         self.of(function)["raised"] += count
         new = _described(error) | {"function": clipped(function, 120), "count": 0, "jobs": []}
+        if job is None:  # Text that has never left this machine may hold secrets, and other keys read these reports.
+            new |= {"message": "", "source": None}
         key = function, new["type"], new.get("file"), new.get("line")
         if key not in self._exceptions and len(self._exceptions) >= _MAX_ENTRIES:
             return False
@@ -64,7 +66,8 @@ def clipped(text: str, length: int) -> str:
 def _described(error: BaseException) -> dict[str, Any]:
     """Reads the device's traceback, because `str(error)` would run library code on values that the device chose."""
     cause = vars(BaseException)["__cause__"].__get__(error)
-    text = cause.args[0] if type(cause) is RemoteTraceback and cause.args else None
+    # The standard pools and loky attach a process's traceback in the same way, with classes of their own.
+    text = cause.args[0] if type(cause).__name__.endswith("RemoteTraceback") and cause.args else None
     text = text[-_MAX_TRACEBACK:] if type(text) is str else ""
     name = vars(error).get("type") if isinstance(error, RemoteError) else None
     found: dict[str, Any] = {"type": clipped(name if type(name) is str else type(error).__name__, 120)}

@@ -484,6 +484,7 @@ class Dispatcher:
             task.fail(error or ResultIsPickle(task.name))
             return
         self._detach(task)
+        task.job = None
         try:
             self.run_locally(task, request)
         except Exception as failure:
