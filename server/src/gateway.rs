@@ -27,6 +27,7 @@ use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::extract::{Extension, State};
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
+use shared::browser::Browser;
 use shared::wire::{self, SUBPROTOCOL, ToServer};
 
 use crate::dispatch::Overloaded;
@@ -62,6 +63,7 @@ pub(crate) async fn open(
     let Extension(read_budget) = read_budget.unwrap_or_default();
     let socket_permit = socket_permit_for(&gateway, caller, read_budget.clone()).await?;
     let network = AddressBlock::of(caller.address).network();
+    let browser = claimed_browser(&headers);
     Ok(upgrade.on_upgrade(move |socket| {
         let tasks = gateway.tasks.clone();
         let transport = Transport::Socket(socket, read_budget);
@@ -69,9 +71,15 @@ pub(crate) async fn open(
             gateway,
             transport,
             network,
+            browser,
             socket_permit,
         ))
     }))
+}
+
+/// Returns the browser that a request's `User-Agent` names.
+pub(crate) fn claimed_browser(headers: &HeaderMap) -> Option<Browser> {
+    Browser::from_user_agent(headers.get(header::USER_AGENT)?.to_str().ok()?)
 }
 
 async fn socket_permit_for(

@@ -425,6 +425,7 @@ mod tests {
             network: Network(network),
             class: 0,
             group: None,
+            browser: None,
         }
     }
 

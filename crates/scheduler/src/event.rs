@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use range_set_blaze::RangeSetBlaze;
 use shared::api::{Checked, Language};
+use shared::browser::Browser;
 use shared::ids::{JobId, Nonce, ShardIndex, WorkerId, WorkerSessionId};
 use shared::job::{FeatureSet, KnownResult, Policy, Redundancy};
 use shared::plan::Plan;
@@ -187,6 +188,8 @@ pub struct DeviceIdentity {
     pub class: u64,
     /// The group of the worker's invite. It never changes within a session.
     pub group: Option<Group>,
+    /// The browser that the worker claims to have; `None` if it is not a known one.
+    pub browser: Option<Browser>,
 }
 
 /// The owner of a job.
@@ -638,6 +641,7 @@ pub struct JobView {
 pub struct WorkerView {
     pub session: WorkerSessionId,
     pub worker: WorkerId,
+    pub browser: Option<Browser>,
     pub slots: u16,
     /// Attempts assigned and without result.
     pub in_flight: u32,

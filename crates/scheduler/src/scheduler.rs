@@ -259,6 +259,7 @@ impl Scheduler {
             .map(|(id, session)| WorkerView {
                 session: *id,
                 worker: session.worker.clone(),
+                browser: session.device.browser,
                 slots: u16::try_from(session.slots).expect("slots are at most MAX_SLOTS"),
                 in_flight: session.held(),
                 connected: session.is_connected,

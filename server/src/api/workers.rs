@@ -242,6 +242,7 @@ fn row(app: &App, mut worker: LiveWorker, viewer: &Viewer) -> WorkerRow {
         memory_mb: worker.resources.map(|it| it.memory_mb),
         gpu: features.has_gpu(),
         features: features.wasm().collect(),
+        browser: worker.browser,
         data_limit_reached: worker.is_out_of_data,
         device: app.devices.summary(&row.worker_id).unwrap_or_default(),
         ..row

@@ -316,6 +316,7 @@ impl Sessions {
                     condition: self.condition(view, is_draining(view.session)),
                     job_private_to: view.job.and_then(&private_to),
                     device: Arc::clone(&session.device),
+                    browser: view.browser,
                     resources: view.resources,
                     is_out_of_data: view.is_out_of_data,
                 })

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use scheduler::{DeviceIdentity, Environment, Event, JobAssignment, Network, Profile, Resources};
 use shared::api::WorkerCondition;
+use shared::browser::Browser;
 use shared::group::GroupName;
 use shared::ids::{Digest32, Nonce, WorkerId, WorkerSessionId};
 use shared::wire::{
@@ -29,6 +30,7 @@ pub(crate) struct LiveWorker {
     /// The owner of its current job, if that is private.
     pub job_private_to: Option<Arc<str>>,
     pub device: Arc<DeviceFacts>,
+    pub browser: Option<Browser>,
     /// Memory and features, once the worker has reported them.
     pub resources: Option<Resources>,
     pub is_out_of_data: bool,
@@ -64,6 +66,7 @@ pub(crate) struct Join {
     /// The connection's number, which distinguishes it from earlier connections of the session.
     pub connection: u64,
     pub network: Network,
+    pub browser: Option<Browser>,
     /// The worker resumes an existing session.
     pub resumes: bool,
     pub slots: u16,
@@ -98,6 +101,7 @@ impl Join {
             network: self.network,
             class: 0,
             group: self.group.as_ref().map(Into::into),
+            browser: self.browser,
         }
     }
 }
@@ -185,6 +189,7 @@ impl Join {
             worker: format!("worker-{number}").parse().unwrap(),
             connection: u64::from(number),
             network: Network(number.into()),
+            browser: None,
             resumes: false,
             slots: 1,
             credit: 1,

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use axum::extract::ws::Message;
 use scheduler::Network;
+use shared::browser::Browser;
 use shared::envelope::{Leaf, TimeLeaf};
 use shared::group::LOCAL_GROUP;
 use shared::ids::{Nonce, WorkerSessionId};
@@ -55,6 +56,7 @@ pub(super) async fn serve(
     gateway: Arc<Gateway>,
     socket: Transport,
     network: Network,
+    browser: Option<Browser>,
     socket_permit: Greeting,
 ) {
     let number = gateway.number();
@@ -67,6 +69,7 @@ pub(super) async fn serve(
         socket,
         number,
         network,
+        browser,
         is_secure: false,
         outbox,
         outgoing,
@@ -98,6 +101,7 @@ struct Connection {
     socket: Transport,
     number: u64,
     network: Network,
+    browser: Option<Browser>,
     /// The worker opened its page over HTTPS.
     is_secure: bool,
     outbox: Outbox,
@@ -171,6 +175,7 @@ impl Connection {
             worker: admitted.claims.worker.clone(),
             connection: self.number,
             network: self.network,
+            browser: self.browser,
             resumes: admitted.resumes,
             slots: hello.slots.min(self.gateway.settings.limits.max_slots),
             credit: hello.credit,

@@ -18,7 +18,7 @@ use futures_util::StreamExt;
 use shared::wire::SUBPROTOCOL;
 
 use super::frame_stream::LENGTH_BYTES;
-use super::{Gateway, check_origin, connection, socket_permit_for};
+use super::{Gateway, check_origin, claimed_browser, connection, socket_permit_for};
 use crate::gateway::transport::Transport;
 use crate::http::problem::ApiError;
 use crate::limits::ReadBudget;
@@ -50,6 +50,7 @@ pub(crate) async fn open(
         gateway,
         Transport::Frames(stream),
         network,
+        claimed_browser(&headers),
         socket_permit,
     ));
     let headers = [

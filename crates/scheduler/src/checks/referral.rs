@@ -58,6 +58,7 @@ impl Checks {
                 network: Network(network),
                 class,
                 group: None,
+                browser: None,
             },
             keeper: None,
             digest,

@@ -18,6 +18,7 @@ const NOBODY: DeviceIdentity = DeviceIdentity {
     network: Network(0),
     class: 0,
     group: None,
+    browser: None,
 };
 
 /// A message from the server.

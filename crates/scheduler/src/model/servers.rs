@@ -489,6 +489,7 @@ fn device(worker: usize) -> DeviceIdentity {
         network: Network(worker as u128),
         class: 0,
         group: worker.is_multiple_of(2).then(|| Group::named("lab")),
+        browser: None,
     }
 }
 

@@ -108,6 +108,7 @@ impl World {
                 network: Network(place * u128::from(topology_rng.below(2))),
                 class: 0,
                 group: None,
+                browser: None,
             };
             device.is_hidden = topology_rng.percent(20);
         }

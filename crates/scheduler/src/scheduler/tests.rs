@@ -443,6 +443,7 @@ fn device(name: u8) -> DeviceIdentity {
         network: network(name),
         class: 0,
         group: None,
+        browser: None,
     }
 }
 

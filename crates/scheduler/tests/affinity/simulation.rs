@@ -170,6 +170,7 @@ impl Simulation<'_> {
                     network: Network(0),
                     class: 0,
                     group: None,
+                    browser: None,
                 },
                 slots: spec.slots,
                 credit: 2_048,

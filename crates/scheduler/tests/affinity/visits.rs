@@ -106,6 +106,7 @@ impl World {
                 network: Network(number),
                 class: 0,
                 group: None,
+                browser: None,
             },
             slots: 1,
             credit: 2_048,

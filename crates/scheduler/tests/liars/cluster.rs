@@ -149,6 +149,7 @@ pub(crate) fn run_in(
                 network: Network(device.into()),
                 class: 0,
                 group: population.verifiers().filter(|_| is_in_group(device)),
+                browser: None,
             },
             slots: 1,
             credit: 4096,
