@@ -73,7 +73,7 @@ async fn released_data_directories_return_the_same_responses() {
 
 #[test]
 fn every_released_data_directory_is_documented() {
-    let manual = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/DURABILITY.md");
+    let manual = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/dev/FORMATS.md");
     let manual = std::fs::read_to_string(manual).unwrap();
     for release in Release::all() {
         let (_, commit) = release.home.to_str().unwrap().rsplit_once('-').unwrap();

@@ -12,7 +12,12 @@ use testkit::{Browser, BrowserKind, ServerSetup, WorkerTab, artifacts};
 #[tokio::test(flavor = "multi_thread")]
 async fn a_released_job_resumes_from_its_checkpoint() -> Result<()> {
     let browser = Browser::launch(BrowserKind::Chromium).await?;
-    for release in ["data-1322653", "data-1b98fd6", "data-6d065a5"] {
+    for release in [
+        "data-1322653",
+        "data-1b98fd6",
+        "data-6d065a5",
+        "data-3b9cbd2",
+    ] {
         resume(&browser, release).await.context(release)?;
     }
     browser.close().await
