@@ -486,7 +486,7 @@ async fn commits_survive_postgres_kill_and_writes_resume() {
 
 /// The number of completed shards of the unfinished job in [`RELEASED`].
 const DONE: u64 = 674;
-/// A dump from commit 82766a8, the last release without shared databases. See `docs/DURABILITY.md`.
+/// A dump from commit 82766a8, the last release without shared databases. See `docs/dev/FORMATS.md`.
 const RELEASED: &str = include_str!("../../../../server/tests/released/postgres/82766a8.sql");
 
 #[tokio::test]

@@ -7,10 +7,11 @@ use std::path::Path;
 use super::File;
 use super::documents::outside_code;
 
-const DOCUMENTS: [&str; 7] = [
+const DOCUMENTS: [&str; 8] = [
     "ARCHITECTURE.md",
     "docs/BOUNDS.md",
     "docs/dev/DECISIONS.md",
+    "docs/dev/FORMATS.md",
     "docs/dev/QUEUES.md",
     "docs/DURABILITY.md",
     "docs/SECURITY.md",
