@@ -66,6 +66,9 @@ pub enum Event {
     /// The session gets no new work, and its unstarted attempts are revoked. Produces `Drained`, now or
     /// later. After a restart this is sent again, right after the session resumes with a credit of 0.
     WorkerDraining { session: WorkerSessionId },
+    /// An admin paused the worker. It keeps only the attempts that it has started, and has no credit until the next
+    /// [`Self::Credit`].
+    WorkerPaused { session: WorkerSessionId },
     /// A ticket whose signature, worker and session were checked: attempts from before a restart.
     TicketProved {
         session: WorkerSessionId,

@@ -377,6 +377,7 @@ impl Scheduler {
             }
             Event::WorkerStatus { session, status } => self.on_status(session, status),
             Event::WorkerLeft { session } => self.end_session(session, SessionEnd::Orderly),
+            Event::WorkerPaused { session } => self.on_paused(session),
             Event::WorkerDraining { session } => self.on_draining(session),
             Event::TicketProved {
                 session,

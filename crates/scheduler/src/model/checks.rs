@@ -174,6 +174,7 @@ impl Checks {
             Event::Results { .. }
             | Event::WorkerResponsive { .. }
             | Event::WorkerSuspended { .. }
+            | Event::WorkerPaused { .. }
             | Event::NumericClassReported { .. }
             | Event::WorkerStatus { .. }
             | Event::Update { .. }

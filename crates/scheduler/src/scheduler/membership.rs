@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use shared::ids::{JobId, WorkerId, WorkerSessionId};
+use shared::ids::{AttemptId, JobId, WorkerId, WorkerSessionId};
 use shared::limits::RESUME_GRACE_MS;
 use shared::wire::Held;
 
@@ -117,6 +117,18 @@ impl Scheduler {
             let verdicts = self.jobs.get_mut_unmarked(job).map(|job| job.let_go(id));
             self.send_dispositions(&verdicts.unwrap_or_default());
         }
+        self.revoke_except(id, &running);
+    }
+
+    pub(super) fn on_paused(&mut self, id: WorkerSessionId) {
+        if let Some(session) = self.sessions.change(id) {
+            session.limit = 0;
+            let running = session.running();
+            self.revoke_except(id, &running);
+        }
+    }
+
+    fn revoke_except(&mut self, id: WorkerSessionId, running: &BTreeSet<AttemptId>) {
         let held = self.held_by(id);
         for holder in held.into_iter().filter(|it| !running.contains(&it.attempt)) {
             self.take_back(holder);

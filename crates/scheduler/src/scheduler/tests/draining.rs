@@ -37,6 +37,16 @@ fn draining_reassigns_unstarted_attempts_at_once() {
 }
 
 #[test]
+fn paused_worker_keeps_only_running_attempts_until_it_has_credit_again() {
+    let (mut bench, session, given) = busy();
+    bench.step(Event::WorkerPaused { session });
+    assert_eq!(revoked(&bench, session), given.len() - 2);
+    assert_eq!(bench.scheduler.workers()[0].in_flight, 2);
+    bench.step(Event::Credit { session, limit: 64 });
+    assert!(bench.scheduler.workers()[0].in_flight > 2);
+}
+
+#[test]
 fn a_draining_worker_gets_nothing_more() {
     let (mut bench, alice, given) = busy();
     bench.step(Event::WorkerDraining { session: alice });
