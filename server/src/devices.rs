@@ -1,26 +1,31 @@
-//! Names and totals of this node's devices. Totals are counted in memory and stored in batches, so a crash loses the
-//! last seconds of them.
+//! Names, totals and visits of this node's devices. Totals and visits are collected in memory and stored in batches, so
+//! a crash loses the last seconds of them.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use shared::api::DeviceSummary;
+use shared::browser::Browser;
 use shared::caption::DeviceName;
 use shared::cores::CoreUse;
 use shared::ids::{Digest32, WorkerId};
 use shared::time::UnixMillis;
 use shared::wire::{DeviceRecord, Totals};
 use store::clock::Clock;
-use store::{IsHere, Store, StoreError};
+use store::{IsHere, Store, StoreError, Visit};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
+use crate::auth::admin_actions::AdminActions;
+use crate::auth::session_token::SessionClaims;
 use crate::settings::DAY_MS;
 
 /// The pause for each write, so that a large cluster saves less often instead of delaying the commits of jobs.
 const WRITE_INTERVAL: Duration = Duration::from_secs(2);
 const WORKERS_PER_WRITE: usize = 500;
+/// After a crash, the last visit of a device that was connected is at most this much too early.
+const VISIT_INTERVAL: Duration = Duration::from_secs(600);
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(3600);
 /// A worker's stored last-seen time can be this much too early.
 const LAST_SEEN_LAG_MS: u64 = 2 * 3600 * 1000;
@@ -30,6 +35,8 @@ pub(crate) struct Devices {
     store: Arc<dyn Store>,
     absence_days: u64,
     known: Mutex<Known>,
+    /// Held while visits are written, so that they are stored in order.
+    saving_visits: tokio::sync::Mutex<()>,
 }
 
 #[derive(Debug, Default)]
@@ -38,6 +45,7 @@ struct Known {
     /// By the digest of the device's secret. The totals include `unsaved`.
     records: HashMap<Digest32, DeviceRecord>,
     unsaved: HashMap<WorkerId, Totals>,
+    unsaved_visits: HashMap<WorkerId, Visit>,
 }
 
 #[derive(Debug)]
@@ -47,6 +55,7 @@ struct Worker {
     name: Option<DeviceName>,
     cores: Option<CoreUse>,
     is_introduced: bool,
+    visit: Option<Visit>,
 }
 
 impl Devices {
@@ -55,6 +64,7 @@ impl Devices {
             store,
             absence_days,
             known: Mutex::default(),
+            saving_visits: tokio::sync::Mutex::default(),
         }
     }
 
@@ -69,6 +79,7 @@ impl Devices {
             name: None,
             cores: None,
             is_introduced: false,
+            visit: None,
         };
         known.workers.entry(worker.clone()).or_insert(new);
         let record = known.records.entry(secret).or_default();
@@ -88,7 +99,38 @@ impl Devices {
         let worker = known.workers.get_mut(worker)?;
         (worker.name, worker.cores) = (name.and_then(DeviceName::unless_blank), cores);
         worker.is_introduced = true;
+        if let Some(visit) = worker.visit.as_mut().filter(|it| it.name != worker.name) {
+            visit.name.clone_from(&worker.name);
+            known
+                .unsaved_visits
+                .insert(visit.worker.clone(), visit.clone());
+        }
         known.records.get(&worker.secret).cloned()
+    }
+
+    /// Notes the beginning or the end of a connection.
+    pub(crate) fn note_visit(
+        &self,
+        claims: &SessionClaims,
+        browser: Option<Browser>,
+        now: UnixMillis,
+    ) {
+        let known = &mut *self.known();
+        let Some(worker) = known.workers.get_mut(&claims.worker) else {
+            return;
+        };
+        let visit = worker.visit.insert(Visit {
+            worker: claims.worker.clone(),
+            invite: claims.invite.clone(),
+            group: claims.group.clone(),
+            generation: claims.generation,
+            browser,
+            name: worker.name.clone(),
+            seen: now,
+        });
+        known
+            .unsaved_visits
+            .insert(visit.worker.clone(), visit.clone());
     }
 
     /// False for a page of an earlier release, which cannot decode one.
@@ -128,25 +170,31 @@ impl Devices {
         let worker = known.workers.get(worker)?;
         let record = known.records.get(&worker.secret)?;
         Some(DeviceSummary {
-            // The digest itself is part of a group member's credential.
-            device_id: Some(Digest32::of(worker.secret.as_bytes()).to_string()[..16].into()),
+            device_id: Some(device_id(worker.secret)),
             device_name: record.name.clone().or_else(|| worker.name.clone()),
             contribution: Some(record.totals.into()),
             unused_cores: worker.cores.map(Into::into),
         })
     }
 
-    /// Stores totals and expires records until `stop`, then stores once more.
+    /// Stores totals and visits, and expires records until `stop`, then stores once more.
     pub(crate) async fn maintain(
         self: Arc<Self>,
         clock: Clock,
         is_here: IsHere,
+        admin_actions: Arc<AdminActions>,
         stop: CancellationToken,
     ) {
         let (mut next_expiry, mut writes) = (Instant::now(), 1);
+        let mut next_visit = Instant::now() + VISIT_INTERVAL;
         loop {
             let pause = tokio::time::sleep(WRITE_INTERVAL * writes);
             let is_over = stop.run_until_cancelled(pause).await.is_none();
+            if is_over || Instant::now() >= next_visit {
+                next_visit = Instant::now() + VISIT_INTERVAL;
+                self.extend_visits(&is_here, clock.wall());
+            }
+            self.save_visits().await;
             writes = self.save().await.max(1);
             if is_over {
                 return;
@@ -158,8 +206,43 @@ impl Devices {
                     .running()
                     .0
                     .saturating_sub(self.absence_days * DAY_MS + LAST_SEEN_LAG_MS);
-                if let Err(error) = self.store.expire_devices(UnixMillis(since)).await {
+                let expired = self.store.expire_devices(UnixMillis(since)).await;
+                // A pause expires with its device's record.
+                if let Err(error) = expired.and(admin_actions.reload_pauses().await) {
                     tracing::debug!(%error, "cannot expire device records");
+                }
+            }
+        }
+    }
+
+    fn extend_visits(&self, is_here: &IsHere, now: UnixMillis) {
+        let known = &mut *self.known();
+        let visits = known
+            .workers
+            .values_mut()
+            .filter_map(|it| it.visit.as_mut());
+        for visit in visits.filter(|it| is_here(&it.worker)) {
+            visit.seen = now;
+            known
+                .unsaved_visits
+                .insert(visit.worker.clone(), visit.clone());
+        }
+    }
+
+    /// Stores the visits noted so far. Those that fail, or whose caller gives up, are left for the next call.
+    pub(crate) async fn save_visits(&self) {
+        let _saving = self.saving_visits.lock().await;
+        let mut visits: Vec<Visit> = self.known().unsaved_visits.values().cloned().collect();
+        visits.sort_by_key(|it| it.seen);
+        for part in visits.chunks(WORKERS_PER_WRITE) {
+            if let Err(error) = self.store.record_visits(part.to_vec()).await {
+                tracing::debug!(%error, "cannot store the visits of devices; will retry");
+                return;
+            }
+            let unsaved = &mut self.known().unsaved_visits;
+            for visit in part {
+                if unsaved.get(&visit.worker) == Some(visit) {
+                    unsaved.remove(&visit.worker);
                 }
             }
         }
@@ -189,6 +272,7 @@ impl Devices {
             workers,
             records,
             unsaved,
+            ..
         } = &mut *self.known();
         let before = workers.len();
         workers.retain(|id, _| is_here(id) || unsaved.contains_key(id));
@@ -201,4 +285,9 @@ impl Devices {
     fn known(&self) -> MutexGuard<'_, Known> {
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Returns a device's public id. The digest of its secret cannot be that, since it is part of a group member's credential.
+pub(crate) fn device_id(secret: Digest32) -> String {
+    Digest32::of(secret.as_bytes()).to_string()[..16].into()
 }

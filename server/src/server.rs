@@ -136,6 +136,7 @@ impl Server {
         let totals = tokio::spawn(Arc::clone(&app.devices).maintain(
             app.clock,
             is_here,
+            Arc::clone(&app.admin_actions),
             last_results.clone(),
         ));
         let visits = tokio::spawn(Arc::clone(&app.gateway).note_visits());

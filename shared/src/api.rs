@@ -19,11 +19,13 @@ mod job;
 mod keys;
 mod live;
 mod logs;
+mod members;
 mod metrics;
 mod nodes;
 mod number;
 mod problem;
 mod reduced;
+mod refusals;
 mod results;
 mod run;
 #[cfg(feature = "schema")]
@@ -62,6 +64,7 @@ pub use job::{
 pub use keys::{KeyCreated, KeyList, KeyRequest, KeyRole, KeyRow, KeyStorage};
 pub use live::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
 pub use logs::{LogLine, NOTE_PREFIX, is_same_note_kind};
+pub use members::{AwayDevice, DeviceSelection, DevicesPaused};
 pub use metrics::{
     ActiveShard, Activity, Capabilities, ClusterMetrics, JobCounters, JobMetrics, RuntimeMetrics,
     ShardContext, ShardProgress, TaskBrief, WorkCounts, WorkerMetrics, WorkerPresence,
@@ -73,6 +76,7 @@ pub use problem::Problem;
 pub use reduced::{
     AggregateObject, AggregateValue, AggregateView, DerivedRatios, ReducedResult, ReducerView,
 };
+pub use refusals::{Refusal, RefusalReason};
 pub use results::{ItemError, ItemsResult, RESULT_FORMATS, ResultLine, ResultsEnd};
 pub use run::{KnownRow, PackageList, PackageView, RedundancyName, Requires, Reuse, RunRequest};
 pub use service::{

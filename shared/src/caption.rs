@@ -17,6 +17,8 @@ pub struct Caption<const MAX: usize>(String);
 
 pub type DeviceName = Caption<40>;
 pub type JobPurpose = Caption<200>;
+pub type KeyName = Caption<64>;
+pub type RefusalDetail = Caption<200>;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("must be a string of at most {0} characters")]
@@ -30,6 +32,12 @@ impl<const MAX: usize> Caption<MAX> {
         }
         let text = value.as_str().ok_or(InvalidCaption(MAX))?;
         text.parse().map(Self::unless_blank)
+    }
+
+    /// Shortens a text that is too long, instead of rejecting it.
+    pub fn truncated(mut text: String) -> Self {
+        crate::ellipsis::truncate(&mut text, MAX);
+        text.parse().unwrap_or_default()
     }
 
     pub fn unless_blank(self) -> Option<Self> {

@@ -148,6 +148,7 @@ impl Session {
             Input::RunOverLimit(attempts) => self.give_back(&attempts, RejectionReason::DataLimit),
             Input::Status(status) => self.worker_status = Some(status),
             Input::Update(update) => self.send_joined(&ToServer::Update(update)),
+            Input::WatchPause => self.send_joined(&ToServer::WatchPause),
             Input::Brief(request) => self.send_joined(&ToServer::Brief(request)),
             Input::SandboxAlive => self.alive_at = now.mono,
             Input::Slots(slots) => self.config.slots = slots.max(1),
@@ -323,6 +324,7 @@ impl Session {
             // The error is ignored: a worker that already has the new key cannot verify the announcement.
             Ok(ToWorker::Key(announcement)) => drop(self.keys.accept(&announcement)),
             Ok(ToWorker::Briefing(briefing)) => self.notice(Notice::Briefing(briefing)),
+            Ok(ToWorker::Pause(pause)) => self.notice(Notice::Pause(pause)),
             Ok(ToWorker::Renewed(renewed)) => {
                 self.keep_token(renewed.token);
                 self.notice(Notice::Renewed);
@@ -347,6 +349,7 @@ impl Session {
             ToWorker::Bye { .. } => true,
             ToWorker::Time(_)
             | ToWorker::Briefing(_)
+            | ToWorker::Pause(_)
             | ToWorker::Assign(_)
             | ToWorker::Disposed(_)
             | ToWorker::Revoke(_)

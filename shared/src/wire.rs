@@ -18,7 +18,8 @@ pub use to_server::{
     ToServer, WorkerStatus,
 };
 pub use to_worker::{
-    Assign, ByeReason, Disposed, Disposition, Renewed, SignedLeaf, ToWorker, Welcome, WorkerLimits,
+    AdminPause, Assign, ByeReason, Disposed, Disposition, Renewed, SignedLeaf, ToWorker, Welcome,
+    WorkerLimits,
 };
 
 use crate::ids::{AttemptId, Nonce};

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use shared::caption::{DeviceName, JobPurpose};
 use shared::cores::CoreUse;
 use shared::ids::{JobId, WorkerId, WorkerSecret};
-use shared::wire::{ByeReason, Credential, DeviceFacts, DeviceRecord, RejectionReason};
+use shared::wire::{AdminPause, ByeReason, Credential, DeviceFacts, DeviceRecord, RejectionReason};
 
 use crate::memory::MemoryBudget;
 use crate::rules::PauseCause;
@@ -100,6 +100,7 @@ pub(crate) enum FromRuntime {
     Status(RuntimeStatus),
     /// The server's record, without the work of this visit.
     Record(DeviceRecord),
+    AdminPause(Option<AdminPause>),
     /// The verified source of a job, in response to [`ToRuntime::ShowJob`].
     Source {
         job: JobId,

@@ -1,7 +1,8 @@
-//! Admin actions on invites and workers: revoke, drain, end and ban.
+//! Admin actions on invites and workers: revoke, drain, end, ban and pause.
 
 use shared::ids::{Digest32, WorkerId, WorkerSessionId};
 use shared::time::UnixMillis;
+use shared::wire::AdminPause;
 
 use crate::error::StoreFuture;
 
@@ -44,6 +45,12 @@ pub trait AdminActionStore {
 
     /// Returns up to `most` banned devices, the most recently banned first.
     fn banned_devices(&self, most: usize) -> StoreFuture<Vec<BannedDevice>>;
+
+    /// Pauses the devices of `workers`, or resumes them if `pause` is `None`. Unknown workers are skipped.
+    fn set_pause(&self, workers: Vec<WorkerId>, pause: Option<AdminPause>) -> StoreFuture<()>;
+
+    /// Returns the paused devices, each as the digest of its secret.
+    fn pauses(&self) -> StoreFuture<Vec<(Digest32, AdminPause)>>;
 
     /// Returns all stored revocations, session actions and bans.
     fn admin_actions(&self) -> StoreFuture<StoredAdminActions>;

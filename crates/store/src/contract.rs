@@ -8,6 +8,7 @@ pub(super) mod job_list;
 pub(super) mod jobs;
 pub(super) mod keys;
 pub(super) mod long_shards;
+pub(super) mod members;
 pub(super) mod reputation;
 pub(super) mod reuse;
 pub(super) mod samples;
@@ -50,6 +51,10 @@ macro_rules! with_contract {
                 device_record_sums_its_workers_until_it_expires,
                 invite_admits_up_to_max_uses_distinct_workers,
                 rejected_admission_stores_no_worker_id;
+            members:
+                device_is_listed_with_its_last_visit_until_its_membership_ends,
+                pause_covers_the_device_and_survives_reopening,
+                refusals_are_merged_and_bounded;
             invites:
                 newest_invite_survives_reopening,
                 device_stays_in_one_group_until_its_invite_is_revoked,

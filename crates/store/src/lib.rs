@@ -35,6 +35,7 @@ pub mod random;
 mod ranges;
 mod receipts;
 mod records;
+mod refusals;
 mod reputation;
 mod reuse;
 mod scripts;
@@ -55,6 +56,7 @@ pub use crate::error::StoreError;
 pub use admin_actions::{MAX_ADMIN_ACTIONS, Profile, SessionAction, StoredAdminActions};
 pub use archive::{JobRemoval, Reopening};
 pub use checkpoints::{CheckpointKey, ListedCheckpoint};
+pub use devices::{DeviceScope, ListedDevice, Visit};
 pub use idempotency::{IdempotencyKey, IdempotencyRecord, StoredResponse};
 pub use invites::{InviteLink, InviteRecord, InviteToken, ListedInvite, NewInvite};
 pub use job_list::{JobHeader, ListScope};
@@ -66,6 +68,7 @@ pub use keys::{StoredKey, key_name, new_owner};
 pub use logs::{MAX_JOB_LOG_LINES, NewLines};
 pub use ranges::between as shards_between;
 pub use receipts::Receipt;
+pub use refusals::NewRefusal;
 pub use reuse::{ReusedRange, ReusedResults, Reusing};
 pub use scripts::{NewReport, ReportDetail, SCRIPT_IDLE_MS, StoredReport, StoredSession};
 pub use timelines::{MAX_TIMELINE_PARTS, TimelineKey, TimelineSubject};
@@ -86,6 +89,7 @@ use keys::KeyStore;
 use logs::LogStore;
 use nodes::NodeStore;
 use receipts::ReceiptStore;
+use refusals::RefusalStore;
 use reputation::ReputationStore;
 use reuse::ReuseStore;
 use scripts::ScriptStore;
@@ -101,6 +105,7 @@ pub trait Store:
     + ReuseStore
     + WorkerStore
     + DeviceStore
+    + RefusalStore
     + InviteStore
     + AdminActionStore
     + ReputationStore

@@ -4,6 +4,7 @@
 //! ones, which the PostgreSQL session converts to each column's type.
 
 use std::error::Error;
+use std::str::FromStr;
 
 use rusqlite::types::{FromSql, Value, ValueRef};
 use shared::time::UnixMillis;
@@ -134,6 +135,15 @@ impl Row<'_> {
 
     pub(crate) fn time(&self, column: &str) -> SqlResult<UnixMillis> {
         self.get(column).map(UnixMillis)
+    }
+
+    /// Parses a text column, in which NULL and the empty string mean none.
+    pub(crate) fn parsed<T: FromStr<Err: Error + Send + Sync + 'static>>(
+        &self,
+        column: &str,
+    ) -> SqlResult<Option<T>> {
+        let text = self.text(column)?.filter(|it| !it.is_empty());
+        Ok(text.map(|it| it.parse()).transpose()?)
     }
 
     /// Reads user-supplied text, which PostgreSQL keeps as bytes because it may contain NUL.

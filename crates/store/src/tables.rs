@@ -21,6 +21,7 @@ pub(crate) mod list_columns;
 mod logs;
 pub(crate) mod programs;
 pub(crate) mod receipts;
+mod refusals;
 mod reputation;
 pub(crate) mod reuse;
 mod scripts;

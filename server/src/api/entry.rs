@@ -7,14 +7,13 @@ use axum::Json;
 use axum::extract::{Query, State};
 use axum::http::HeaderMap;
 use shared::api::WorkerEntry;
-use shared::group::GroupName;
 use shared::ids::{Digest32, WorkerId};
 use store::invite_state::Closed;
 use store::{Admission, Entry, EntryInvite};
 
 use crate::api::extract::worker_token;
 use crate::app::App;
-use crate::auth::invites::{InviteError, is_invite};
+use crate::auth::invites::{InviteClaims, InviteError, is_invite};
 use crate::net::proxy::Caller;
 
 /// The reason given for an invalid session token.
@@ -52,32 +51,32 @@ pub(crate) async fn show(
             }
         }
         (Some(invite), worker) => match check_invite(&app, invite, worker).await {
-            Ok(group) => entry.group = group,
+            Ok(claims) => entry.group = claims.group,
             Err(reason) => entry.refusal = Some(reason.into()),
         },
     }
     Json(entry)
 }
 
-/// Returns the group that an invite grants. Membership of another group is found only if the header also has the proof
+/// Returns the claims of a usable invite. Membership of another group is found only if the header also has the proof
 /// of the device's secret.
-async fn check_invite(
+pub(super) async fn check_invite(
     app: &App,
     header: &str,
     worker: Option<WorkerId>,
-) -> Result<Option<GroupName>, &'static str> {
+) -> Result<InviteClaims, &'static str> {
     let (invite, secret) = shared::group::split_proof(header);
     let claims = app.invites.check_anywhere(invite, app.clock.wall()).await;
     let claims = claims.map_err(InviteError::reason)?;
     let is_limited = claims.max_uses.is_some();
     let Some(worker) = worker.filter(|_| is_limited || secret.is_some()) else {
-        return Ok(claims.group);
+        return Ok(claims);
     };
     let entry = Entry {
         worker,
         secret: secret.unwrap_or_else(|| Digest32::of(&[])),
         invite: Some(EntryInvite {
-            jti: claims.jti,
+            jti: claims.jti.clone(),
             is_limited,
             group: claims.group.clone(),
         }),
@@ -86,6 +85,6 @@ async fn check_invite(
         Ok(Admission::UsedUp | Admission::Unknown) => Err(Closed::UsedUp.reason()),
         Ok(Admission::OtherGroup) => Err("other_group"),
         // Joining repeats the check, also after a database error.
-        Ok(Admission::Noted | Admission::Open | Admission::Foreign) | Err(_) => Ok(claims.group),
+        Ok(Admission::Noted | Admission::Open | Admission::Foreign) | Err(_) => Ok(claims),
     }
 }

@@ -147,8 +147,11 @@ impl Deref for Submitter {
 }
 
 /// A client that may do everything.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Admin(());
+#[derive(Debug, Clone)]
+pub(crate) struct Admin {
+    /// `None` for `CLIENT_API_KEY`.
+    pub(super) key_name: Option<String>,
+}
 
 impl FromRequestParts<App> for Admin {
     type Rejection = ApiError;
@@ -156,7 +159,9 @@ impl FromRequestParts<App> for Admin {
     async fn from_request_parts(parts: &mut Parts, app: &App) -> Result<Self, ApiError> {
         let client = ApiClient::from_request_parts(parts, app).await?;
         match client.role() {
-            KeyRole::Admin => Ok(Self(())),
+            KeyRole::Admin => Ok(Self {
+                key_name: store::key_name(&client.holder.owner),
+            }),
             KeyRole::Read | KeyRole::Submit => Err(ApiError::Forbidden(
                 "Managing invites, workers and keys requires a key with the role 'admin'.",
             )),

@@ -4,6 +4,7 @@ use axum::Json;
 use axum::extract::State;
 use serde_json::Value;
 use shared::api::{GroupList, GroupRow, unknown_group};
+use shared::group::GroupName;
 use shared::job::{Access, AccessError, JobRequestError, ignored_groups};
 
 use crate::api::extract::ApiClient;
@@ -28,9 +29,14 @@ pub(crate) async fn list(
 
 /// Fails if the job needs a group that no device can be in, since it would wait for ever.
 pub(super) async fn check_exists(app: &App, access: &Access) -> Result<(), ApiError> {
-    let Some(name) = access.needed_group() else {
-        return Ok(());
-    };
+    match access.needed_group() {
+        Some(name) => check_name(app, name).await,
+        None => Ok(()),
+    }
+}
+
+/// Fails unless the group exists.
+pub(super) async fn check_name(app: &App, name: &GroupName) -> Result<(), ApiError> {
     let known = app.store.groups().await?;
     match known.contains(name) {
         true => Ok(()),

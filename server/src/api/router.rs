@@ -12,7 +12,7 @@ use tower_http::catch_panic::CatchPanicLayer;
 
 use crate::api;
 use crate::api::{
-    checkpoints, contents, entry, health, links, metrics, prometheus, response_budget,
+    checkpoints, contents, entry, health, links, metrics, prometheus, refusals, response_budget,
     result_files, throttle,
 };
 use crate::app::App;
@@ -54,6 +54,7 @@ pub(crate) fn router(app: App) -> Router {
     let mut calls = Router::new()
         .route(&at("/api/worker/metrics"), get(metrics::worker))
         .route(&at("/api/worker/entry"), get(entry::show))
+        .route(&at("/api/refusals"), post(refusals::report))
         .route(&at("/api/content/{hash}"), get(contents::show))
         .route(
             &at("/api/content/results/{job}"),

@@ -3,18 +3,19 @@
 use serde_json::{Value, json};
 use shared::api::{
     AddCreated, AuthCheck, CALLS_CONTENT_TYPE, CallsRequest, ClusterMetrics, Connection,
-    Controlled, DatasetItems, DatasetList, DatasetView, DeviceNaming, FileList, FileStored,
-    GroupList, Health, InviteCreated, InviteList, InviteRequest, InviteRevoked, JobCreated,
-    JobList, JobShards, JobState, KeyCreated, KeyList, KeyRequest, NodeList, PackageList,
-    PublicConfig, RESULT_FORMATS, RunJsRequest, RunRequest, SessionList, SessionReport,
-    SessionReported, SessionView, Stopped, Timeline, WorkerControlled, WorkerList,
+    Controlled, DatasetItems, DatasetList, DatasetView, DeviceNaming, DeviceSelection,
+    DevicesPaused, FileList, FileStored, GroupList, Health, InviteCreated, InviteList,
+    InviteRequest, InviteRevoked, JobCreated, JobList, JobShards, JobState, KeyCreated, KeyList,
+    KeyRequest, NodeList, PackageList, PublicConfig, RESULT_FORMATS, RunJsRequest, RunRequest,
+    SessionList, SessionReport, SessionReported, SessionView, Stopped, Timeline, WorkerControlled,
+    WorkerList,
 };
 use shared::job::Operands;
 
 use super::route::{Operation, Route, at};
 use super::{
     connection, datasets, docs, files, groups, health, invites, jobs, keys, metrics, nodes,
-    packages, sessions, timelines, workers,
+    packages, pauses, sessions, timelines, workers,
 };
 
 const UNKNOWN_JOB: &str = "no such job, or it is private to another key";
@@ -439,6 +440,13 @@ fn data() -> Vec<Route> {
 
 fn devices() -> Vec<Route> {
     let unknown = "no such worker";
+    let pause_action = |description| {
+        Operation::admin(description)
+            .takes::<DeviceSelection>(json!({"workers": ["worker-ab12cd"]}))
+            .gives::<DevicesPaused>(200)
+            .error(400, "the selection is invalid, or names an unknown group")
+            .error(404, unknown)
+    };
     let worker_action = |description| {
         Operation::admin(description)
             .gives::<WorkerControlled>(200)
@@ -469,7 +477,21 @@ fn devices() -> Vec<Route> {
         ),
         at("/api/workers").get(
             workers::list,
-            Operation::read("Lists connected workers").gives::<WorkerList>(200),
+            Operation::read("Lists connected workers")
+                .query(
+                    "all",
+                    flag(),
+                    "adds the members that are away, and recent refusals",
+                )
+                .gives::<WorkerList>(200),
+        ),
+        at("/api/workers/pause").post(
+            pauses::pause,
+            pause_action("Pauses devices: they stay members, but get no new shards"),
+        ),
+        at("/api/workers/resume").post(
+            pauses::resume,
+            pause_action("Resumes paused devices, within their volunteers' limits"),
         ),
         at("/api/workers/{worker}/drain").post(
             workers::drain,

@@ -1,8 +1,10 @@
 //! Worker routes: the list of connected workers, and admin actions on them.
 
+use std::collections::HashMap;
+
 use axum::Json;
 use axum::extract::rejection::PathRejection;
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
 use serde::{Deserialize, Serialize};
 use shared::api::{
     BannedWorker, DeviceNaming, IsoTime, WorkerControlled, WorkerList, WorkerRow, WorkerState,
@@ -12,7 +14,7 @@ use shared::ids::{WorkerId, WorkerSessionId};
 use store::{SessionAction, Viewer};
 
 use super::body::JsonBody;
-use super::run_to_completion;
+use super::{members, refusals, run_to_completion};
 use crate::api::extract::{Admin, ApiClient};
 use crate::app::App;
 use crate::auth::admin_actions::Dismissed;
@@ -27,14 +29,16 @@ const MAX_BANNED: usize = 1_000;
 pub(crate) async fn list(
     State(app): State<App>,
     client: ApiClient,
+    Query(query): Query<HashMap<String, String>>,
 ) -> Result<Json<WorkerList>, ApiError> {
-    let mut rows = here(&app, &client.viewer()).await?;
-    let others: Vec<Vec<WorkerRow>> = app
-        .node_client
-        .ask(&RpcRequest::Workers(client.viewer()))
-        .await;
-    rows.extend(others.into_iter().flatten());
-    rows.sort_by(|one, other| one.worker_id.cmp(&other.worker_id));
+    let rows = everywhere(&app, client.viewer()).await?;
+    let (away, refusals) = match query.get("all").map(String::as_str) {
+        Some("1" | "true") => (
+            Some(members::away(&app, &rows).await?),
+            Some(refusals::recent(&app).await?),
+        ),
+        Some(_) | None => (None, None),
+    };
     let banned = match app.admin_actions.has_bans() {
         true => app.store.banned_devices(MAX_BANNED).await?,
         false => Vec::new(),
@@ -46,8 +50,19 @@ pub(crate) async fn list(
     });
     Ok(Json(WorkerList {
         banned: banned.collect(),
+        away,
+        refusals,
         ..rows.into()
     }))
+}
+
+/// Lists the workers connected to any node, sorted by id.
+pub(super) async fn everywhere(app: &App, viewer: Viewer) -> Result<Vec<WorkerRow>, ApiError> {
+    let mut rows = here(app, &viewer).await?;
+    let others: Vec<Vec<WorkerRow>> = app.node_client.ask(&RpcRequest::Workers(viewer)).await;
+    rows.extend(others.into_iter().flatten());
+    rows.sort_by(|one, other| one.worker_id.cmp(&other.worker_id));
+    Ok(rows)
 }
 
 /// Lists the workers connected to this node.

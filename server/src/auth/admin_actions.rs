@@ -1,9 +1,10 @@
-//! Admin actions on invites and workers (revoke, drain, disconnect, ban), cached in memory so that every hello and
-//! worker request is checked against them.
+//! Admin actions on invites and workers (revoke, drain, disconnect, ban, pause), cached in memory so that every hello
+//! and worker request is checked against them.
 //!
 //! An action is stored before it takes effect, and is kept longer than any affected token is valid. Time alone never
 //! removes one, because a clock that is set back could make such a token valid again; expired actions are evicted only
-//! when there are very many. Bans are kept forever. `dispatch` ends the live sessions.
+//! when there are very many. Bans are kept forever, and pauses as long as the device's record. `dispatch` ends or
+//! pauses the live sessions.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
@@ -11,6 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use shared::ids::{Digest32, WorkerId, WorkerSessionId};
 use shared::time::UnixMillis;
+use shared::wire::AdminPause;
 use store::clock::Clock;
 use store::{MAX_ADMIN_ACTIONS, Profile, SessionAction, Store, StoreError, StoredAdminActions};
 
@@ -26,6 +28,10 @@ pub(crate) struct AdminActions {
     clock: Clock,
     store: Arc<dyn Store>,
     known: Mutex<Known>,
+    /// By the digest of the device's secret.
+    pauses: Mutex<HashMap<Digest32, AdminPause>>,
+    /// Held while `pauses` is reloaded, so that an older reading never replaces a newer one.
+    reloading_pauses: tokio::sync::Mutex<()>,
 }
 
 /// Admin actions that this node had not seen.
@@ -54,15 +60,19 @@ struct Known {
 impl AdminActions {
     pub(crate) async fn load(store: Arc<dyn Store>, clock: Clock) -> Result<Self, StoreError> {
         let known = store.admin_actions().await?.into();
+        let pauses = store.pauses().await?.into_iter().collect();
         Ok(Self {
             clock,
             store,
             known: Mutex::new(known),
+            pauses: Mutex::new(pauses),
+            reloading_pauses: tokio::sync::Mutex::default(),
         })
     }
 
     /// Reloads the stored actions, which another node may have added to, and returns the new ones.
     pub(crate) async fn reload(&self) -> Result<NewAdminActions, StoreError> {
+        self.reload_pauses().await?;
         let stored: Known = self.store.admin_actions().await?.into();
         let mut known = self.known();
         let secrets = stored.banned_secrets.difference(&known.banned_secrets);
@@ -209,6 +219,31 @@ impl AdminActions {
             self.known().unban(profile);
         }
         Ok(allowed)
+    }
+
+    pub(crate) fn pause_of(&self, secret: Digest32) -> Option<AdminPause> {
+        self.pauses().get(&secret).cloned()
+    }
+
+    /// Pauses the devices of `workers`, or resumes them if `pause` is `None`.
+    pub(crate) async fn set_pause(
+        &self,
+        workers: Vec<WorkerId>,
+        pause: Option<AdminPause>,
+    ) -> Result<(), StoreError> {
+        self.store.set_pause(workers, pause).await?;
+        self.reload_pauses().await
+    }
+
+    pub(crate) async fn reload_pauses(&self) -> Result<(), StoreError> {
+        let _reloading = self.reloading_pauses.lock().await;
+        let stored = self.store.pauses().await?.into_iter().collect();
+        *self.pauses() = stored;
+        Ok(())
+    }
+
+    fn pauses(&self) -> MutexGuard<'_, HashMap<Digest32, AdminPause>> {
+        self.pauses.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn end(&self) -> UnixMillis {

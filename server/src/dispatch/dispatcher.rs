@@ -158,6 +158,12 @@ impl Dispatcher {
                 self.step(Event::WorkerDraining { session }).await;
                 let _ = reply.send(());
             }
+            Message::ApplyPauses => {
+                for event in self.effects.apply_pauses() {
+                    self.step(event).await;
+                }
+            }
+            Message::WatchPause(session) => self.effects.watch_pause(session),
             Message::ReleaseSession(session, since) => {
                 if !self.effects.keeps_socket(session, since) {
                     self.step(Event::WorkerLeft { session }).await;

@@ -36,6 +36,8 @@ pub(super) enum Message<D> {
     SetYielding(Vec<JobId>),
     Dismiss(Dismissed, oneshot::Sender<u64>),
     Drain(WorkerSessionId, oneshot::Sender<()>),
+    ApplyPauses,
+    WatchPause(WorkerSessionId),
     ReleaseSession(WorkerSessionId, Duration),
     Learn(Box<Reputation>),
     Pardon(Profile, oneshot::Sender<()>),

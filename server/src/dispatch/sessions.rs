@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use scheduler::WorkerView;
+use scheduler::{Event, WorkerView};
 use shared::api::WorkerCondition;
 use shared::group::GroupName;
 use shared::ids::{Digest32, JobId, Nonce, WorkerId, WorkerSessionId};
 use shared::time::Millis;
-use shared::wire::{ByeReason, DeviceFacts, Welcome, WorkerLimits};
+use shared::wire::{AdminPause, ByeReason, DeviceFacts, ToWorker, Welcome, WorkerLimits};
 
 use super::preparation::Preparation;
 use super::silence::Signs;
 use super::worker::{Join, LiveWorker};
-use crate::auth::admin_actions::Dismissed;
+use crate::auth::admin_actions::{AdminActions, Dismissed};
 use crate::dispatch::outbox::Outbox;
 use crate::limits::ReadBudget;
 use crate::limits::sockets::MAX_KNOWN_CONTENTS;
@@ -37,6 +37,9 @@ struct Session {
     secret: Digest32,
     device: Arc<DeviceFacts>,
     last_seen: Millis,
+    pause: Option<AdminPause>,
+    /// The worker's latest credit, which reflects the volunteer's limits. The scheduler gets 0 instead during `pause`.
+    credit: u32,
     /// `None` while the worker is disconnected.
     socket: Option<Socket>,
 }
@@ -52,6 +55,7 @@ struct Socket {
     round_trip_ms: Option<u32>,
     known_contents: BTreeSet<Digest32>,
     preparation: Preparation,
+    watches_pause: bool,
 }
 
 /// The contents of the welcome message.
@@ -62,10 +66,18 @@ struct Greeting {
     challenge: Nonce,
 }
 
+impl Session {
+    fn send_pause(&self) {
+        if let Some(socket) = self.socket.as_ref().filter(|it| it.watches_pause) {
+            socket.outbox.send(&ToWorker::Pause(self.pause.clone()));
+        }
+    }
+}
+
 impl Sessions {
     /// Attaches a connection after its hello. Closes the session's earlier connection, and returns whether there was
     /// one.
-    pub(super) fn attach(&mut self, join: Join, now: Millis) -> bool {
+    pub(super) fn attach(&mut self, join: Join, pause: Option<AdminPause>, now: Millis) -> bool {
         if self.is_closing {
             join.outbox.dismiss(ByeReason::ShuttingDown);
         }
@@ -81,7 +93,8 @@ impl Sessions {
             }),
             round_trip_ms: None,
             known_contents: BTreeSet::new(),
-            preparation: match join.resumes {
+            watches_pause: false,
+            preparation: match join.resumes || pause.is_some() {
                 true => Preparation::Over,
                 false => Preparation::Undecided,
             },
@@ -93,6 +106,8 @@ impl Sessions {
             secret: join.secret,
             device: join.device,
             last_seen: now,
+            pause,
+            credit: join.credit,
             socket: Some(socket),
         };
         let before = self.known.insert(join.session, session);
@@ -128,6 +143,42 @@ impl Sessions {
         let session = self.known.get_mut(&session)?;
         session.device = Arc::clone(device);
         Some(&session.worker)
+    }
+
+    /// Records a worker's credit, and returns the credit that the scheduler may use.
+    pub(super) fn note_credit(&mut self, session: WorkerSessionId, credit: u32) -> u32 {
+        self.known.get_mut(&session).map_or(0, |known| {
+            known.credit = credit;
+            if known.pause.is_some() { 0 } else { credit }
+        })
+    }
+
+    /// Updates each session's pause and tells its worker. Returns the changes as events for the scheduler.
+    pub(super) fn apply_pauses(&mut self, admin_actions: &AdminActions) -> Vec<Event> {
+        let (mut credits, mut revocations) = (Vec::new(), Vec::new());
+        for (&session, known) in &mut self.known {
+            let pause = admin_actions.pause_of(known.secret);
+            if pause == known.pause {
+                continue;
+            }
+            let limit = if pause.is_some() { 0 } else { known.credit };
+            credits.push(Event::Credit { session, limit });
+            revocations.extend(pause.is_some().then_some(Event::WorkerPaused { session }));
+            known.pause = pause;
+            known.send_pause();
+        }
+        // All credits go first, or one worker's queued shards would move to another that is about to be paused.
+        credits.append(&mut revocations);
+        credits
+    }
+
+    pub(super) fn watch_pause(&mut self, session: WorkerSessionId) {
+        if let Some(known) = self.known.get_mut(&session)
+            && let Some(socket) = &mut known.socket
+        {
+            socket.watches_pause = true;
+            known.send_pause();
+        }
     }
 
     /// Detaches a closed connection from its session. Returns false if the connection had been replaced.
@@ -198,9 +249,12 @@ impl Sessions {
     pub(super) fn condition(&self, view: &WorkerView, is_draining: bool) -> WorkerCondition {
         let session = self.known.get(&view.session);
         let socket = session.and_then(|session| session.socket.as_ref());
+        let pause = session.and_then(|session| session.pause.as_ref());
         WorkerCondition {
             draining: is_draining,
             silent: view.is_silent,
+            paused: pause.is_some(),
+            paused_by: pause.and_then(|it| it.by.clone()),
             group: session.and_then(|it| it.group.clone()),
             current_job_id: view.job,
             round_trip_ms: socket.and_then(|socket| socket.round_trip_ms),
@@ -336,7 +390,7 @@ mod tests {
     fn content_is_sent_once_until_the_cache_overflows() {
         let mut sessions = Sessions::default();
         let session = WorkerSessionId::from_bytes([1; 16]);
-        sessions.attach(Join::of_test_worker(1, outbox().0), Millis(0));
+        sessions.attach(Join::of_test_worker(1, outbox().0), None, Millis(0));
         let hash = |number: usize| Digest32::of(&number.to_le_bytes());
         for number in 0..MAX_KNOWN_CONTENTS {
             assert!(sessions.needs_content(session, hash(number)));

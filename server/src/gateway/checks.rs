@@ -68,6 +68,7 @@ pub(super) fn message(
         | ToServer::Credit { .. }
         | ToServer::Leave
         | ToServer::Device(_)
+        | ToServer::WatchPause
         | ToServer::Arithmetic(_) => Ok(()),
     }
 }

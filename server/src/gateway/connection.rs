@@ -82,6 +82,7 @@ pub(super) async fn serve(
     let end = match Box::pin(connection.greet(socket_permit)).await {
         Ok((joined, _socket_permit)) => {
             let end = connection.attend(&joined).await;
+            connection.note_visit(&joined);
             let is_silent = matches!(end, End::Silent | End::Bye(ByeReason::TooSlow));
             let dispatch = &connection.gateway.dispatch;
             let session = joined.claims.session;
@@ -137,6 +138,7 @@ impl Connection {
             | ToServer::Arithmetic(_)
             | ToServer::Update(_)
             | ToServer::Brief(_)
+            | ToServer::WatchPause
             | ToServer::Status(_) => return Err(Violation.into()),
         };
         checks::hello(&hello)?;
@@ -145,6 +147,7 @@ impl Connection {
         let joined = self.gateway.socket_limits.join(&socket_permit);
         let joined = joined.ok_or(End::Bye(ByeReason::Full))?;
         self.socket.welcome();
+        self.note_visit(&admitted);
         self.join(*hello, &admitted, bytes).await?;
         Ok((admitted, joined))
     }
@@ -294,6 +297,10 @@ impl Connection {
                 self.brief(me, *request);
                 return Ok(());
             }
+            ToServer::WatchPause => {
+                self.gateway.dispatch.watch_pause(me.claims.session).await;
+                return Ok(());
+            }
             ToServer::Leave => Report::Leave,
             ToServer::Slots { slots } => {
                 Report::Slots(slots.min(self.gateway.settings.limits.max_slots))
@@ -312,6 +319,13 @@ impl Connection {
             }
         };
         self.report(me.claims.session, report, bytes).await
+    }
+
+    fn note_visit(&self, me: &Admitted) {
+        let now = self.gateway.clock.wall();
+        self.gateway
+            .devices
+            .note_visit(&me.claims, self.browser, now);
     }
 
     fn brief(&self, me: &Admitted, request: BriefingRequest) {

@@ -81,6 +81,8 @@ pub(crate) enum ApiError {
     /// A known worker that is neither connected nor in its grace period.
     WorkerAway(WorkerId),
     UnknownWorker,
+    /// One of several workers in a request is unknown.
+    UnknownWorkerInList(WorkerId),
     MethodNotAllowed,
     BodyTooLarge {
         /// The limit in bytes.
@@ -314,6 +316,12 @@ impl ApiError {
                 "urn:cluster:problem:unknown-worker",
                 "Unknown worker",
                 "Worker not found.".into(),
+            ),
+            Self::UnknownWorkerInList(worker) => (
+                StatusCode::NOT_FOUND,
+                "urn:cluster:problem:unknown-worker",
+                "Unknown worker",
+                format!("Worker {worker} not found, so nothing was changed. `cluster workers --all` lists the workers."),
             ),
             Self::MethodNotAllowed => (
                 StatusCode::METHOD_NOT_ALLOWED,

@@ -227,6 +227,7 @@ impl Follower {
             [0, 1, 2].map(|subject| known[subject] != Some(numbers[subject]));
         if admin_actions {
             let changes = app.admin_actions.reload().await?;
+            app.dispatch.apply_pauses().await;
             for target in changes.dismissed {
                 let _ = app.dispatch.dismiss(target).await;
             }

@@ -166,6 +166,8 @@ fn probes(method: &str, path: &str) -> Vec<Probe> {
         "POST /invites/worker"
         | "GET /invites"
         | "DELETE /invites/{jti}"
+        | "POST /workers/pause"
+        | "POST /workers/resume"
         | "POST /workers/{worker}/drain"
         | "POST /workers/{worker}/disconnect"
         | "POST /workers/{worker}/ban"

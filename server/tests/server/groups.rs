@@ -17,7 +17,7 @@ pub(crate) async fn invite_to(client: &Client, group: &str) -> String {
     response.json()["inviteToken"].as_str().unwrap().to_owned()
 }
 
-fn device(number: u8, invite: &str) -> Offer {
+pub(crate) fn device(number: u8, invite: &str) -> Offer {
     Offer {
         secret: number,
         worker: format!("device-{number}"),
@@ -54,7 +54,7 @@ async fn groups_of_workers(client: &Client) -> Vec<Value> {
     workers.map(|it| it["group"].clone()).collect()
 }
 
-async fn revoke_newest(client: &Client) {
+pub(crate) async fn revoke_newest(client: &Client) {
     let list = client.get("/api/invites").await.json();
     let path = format!(
         "/api/invites/{}",

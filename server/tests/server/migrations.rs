@@ -238,6 +238,11 @@ async fn assert_opened(
             assert_eq!(now, *state, "schema {version}: {job}");
         }
     }
+    let list = client.get("/api/workers?all=1").await.json();
+    assert_eq!(
+        list["away"][0]["workerId"], "worker-native",
+        "schema {version}"
+    );
     // The worker id still belongs to its original secret.
     let invite = client.invite().await;
     let thief = Offer {

@@ -48,6 +48,7 @@ async fn bring(worker: &mut Worker, assigned: &Assigned) {
             | ToWorker::Assign(_)
             | ToWorker::Key(_)
             | ToWorker::Briefing(_)
+            | ToWorker::Pause(_)
             | ToWorker::Renewed(_)
             | ToWorker::Bye { .. } => {}
         }

@@ -2,8 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{DeviceSummary, IsoTime, JsNumber, Language};
+use super::{AwayDevice, DeviceSummary, IsoTime, JsNumber, Language, Refusal};
 use crate::browser::Browser;
+use crate::caption::KeyName;
 use crate::features::Feature;
 use crate::group::GroupName;
 use crate::ids::{JobId, WorkerId};
@@ -23,6 +24,12 @@ pub struct WorkerList {
     /// Banned devices, most recently banned first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub banned: Vec<BannedWorker>,
+    /// With `all=1`: up to 1,000 members that are away, most recently seen first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub away: Option<Vec<AwayDevice>>,
+    /// With `all=1`: the refusals of the last seven days, newest first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refusals: Option<Vec<Refusal>>,
 }
 
 /// A banned device.
@@ -50,6 +57,8 @@ impl From<Vec<WorkerRow>> for WorkerList {
             total_slots: workers.iter().map(|row| u64::from(row.max_slots)).sum(),
             workers,
             banned: Vec::new(),
+            away: None,
+            refusals: None,
         }
     }
 }
@@ -76,6 +85,12 @@ pub struct WorkerCondition {
     /// Whether the worker has stopped responding, and gets no shards until it does.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub silent: bool,
+    /// Whether an admin has paused its device.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub paused: bool,
+    /// The name of that admin's key; omitted for `CLIENT_API_KEY`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paused_by: Option<KeyName>,
     /// The group of its invite.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<GroupName>,
@@ -96,6 +111,18 @@ pub struct WorkerCondition {
     /// Confirmed results that count towards its device's trust.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub confirmed: u32,
+}
+
+impl WorkerCondition {
+    /// Returns the word that lists show instead of `idle` or `busy`, if the worker gets no new shards.
+    pub const fn word(&self) -> Option<&'static str> {
+        match self {
+            Self { draining: true, .. } => Some("draining"),
+            Self { silent: true, .. } => Some("silent"),
+            Self { paused: true, .. } => Some("paused"),
+            _ => None,
+        }
+    }
 }
 
 /// A connected worker.
@@ -279,6 +306,8 @@ mod tests {
         row.condition = WorkerCondition {
             draining: true,
             silent: false,
+            paused: false,
+            paused_by: None,
             group: None,
             current_job_id: Some(JobId::from_random([1; 16])),
             round_trip_ms: Some(12),

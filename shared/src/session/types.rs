@@ -4,8 +4,8 @@ use crate::envelope::TimeError;
 use crate::ids::{AttemptId, Digest32, JobId, WorkerId, WorkerSecret};
 use crate::time::Millis;
 use crate::wire::{
-    Briefing, BriefingRequest, ByeReason, Credential, DeviceFacts, RejectionReason, SelfTest,
-    ShardResult, ShardUpdate, WireError, WorkerStatus,
+    AdminPause, Briefing, BriefingRequest, ByeReason, Credential, DeviceFacts, RejectionReason,
+    SelfTest, ShardResult, ShardUpdate, WireError, WorkerStatus,
 };
 
 /// A session's source of random bytes. Must be unpredictable outside tests.
@@ -77,6 +77,8 @@ pub enum Input {
     Update(ShardUpdate),
     /// Dropped unless the worker has joined.
     Brief(Box<BriefingRequest>),
+    /// Asks for [`Notice::Pause`] until the connection ends. Dropped unless the worker has joined.
+    WatchPause,
     /// The sandbox responded to a ping, so its attempts count as running.
     SandboxAlive,
     /// The number of slots has changed.
@@ -127,6 +129,7 @@ pub enum Notice {
     /// The server replaced the session token.
     Renewed,
     Briefing(Box<Briefing>),
+    Pause(Option<AdminPause>),
     /// An envelope was rejected, or fetched content did not match its signed hash.
     Rejected {
         reason: RejectionReason,

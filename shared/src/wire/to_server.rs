@@ -53,6 +53,8 @@ pub enum ToServer {
     Update(ShardUpdate),
     /// Sent after the welcome, after a change, and every few seconds while jobs run.
     Brief(Box<BriefingRequest>),
+    /// Subscribes this connection to `Pause`, which pages of earlier releases cannot decode.
+    WatchPause,
 }
 
 /// The value of [`ShardUpdate::progress`] for a shard that is done.

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::AttemptRange;
 use super::briefing::Briefing;
+use crate::caption::KeyName;
 use crate::ids::{Nonce, WorkerId, WorkerSessionId};
 use crate::merkle;
 
@@ -32,6 +33,16 @@ pub enum ToWorker {
     Key(String),
     /// The response to `Brief`. It is not signed, and only displayed.
     Briefing(Box<Briefing>),
+    /// The response to `WatchPause`, sent again after each change. It is only displayed: the server itself withholds work
+    /// from a paused device.
+    Pause(Option<AdminPause>),
+}
+
+/// An admin's pause of a device, which stays a member but gets no work. It is independent of the volunteer's own pause.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AdminPause {
+    /// The name of the admin's key; `None` for `CLIENT_API_KEY`.
+    pub by: Option<KeyName>,
 }
 
 /// A replacement session token.

@@ -6,7 +6,7 @@ mod tests;
 pub(super) mod view;
 
 use shared::ids::WorkerId;
-use shared::wire::{ByeReason, DeviceRecord, RejectionReason};
+use shared::wire::{AdminPause, ByeReason, DeviceRecord, RejectionReason};
 
 use super::chart::Chart;
 use super::source::Source;
@@ -88,6 +88,7 @@ pub(super) struct State {
     is_hidden: bool,
     /// The server's record, without the work of this visit.
     record: DeviceRecord,
+    admin_pause: Option<AdminPause>,
     status: Option<RuntimeStatus>,
     chart: Chart,
     source: Option<Source>,
@@ -190,6 +191,7 @@ impl State {
                 self.record.name = record.name;
                 self.record.totals.catch_up(record.totals);
             }
+            FromRuntime::AdminPause(pause) => self.admin_pause = pause,
             FromRuntime::Source { job, texts } => self.source = Some(Source::new(job, texts)),
         }
     }
@@ -248,7 +250,9 @@ impl State {
             LinkView::Connecting | LinkView::Waiting { .. } => Mode::Connecting,
             LinkView::Joined if !status.is_time_known => Mode::Checking,
             LinkView::Joined if status.is_finishing => Mode::Finishing,
-            LinkView::Joined if status.pause.is_some() => Mode::Paused,
+            LinkView::Joined if status.pause.is_some() || self.admin_pause.is_some() => {
+                Mode::Paused
+            }
             // Queued shards and recent jobs count too, so that the mode does not flicker during rests and between short
             // jobs.
             LinkView::Joined if status.running + status.queued > 0 || !status.jobs.is_empty() => {
@@ -260,6 +264,8 @@ impl State {
         }
     }
 
+    /// Whether the volunteer or one of their rules has paused the device. An admin's pause does not count, since the device
+    /// must stay awake to be resumed.
     pub(super) fn is_paused(&self) -> bool {
         self.pause().is_some()
     }

@@ -31,7 +31,7 @@ const fn numbered(name: &'static str, columns: &'static [&'static str]) -> Table
 }
 
 /// The tables to copy, with the targets of foreign keys first.
-const TABLES: [Table; 27] = [
+const TABLES: [Table; 28] = [
     table("own_times", &["id", "running_ms", "signing_ms"]),
     table(
         "workers",
@@ -61,7 +61,33 @@ const TABLES: [Table; 27] = [
     ),
     table(
         "devices",
-        &["secret_digest", "name", "shards", "compute_us"],
+        &[
+            "secret_digest",
+            "name",
+            "shards",
+            "compute_us",
+            "paused_by",
+            "visited_ms",
+            "worker",
+            "invite",
+            "device_group",
+            "generation",
+            "browser",
+            "own_name",
+        ],
+    ),
+    table(
+        "refusals",
+        &[
+            "invite",
+            "worker",
+            "browser",
+            "reason",
+            "device_group",
+            "detail",
+            "reports",
+            "refused_ms",
+        ],
     ),
     table("invite_uses", &["jti", "worker"]),
     table("revoked_invites", &["jti", "until_ms"]),

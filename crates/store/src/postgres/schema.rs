@@ -35,6 +35,7 @@ const MIGRATIONS: &[Migration] = &[
         fill: Some(|connection| Ok(list_columns::fill(connection)?)),
         after: "",
     },
+    Migration::of(include_str!("schema/10.sql")),
 ];
 
 /// The schema version that this program writes.

@@ -377,6 +377,7 @@ const MIGRATIONS: &[&str] = &[
     ) STRICT;
     ",
     version_20::MIGRATION,
+    include_str!("schema/21.sql"),
 ];
 
 /// Creates the tables, or migrates them to the current version.
@@ -506,6 +507,24 @@ mod tests {
             text("SELECT concat_ws(' ', owner, bytes) FROM job_usage"),
             format!("ada {}", 2 * 1024 + report.len() + 1)
         );
+    }
+
+    #[test]
+    fn migration_gives_each_device_the_visit_of_its_last_worker() {
+        let mut connection = Connection::open_in_memory().unwrap();
+        let sql = format!(
+            "{} PRAGMA application_id = {APPLICATION_ID}; PRAGMA user_version = 20; \
+             INSERT INTO workers VALUES ('a', x'01', 1, 5, NULL), ('b', x'01', 1, 9, NULL), ('c', x'02', 1, 7, NULL); \
+             INSERT INTO devices VALUES (x'01', 'PC', 3, 4); \
+             INSERT INTO invites (jti, issued_sec, expires_sec, device_group) VALUES ('old', 1, 2, NULL), ('new', 1, 2, 'lab'); \
+             INSERT INTO invite_uses VALUES ('old', 'b'), ('new', 'b')",
+            MIGRATIONS[..20].concat()
+        );
+        connection.execute_batch(&sql).unwrap();
+        migrate(&mut connection).unwrap();
+        let sql = "SELECT group_concat(concat_ws(' ', name, shards, worker, visited_ms, invite, device_group) ORDER BY worker) FROM devices";
+        let devices = connection.query_row(sql, (), |row| row.get(0));
+        assert_eq!(devices, Ok("PC 3 b 9 new lab,0 c 7".to_owned()));
     }
 
     #[test]

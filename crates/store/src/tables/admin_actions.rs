@@ -1,7 +1,8 @@
-//! The tables of admin actions: revoked invites and tokens, drained or ended sessions, and bans.
+//! The tables of admin actions: revoked invites and tokens, drained or ended sessions, bans and pauses.
 
 use shared::ids::{Digest32, WorkerId, WorkerSessionId};
 use shared::time::UnixMillis;
+use shared::wire::AdminPause;
 
 use super::backend::{ADMIN_ACTIONS, SqlStore, Tx};
 use crate::admin_actions::{
@@ -84,6 +85,28 @@ impl<S: SqlStore> AdminActionStore for S {
                     since: row.time("banned_ms")?,
                     strikes: row.get("strikes")?,
                 })
+            })
+        })
+    }
+
+    fn set_pause(&self, workers: Vec<WorkerId>, pause: Option<AdminPause>) -> StoreFuture<()> {
+        let by = pause.map(|it| it.by.unwrap_or_default().as_str().to_owned());
+        self.update(move |tx| {
+            let sql = "INSERT INTO devices (secret_digest, paused_by) SELECT secret_digest, $1 FROM workers WHERE id = $2 \
+                       ON CONFLICT (secret_digest) DO UPDATE SET paused_by = excluded.paused_by";
+            let ids: Vec<&str> = workers.iter().map(WorkerId::as_str).collect();
+            tx.db.execute_for(sql, &by, &ids)?;
+            tx.announce(ADMIN_ACTIONS)
+        })
+    }
+
+    fn pauses(&self) -> StoreFuture<Vec<(Digest32, AdminPause)>> {
+        self.query(|db| {
+            let sql = "SELECT secret_digest, paused_by FROM devices WHERE paused_by IS NOT NULL";
+            db.all(sql, &[], |row| {
+                let secret = Digest32::from_bytes(row.get("secret_digest")?);
+                let by = row.parsed("paused_by")?;
+                Ok((secret, AdminPause { by }))
             })
         })
     }

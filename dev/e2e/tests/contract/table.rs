@@ -8,6 +8,7 @@ mod errors;
 mod events;
 mod invites;
 mod keys;
+mod members;
 mod metrics;
 mod packages;
 mod paths;
@@ -46,6 +47,7 @@ pub(crate) fn stages() -> Vec<Stage> {
         events::stage(),
         events::small_buffer(),
         metrics::stage(),
+        members::stage(),
         packages::stage(),
         settings::stage(),
         command_line::stage(),

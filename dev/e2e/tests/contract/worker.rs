@@ -88,6 +88,7 @@ impl Worker {
             | ToWorker::Revoke(_)
             | ToWorker::Key(_)
             | ToWorker::Briefing(_)
+            | ToWorker::Pause(_)
             | ToWorker::Renewed(_)) => bail!("{other:?} instead of a welcome"),
         }
         let (commands, received) = mpsc::channel(4);

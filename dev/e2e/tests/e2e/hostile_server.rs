@@ -382,6 +382,7 @@ impl Tab<'_> {
                 | ToServer::Arithmetic(_)
                 | ToServer::Update(_)
                 | ToServer::Brief(_)
+                | ToServer::WatchPause
                 | ToServer::Status(_) => {}
                 message @ (ToServer::Hello(_)
                 | ToServer::Tickets(_)

@@ -24,6 +24,9 @@ impl Dispatcher {
         if let Report::Slots(slots) = &report {
             self.effects.note_slots(session, *slots);
         }
+        if let Report::Credit(credit) = &mut report {
+            *credit = self.effects.note_credit(session, *credit);
+        }
         let logs_notes = |job| {
             self.effects.submitted(job).is_some_and(|(spec, _)| {
                 let is_reduced = spec.reducer().is_some_and(|it| !it.keeps_rows());
@@ -85,13 +88,16 @@ impl Dispatcher {
 
     async fn admit(&mut self, join: Join) {
         let (session, is_hidden) = (join.session, join.device.is_hidden());
+        let pause = self.effects.pause_of(&join);
+        let is_paused = pause.is_some();
+        let credit = if is_paused { 0 } else { join.credit };
         let event = if join.resumes {
             Event::WorkerResumed {
                 session,
                 worker: join.worker.clone(),
                 device: join.device(),
                 slots: join.slots,
-                credit: join.credit,
+                credit,
                 held: join.held.clone(),
             }
         } else {
@@ -100,12 +106,15 @@ impl Dispatcher {
                 worker: join.worker.clone(),
                 device: join.device(),
                 slots: join.slots,
-                credit: join.credit,
+                credit,
             }
         };
         self.silence.note_message(session);
-        self.effects.attach(join);
+        self.effects.attach(join, pause);
         self.step(event).await;
+        if is_paused {
+            self.step(Event::WorkerPaused { session }).await;
+        }
         if is_hidden {
             self.mark_suspended(session).await;
         }

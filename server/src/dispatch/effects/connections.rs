@@ -1,10 +1,11 @@
-//! The connections of workers: attaching, rejecting and dismissing them.
+//! The connections of workers: attaching, rejecting, pausing and dismissing them.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use scheduler::Event;
 use shared::ids::WorkerSessionId;
-use shared::wire::{ByeReason, DeviceFacts};
+use shared::wire::{AdminPause, ByeReason, DeviceFacts};
 use store::SessionAction;
 
 use super::EffectRunner;
@@ -17,11 +18,11 @@ impl EffectRunner {
         self.sessions.has_sockets() || self.workers_elsewhere > 0
     }
 
-    pub(in crate::dispatch) fn attach(&mut self, join: Join) {
+    pub(in crate::dispatch) fn attach(&mut self, join: Join, pause: Option<AdminPause>) {
         let was_deserted = !self.has_workers();
         let now = self.now();
         let (worker, slots, device) = (join.worker.clone(), join.slots, Arc::clone(&join.device));
-        let has_replaced = self.sessions.attach(join, now.mono);
+        let has_replaced = self.sessions.attach(join, pause, now.mono);
         let workers = &mut self.stats.workers;
         workers.connected(&worker, slots, device, now);
         if has_replaced {
@@ -52,6 +53,26 @@ impl EffectRunner {
 
     pub(in crate::dispatch) fn is_draining(&self, session: WorkerSessionId) -> bool {
         self.parts.admin_actions.about(session) == Some(SessionAction::Drain)
+    }
+
+    pub(in crate::dispatch) fn pause_of(&self, join: &Join) -> Option<AdminPause> {
+        self.parts.admin_actions.pause_of(join.secret)
+    }
+
+    pub(in crate::dispatch) fn apply_pauses(&mut self) -> Vec<Event> {
+        self.sessions.apply_pauses(&self.parts.admin_actions)
+    }
+
+    pub(in crate::dispatch) fn watch_pause(&mut self, session: WorkerSessionId) {
+        self.sessions.watch_pause(session);
+    }
+
+    pub(in crate::dispatch) fn note_credit(
+        &mut self,
+        session: WorkerSessionId,
+        credit: u32,
+    ) -> u32 {
+        self.sessions.note_credit(session, credit)
     }
 
     pub(in crate::dispatch) fn dismiss(&self, target: &Dismissed) -> Vec<(WorkerSessionId, bool)> {

@@ -202,11 +202,20 @@ pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
             good: 404,
             ..submit("/api/workers/{worker}/name", "{\"deviceName\":\"a\"}", 400)
         },
+        Route {
+            good: 200,
+            ..submit("/api/workers/pause", "{\"all\":true}", 400)
+        },
+        Route {
+            good: 200,
+            ..submit("/api/workers/resume", "{\"all\":true}", 400)
+        },
         get("/api/metrics/cluster", 200),
         route("/api/worker/metrics", "GET", Auth::Invite, 200),
         page("/api/worker/entry"),
         // The client key is no session token.
         get("/api/content/{hash}", 401),
+        order("/api/refusals", 401),
         order("/api/content/results/{job}", 401),
         with(&["PUT"], get("/api/content/checkpoints/{job}/{shard}", 401)),
         // The request is not a WebSocket handshake.

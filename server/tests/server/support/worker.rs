@@ -241,6 +241,7 @@ impl Worker {
                 | ToWorker::Revoke(_)
                 | ToWorker::Key(_)
                 | ToWorker::Briefing(_)
+                | ToWorker::Pause(_)
                 | ToWorker::Renewed(_)
                 | ToWorker::Bye { .. } => None,
             })
@@ -265,6 +266,7 @@ impl Worker {
             ToWorker::Welcome(_)
             | ToWorker::Key(_)
             | ToWorker::Briefing(_)
+            | ToWorker::Pause(_)
             | ToWorker::Time(_)
             | ToWorker::Assign(_)
             | ToWorker::Disposed(_)
@@ -289,6 +291,7 @@ impl Worker {
             | ToWorker::Revoke(_)
             | ToWorker::Key(_)
             | ToWorker::Briefing(_)
+            | ToWorker::Pause(_)
             | ToWorker::Renewed(_)
             | ToWorker::Bye { .. } => None,
         })

@@ -83,6 +83,7 @@ impl Host {
             }
             FromRuntime::SelfTested(_)
             | FromRuntime::Record(_)
+            | FromRuntime::AdminPause(_)
             | FromRuntime::Rejected { .. }
             | FromRuntime::Source { .. } => {}
         }

@@ -484,6 +484,24 @@ fn title_of_a_hidden_tab_keeps_changing() {
 }
 
 #[test]
+fn admin_pause_names_the_admin_and_cannot_be_lifted_on_the_page() {
+    let mut state = working(status(LinkView::Joined));
+    let pause = AdminPause {
+        by: "ada".parse().ok(),
+    };
+    state.apply(Event::Runtime(FromRuntime::AdminPause(Some(pause))));
+    let view = state.view();
+    assert_eq!(
+        (view.state, view.cause, view.resume_label),
+        ("paused", "operator", "")
+    );
+    assert!(view.explanation.contains("“ada”") && view.can_pause);
+    assert!(!state.is_paused(), "the screen stays on");
+    state.apply(Event::Runtime(FromRuntime::AdminPause(None)));
+    assert_eq!(state.view().state, "idle");
+}
+
+#[test]
 fn counter_continues_the_stored_total_and_never_falls() {
     let mut state = working(RuntimeStatus {
         done: 3,

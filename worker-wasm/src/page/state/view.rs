@@ -105,6 +105,7 @@ impl State {
             state: mode.word(),
             cause: match self.is_banned() {
                 true => "banned",
+                false if mode == Mode::Paused && pause.is_none() => "operator",
                 false => pause.map_or("", |it| strings::pause_word(it.cause)),
             },
             title: self.title(headline),
@@ -336,12 +337,7 @@ impl State {
                 }
                 .into(),
             ),
-            Mode::Paused => (
-                tr("Paused"),
-                self.pause()
-                    .map_or("", |it| strings::pause(it.cause))
-                    .into(),
-            ),
+            Mode::Paused => (tr("Paused"), self.why_paused()),
             Mode::Finishing => (
                 tr("Finishing"),
                 tr("Nothing more starts. The page leaves once the server has every result.").into(),
@@ -369,6 +365,18 @@ impl State {
                 },
             ),
         }
+    }
+
+    fn why_paused(&self) -> String {
+        let own = self.pause().map(|it| strings::pause(it.cause).to_owned());
+        let admin = self.admin_pause.as_ref().map(|pause| match &pause.by {
+            Some(name) => fill(
+                tr("The operator “{}” has paused this device. Keep this page open, so that they can resume it."),
+                &[&name.as_str()],
+            ),
+            None => tr("The operator has paused this device. Keep this page open, so that they can resume it.").into(),
+        });
+        Vec::from_iter(own.into_iter().chain(admin)).join(" ")
     }
 
     fn why_lost(&self) -> &'static str {

@@ -133,9 +133,11 @@ impl Runtime {
                 self.joined();
                 self.briefings.reconnected();
                 self.request_briefing(now);
+                self.input(now, Input::WatchPause);
             }
             Notice::Renewed => self.joined(),
             Notice::Briefing(briefing) => self.briefed(now, *briefing),
+            Notice::Pause(pause) => self.notify(&FromRuntime::AdminPause(pause)),
             Notice::Rejected { reason, detail } => {
                 self.notify(&FromRuntime::Rejected { reason, detail });
             }

@@ -15,11 +15,17 @@ use super::TestNode;
 use crate::contract::StoreLocation;
 use crate::contract::samples::{all_jobs, only_unfinished, usage};
 use crate::{
-    IdempotencyKey, ListScope, Outcome, Page, ReportDetail, Store, TimelineSubject, Viewer,
+    DeviceScope, IdempotencyKey, ListScope, Outcome, Page, ReportDetail, Store, TimelineSubject,
+    Viewer,
 };
 
 /// For each PostgreSQL dump of an earlier release, its schema version and the Git commit of the server that wrote it.
-const DUMPS: &[(u32, &str)] = &[(4, "16d254f"), (6, "7f26087"), (8, "6d065a5")];
+const DUMPS: &[(u32, &str)] = &[
+    (4, "16d254f"),
+    (6, "7f26087"),
+    (8, "6d065a5"),
+    (9, "3b9cbd2"),
+];
 /// Each database dump contains an unfinished job that sums its shards' indices. This many of its shards have completed.
 const COMPLETED: u64 = 4;
 
@@ -40,6 +46,11 @@ async fn dumps_of_released_schemas_migrate_without_data_loss() {
         assert_uploads(store, &ada.owner).await;
         let invites = store.invites(10).await.unwrap();
         assert_eq!(invites.last().unwrap().uses, 1);
+        let members = store.list_devices(DeviceScope::Members, 10).await.unwrap();
+        assert_eq!(
+            members[0].last_visit.invite,
+            invites.last().unwrap().record.jti
+        );
         if schema >= 6 {
             assert_eq!(invites[0].record.group, "lab".parse().ok());
             let cancelled = all_jobs(store).await[0].job;

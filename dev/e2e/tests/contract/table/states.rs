@@ -20,7 +20,7 @@ fn post_empty(path: &str) -> Request {
     post(path, &json!({}))
 }
 
-fn join(slots: u16) -> [Row; 2] {
+pub(super) fn join(slots: u16) -> [Row; 2] {
     let act = Act::Join("device-a", "{token}", Device::of_slots(slots));
     [
         row(

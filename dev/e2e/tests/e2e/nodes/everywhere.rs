@@ -83,6 +83,22 @@ async fn node_lists_remote_workers_and_forwards_admin_actions() -> Result<()> {
     accessibility::check(&page, "several servers").await?;
     page.check_console(&[])?;
 
+    api.post("/api/workers/pause", &json!({"all": true}))?;
+    until(&api, "/api/workers", |list| {
+        [0, 1]
+            .iter()
+            .all(|it| list["workers"][it]["paused"] == true)
+    })
+    .await?;
+    let job = api.run_js(&counting(40))?;
+    api.post("/api/workers/resume", &json!({"workers": ["native-1"]}))?;
+    api.result(&job, JOB_LIMIT).await?;
+    until(&api, &format!("/api/jobs/{job}/shards"), |shards| {
+        let first = &shards["tally"]["workers"][0];
+        first["workerId"] == "native-1" && first["completed"] == 40
+    })
+    .await?;
+
     assert_eq!(
         api.post("/api/workers/native-0/drain", &json!({}))?.status,
         200
