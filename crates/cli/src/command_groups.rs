@@ -16,7 +16,16 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ),
     (
         "Manage devices",
-        &["workers", "name", "drain", "disconnect", "ban", "unban"],
+        &[
+            "workers",
+            "name",
+            "pause-device",
+            "resume-device",
+            "drain",
+            "disconnect",
+            "ban",
+            "unban",
+        ],
     ),
     (
         "Manage access",

@@ -13,9 +13,23 @@ use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
 /// Commands added after the first release. They always use detailed exit codes.
-const DETAILED: [&str; 14] = [
-    "map", "run", "results", "result", "logs", "retry", "bundle", "login", "join", "keys", "top",
-    "up", "name", "report",
+const DETAILED: [&str; 16] = [
+    "map",
+    "run",
+    "results",
+    "result",
+    "logs",
+    "retry",
+    "bundle",
+    "login",
+    "join",
+    "keys",
+    "top",
+    "up",
+    "name",
+    "report",
+    "pause-device",
+    "resume-device",
 ];
 /// Commands of the first release that use detailed exit codes with `--json`.
 const DETAILED_WITH_JSON: [&str; 4] = ["submit", "run-js", "submit-js", "watch"];

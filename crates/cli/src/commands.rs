@@ -13,6 +13,7 @@ mod login;
 mod logs;
 mod manual;
 mod map;
+mod pause_device;
 mod report;
 mod results;
 mod retry;
@@ -115,7 +116,13 @@ pub(crate) enum Command {
     RevokeInvite(invites::RevokeArgs),
     /// List connected workers and banned devices
     #[command(after_help = "Example: cluster workers")]
-    Workers(ListArgs),
+    Workers(workers::WorkersArgs),
+    /// Stop giving work to devices; they finish their running shards and stay members
+    #[command(after_help = "Example: cluster pause-device --group drawer")]
+    PauseDevice(pause_device::DeviceArgs),
+    /// Give work to paused devices again, within their volunteers' limits
+    #[command(after_help = "Example: cluster resume-device worker-ab12cd worker-ef34gh")]
+    ResumeDevice(pause_device::DeviceArgs),
     /// Disconnect a worker after it finishes its current shards
     #[command(after_help = "Example: cluster drain worker-ab12cd")]
     Drain(workers::WorkerArgs),
@@ -181,6 +188,8 @@ impl Command {
             Self::Invites(args) => invites::list(&args),
             Self::RevokeInvite(args) => invites::revoke(&args),
             Self::Workers(args) => workers::list(&args),
+            Self::PauseDevice(args) => pause_device::pause(&args),
+            Self::ResumeDevice(args) => pause_device::resume(&args),
             Self::Drain(args) => workers::control(&args, WorkerAction::Drain),
             Self::Disconnect(args) => workers::control(&args, WorkerAction::Disconnect),
             Self::Ban(args) => workers::control(&args, WorkerAction::Ban),

@@ -40,6 +40,10 @@ pub(crate) fn show<R>(
     if rows.is_empty() {
         output::out(&format!("No {noun}."));
     }
+    print_rows(rows, columns);
+}
+
+pub(crate) fn print_rows<R>(rows: &[R], columns: impl Fn(&R) -> Vec<String>) {
     let rows: Vec<_> = rows.iter().map(columns).collect();
     aligned(&rows)
         .iter()

@@ -8,10 +8,10 @@ use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::{Value, json};
 use shared::api::{
-    AuthCheck, ClusterMetrics, Controlled, DeviceNaming, GroupList, InviteCreated, InviteList,
-    InviteRequest, InviteRevoked, JobCreated, JobState, KeyCreated, KeyList, KeyRequest, KeyRole,
-    MissingFiles, PackageList, RunJsRequest, RunRequest, ScriptReport, SessionList, SessionView,
-    Stopped, WorkerControlled,
+    AuthCheck, ClusterMetrics, Controlled, DeviceNaming, DeviceSelection, DevicesPaused, GroupList,
+    InviteCreated, InviteList, InviteRequest, InviteRevoked, JobCreated, JobState, KeyCreated,
+    KeyList, KeyRequest, KeyRole, MissingFiles, PackageList, RunJsRequest, RunRequest,
+    ScriptReport, SessionList, SessionView, Stopped, WorkerControlled,
 };
 use shared::ids::ClientSessionId;
 use shared::job::Operands;
@@ -317,6 +317,19 @@ impl Client {
     /// Lists the connected workers.
     pub fn workers(&self) -> Result<WithJson<WorkerListView>, CallError> {
         self.get("/api/workers")
+    }
+
+    /// Like [`Self::workers`], with the members that are away and recent refusals.
+    pub fn all_workers(&self) -> Result<WithJson<WorkerListView>, CallError> {
+        self.get("/api/workers?all=1")
+    }
+
+    pub fn pause_devices(&self, devices: &DeviceSelection) -> Result<DevicesPaused, CallError> {
+        self.post("/api/workers/pause", devices)
+    }
+
+    pub fn resume_devices(&self, devices: &DeviceSelection) -> Result<DevicesPaused, CallError> {
+        self.post("/api/workers/resume", devices)
     }
 
     /// Lists the Python packages that the server offers.

@@ -151,6 +151,33 @@ pub struct WorkerListView {
     pub workers: Vec<WorkerView>,
     #[serde(default)]
     pub banned: Vec<BannedWorker>,
+    #[serde(default)]
+    pub away: Vec<AwayView>,
+    #[serde(default)]
+    pub refusals: Vec<RefusalView>,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct AwayView {
+    pub worker_id: WorkerId,
+    pub device_name: Option<String>,
+    pub last_seen_at: IsoTime,
+    pub browser: Option<String>,
+    #[serde(flatten)]
+    pub condition: WorkerCondition,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RefusalView {
+    pub reason: String,
+    pub detail: String,
+    pub browser: Option<String>,
+    pub worker_id: Option<WorkerId>,
+    pub group: Option<GroupName>,
+    pub count: u64,
+    pub refused_at: IsoTime,
 }
 
 #[derive(Debug, Clone, Deserialize)]
@@ -172,6 +199,9 @@ pub struct WorkerView {
     pub device_name: Option<String>,
     pub contribution: Option<DeviceContribution>,
     pub unused_cores: Option<UnusedCoresView>,
+    pub browser: Option<String>,
+    #[serde(default)]
+    pub languages: Vec<String>,
 }
 
 #[derive(Debug, Clone, Deserialize)]

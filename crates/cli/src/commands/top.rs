@@ -128,6 +128,7 @@ fn worker_row(worker: &WorkerMetrics) -> Vec<String> {
     let busy = worker.max_slots.saturating_sub(worker.available_slots);
     let state = match busy {
         _ if worker.condition.silent => "silent",
+        _ if worker.condition.paused => "paused",
         0 => "idle",
         _ => "busy",
     };

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use indicatif::HumanDuration;
-use sdk::views::WorkerView;
+use sdk::views::{AwayView, RefusalView, WorkerView};
 use sdk::{CallError, WorkerAction};
-use shared::api::{DeviceNaming, WorkerActivity};
+use shared::api::{DeviceNaming, RefusalReason, WorkerActivity, WorkerCondition};
 use shared::caption::DeviceName;
 use shared::ids::WorkerId;
 
@@ -13,6 +13,15 @@ use crate::connection::settings::ServerArgs;
 use crate::listing::{self, ListArgs};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct WorkersArgs {
+    #[command(flatten)]
+    list: ListArgs,
+    /// Also list the members that are away, and the browsers that were refused in the last seven days
+    #[arg(long)]
+    all: bool,
+}
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct WorkerArgs {
@@ -45,10 +54,20 @@ pub(super) fn name(args: &NameArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-pub(super) fn list(args: &ListArgs) -> Result<(), Failure> {
-    let list = args.server.client()?.workers()?;
+pub(super) fn list(WorkersArgs { all, list: args }: &WorkersArgs) -> Result<(), Failure> {
+    let client = args.server.client()?;
+    let list = if *all {
+        client.all_workers()?
+    } else {
+        client.workers()?
+    };
     listing::show(args, "workers", &list.json, &list.parsed.workers, columns);
-    for device in list.parsed.banned.iter().filter(|_| !args.is_json()) {
+    if args.is_json() {
+        return Ok(());
+    }
+    listing::print_rows(&list.parsed.away, away_columns);
+    listing::print_rows(&list.parsed.refusals, refusal_columns);
+    for device in &list.parsed.banned {
         let since = format!("banned since {}", device.banned_at);
         let strikes = outvoted(device.refuted).unwrap_or_default();
         let line = [device.worker_id.as_str(), &since, &strikes].join("  ");
@@ -60,8 +79,6 @@ pub(super) fn list(args: &ListArgs) -> Result<(), Failure> {
 fn columns(row: &WorkerView) -> Vec<String> {
     let is_limited = row.data_limit_reached;
     let state = match row.state {
-        _ if row.condition.draining => "draining",
-        _ if row.condition.silent => "silent",
         WorkerActivity::Idle if is_limited => "limited",
         WorkerActivity::Idle => "idle",
         WorkerActivity::Busy => "busy",
@@ -79,6 +96,9 @@ fn columns(row: &WorkerView) -> Vec<String> {
             let time = HumanDuration(Duration::from_secs(it.compute_seconds.0 as u64));
             format!("{} in {time}", output::counted(it.shards, "shard"))
         }),
+        row.browser.clone(),
+        (!row.languages.is_empty()).then(|| row.languages.join(",")),
+        pause_note(&row.condition),
         row.unused_cores.as_ref().map(|it| {
             let advice = output::one_line(&it.advice);
             format!("{} unused: {advice}", output::counted(it.count, "core"))
@@ -86,11 +106,52 @@ fn columns(row: &WorkerView) -> Vec<String> {
     ];
     vec![
         row.worker_id.to_string(),
-        state.into(),
+        row.condition.word().unwrap_or(state).into(),
         format!("{} slots", row.max_slots),
         format!("{} held", row.in_flight_count),
-        notes.into_iter().flatten().collect::<Vec<_>>().join("  "),
+        joined(notes),
     ]
+}
+
+fn away_columns(device: &AwayView) -> Vec<String> {
+    let notes = [
+        device
+            .condition
+            .group
+            .as_ref()
+            .map(|it| format!("group {it}")),
+        device.device_name.as_ref().map(|it| format!("\"{it}\"")),
+        device.browser.clone(),
+        pause_note(&device.condition),
+    ];
+    let since = format!("away since {}", device.last_seen_at);
+    vec![device.worker_id.to_string(), since, joined(notes)]
+}
+
+fn refusal_columns(refusal: &RefusalView) -> Vec<String> {
+    let known = refusal.reason.parse().map(RefusalReason::explanation);
+    let notes = [
+        Some(known.unwrap_or(&refusal.reason).to_owned()),
+        (refusal.count > 1).then(|| format!("{} times", refusal.count)),
+        refusal.worker_id.as_ref().map(ToString::to_string),
+        refusal.group.as_ref().map(|it| format!("group {it}")),
+        (!refusal.detail.is_empty()).then(|| format!("\"{}\"", refusal.detail)),
+    ];
+    let browser = refusal.browser.as_deref().unwrap_or("Unknown browser");
+    let when = format!("refused at {}", refusal.refused_at);
+    vec![browser.into(), when, joined(notes)]
+}
+
+fn joined(notes: impl IntoIterator<Item = Option<String>>) -> String {
+    Vec::from_iter(notes.into_iter().flatten()).join("  ")
+}
+
+fn pause_note(condition: &WorkerCondition) -> Option<String> {
+    let admin = condition
+        .paused_by
+        .as_ref()
+        .map_or("the operator", |it| it.as_str());
+    condition.paused.then(|| format!("paused by {admin}"))
 }
 
 fn outvoted(jobs: u32) -> Option<String> {

@@ -811,6 +811,49 @@ fn workers_are_listed_and_controlled_by_id() {
 }
 
 #[test]
+fn all_workers_include_absent_members_and_refusals() {
+    let server = Server::responding(&[(
+        200,
+        r#"{"count":1,"totalSlots":2,"workers":[{"workerId":"a","state":"idle","maxSlots":2,"inFlightCount":0,
+           "paused":true,"pausedBy":"ada","browser":"Firefox 115","languages":["javascript","wasm"]}],
+           "away":[{"workerId":"b","deviceName":"Moto","lastSeenAt":"2027-01-01T02:00:00.000Z","browser":"Chromium 95"}],
+           "refusals":[{"reason":"too-old","detail":"no BigInt","browser":"Safari 12","count":2,"refusedAt":"2027-01-01T03:00:00.000Z"}]}"#,
+    )]);
+    assert_output(
+        &with_server(&server, &["workers", "--all"]),
+        0,
+        "a  paused  2 slots  0 held  Firefox 115  javascript,wasm  paused by ada\n\
+         b  away since 2027-01-01T02:00:00.000Z  \"Moto\"  Chromium 95\n\
+         Safari 12  refused at 2027-01-01T03:00:00.000Z  the browser is too old  2 times  \"no BigInt\"\n",
+        "",
+    );
+    assert!(server.requests()[0].starts_with("GET /api/workers?all=1"));
+}
+
+#[test]
+fn devices_to_pause_are_selected_in_exactly_one_way() {
+    for (args, body) in [
+        (
+            &["pause-device", "a", "b"][..],
+            serde_json::json!({"workers": ["a", "b"]}),
+        ),
+        (
+            &["pause-device", "--group", "lab"],
+            serde_json::json!({"group": "lab"}),
+        ),
+        (&["pause-device", "--all"], serde_json::json!({"all": true})),
+    ] {
+        let server = Server::responding(&[(200, r#"{"ok":true,"paused":true,"workers":["a"]}"#)]);
+        for invalid in [&["pause-device"][..], &["pause-device", "a", "--all"]] {
+            assert_eq!(with_server(&server, invalid).status.code(), Some(2));
+        }
+        assert_output(&with_server(&server, args), 0, "Worker a: paused\n", "");
+        let sent = server.requests()[0].split(" | ").last().unwrap().to_owned();
+        assert_eq!(sent.parse::<serde_json::Value>().unwrap(), body);
+    }
+}
+
+#[test]
 fn invite_sends_and_prints_max_uses() {
     let server = Server::responding(&[(201, r#"{"inviteUrl":"http://h/w","maxUses":3}"#)]);
     let output = with_server(&server, &["invite", "--max-uses", "3"]);
