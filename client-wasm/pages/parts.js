@@ -20,7 +20,6 @@ const PARTS = {
   home: async () => ({ default: home }),
   jobs: () => import('{{later:jobs.js}}'),
   shards: () => import('{{later:shards.js}}'),
-  devices: () => import('{{later:devices.js}}'),
   invites: () => import('{{later:invites.js}}'),
   room: () => import('{{later:room.js}}'),
   new: () => import('{{later:new-job.js}}'),

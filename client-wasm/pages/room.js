@@ -1,12 +1,12 @@
 // The "Show to a room" view: an invite's QR code and phrase in large type, and a live list of the devices that join.
 
-import { follow } from '{{sibling:calls.js}}';
-import { deviceOffers } from '{{sibling:device-offers.js}}';
+import { call, follow, watch } from '{{sibling:calls.js}}';
 import { keyed, make, put, to } from '{{sibling:dom.js}}';
 import { grants, latest, onlyHere, timeLeft, watchInvites, whyClosed } from '{{sibling:invite.js}}';
 import { counted, duration } from '{{sibling:words.js}}';
 
 const MAX_SHOWN = 60;
+const POLL_MS = 3000;
 
 /** @type {import('{{sibling:parts.js}}').Part} */
 export default (root, host) => {
@@ -58,7 +58,19 @@ export default (root, host) => {
     const sum = (/** @type {'shards' | 'computeSeconds'} */ field) => [...totals.values()].reduce((all, it) => all + it[field], 0);
     put(together, sum('shards') === 0 ? '' : `Together: ${duration(1000 * sum('computeSeconds'))} of computing, ${counted(sum('shards'), 'piece')} done`);
   };
-  const offerOf = deviceOffers(host, show);
+  /**
+   * The rows of `/api/workers`.
+   * @type {Map<string, { deviceId?: string, deviceName?: string, contribution?: { shards: number, computeSeconds: number } }>}
+   */
+  let offers = new Map();
+  const offerOf = (/** @type {string} */ id) => offers.get(id) ?? {};
+  // The rest of the page says when the server is unreachable.
+  watch(host, make('div'), async () => {
+    const { workers } = await call(host, 'workers');
+    offers = new Map(workers.map((/** @type {{ workerId: string }} */ it) => [it.workerId, it]));
+    show();
+    return POLL_MS;
+  });
   follow(host, root, 'metrics/cluster?limit=500', ({ workers }) => {
     /** @type {any[]} */
     const rows = workers.workers;

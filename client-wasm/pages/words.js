@@ -1,7 +1,7 @@
 // Formatting of numbers, durations and job states.
 //
-// `count`, `counted` and `duration` repeat formats of `src/format.rs`, because the metrics page uses them without the
-// dashboard's WebAssembly module.
+// `count`, `counted`, `duration` and `ago` repeat formats of `src/format.rs`, because the metrics page uses them before it
+// has loaded the dashboard's WebAssembly module.
 
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const three = new Intl.NumberFormat('en', { maximumSignificantDigits: 3 });

@@ -1,19 +1,22 @@
 // The metrics page: the cluster at a glance, its jobs and its devices, as the client page shows them.
 
 import { whenOpen } from '{{sibling:session.js}}';
-import devices from '{{sibling:devices.js}}';
 import home from '{{sibling:home.js}}';
+// The dashboard's module sends its requests and opens its dialogs through this script.
+import '{{sibling:studio.js}}';
 
-const PARTS = { home, devices };
+let isShown = false;
 
-let ends = new AbortController();
-
-whenOpen((key) => {
-  ends.abort();
-  ends = new AbortController();
-  for (const [name, show] of Object.entries(PARTS)) {
-    const root = document.getElementById(`part-${name}`);
-    root.textContent = '';
-    show(root, { key, about: '', signal: ends.signal });
+whenOpen(async (key) => {
+  if (isShown) return;
+  isShown = true;
+  home(document.getElementById('part-home'), { key, about: '', signal: new AbortController().signal });
+  const root = document.getElementById('device-view');
+  try {
+    const dashboard = await import('{{later:client.js}}');
+    await dashboard.default();
+    dashboard.show_devices(root, key, document.body.dataset.role);
+  } catch {
+    root.textContent = 'The list of devices could not be loaded. Allow WebAssembly for this site, and reload the page.';
   }
 });

@@ -74,6 +74,15 @@ pub(crate) fn value_of(id: &str) -> String {
     value.and_then(|it| it.as_string()).unwrap_or_default()
 }
 
+/// Creates an input that is not yet part of the page.
+pub(crate) fn new_input(attributes: &[(&str, &str)]) -> Option<HtmlInputElement> {
+    let input = document()?.create_element("input").ok()?;
+    for (name, value) in attributes {
+        input.set_attribute(name, value).ok()?;
+    }
+    input.dyn_into().ok()
+}
+
 fn file_field(id: &str) -> Option<HtmlInputElement> {
     html_element(id)?.dyn_into().ok()
 }
@@ -143,6 +152,10 @@ pub(crate) fn replace_address(route: Route) {
 
 /// Returns the URL of a view. It includes the path, because `<base>` would resolve a bare `#…` to another page.
 pub(crate) fn address(route: Route) -> String {
+    // Another page that shows a view names the dashboard's address.
+    if let Some(dashboard) = document().and_then(|it| it.body()?.get_attribute("data-client")) {
+        return format!("{dashboard}#{route}");
+    }
     let location = web_sys::window().map(|window| window.location());
     let path = location.as_ref().and_then(|it| it.pathname().ok());
     let query = location.as_ref().and_then(|it| it.search().ok());

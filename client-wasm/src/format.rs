@@ -36,6 +36,16 @@ pub fn duration(ms: u64) -> String {
     }
 }
 
+/// Formats an age: `just now`, `5 min ago`, `3 h ago`, `2 d ago`.
+pub fn ago(ms: u64) -> String {
+    match ms {
+        0..MINUTE => "just now".to_owned(),
+        MINUTE..HOUR => format!("{} min ago", ms / MINUTE),
+        HOUR..DAY => format!("{} h ago", ms / HOUR),
+        DAY.. => format!("{} d ago", ms / DAY),
+    }
+}
+
 /// Formats an estimated time, coarsely rounded: `about 2 min`.
 pub fn about(ms: u64) -> String {
     const SOON: u64 = 5 * SECOND;

@@ -3,6 +3,7 @@
 use js_sys::{Array, Function, Promise, Reflect};
 use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::{JsFuture, spawn_local};
+use web_sys::HtmlInputElement;
 
 /// Calls the JavaScript function `name`; `None` if it fails to load, or throws.
 pub(crate) async fn call_lazy(name: &str, arguments: &[JsValue]) -> Option<JsValue> {
@@ -38,4 +39,16 @@ pub(crate) async fn confirmed(question: &str, detail: &str, action: &str) -> boo
     )
     .await;
     answer.is_some_and(|it| it.is_truthy())
+}
+
+/// Shows `field` in a dialog, and returns its text unless the user cancels.
+pub(crate) async fn prompted(
+    question: &str,
+    detail: &str,
+    action: &str,
+    field: &HtmlInputElement,
+) -> Option<String> {
+    let arguments = [question.into(), detail.into(), action.into(), field.into()];
+    let answer = call_lazy("confirmed", &arguments).await?;
+    answer.is_truthy().then(|| field.value())
 }

@@ -13,6 +13,7 @@
 )]
 
 pub mod backoff;
+pub mod devices;
 #[cfg(target_family = "wasm")]
 mod download;
 pub mod form;
@@ -59,4 +60,20 @@ mod store;
 pub fn start_page() {
     console_error_panic_hook::set_once();
     leptos::mount::mount_to_body(app::App);
+}
+
+/// Shows only the Devices view in `root`, for the metrics page, which has checked `key` and learnt its `role`.
+#[cfg(target_family = "wasm")]
+#[wasm_bindgen::prelude::wasm_bindgen]
+pub fn show_devices(root: web_sys::HtmlElement, key: String, role: &str) {
+    console_error_panic_hook::set_once();
+    let holder = role.parse().ok().map(|role| (String::new(), role));
+    let view = move || {
+        let store = store::Store::new();
+        store.apply(state::Event::Identified(holder));
+        store.apply(state::Event::SignedIn(state::Key(key)));
+        leptos::prelude::provide_context(store);
+        pages::devices::sections().view()
+    };
+    leptos::mount::mount_to(root, view).forget();
 }

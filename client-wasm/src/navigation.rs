@@ -107,9 +107,11 @@ async fn prepare_view(store: Store, typed: Inputs) {
     match route {
         Route::New | Route::CloneJob(_) => browser::focus("new-job"),
         Route::Job(_) => browser::focus("job-title"),
-        Route::Groups | Route::Keys | Route::Script(_) => browser::focus("view-title"),
+        Route::Devices | Route::Groups | Route::Keys | Route::Script(_) => {
+            browser::focus("view-title")
+        }
         // JavaScript views move the focus themselves after rendering.
-        Route::Home | Route::Jobs | Route::Devices | Route::Invites | Route::Room => {}
+        Route::Home | Route::Jobs | Route::Invites | Route::Room => {}
     }
 }
 

@@ -1,5 +1,6 @@
 //! The top-level pages: sign-in, and the views after it.
 
+pub(crate) mod devices;
 mod groups;
 mod job;
 mod keys;

@@ -140,19 +140,26 @@ pub(crate) fn button(selector: &str, label: &str, press: impl Fn() + 'static) ->
 
 /// Renders a table whose rows become cards on a phone. A column of buttons has an empty heading.
 pub(crate) fn table(id: &str, heads: &[&str], rows: Vec<Vec<Element>>) -> Element {
+    let views = |cells: Vec<Element>| cells.into_iter().map(Element::view).collect();
+    let rows = rows.into_iter().map(|cells| table_row(heads, views(cells)));
+    table_with_body(id, heads, el("tbody").children(rows.collect()))
+}
+
+pub(crate) fn table_with_body(id: &str, heads: &[&str], body: Element) -> Element {
     let head = heads.iter().map(|&name| match name {
         "" => el("td"),
         _ => el("th").set("scope", "col").text(name),
     });
-    let cell = |(content, &name): (Element, &&str)| match name.is_empty() || name == heads[0] {
-        true => el("td").child(content),
-        false => el("td").set("data-label", name).child(content),
-    };
-    let rows = rows
-        .into_iter()
-        .map(|cells| el("tr").children(cells.into_iter().zip(heads).map(cell).collect()));
     el("table.list")
         .set("id", id)
         .child(el("thead").child(el("tr").children(head.collect())))
-        .child(el("tbody").children(rows.collect()))
+        .child(body)
+}
+
+pub(crate) fn table_row(heads: &[&str], cells: Vec<AnyView>) -> Element {
+    let cell = |(content, &name): (AnyView, &&str)| match name.is_empty() || name == heads[0] {
+        true => el("td").child(content),
+        false => el("td").set("data-label", name).child(content),
+    };
+    el("tr").children(cells.into_iter().zip(heads).map(cell).collect())
 }

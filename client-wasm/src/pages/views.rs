@@ -7,7 +7,7 @@ use crate::components::field::flag;
 use crate::components::new_job::NewJob;
 use crate::components::part::part;
 use crate::inputs::Inputs;
-use crate::pages::{groups, job, keys, script};
+use crate::pages::{devices, groups, job, keys, script};
 use crate::route::Route;
 use crate::state::State;
 use crate::store::Store;
@@ -45,7 +45,7 @@ pub(crate) fn shown(route: Route) -> AnyView {
         Route::Jobs => alone("jobs"),
         Route::Job(id) => job::page(id),
         Route::Script(id) => script::page(id),
-        Route::Devices => alone("devices"),
+        Route::Devices => el("main").child(devices::sections()).view(),
         Route::Groups => groups::page(),
         Route::Keys => keys::page(),
         Route::Invites => alone("invites"),

@@ -1,0 +1,179 @@
+//! The table of workers, which joins their statistics with the list of connected ones.
+
+use shared::api::{
+    Capabilities, ClusterMetrics, JobMetrics, TaskBrief, WorkerCondition, WorkerList,
+    WorkerMetrics, WorkerPresence, WorkerRow,
+};
+use shared::caption::Caption;
+use shared::ids::JobId;
+
+use super::row::{
+    Action, Piece, Row, age, by_admin, device_row, hint, or_dash, piece, plain, state,
+};
+use crate::format::{ago, counted, duration, grouped};
+
+pub const HEADS: &[&str] = &[
+    "Device",
+    "State",
+    "Job",
+    "Slots",
+    "Shards",
+    "Computed",
+    "Reputation",
+    "Round trip",
+    "Joined",
+    "",
+];
+
+pub fn rows(metrics: &ClusterMetrics, list: &WorkerList, shows_departed: bool) -> Vec<Row> {
+    let workers = metrics.workers.workers.iter();
+    workers
+        .filter(|it| it.connected || shows_departed)
+        .map(|it| row(it, metrics, list))
+        .collect()
+}
+
+fn row(worker: &WorkerMetrics, metrics: &ClusterMetrics, list: &WorkerList) -> Row {
+    let WorkerMetrics {
+        worker_id,
+        connected,
+        condition,
+        work,
+        max_slots,
+        ..
+    } = worker;
+    let listed = list.workers.iter().find(|it| it.worker_id == *worker_id);
+    let mut details = Vec::from_iter(listed.map(software));
+    details.extend(worker.capabilities.as_ref().map(hardware));
+    details.extend(listed.into_iter().flat_map(limits));
+    let mut row = device_row(
+        worker_id,
+        listed.and_then(|it| it.device.device_name.as_ref()),
+        details,
+    );
+
+    let word = match (condition.word(), worker.state) {
+        _ if list.banned.iter().any(|it| it.worker_id == *worker_id) => "banned",
+        (_, WorkerPresence::Offline) => "offline",
+        (Some(word), _) => word,
+        (None, WorkerPresence::Idle) => "idle",
+        (None, WorkerPresence::Busy) => "busy",
+    };
+    let paused_by = (word == "paused").then(|| by_admin(condition.paused_by.as_ref()));
+    let busy_slots = max_slots.saturating_sub(worker.available_slots);
+    let mean = (work.completed_jobs > 0)
+        .then(|| duration(worker.avg_duration_ms.0.round() as u64) + " each");
+    let contribution = listed.and_then(|it| it.device.contribution);
+    row.cells.extend([
+        state(word, worker.state == WorkerPresence::Busy, paused_by),
+        job_link(condition.current_job_id, &metrics.runtime.jobs),
+        or_dash(connected.then(|| format!("{busy_slots} of {max_slots}"))),
+        vec![
+            piece("span", grouped(work.completed_shards)),
+            piece("span.hint", mean.unwrap_or_default()),
+        ],
+        or_dash(contribution.map(|it| duration((1000.0 * it.compute_seconds.0) as u64))),
+        or_dash(reputation(condition)),
+        or_dash(round_trip(worker).filter(|_| *connected)),
+        plain(match connected {
+            true => age(worker.first_seen_at, metrics.now),
+            false => format!("left {}", ago(worker.last_seen_ms)),
+        }),
+    ]);
+    if *connected {
+        let pause = Action::toggle_pause(condition.paused);
+        row.actions = vec![
+            Action::Drain,
+            Action::Disconnect,
+            Action::Ban,
+            Action::Rename,
+            pause,
+        ];
+    }
+    row
+}
+
+fn software(worker: &WorkerRow) -> Piece {
+    let languages = Vec::from_iter(worker.languages.iter().map(|it| it.title()));
+    hint(&[
+        worker.browser.map(String::from),
+        (!languages.is_empty()).then(|| languages.join(", ")),
+    ])
+}
+
+fn hardware(device: &Capabilities) -> Piece {
+    // The platform comes from an untrusted device, whose bidirectional controls could reorder the text after it.
+    let platform = device.platform.clone().map(Caption::<120>::truncated);
+    let charging = if device.charging == Some(true) {
+        ", charging"
+    } else {
+        ""
+    };
+    let percent = device.battery_level.map(|it| (100.0 * it.0).round() as u64);
+    hint(&[
+        platform
+            .and_then(Caption::unless_blank)
+            .map(|it| it.as_str().to_owned()),
+        device
+            .hardware_concurrency
+            .map(|it| counted(it.into(), "core")),
+        device.device_memory_gb.map(|it| format!("{} GB", it.0)),
+        percent.map(|it| format!("battery {it} %{charging}")),
+        (device.visibility.as_deref() == Some("hidden")).then(|| "tab hidden".into()),
+    ])
+}
+
+fn limits(worker: &WorkerRow) -> [Piece; 2] {
+    let memory_mb = worker.memory_mb.filter(|it| *it > 0);
+    let offer = hint(&[
+        worker
+            .condition
+            .group
+            .as_ref()
+            .map(|it| format!("group {it}")),
+        memory_mb.map(|it| format!("{} MB for a job", grouped(it.into()))),
+        worker.gpu.then(|| "GPU".into()),
+        worker
+            .data_limit_reached
+            .then(|| "daily data limit reached".into()),
+    ]);
+    let unused = worker.device.unused_cores.as_ref();
+    let unused =
+        unused.map(|it| format!("{} unused: {}", counted(it.count.into(), "core"), it.advice));
+    [offer, hint(&[unused])]
+}
+
+fn job_link(job: Option<JobId>, jobs: &[JobMetrics]) -> Vec<Piece> {
+    let Some(id) = job else {
+        return or_dash(None);
+    };
+    let name = jobs
+        .iter()
+        .find(|it| it.job_id == id)
+        .and_then(|it| match it.task {
+            TaskBrief::Add { a, b } => Some(format!("{a} + {b}")),
+            TaskBrief::RunJs { .. } => it.name.clone(),
+        });
+    let text = name.unwrap_or_else(|| format!("Job {:.8}", id.to_string()));
+    vec![Piece {
+        job,
+        ..piece("a.name", text)
+    }]
+}
+
+fn reputation(condition: &WorkerCondition) -> Option<String> {
+    match (condition.refuted, condition.confirmed) {
+        (0, 0) => None,
+        (0, confirmed) => Some(format!("{} confirmed", grouped(confirmed.into()))),
+        (outvoted, _) => Some(format!("outvoted in {}", counted(outvoted.into(), "job"))),
+    }
+}
+
+/// Formats the measured round-trip time, or until there is one the browser's estimate, which has steps of 25 ms.
+fn round_trip(worker: &WorkerMetrics) -> Option<String> {
+    if let Some(measured) = worker.condition.round_trip_ms {
+        return Some(format!("{} ms", grouped(measured.max(1).into())));
+    }
+    let estimate = worker.capabilities.as_ref()?.rtt_ms?.0 as u64;
+    Some(format!("about {} ms", grouped(estimate.max(25))))
+}
