@@ -144,7 +144,8 @@ fn sandbox(directory: &Path, assets: &mut Assets) -> Result<Page> {
     for name in TRAMPOLINE {
         trampoline += &read_compact(&directory.join(format!("trampoline/{name}.js")))?;
     }
-    trampoline += "})();\n";
+    // Without a name, each frame of a stack trace would repeat the script's `data:` URL, which is its whole text.
+    trampoline += "})();\n//# sourceURL=sandbox";
     // The trampoline is embedded as text, which compresses well. The broker passes it to `btoa`, so it must be ASCII.
     ensure!(trampoline.is_ascii(), "the trampoline is not all ASCII");
     let trampoline = serde_json::to_string(&trampoline)?;
@@ -229,7 +230,7 @@ mod tests {
         let page = sandbox(directory.path(), &mut Assets::default()).unwrap();
         assert_eq!(
             page.html,
-            "<script>const T = \"(() => {\\n'use strict';\\n\\\"it's\\\"\\n})();\\n\", U = {{}};</script>"
+            "<script>const T = \"(() => {\\n'use strict';\\n\\\"it's\\\"\\n})();\\n//# sourceURL=sandbox\", U = {{}};</script>"
         );
     }
 

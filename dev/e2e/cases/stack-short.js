@@ -1,0 +1,2 @@
+// expect: ^ok\|true$
+return new Error("x").stack.length<10000
