@@ -1,6 +1,6 @@
 //! Static pages and their assets, embedded in the binary or served from a directory.
 //!
-//! This module handles compression, caching and the base path. See `pages/files` for file lookup, `pages/csp` for the
+//! This module handles caching and the base path. See `pages/files` for file lookup, `pages/csp` for the
 //! security policies and `build.rs` for embedding. Names under `/assets` contain a content hash and are cached forever;
 //! pages are revalidated on every request. Intermediaries must not modify either (`no-transform`), because scripts
 //! rewritten by a CDN do not start.
@@ -8,11 +8,12 @@
 mod bundles;
 mod csp;
 mod files;
+mod negotiation;
 pub(crate) mod settings;
 
 use std::sync::Arc;
 
-use axum::body::{Body, Bytes};
+use axum::body::Bytes;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -22,6 +23,7 @@ use shared::job::Runtimes;
 use crate::http::problem::ApiError;
 use crate::net::proxy::{Authority, Caller};
 use files::{File, Files};
+use negotiation::{accepts, cacheable, encoded, gzipped_if_accepted};
 use settings::PageSettings;
 
 /// Placeholder for the base path.
@@ -120,11 +122,17 @@ pub(crate) async fn asset(
     if matches!(extension, "html" | "br") {
         return Err(ApiError::NotFound);
     }
-    let compressed = accepts_brotli(&headers).then(|| pages.files.get(&format!("{name}.br")));
-    let compressed = compressed.flatten();
-    let is_compressed = compressed.is_some();
-    let file = compressed.or_else(|| pages.files.get(&name));
-    let mut response = cacheable(&headers, file.ok_or(ApiError::NotFound)?);
+    let mut response = match pages.files.get(&format!("{name}.br")) {
+        Some(brotli) if accepts(&headers, "br") => encoded(&headers, brotli, "br"),
+        brotli => {
+            let file = pages.files.get(&name).ok_or(ApiError::NotFound)?;
+            match brotli {
+                Some(_) => gzipped_if_accepted(&headers, file),
+                // Runtime bundles are compressed already.
+                None => cacheable(&headers, file),
+            }
+        }
+    };
     let response_headers = response.headers_mut();
     response_headers.insert(header::CONTENT_TYPE, media_type(extension));
     response_headers.insert(
@@ -135,10 +143,6 @@ pub(crate) async fn asset(
             _ => "public, max-age=31536000, immutable, no-transform",
         }),
     );
-    response_headers.insert(header::VARY, HeaderValue::from_static("Accept-Encoding"));
-    if is_compressed {
-        response_headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("br"));
-    }
     if extension == "js" {
         // A Web Worker, such as the worker's runtime, takes its policy from its script's response.
         let policy = csp::of_pages(&Authority::of(&headers, caller));
@@ -211,7 +215,7 @@ impl Pages {
         name: &str,
         content: &str,
     ) -> Response {
-        let Some(mut page) = self.html(name) else {
+        let Some(page) = self.html(name) else {
             return (StatusCode::SERVICE_UNAVAILABLE, NOT_BUILT).into_response();
         };
         let authority = Authority::of(headers, caller);
@@ -220,11 +224,14 @@ impl Pages {
             "client.html" | "worker.html" => csp::of_pages(&authority),
             _ => csp::of_plain_pages(&authority),
         };
-        if !content.is_empty() {
-            let html = String::from_utf8_lossy(&page.bytes).replace(CONTENT_MARK, content);
-            page = Bytes::from(html).into();
-        }
-        let mut response = cacheable(headers, page);
+        let mut response = match content {
+            "" => gzipped_if_accepted(headers, page),
+            // This page is not cached, so every request would compress it again.
+            _ => {
+                let html = String::from_utf8_lossy(&page.bytes).replace(CONTENT_MARK, content);
+                cacheable(headers, Bytes::from(html).into())
+            }
+        };
         let response_headers = response.headers_mut();
         response_headers.insert(header::CONTENT_TYPE, HTML);
         response_headers.insert(
@@ -244,39 +251,6 @@ fn escaped(text: &str) -> String {
         .replace("__", "&#95;&#95;")
 }
 
-/// Responds with a file and its ETag, or with 304 if the client has it.
-fn cacheable(headers: &HeaderMap, file: File) -> Response {
-    let etag = format!("\"{}\"", &file.hash.to_string()[..24]);
-    let is_known = headers
-        .get(header::IF_NONE_MATCH)
-        .and_then(|known| known.to_str().ok())
-        .is_some_and(|known| {
-            known
-                .split(',')
-                .any(|tag| matches!(tag.trim().trim_start_matches("W/"), tag if tag == etag))
-        });
-    let mut response = if is_known {
-        StatusCode::NOT_MODIFIED.into_response()
-    } else {
-        Response::new(Body::from(file.bytes))
-    };
-    let etag = HeaderValue::from_str(&etag).expect("quoted hex is a header value");
-    response.headers_mut().insert(header::ETAG, etag);
-    response
-}
-
-fn accepts_brotli(headers: &HeaderMap) -> bool {
-    let accepted = headers.get(header::ACCEPT_ENCODING);
-    accepted
-        .and_then(|list| list.to_str().ok())
-        .is_some_and(|list| {
-            list.split(',').any(|entry| {
-                let mut parts = entry.split(';').map(str::trim);
-                parts.next() == Some("br") && !parts.any(|part| matches!(part, "q=0" | "q=0.0"))
-            })
-        })
-}
-
 fn media_type(extension: &str) -> HeaderValue {
     HeaderValue::from_static(match extension {
         "js" => "text/javascript; charset=utf-8",
@@ -291,27 +265,4 @@ fn media_type(extension: &str) -> HeaderValue {
         "txt" => "text/plain; charset=utf-8",
         _ => "application/octet-stream",
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn accept_encoding_selects_brotli() {
-        for (list, accepted) in [
-            ("br", true),
-            ("gzip, deflate, br;q=0.9", true),
-            ("gzip", false),
-            ("br;q=0", false),
-            ("brotli", false),
-        ] {
-            let headers = [(header::ACCEPT_ENCODING, HeaderValue::from_static(list))];
-            assert_eq!(
-                accepts_brotli(&headers.into_iter().collect()),
-                accepted,
-                "{list}"
-            );
-        }
-    }
 }

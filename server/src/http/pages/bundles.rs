@@ -15,7 +15,7 @@ const WASM: &str = "wasm.pack";
 /// Finds the runtime bundles next to the pages.
 pub(super) fn runtimes(files: &Files) -> Runtimes {
     let find = |name| {
-        let File { bytes, hash } = files.get(name)?;
+        let File { bytes, hash, .. } = files.get(name)?;
         Some(JobFile {
             hash,
             bytes: bytes.len() as u64,

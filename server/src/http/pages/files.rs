@@ -4,11 +4,14 @@
 
 use std::borrow::Cow;
 use std::collections::HashMap;
+use std::io::Read;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::SystemTime;
 
 use axum::body::Bytes;
+use flate2::Compression;
+use flate2::bufread::GzEncoder;
 use rust_embed::RustEmbed;
 use shared::ids::Digest32;
 
@@ -42,12 +45,37 @@ pub(super) struct Files {
 pub(super) struct File {
     pub(super) bytes: Bytes,
     pub(super) hash: Digest32,
+    gzipped: Arc<OnceLock<Self>>,
+}
+
+impl File {
+    /// Returns the file compressed with gzip. All clones share the result.
+    pub(super) fn gzipped(&self) -> Self {
+        let compress = || {
+            // Unoptimised code would take many seconds for the large modules of a development build.
+            let level = if cfg!(debug_assertions) {
+                Compression::fast()
+            } else {
+                Compression::default()
+            };
+            let mut bytes = Vec::new();
+            GzEncoder::new(&self.bytes[..], level)
+                .read_to_end(&mut bytes)
+                .expect("memory can be read");
+            Bytes::from(bytes).into()
+        };
+        self.gzipped.get_or_init(compress).clone()
+    }
 }
 
 impl From<Bytes> for File {
     fn from(bytes: Bytes) -> Self {
         let hash = Digest32::of(&bytes);
-        Self { bytes, hash }
+        Self {
+            bytes,
+            hash,
+            gzipped: Arc::default(),
+        }
     }
 }
 
