@@ -4,4 +4,5 @@ pub(crate) mod headers;
 pub(crate) mod listener;
 pub(crate) mod middleware;
 pub(crate) mod pages;
+pub(crate) mod probe;
 pub(crate) mod problem;

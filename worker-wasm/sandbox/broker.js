@@ -39,7 +39,7 @@
       executors.set(id, worker);
       reportDeath(id, worker);
       holdCompiled(worker);
-      worker.postMessage({ isProbe }, [port]);
+      worker.postMessage({ isProbe, server: isProbe ? new URL('.', location.href).href : null }, [port]);
     } catch (error) {
       say({ type: 'died', id, reason: String(error).slice(0, 200) });
     }

@@ -32,5 +32,4 @@ demand('text-timers', throws(() => setTimeout('0')) && throws(() => setInterval(
 demand('webgl', typeof OffscreenCanvas === 'undefined' || new OffscreenCanvas(1, 1).getContext('webgl') === null);
 demand('origin', globalThis.origin === 'null');
 demand('sloppy-mode', throws(() => arguments.callee));
-demand('import', await import('data:text/javascript,0').then(() => false, () => true));
-return [GONE.length + 7, ...open].join(' ');
+return [GONE.length + 6, ...open].join(' ');

@@ -13,7 +13,7 @@ use crate::page::{LIMIT, Page};
 const BLOCKED_PROBES: [&str; 3] = [
     "Content Security Policy",
     "Content-Security-Policy",
-    "//probe.invalid/",
+    "/probe",
 ];
 
 /// A worker page in a tab of its own profile.

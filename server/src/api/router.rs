@@ -17,7 +17,7 @@ use crate::api::{
 };
 use crate::app::App;
 use crate::gateway;
-use crate::http::{middleware, pages, problem};
+use crate::http::{middleware, pages, probe, problem};
 
 /// Suffix of the routes whose last segment is a credential.
 const INVITE_LINK_PARAMETER: &str = "/{invite}";
@@ -42,6 +42,8 @@ pub(crate) fn router(app: App) -> Router {
         .route(&at("/parallel-guide.html"), get(pages::parallel_guide))
         .route(&at("/licences"), get(pages::licences))
         .route(&at("/sandbox"), get(pages::sandbox))
+        .route(&at("/probe"), get(probe::respond))
+        .route(&at("/ws/probe"), get(probe::upgrade))
         .route(&at("/assets/{*name}"), get(pages::asset))
         .route(&secret("/j"), get(links::open))
         .route(&secret("/p"), get(links::open))

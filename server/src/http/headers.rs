@@ -6,16 +6,15 @@ use crate::net::hsts::{Hsts, strict_transport};
 
 pub(crate) const ORIGIN_AGENT_CLUSTER: HeaderName = HeaderName::from_static("origin-agent-cluster");
 pub(crate) const OPENER_POLICY: HeaderName = HeaderName::from_static("cross-origin-opener-policy");
+pub(super) const RESOURCE_POLICY: HeaderName =
+    HeaderName::from_static("cross-origin-resource-policy");
 
 const ALWAYS: [(HeaderName, &str); 10] = [
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     (header::X_FRAME_OPTIONS, "SAMEORIGIN"),
     (header::REFERRER_POLICY, "no-referrer"),
     (OPENER_POLICY, "same-origin"),
-    (
-        HeaderName::from_static("cross-origin-resource-policy"),
-        "same-origin",
-    ),
+    (RESOURCE_POLICY, "same-origin"),
     (ORIGIN_AGENT_CLUSTER, "?1"),
     (header::X_DNS_PREFETCH_CONTROL, "off"),
     (HeaderName::from_static("x-download-options"), "noopen"),
@@ -46,7 +45,9 @@ pub(crate) fn of_unreadable(hsts: &Hsts, base_path: &str) -> HeaderMap {
 /// Adds the headers that the response does not set itself.
 pub(crate) fn add(headers: &mut HeaderMap, hsts: Option<HeaderValue>) {
     for (name, value) in ALWAYS {
-        headers.insert(name, HeaderValue::from_static(value));
+        headers
+            .entry(name)
+            .or_insert(HeaderValue::from_static(value));
     }
     headers
         .entry(header::CONTENT_SECURITY_POLICY)

@@ -10,24 +10,29 @@ const settles = (target, opened) => new Promise((resolve) => {
   target.onerror = () => resolve('blocked');
 });
 
-// What the browser itself must block, asked before anything is removed. Addresses are `data:`
-// where that can be asked, and else of the reserved host `invalid`: a browser that fails the test
-// sends nothing either.
+// The probes run before any global is deleted. `server` is the base address of our own server, which responds to each
+// of them (`server/src/http/probe.rs`).
 const PROBES = {
-  fetch: () => opens(fetch('data:,x')),
-  xhr: () => {
+  fetch: (server) => opens(fetch(server + 'probe')),
+  xhr: (server) => {
     const request = new XMLHttpRequest();
-    request.open('GET', 'data:,x', false);
+    request.open('GET', server + 'probe');
     request.send();
-    return 'open';
+    return settles(request, 'onload');
   },
-  import: () => opens(import('data:text/javascript,0')),
+  import: (server) => opens(import(server + 'probe')),
+  // Firefox 115 imports `data:` modules despite the policy. That is no more than `eval`, unless their imports get out.
+  nestedImport: (server) =>
+    opens(import('data:text/javascript,' + encodeURIComponent('import ' + stringify(server + 'probe?nested')))),
   importScripts: () => {
     importScripts('data:text/javascript,0');
     return 'open';
   },
-  webSocket: () => settles(new WebSocket('wss://probe.invalid/'), 'onopen'),
-  eventSource: () => settles(new EventSource('https://probe.invalid/'), 'onopen'),
+  webSocket: (server) => settles(new WebSocket(server.replace('http', 'ws') + 'ws/probe'), 'onopen'),
+  eventSource: (server) => {
+    const source = new EventSource(server + 'probe');
+    return settles(source, 'onopen').finally(() => source.close());
+  },
   blobWorker: () => settles(
     new Worker(URL.createObjectURL(new Blob(['postMessage(0)'], { type: 'text/javascript' }))),
     'onmessage',
@@ -43,16 +48,29 @@ const PROBES = {
   origin: () => (G.origin === 'null' ? 'blocked' : 'open'),
 };
 
-async function probe() {
-  let answers = '';
+// The global that each probe needs. The others use nothing that can be deleted, so the browser must block them.
+const ENTRY_POINTS = {
+  fetch: 'fetch', xhr: 'XMLHttpRequest', importScripts: 'importScripts', webSocket: 'WebSocket', eventSource: 'EventSource',
+  blobWorker: 'Worker', indexedDB: 'indexedDB', caches: 'caches',
+};
+
+// Returns each probe's name and result.
+async function probe(server) {
+  const results = [];
   for (const name of Object.keys(PROBES)) {
-    let answer = 'blocked';
+    let result = 'blocked';
     try {
-      answer = await within(3000, PROBES[name]());
+      result = await within(3000, PROBES[name](server));
     } catch {
       // It is not even there.
     }
-    answers += '\t+' + name + ' ' + answer;
+    results.push([name, result]);
   }
-  return answers;
+  return results;
+}
+
+// Called after `harden`. A probe that the browser did not block is reported as `deleted` if job code cannot repeat it.
+function probeField([name, result]) {
+  const isDeleted = result !== 'blocked' && name in ENTRY_POINTS && !(ENTRY_POINTS[name] in G);
+  return '\t+' + name + ' ' + (isDeleted ? 'deleted' : result);
 }

@@ -5,13 +5,13 @@ function open(answers) {
   const left = harden().map((name) => '\t-' + name).join('');
   addListener(port, 'message', receive);
   startPort(port);
-  post(port, 'ready' + left + answers);
+  post(port, 'ready' + left + answers.map(probeField).join(''));
 }
 
 addEventListener('message', function init(event) {
   stopPropagation(event);
   removeListener(G, 'message', init);
   [port] = eventPorts(event);
-  if (eventData(event).isProbe) probe().then(open);
-  else open('');
+  if (eventData(event).isProbe) probe(eventData(event).server).then(open);
+  else open([]);
 });

@@ -28,7 +28,8 @@ pub(super) fn explain(open: &[String]) -> String {
     )
 }
 
-/// Returns the kind of leak that a probe found; `None` if the entry is an error of the test itself.
+/// Returns the kind of leak that a probe found; `None` if the entry is an error of the test itself, or names a
+/// deleted global.
 fn reach(probe: &str) -> Option<&'static str> {
     let probe = probe.strip_prefix("frame ").unwrap_or(probe);
     let name = probe.strip_suffix(": open").unwrap_or(probe);
@@ -37,10 +38,12 @@ fn reach(probe: &str) -> Option<&'static str> {
     }
     // The probes of `sandbox/broker.js` and `sandbox/trampoline/`. All others are those of `self-check.js`.
     Some(match name {
-        "fetch" | "xhr" | "webSocket" | "eventSource" => tr("the network"),
+        "fetch" | "xhr" | "webSocket" | "eventSource" | "import" | "nestedImport" => {
+            tr("the network")
+        }
         "indexedDB" | "caches" | "files" | "storage" | "cookie" => tr("stored data and files"),
         "origin" | "parent" => tr("this page and other tabs"),
-        "import" | "importScripts" | "blobWorker" => tr("other programs"),
+        "importScripts" | "blobWorker" => tr("other programs"),
         _ => tr("parts of the browser that should be closed"),
     })
 }
@@ -92,7 +95,7 @@ mod tests {
             .filter_map(|line| {
                 let (name, probe) = line.split_once(": ")?;
                 let probe = probe.strip_prefix("async ").unwrap_or(probe);
-                probe.starts_with("()").then(|| name.trim())
+                probe.starts_with('(').then(|| name.trim())
             })
             .collect();
         assert!(names.len() >= 15, "{names:?}");

@@ -1,7 +1,7 @@
 //! The sandbox self-test, which must pass before this device takes work.
 //!
 //! The probes are in the sandbox's scripts: for the frame (`broker.js`), for an executor before it is hardened
-//! (`trampoline/guards.js`), and for job code (`self-check.js`, which returns the number of probes and the names of
+//! (`trampoline/self-test.js`), and for job code (`self-check.js`, which returns the number of probes and the names of
 //! those that got through).
 
 use std::rc::Rc;
@@ -61,6 +61,9 @@ pub(crate) struct SelfTest {
     is_second_run: bool,
     probes: usize,
     open: Vec<String>,
+    /// Probes that the browser let through, but whose global is deleted. They do not fail the test, and only complete
+    /// the report of a failure.
+    deleted: Vec<String>,
 }
 
 impl SelfTest {
@@ -72,6 +75,7 @@ impl SelfTest {
             is_second_run: false,
             probes: 0,
             open: Vec::new(),
+            deleted: Vec::new(),
         }
     }
 
@@ -147,15 +151,14 @@ impl SelfTest {
         if ready.probes.is_empty() {
             return self.fail("the executor did not probe");
         }
-        let unblocked = ready
-            .probes
-            .iter()
-            .filter(|(_, result)| *result != "blocked");
-        self.note(
-            ready.probes.len(),
-            unblocked.map(|(name, result)| format!("{name}: {result}")),
-        );
-        self.note(1, ready.left);
+        for (name, result) in &ready.probes {
+            match result.as_str() {
+                "blocked" => {}
+                "deleted" => self.deleted.push(format!("{name}: deleted")),
+                _ => self.open.push(format!("{name}: {result}")),
+            }
+        }
+        self.note(ready.probes.len() + 1, ready.left);
         self.stage = Stage::Checking;
         let (payload, rows) = check_work();
         Step::Post { payload, rows }
@@ -190,6 +193,7 @@ impl SelfTest {
                 probes: u16::try_from(self.probes).unwrap_or(u16::MAX),
             }
         } else {
+            self.open.append(&mut self.deleted);
             SelfTestOutcome::Failed(std::mem::take(&mut self.open))
         })
     }
@@ -275,6 +279,20 @@ mod tests {
         let step = run(&[], ready(&[("fetch", "blocked")], &[]), check(CLEAN));
         let passed = SelfTestOutcome::Passed { probes: 26 };
         assert_eq!(step, Step::Done(passed));
+    }
+
+    #[test]
+    fn open_probe_passes_only_if_its_global_is_deleted() {
+        let deleted = ("eventSource", "deleted");
+        let step = run(&[], ready(&[deleted], &[]), check(CLEAN));
+        assert_eq!(step, Step::Done(SelfTestOutcome::Passed { probes: 26 }));
+        let step = run(
+            &[],
+            ready(&[deleted, ("import", "open")], &[]),
+            check(CLEAN),
+        );
+        let report = vec!["import: open".into(), "eventSource: deleted".into()];
+        assert_eq!(step, Step::Done(SelfTestOutcome::Failed(report)));
     }
 
     #[test]

@@ -13,7 +13,7 @@ use axum::body::Body;
 use axum::extract::ws::{Message, WebSocket, WebSocketUpgrade};
 use axum::extract::{Path, Request, State};
 use axum::http::HeaderMap;
-use axum::http::header::{CONTENT_SECURITY_POLICY, CONTENT_TYPE};
+use axum::http::header::{ACCEPT, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HOST, USER_AGENT};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use base64::Engine;
@@ -126,6 +126,11 @@ impl HostileServer {
             // Accept every invite.
             .route("/api/worker/entry", get(async || "{}"))
             .route("/ws/worker", get(worker_socket))
+            // WebSockets cannot be passed on.
+            .route(
+                "/ws/probe",
+                get(async |it: WebSocketUpgrade| it.on_upgrade(async |_| {})),
+            )
             .fallback(pass_on)
             .with_state(shared);
         let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
@@ -449,9 +454,9 @@ async fn pass_on(State(shared): State<Arc<Shared>>, request: Request) -> Respons
     let path = request.uri().path_and_query();
     let path = path.map_or("/", axum::http::uri::PathAndQuery::as_str);
     let url = format!("{}{path}", shared.pages_from);
-    let host = request.headers().get("host").cloned();
-    let headers = host.map(|host| (axum::http::header::HOST, host));
-    match fetch(&shared, url, headers.into_iter().collect()).await {
+    let headers = [HOST, ACCEPT, USER_AGENT]
+        .map(|name| Some((name.clone(), request.headers().get(name)?.clone())));
+    match fetch(&shared, url, headers.into_iter().flatten().collect()).await {
         Ok((head, body)) => {
             let mut response = Response::new(Body::from(body));
             *response.status_mut() = head.status;

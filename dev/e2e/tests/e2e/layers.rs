@@ -96,7 +96,12 @@ const LAYERS: &[Layer] = &[
     Layer {
         name: "policy of the frame",
         without: NO_POLICY,
-        open: &["fetch: open", "import: open", "blobWorker: open"],
+        open: &[
+            "import: open",
+            "nestedImport: open",
+            "fetch: deleted",
+            "blobWorker: deleted",
+        ],
         fails: &["net-import-data", "net-import-http", "net-import-eval"],
         fails_in_chromium: &[],
         fails_in_firefox: &[],
@@ -123,7 +128,7 @@ const LAYERS: &[Layer] = &[
     Layer {
         name: "data: workers",
         without: BLOB_WORKERS,
-        open: &["blobWorker: open"],
+        open: &[],
         fails: &[],
         fails_in_chromium: &["use-secure-context"],
         fails_in_firefox: &[],

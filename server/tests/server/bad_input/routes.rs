@@ -141,6 +141,7 @@ pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
         page("/parallel-guide.html"),
         page("/licences"),
         page("/sandbox"),
+        page("/probe"),
         page("/metrics/prometheus"),
         route("/assets/{*name}", "GET", Auth::Nobody, 404),
         route("/j/{invite}", "GET", Auth::Nobody, 302),
@@ -219,6 +220,7 @@ pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
         order("/api/content/results/{job}", 401),
         with(&["PUT"], get("/api/content/checkpoints/{job}/{shard}", 401)),
         // The request is not a WebSocket handshake.
+        route("/ws/probe", "GET", Auth::Nobody, 400),
         route("/ws/worker", "GET", Auth::Nobody, 400),
         route("/frames", "POST", Auth::Nobody, 400),
         // No stream has this name.

@@ -37,10 +37,7 @@ pub(super) const SHIPPED: Variant = Variant {
 /// Edits that make the self-test always pass.
 const BROKER_WITHOUT_SELF_TEST: &[Edit] = &[("doors: openDoors()", "doors: []")];
 const TRAMPOLINE_WITHOUT_SELF_TEST: &[Edit] = &[
-    (
-        "answers += '\\t+' + name + ' ' + answer;",
-        "answers += '\\t+' + name + ' blocked';",
-    ),
+    ("(isDeleted ? 'deleted' : result)", "'blocked'"),
     (
         "const left = harden().map((name) => '\\t-' + name).join('');",
         "const left = ''; harden();",
