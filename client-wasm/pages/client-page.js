@@ -11,7 +11,7 @@ const explain = (error) => {
   }
   if (error instanceof WebAssembly.CompileError) {
     return ['This browser cannot run the dashboard', 'It cannot compile the WebAssembly that the dashboard needs. '
-      + 'Use Chrome or Edge from version 97, Firefox from 114, or Safari from 16.'];
+      + 'Use a current version of Chrome, Edge, Firefox or Safari.'];
   }
   return ['The dashboard did not load', 'Check the connection to the server, then reload the page.'];
 };

@@ -6,6 +6,7 @@
 
 pub mod api;
 pub mod browser;
+pub mod browser_support;
 pub mod caption;
 pub mod cores;
 pub mod ellipsis;

@@ -1,14 +1,14 @@
 // What the page can say without its program, in a language that every browser understands: that the
 // browser is too old for it, that it did not arrive, or that it broke.
 (function () {
-  // What compilers take for granted: memory.fill, sign extension, saturating conversions, references.
+  // What compilers take for granted: memory.fill, sign extension, saturating conversions.
   var program = [
-    0, 97, 115, 109, 1, 0, 0, 0, 1, 4, 1, 96, 0, 0, 3, 2, 1, 0, 5, 3, 1, 0, 1, 10, 25, 1, 23, 0, 65, 0,
-    65, 0, 65, 0, 252, 11, 0, 67, 0, 0, 0, 0, 252, 0, 192, 26, 208, 114, 26, 11
+    0, 97, 115, 109, 1, 0, 0, 0, 1, 4, 1, 96, 0, 0, 3, 2, 1, 0, 5, 3, 1, 0, 1, 10, 22, 1, 20, 0, 65, 0,
+    65, 0, 65, 0, 252, 11, 0, 67, 0, 0, 0, 0, 252, 0, 192, 26, 11
   ];
   var again = document.getElementById('again');
   var lacks = '';
-  var isOff = typeof WebAssembly === 'undefined' && 'structuredClone' in window;
+  var isOff = typeof WebAssembly === 'undefined' && 'WeakRef' in window;
 
   // Tried, not asked: a browser that does not know the policy's word for it compiles nothing here.
   function canCompile() {
@@ -47,7 +47,7 @@
       'Lockdown Mode, or a strict security mode. Allow WebAssembly for this site, or use another browser.');
   } else if (lacks) {
     tell('This browser is too old', 'It lacks ' + lacks +
-      '. Chrome or Edge from version 97, Firefox from 114, or Safari from 16 will work.');
+      '. Chrome or Edge from version {{oldest:chrome}}, Firefox from {{oldest:firefox}}, or Safari from {{oldest:safari}} will work.');
   } else {
     addEventListener('error', broke, true);
     addEventListener('unhandledrejection', broke);

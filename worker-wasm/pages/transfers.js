@@ -41,7 +41,7 @@ async function uploadFile(body, { url, token, signal }) {
     if (response && FINAL_STATUSES.includes(response.status)) {
       throw new Error(json?.error ?? 'A proxy in front of the server limits the size of requests.');
     }
-    signal.throwIfAborted();
+    if (signal.aborted) throw new DOMException('The upload was aborted.', 'AbortError');
     await new Promise((resolve) => setTimeout(resolve, backoffMs));
   }
 }
@@ -64,7 +64,7 @@ async function uploadResult(json, buffers, maxBytes, target) {
         : JSON.stringify({ $file: await uploadFile(new Blob([part]), target) }),
     );
   }
-  const text = json ?? new TextDecoder().decode(buffers.at(-1));
+  const text = json ?? new TextDecoder().decode(buffers[parts.length]);
   const resolved = text.replace(BUFFER_REFERENCE, (reference, index) => references[index] ?? reference);
   const blob = new Blob([resolved]);
   return blob.size <= maxBytes ? resolved : JSON.stringify({ $file: await uploadFile(blob, target), json: true });

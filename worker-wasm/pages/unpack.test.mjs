@@ -6,7 +6,7 @@ import { runInNewContext } from 'node:vm';
 /** Runs a page's script without its WebAssembly, and returns its globals. */
 async function run(name, globals) {
   const source = readFileSync(new URL(name, import.meta.url), 'utf8').replace(/^import .*/m, '');
-  const scope = { init() {}, ...globals };
+  const scope = { async init() {}, ...globals };
   scope.self = scope;
   await runInNewContext(`(async () => {${source}})()`, scope);
   return scope;

@@ -61,6 +61,5 @@ self.setGpuState = (isWorking, hasOverrun) => {
 const translated = chooseLanguage();
 // `floor.js` has already explained why an unsupported browser is blocked.
 if (document.body.dataset.state !== 'blocked') {
-  await Promise.all([init(), translated]);
-  start_page();
+  Promise.all([init(), translated]).then(start_page);
 }

@@ -17,5 +17,5 @@ self.detour = (url, protocol) => {
   return socket;
 };
 
-await init();
-start_runtime();
+// A rejection would not reach the page, but an uncaught error does.
+init().then(start_runtime).catch((error) => setTimeout(() => { throw error; }));

@@ -3,12 +3,15 @@
 //! `{{asset:NAME}}` becomes `assets/<stem>-<hash>.<ext>`, for use in a page. `{{sibling:NAME}}` becomes
 //! `./<stem>-<hash>.<ext>`, for use in another asset. `{{later:NAME}}` is the same for an asset that loads on demand
 //! and does not count towards the page's budget. The hash covers the final bytes, so assets can be cached for ever.
+//! `{{oldest:chrome}}` becomes the oldest supported version of that browser.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context, Result, bail, ensure};
 
 use crate::digest::hex_sha256;
+
+pub(crate) const OLDEST_BROWSERS: &str = include_str!("../../../shared/oldest-browsers.json");
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Asset {
@@ -150,7 +153,17 @@ impl Assets {
         let mut rest = text;
         while let Some((before, after)) = rest.split_once("{{") {
             let (mark, after) = after.split_once("}}").context("a {{ is not closed by }}")?;
+            filled.push_str(before);
+            rest = after;
             let (prefix, name) = match mark.split_once(':') {
+                Some(("oldest", browser)) => {
+                    let versions: serde_json::Value = OLDEST_BROWSERS.parse()?;
+                    let version = versions
+                        .get(browser)
+                        .with_context(|| format!("no browser is called {browser}"))?;
+                    filled.push_str(&version.to_string());
+                    continue;
+                }
                 Some(("asset", name)) => ("assets/", name),
                 Some(("sibling" | "later", name)) => ("./", name),
                 _ => bail!("nothing is known to put in for {{{{{mark}}}}}"),
@@ -159,10 +172,8 @@ impl Assets {
             if !mark.starts_with("later:") {
                 refers_to.insert(name.to_owned());
             }
-            filled.push_str(before);
             filled.push_str(prefix);
             filled.push_str(&self.resolved[name].file_name);
-            rest = after;
         }
         filled.push_str(rest);
         Ok(filled)

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use build_pages::Mode;
 use sha2::{Digest, Sha256};
 
-use crate::assets::{Assets, Page};
+use crate::assets::{Assets, OLDEST_BROWSERS, Page};
 use crate::bundles::RuntimeBundle;
 use crate::compress::brotli;
 use crate::digest::hex_sha256;
@@ -132,6 +132,7 @@ impl Stamp {
             include_str!("dist.rs"),
             include_str!("gallery.rs"),
             licences,
+            OLDEST_BROWSERS,
             include_str!("sources.rs"),
         ] {
             hash.update(Sha256::digest(code));

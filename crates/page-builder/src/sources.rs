@@ -27,8 +27,9 @@ const RUNTIME_PARTS: [&str; 2] = ["file-cache.js", "transfers.js"];
 /// The sources of the iframe in which job code runs.
 const SANDBOX_DIR: &str = "worker-wasm/sandbox";
 /// The scripts that run before job code. They are concatenated into one function, so each may use the earlier ones.
-const TRAMPOLINE: [&str; 40] = [
+const TRAMPOLINE: [&str; 41] = [
     "primordials",
+    "polyfills",
     "text",
     "values",
     "look",

@@ -146,7 +146,7 @@ pub(crate) async fn asset(
     if extension == "js" {
         // A Web Worker, such as the worker's runtime, takes its policy from its script's response.
         let policy = csp::of_pages(&Authority::of(&headers, caller));
-        response_headers.insert(header::CONTENT_SECURITY_POLICY, policy);
+        csp::set(response_headers, policy, &headers);
     }
     Ok(response)
 }
@@ -186,7 +186,7 @@ impl Pages {
         let (mut head, _) = response.into_parts();
         head.headers.insert(header::CONTENT_TYPE, HTML);
         let policy = csp::of_pages(&Authority::of(headers, caller));
-        head.headers.insert(header::CONTENT_SECURITY_POLICY, policy);
+        csp::set(&mut head.headers, policy, headers);
         let refusal = format!("data-refusal=\"{why}\"");
         Response::from_parts(head, html.replace(REFUSAL_MARK, &refusal).into())
     }
@@ -238,7 +238,7 @@ impl Pages {
             header::CACHE_CONTROL,
             HeaderValue::from_static("no-cache, no-transform"),
         );
-        response_headers.insert(header::CONTENT_SECURITY_POLICY, policy);
+        csp::set(response_headers, policy, headers);
         response
     }
 }

@@ -3,7 +3,9 @@
 
 const { ErrorEvent: NativeErrorEvent, ProgressEvent: NativeProgressEvent, CloseEvent: NativeCloseEvent } = G;
 const { PromiseRejectionEvent: NativeRejectionEvent, MessageChannel: NativeMessageChannel } = G;
-const cloneValue = G.structuredClone?.bind(G);
+const cloneValue = G.structuredClone?.bind(G) ?? (() => {
+  throw new NativeTypeError('postMessage() needs structuredClone, which this browser lacks');
+});
 /** @type {(target: EventTarget, event: Event) => boolean} Returns false if a listener has cancelled the event. */
 const fire = uncurry(EventTarget.prototype.dispatchEvent);
 

@@ -1,5 +1,5 @@
 // These files together run first in every executor (a dedicated `data:` worker of the sandbox frame) and stay between
-// job code and the port to the runtime. `xtask/page-builder/src/sources.rs` puts them into one function, in its order.
+// job code and the port to the runtime. `crates/page-builder/src/sources.rs` puts them into one function, in its order.
 //
 // Lives there: what job code may see, how a shard is run, and how its outcome becomes text. Not there: deadlines, blame
 // and retries (the runtime's), the choice of what runs.

@@ -1,6 +1,7 @@
 //! Device facts that the browser reports. Each may be missing.
 
-use js_sys::{Function, Promise, Reflect};
+use js_sys::{Date, Function, Promise, Reflect};
+use shared::browser::Browser;
 use shared::wire::DeviceFacts;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
@@ -91,6 +92,13 @@ pub(super) fn may_be_in_app_browser(window: &Window) -> bool {
 pub(super) fn is_webkit(window: &Window) -> bool {
     let navigator = window.navigator();
     is_one_of(&navigator, &["AppleWebKit"]) && !is_one_of(&navigator, &["Chrome/"])
+}
+
+/// Whether the browser is known to get no more security updates.
+pub(super) fn is_outdated(window: &Window) -> bool {
+    let browser =
+        text(&window.navigator(), "userAgent", 512).and_then(|it| Browser::from_user_agent(&it));
+    browser.is_some_and(|it| it.is_outdated(Date::new_0().get_full_year()))
 }
 
 /// Whether the user agent string contains one of `marks`.

@@ -178,6 +178,8 @@ impl Host {
             is_returning,
         });
         self.show_origin();
+        self.dom
+            .set_hidden("outdated", !device::is_outdated(&self.window));
         self.show_settings();
         self.show_name();
         self.learn_from_page_crash();

@@ -282,7 +282,7 @@ async fn unsupported_browser_is_told_why() -> Result<()> {
     }
     for (off, error_page) in [
         (
-            "delete globalThis.WebAssembly; delete globalThis.structuredClone",
+            "delete globalThis.WebAssembly; delete globalThis.WeakRef",
             old("a WebAssembly that is recent enough"),
         ),
         (

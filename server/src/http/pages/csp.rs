@@ -1,9 +1,10 @@
 //! `Content-Security-Policy` headers of the pages.
 
-use axum::http::HeaderValue;
-use base64::Engine;
+use axum::http::{HeaderMap, HeaderValue, header};
+use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use sha2::{Digest, Sha256};
+use shared::browser::{Browser, Engine};
 
 use crate::net::proxy::Authority;
 
@@ -49,6 +50,44 @@ pub(super) fn of_sandbox(html: &str) -> HeaderValue {
     HeaderValue::from_str(&policy).expect("base64 has only valid header characters")
 }
 
+/// Adds `policy` to a response, in the terms that the requesting browser understands.
+pub(super) fn set(response: &mut HeaderMap, policy: HeaderValue, request: &HeaderMap) {
+    let user_agent = request
+        .get(header::USER_AGENT)
+        .and_then(|it| it.to_str().ok());
+    let browser = user_agent.and_then(Browser::from_user_agent);
+    let adapted =
+        browser.and_then(|it| for_old_browser(policy.to_str().ok()?, it)?.try_into().ok());
+    if adapted.is_some() {
+        // Some CDNs ignore `Vary`, and must not give this policy to a current browser.
+        response.insert(
+            header::CACHE_CONTROL,
+            HeaderValue::from_static("private, no-cache, no-transform"),
+        );
+    }
+    response.insert(
+        header::VARY,
+        HeaderValue::from_static("Accept-Encoding, User-Agent"),
+    );
+    response.insert(header::CONTENT_SECURITY_POLICY, adapted.unwrap_or(policy));
+}
+
+/// Rewrites a policy under which a supported browser could not compile WebAssembly or start a Web Worker. Returns
+/// `None` for all other browsers. No rewrite lets the sandbox reach more.
+fn for_old_browser(policy: &str, browser: Browser) -> Option<String> {
+    let with_eval = || policy.replace("'wasm-unsafe-eval'", "'unsafe-eval'");
+    let adapted = match (browser.engine, browser.major) {
+        // Trusted Types apply to `eval`, and these versions treat compiling WebAssembly as that.
+        (Engine::Chromium, ..97) => with_eval().replace("require-trusted-types-for 'script'; ", ""),
+        // Before 15.5, workers fall under `child-src`, which would also allow frames.
+        (Engine::Safari, ..16) => with_eval()
+            .replace("worker-src data:", "frame-src 'none'; child-src data:")
+            .replace("worker-src", "child-src"),
+        _ => return None,
+    };
+    browser.is_supported().then_some(adapted)
+}
+
 /// Extracts the contents of the script elements; the sandbox page has only inline ones.
 fn inline_scripts(html: &str) -> impl Iterator<Item = &str> {
     html.split("<script").skip(1).filter_map(|rest| {
@@ -60,6 +99,39 @@ fn inline_scripts(html: &str) -> impl Iterator<Item = &str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_old_supported_browsers_get_another_policy() {
+        let adapted = |policy, name: &str| for_old_browser(policy, name.parse().unwrap());
+        let page =
+            "script-src 'wasm-unsafe-eval'; require-trusted-types-for 'script'; worker-src 'self'";
+        for name in [
+            "Chromium 89",
+            "Chromium 156",
+            "Firefox 115",
+            "Safari 14",
+            "Safari 16",
+        ] {
+            assert_eq!(adapted(page, name), None, "{name}");
+        }
+        assert_eq!(
+            adapted(page, "Chromium 90").unwrap(),
+            "script-src 'unsafe-eval'; worker-src 'self'"
+        );
+        assert!(
+            adapted(page, "Safari 15")
+                .unwrap()
+                .ends_with("child-src 'self'")
+        );
+        let sandbox = of_sandbox("");
+        let sandbox = sandbox.to_str().unwrap();
+        assert_eq!(adapted(sandbox, "Chromium 90").unwrap(), sandbox);
+        assert!(
+            adapted(sandbox, "Safari 15")
+                .unwrap()
+                .contains("frame-src 'none'; child-src data:; connect-src 'none'")
+        );
+    }
 
     #[test]
     fn the_sandbox_may_run_its_own_script_only() {
