@@ -7,6 +7,7 @@ use std::path::Path;
 use std::process::Command;
 
 use serde::Deserialize;
+use shared::browser_support::oldest_versions;
 use tempfile::TempDir;
 
 use super::builtins;
@@ -16,7 +17,7 @@ use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
 /// Nothing is minified: error messages contain identifiers, and `positions` reads the comments.
-const OPTIONS: &str = "--bundle --format=esm --platform=browser --target=es2022 \
+const OPTIONS: &str = "--bundle --format=esm --platform=browser \
     --sourcemap=inline --sources-content=false --log-level=error --log-limit=5 --color=false \
     --define:global=globalThis --define:process.env={} --define:process.env.NODE_ENV=\"production\" \
     --loader:.wasm=binary --loader:.bin=binary --loader:.csv=text";
@@ -106,6 +107,10 @@ pub(super) fn run(
         let mut command = Command::new(esbuild);
         // NODE_PATH is searched last, so an installed package such as `buffer` wins.
         command.current_dir(root).env("NODE_PATH", generated);
+        let browsers = oldest_versions()
+            .into_iter()
+            .map(|(name, major)| format!("{name}{major}"));
+        command.arg(format!("--target={}", Vec::from_iter(browsers).join(",")));
         command.args(OPTIONS.split(' ')).args(options);
         let modules = builtins::names().filter(|name| !name.contains('/'));
         command.args(modules.map(|name| format!("--alias:node:{name}={name}")));

@@ -31,7 +31,7 @@ function normalize(path) {
 
 // The POSIX flavour. The working directory is the root of the job's files.
 function pathModule() {
-  const trimmed = (/** @type {string} */ path) => path.replace(/(?<=[^/])\/+$/, '');
+  const trimmed = (/** @type {string} */ path) => path.replace(/([^/])\/+$/, '$1');
   const resolve = (/** @type {string[]} */ ...paths) =>
     trimmed(normalize(paths.reduce((base, path) => (path.startsWith('/') ? path : `${base}/${path}`), '/')));
   /** @type {(path: string, suffix?: string) => string} */
