@@ -31,6 +31,7 @@
       tell('Something broke', 'The page did not load completely, or has stopped. Reload it.');
       again.textContent = 'Reload';
       again.hidden = false;
+      if (window.autoStart) autoStart.reload();
     }
   }
 

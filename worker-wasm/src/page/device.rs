@@ -94,11 +94,13 @@ pub(super) fn is_webkit(window: &Window) -> bool {
     is_one_of(&navigator, &["AppleWebKit"]) && !is_one_of(&navigator, &["Chrome/"])
 }
 
+pub(super) fn browser(window: &Window) -> Option<Browser> {
+    Browser::from_user_agent(&text(&window.navigator(), "userAgent", 512)?)
+}
+
 /// Whether the browser is known to get no more security updates.
 pub(super) fn is_outdated(window: &Window) -> bool {
-    let browser =
-        text(&window.navigator(), "userAgent", 512).and_then(|it| Browser::from_user_agent(&it));
-    browser.is_some_and(|it| it.is_outdated(Date::new_0().get_full_year()))
+    browser(window).is_some_and(|it| it.is_outdated(Date::new_0().get_full_year()))
 }
 
 /// Whether the user agent string contains one of `marks`.

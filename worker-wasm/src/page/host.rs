@@ -6,6 +6,7 @@ mod controls;
 mod entry;
 mod offer;
 mod runtime;
+mod unattended;
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -41,6 +42,10 @@ enum HostEvent {
     DeviceChanged,
     /// Another tab has changed the cap on this device's memory use, which is lowered after a crash.
     CeilingChanged,
+    AutoStartChanged,
+    BackoffOver,
+    /// The server has other pages than this one.
+    Upgraded,
     StartPressed,
     LeavePressed,
     /// Pause for this many minutes; 0 pauses until resumed.
@@ -177,6 +182,7 @@ impl Host {
             has_credential: credential.is_some(),
             is_returning,
         });
+        self.plan_auto_start();
         self.show_origin();
         self.dom
             .set_hidden("outdated", !device::is_outdated(&self.window));
@@ -218,13 +224,19 @@ impl Host {
                 self.notify(&ToRuntime::Device(self.facts()));
                 self.keep_awake();
             }
-            HostEvent::StartPressed => self.join(),
+            HostEvent::AutoStartChanged => self.auto_start_changed(),
+            HostEvent::BackoffOver => self.end_backoff(),
+            HostEvent::Upgraded => self.finish_for_upgrade(),
+            HostEvent::StartPressed => self.join(self.join_request()),
             HostEvent::LeavePressed => self.leave(),
             HostEvent::PausePressed(minutes) => self.pause(minutes),
             HostEvent::ResumePressed => self.resume(),
             HostEvent::MoreDataPressed => self.allow_more_data(),
             HostEvent::StopPressed => self.send_from_button(&ToRuntime::StopRunning),
-            HostEvent::FinishPressed => self.send_from_button(&ToRuntime::Finish),
+            HostEvent::FinishPressed => {
+                self.clear_auto_start();
+                self.send_from_button(&ToRuntime::Finish);
+            }
             HostEvent::JobPressed(name, job) if name == dom::REFUSE => {
                 self.state.apply(Event::SourceClosed);
                 self.send_from_button(&ToRuntime::RefuseJob(job));
@@ -256,7 +268,19 @@ impl Host {
                 self.state.apply(Event::Frozen(is_frozen));
             }
         }
+        self.continue_unattended();
         self.show();
+    }
+
+    fn emit_after(&self, delay_ms: i32, host_event: HostEvent) {
+        let emit = Rc::clone(&self.emit);
+        let callback = Closure::once_into_js(move || emit(host_event));
+        self.window
+            .set_timeout_with_callback_and_timeout_and_arguments_0(
+                callback.unchecked_ref(),
+                delay_ms,
+            )
+            .expect_throw("setTimeout accepts a function");
     }
 
     fn show(&mut self) {

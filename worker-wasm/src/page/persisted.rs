@@ -160,6 +160,14 @@ impl<S: KeyValueStore> PersistedState<S> {
             Some(Some(until)) => until.to_string(),
         };
         self.tab.set(PAUSE, &text);
+        self.device.set(PAUSE, &text);
+    }
+
+    /// Gives a new tab the device's latest pause, so that a restart of the browser does not end it.
+    pub(super) fn adopt_device_pause(&self) {
+        if let (None, Some(pause)) = (self.tab.get(PAUSE), self.device.get(PAUSE)) {
+            self.tab.set(PAUSE, &pause);
+        }
     }
 
     /// Adds `more` to the device's traffic on `day`, and returns the new total.

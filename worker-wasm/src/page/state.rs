@@ -1,5 +1,6 @@
 //! The page's state. It is pure: `apply` takes an event, and `view` describes what `dom` renders.
 
+mod auto_start;
 mod mode;
 #[cfg(test)]
 mod tests;
@@ -13,6 +14,7 @@ use super::source::Source;
 use crate::messages::{FromRuntime, LinkView, PauseView, RuntimeStatus, SelfTestOutcome};
 use crate::page::blocked::BlockedReason;
 
+pub(super) use auto_start::AutoStart;
 use mode::Mode;
 
 /// The number of distinct rejection reasons that are listed, latest first.
@@ -36,7 +38,12 @@ pub(super) enum Event {
     /// The request for the signing key failed, and will be retried.
     ServerUnreachable,
     Blocked(BlockedReason),
-    /// The volunteer pressed Start.
+    AutoStart(AutoStart),
+    /// The admission check has found nothing against the device's stored session.
+    SessionAccepted,
+    /// The server has new pages, so this one finishes its work.
+    Upgraded,
+    /// The volunteer pressed Start, or the page started automatically.
     Started,
     /// The volunteer pressed Leave.
     LeaveAsked,
@@ -75,6 +82,9 @@ pub(super) struct State {
     is_server_unreachable: bool,
     fingerprint: Option<String>,
     probes: Option<u16>,
+    auto_start: AutoStart,
+    is_session_accepted: bool,
+    is_upgraded: bool,
     is_started: bool,
     is_leaving: bool,
     worker: Option<WorkerId>,
@@ -120,6 +130,9 @@ impl State {
             }
             Event::ServerUnreachable => self.is_server_unreachable = true,
             Event::Blocked(blocked_reason) => self.block(blocked_reason),
+            Event::AutoStart(auto_start) => self.auto_start = auto_start,
+            Event::SessionAccepted => self.is_session_accepted = true,
+            Event::Upgraded => self.is_upgraded = true,
             Event::Started => self.is_started = true,
             Event::LeaveAsked => self.is_leaving = true,
             Event::Runtime(message) => self.on_runtime_message(message),
@@ -152,6 +165,20 @@ impl State {
     /// Whether Start is enabled: there is a credential, the signing key is known, and the self-test has passed.
     pub(super) fn can_start(&self) -> bool {
         self.mode() == Mode::Ready
+    }
+
+    pub(super) fn starts_automatically(&self) -> bool {
+        self.auto_start == AutoStart::Due && self.can_start()
+    }
+
+    pub(super) fn is_backing_off(&self) -> bool {
+        self.auto_start == AutoStart::BackingOff
+    }
+
+    /// Whether the page has stopped, and a reload would let it go on.
+    pub(super) fn needs_reload(&self) -> bool {
+        (self.is_upgraded && self.mode() == Mode::Left)
+            || auto_start::is_transient(self.blocked_reason.as_ref(), self.bye())
     }
 
     fn block(&mut self, blocked_reason: BlockedReason) {
@@ -229,8 +256,12 @@ impl State {
             return Mode::Blocked;
         }
         if !self.is_started {
-            let is_ready =
-                self.has_credential && self.fingerprint.is_some() && self.probes.is_some();
+            // The page must not promise to wait for Start while it may still start by itself.
+            let is_undecided = self.auto_start != AutoStart::Off && !self.is_session_accepted;
+            let is_ready = !is_undecided
+                && self.has_credential
+                && self.fingerprint.is_some()
+                && self.probes.is_some();
             return if is_ready {
                 Mode::Ready
             } else {

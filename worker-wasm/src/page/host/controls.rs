@@ -19,8 +19,9 @@ type Control = (&'static str, &'static str, fn() -> HostEvent);
 
 impl Host {
     pub(super) fn listen_to_buttons(&self) {
-        let plain: [Control; 20] = [
+        let plain: [Control; 21] = [
             ("start", "click", || HostEvent::StartPressed),
+            ("auto-start", "change", || HostEvent::AutoStartChanged),
             ("leave", "click", || HostEvent::LeavePressed),
             ("pause-10", "click", || HostEvent::PausePressed(10)),
             ("pause-60", "click", || HostEvent::PausePressed(60)),

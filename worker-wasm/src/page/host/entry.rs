@@ -83,6 +83,12 @@ impl Host {
         if let Some(entry) = &entry {
             self.show_group(entry.group.as_ref().map(|it| it.as_str()));
         }
+        if entry.as_ref().is_none_or(|it| it.refusal.is_none()) {
+            match self.credential() {
+                Some(Credential::Session { .. }) => self.state.apply(Event::SessionAccepted),
+                Some(Credential::Invite(_)) | None => self.require_consent(),
+            }
+        }
         let Some(entry) = entry.filter(|_| !self.is_working) else {
             return;
         };
@@ -102,6 +108,7 @@ impl Host {
             self.persisted.mark_invite_tried();
             return self.check_entry();
         }
+        self.require_consent();
         match self.persisted.invite() {
             Some(invite) if reason == strings::SESSION_OVER => self.check_entry_with(&invite),
             Some(_) | None => {
@@ -169,7 +176,7 @@ impl Host {
     pub(super) fn on_config_response(&mut self, body: Option<&str>) {
         let Some(json) = body else {
             self.state.apply(Event::ServerUnreachable);
-            return self.retry_config_later();
+            return self.emit_after(RETRY_MS, HostEvent::RetryConfig);
         };
         let config: KeyConfig = serde_json::from_str(json).unwrap_or_default();
         let key = config.job_signing_public_key_spki_b64.clone();
@@ -178,7 +185,19 @@ impl Host {
             Ok(known) => {
                 let fingerprint = known.kid().to_string();
                 let key_mismatch = self.key_mismatch(&key, &fingerprint);
-                match key_mismatch.filter(|_| self.is_announced(&known, &config) != Some(true)) {
+                let is_announced = self.is_announced(&known, &config) == Some(true);
+                // A link can name any key, so only the device's own record counts for an automatic start.
+                let predecessor = config
+                    .previous_job_signing_public_key_spki_b64
+                    .iter()
+                    .filter(|_| is_announced);
+                if predecessor
+                    .chain([&key])
+                    .all(|it| self.persisted.has_other_key(it))
+                {
+                    self.require_consent();
+                }
+                match key_mismatch.filter(|_| !is_announced) {
                     Some(key_mismatch) => Event::Blocked(key_mismatch),
                     None => Event::KeyKnown { fingerprint },
                 }
@@ -212,14 +231,5 @@ impl Host {
                 .has_other_key(key)
                 .then_some(BlockedReason::KeyChanged),
         }
-    }
-
-    pub(super) fn retry_config_later(&self) {
-        let emit = Rc::clone(&self.emit);
-        let again = Closure::once_into_js(move || emit(HostEvent::RetryConfig));
-        let again = again.unchecked_ref();
-        self.window
-            .set_timeout_with_callback_and_timeout_and_arguments_0(again, RETRY_MS)
-            .expect_throw("setTimeout accepts a function");
     }
 }

@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use js_sys::Array;
+use shared::browser::Browser;
 use wasm_bindgen::prelude::*;
 use web_sys::{MessageEvent, MessagePort, Worker};
 
@@ -63,6 +64,7 @@ impl Host {
                 self.show_group(shared::group::of_token(token));
                 self.persisted.save_signing_key(signing_key);
                 self.signing_key = Some(signing_key.clone());
+                self.check_for_upgrade();
             }
             FromRuntime::Status(status) => {
                 self.count_traffic(status);
@@ -111,9 +113,11 @@ impl Host {
         }
     }
 
-    /// Blocks the page after a runtime error. An error before `Booted` means that the browser is too old.
+    /// Blocks the page after a runtime error. An error before `Booted` comes from a failed download, or from a browser
+    /// that is too old.
     pub(super) fn runtime_broke(&mut self) {
-        let blocked_reason = if self.has_booted {
+        let is_supported = device::browser(&self.window).is_some_and(Browser::is_supported);
+        let blocked_reason = if self.has_booted || is_supported {
             BlockedReason::RuntimeBroke
         } else {
             BlockedReason::OldBrowser("module workers or WebAssembly")
@@ -163,11 +167,12 @@ impl Host {
         }
     }
 
-    pub(super) fn join(&mut self) {
-        let Some(join_request) = self.join_request().filter(|_| self.state.can_start()) else {
+    pub(super) fn join(&mut self, join_request: Option<JoinRequest>) {
+        let Some(join_request) = join_request.filter(|_| self.state.can_start()) else {
             return;
         };
         self.state.apply(Event::Started);
+        self.dom.move_into("auto-start-choice", "settings");
         self.dom.move_into("awake-choice", "settings");
         self.update_offer();
         self.is_working = true;
@@ -195,6 +200,7 @@ impl Host {
 
     /// Removes the sandbox, which frees the CPU at once, and tells the runtime to disconnect.
     pub(super) fn leave(&mut self) {
+        self.clear_auto_start();
         self.frame.remove();
         self.notify(&ToRuntime::Leave);
         self.is_working = false;

@@ -590,3 +590,62 @@ fn fingerprints_are_grouped() {
     assert_eq!(group_hex("0123456789ab"), "0123 4567 89ab");
     assert_eq!(group_hex("01234"), "0123 4");
 }
+
+#[test]
+fn automatic_start_needs_the_key_the_self_test_and_an_accepted_session() {
+    let events = [
+        Event::Opened {
+            has_credential: true,
+            is_returning: true,
+        },
+        Event::AutoStart(AutoStart::Due),
+        Event::SessionAccepted,
+        Event::KeyKnown {
+            fingerprint: "ab".into(),
+        },
+        Event::Runtime(FromRuntime::SelfTested(SelfTestOutcome::Passed {
+            probes: 1,
+        })),
+    ];
+    for missing in 0..=events.len() {
+        let mut state = State::default();
+        for (_, event) in events.iter().enumerate().filter(|it| it.0 != missing) {
+            state.apply(event.clone());
+        }
+        assert_eq!(state.starts_automatically(), missing == events.len());
+        state.apply(Event::AutoStart(AutoStart::BackingOff));
+        assert!(!state.starts_automatically());
+    }
+}
+
+#[test]
+fn page_reloads_after_a_fault_but_not_after_a_decision() {
+    for (bye, needs_reload) in [
+        (ByeReason::UnsupportedVersion, true),
+        (ByeReason::Banned, false),
+        (ByeReason::Replaced, false),
+        (ByeReason::Unauthorized("ended_session".into()), false),
+    ] {
+        assert_eq!(
+            working(status(LinkView::Dismissed(bye))).needs_reload(),
+            needs_reload
+        );
+    }
+    for (reason, needs_reload) in [
+        (BlockedReason::RuntimeBroke, true),
+        (BlockedReason::OpenSandbox(vec!["no answer".into()]), true),
+        (
+            BlockedReason::OpenSandbox(vec!["import: open".into()]),
+            false,
+        ),
+        (BlockedReason::KeyChanged, false),
+    ] {
+        let mut state = State::default();
+        state.apply(Event::Blocked(reason));
+        assert_eq!(state.needs_reload(), needs_reload);
+    }
+    let mut left = working(status(LinkView::Left));
+    assert!(!left.needs_reload());
+    left.apply(Event::Upgraded);
+    assert!(left.needs_reload());
+}

@@ -286,6 +286,10 @@ impl State {
                     )
                 },
             ),
+            Mode::Ready if self.is_backing_off() => (
+                tr("Welcome back"),
+                tr("This page has crashed several times, so it waits before it starts automatically.").into(),
+            ),
             Mode::Ready if self.is_returning => (
                 tr("Welcome back"),
                 tr("Nothing runs until you press Start again.").into(),

@@ -1,0 +1,89 @@
+//! Starting and reloading without a touch. `pages/auto-start.js` keeps the volunteer's choice.
+
+use std::rc::Rc;
+
+use wasm_bindgen::prelude::*;
+use wasm_bindgen_futures::spawn_local;
+
+use super::{Host, HostEvent};
+use crate::messages::{JoinRequest, ToRuntime};
+use crate::page::state::{AutoStart, Event};
+
+#[wasm_bindgen(js_namespace = autoStart)]
+extern "C" {
+    #[wasm_bindgen(js_name = isOn)]
+    fn is_on() -> bool;
+    fn clear();
+    #[wasm_bindgen(js_name = backoffMs)]
+    fn backoff_ms() -> i32;
+    #[wasm_bindgen(js_name = isUpgraded)]
+    async fn is_upgraded() -> JsValue;
+    fn reload();
+}
+
+impl Host {
+    /// Plans an automatic start if the volunteer has chosen it on an earlier visit.
+    pub(super) fn plan_auto_start(&mut self) {
+        if !is_on() {
+            return;
+        }
+        self.persisted.adopt_device_pause();
+        self.state.apply(Event::AutoStart(AutoStart::BackingOff));
+        self.emit_after(backoff_ms(), HostEvent::BackoffOver);
+    }
+
+    pub(super) fn end_backoff(&mut self) {
+        if self.state.is_backing_off() {
+            let auto_start = if is_on() {
+                AutoStart::Due
+            } else {
+                AutoStart::Off
+            };
+            self.state.apply(Event::AutoStart(auto_start));
+        }
+    }
+
+    /// Makes this page load wait for Start, because the volunteer's earlier consent does not cover it.
+    pub(super) fn require_consent(&mut self) {
+        self.state.apply(Event::AutoStart(AutoStart::Off));
+    }
+
+    pub(super) fn auto_start_changed(&mut self) {
+        self.require_consent();
+        // The device's pause may be that of a tab which was closed long ago.
+        self.persisted.save_pause(self.persisted.pause());
+    }
+
+    pub(super) fn clear_auto_start(&mut self) {
+        clear();
+        self.require_consent();
+    }
+
+    /// Starts or reloads the page if that is due.
+    pub(super) fn continue_unattended(&mut self) {
+        if self.state.starts_automatically() {
+            // A stored invite would readmit a device that an admin has disconnected.
+            self.join(self.join_request().map(|it| JoinRequest {
+                fallback: None,
+                ..it
+            }));
+        } else if self.state.needs_reload() {
+            reload();
+        }
+    }
+
+    pub(super) fn check_for_upgrade(&self) {
+        let emit = Rc::clone(&self.emit);
+        spawn_local(async move {
+            if is_on() && is_upgraded().await.is_truthy() {
+                emit(HostEvent::Upgraded);
+            }
+        });
+    }
+
+    /// Lets the running shards finish. The page reloads once it has left.
+    pub(super) fn finish_for_upgrade(&mut self) {
+        self.state.apply(Event::Upgraded);
+        self.notify(&ToRuntime::Finish);
+    }
+}
