@@ -2,6 +2,8 @@
 
 import init, { start_page } from '{{sibling:worker.js}}';
 import { chooseLanguage } from '{{sibling:language.js}}';
+import { allowDarkView } from '{{sibling:dark-view.js}}';
+import { keepScreenOn } from '{{sibling:screen.js}}';
 // The control of the sandbox's self-test: if this module could not be imported at all, its probes would prove nothing.
 import '../probe';
 
@@ -57,6 +59,8 @@ self.setGpuState = (isWorking, hasOverrun) => {
   gpuState = { isWorking, hasOverrun };
   updateGpuSwitch();
 };
+
+Object.assign(self, { allowDarkView, keepScreenOn });
 
 const translated = chooseLanguage();
 // `floor.js` has already explained why an unsupported browser is blocked.

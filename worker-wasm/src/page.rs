@@ -17,7 +17,7 @@ mod state;
 mod storage;
 mod strings;
 #[cfg(target_family = "wasm")]
-mod wake_lock;
+mod web_lock;
 
 #[cfg(target_family = "wasm")]
 mod address;

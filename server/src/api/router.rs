@@ -42,6 +42,7 @@ pub(crate) fn router(app: App) -> Router {
         .route(&at("/parallel-guide.html"), get(pages::parallel_guide))
         .route(&at("/licences"), get(pages::licences))
         .route(&at("/sandbox"), get(pages::sandbox))
+        .route(&at("/screen"), get(pages::screen))
         .route(&at("/probe"), get(probe::respond))
         .route(&at("/ws/probe"), get(probe::upgrade))
         .route(&at("/assets/{*name}"), get(pages::asset))

@@ -110,6 +110,15 @@ pub(crate) async fn sandbox(
     pages.page(caller, &headers, "sandbox.html")
 }
 
+/// `/screen`: the frame with the video that keeps a device's screen on.
+pub(crate) async fn screen(
+    State(pages): State<Arc<Pages>>,
+    caller: Caller,
+    headers: HeaderMap,
+) -> Response {
+    pages.page(caller, &headers, "screen.html")
+}
+
 /// `/assets/<name>`
 pub(crate) async fn asset(
     State(pages): State<Arc<Pages>>,
@@ -221,6 +230,7 @@ impl Pages {
         let authority = Authority::of(headers, caller);
         let policy = match name {
             "sandbox.html" => csp::of_sandbox(&String::from_utf8_lossy(&page.bytes)),
+            "screen.html" => csp::OF_SCREEN,
             "client.html" | "worker.html" => csp::of_pages(&authority),
             _ => csp::of_plain_pages(&authority),
         };

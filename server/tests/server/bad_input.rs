@@ -379,7 +379,7 @@ fn has_inline_code(html: &str) -> bool {
 }
 
 #[tokio::test]
-async fn only_sandbox_page_has_inline_code_or_allows_framing() {
+async fn only_sandbox_page_has_inline_code_and_only_frames_allow_framing() {
     let directory = tempfile::tempdir().unwrap();
     let server = Process::start(directory.path(), &[]);
     let mut pages = 0;
@@ -392,7 +392,11 @@ async fn only_sandbox_page_has_inline_code_or_allows_framing() {
             "{}: {policy}",
             route.name
         );
-        let framed_by = if is_sandbox { "'self'" } else { "'none'" };
+        let framed_by = if is_sandbox || route.name == "/screen" {
+            "'self'"
+        } else {
+            "'none'"
+        };
         let rule = format!("frame-ancestors {framed_by}");
         assert!(policy.ends_with(&rule), "{}: {policy}", route.name);
         let media = response.header("content-type").unwrap_or_default();
@@ -406,7 +410,7 @@ async fn only_sandbox_page_has_inline_code_or_allows_framing() {
             );
         }
     }
-    assert_eq!(pages, 13);
+    assert_eq!(pages, 14);
 }
 
 #[tokio::test]

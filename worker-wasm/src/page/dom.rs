@@ -50,6 +50,12 @@ impl Dom {
                 }
             }
         }
+        if (&old.headline, &old.done) != (&new.headline, &new.done) {
+            self.set_text(
+                "dark-status",
+                &format!("{} \u{b7} {}", new.headline, new.done),
+            );
+        }
         if old.title != new.title {
             self.document.set_title(&new.title);
         }

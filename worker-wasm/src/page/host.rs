@@ -25,7 +25,7 @@ use crate::messages::{FromRuntime, ToRuntime};
 use crate::page::blocked::BlockedReason;
 use crate::page::persisted::{MEMORY_CEILING, PersistedState};
 use crate::page::storage::BrowserStorage;
-use crate::page::wake_lock::{ScreenLock, WebLock};
+use crate::page::web_lock::WebLock;
 use crate::settings::Settings;
 
 type Emit = Rc<dyn Fn(HostEvent)>;
@@ -121,7 +121,6 @@ struct Host {
     page_id: Nonce,
     /// The slots that this device allowed when the page opened, before the battery level was known.
     slots: u16,
-    screen_lock: ScreenLock,
     web_lock: WebLock,
     is_working: bool,
     /// The last arguments of `set_gpu_state`.
@@ -146,7 +145,6 @@ impl Host {
             crash_ceiling_mb: None,
             page_id: Nonce::from_bytes(random16(&window)),
             slots: 1,
-            screen_lock: ScreenLock::default(),
             web_lock: WebLock::default(),
             is_working: false,
             gpu_state: (false, false),
@@ -222,7 +220,6 @@ impl Host {
                 self.prepare_for_crash(self.crash_ceiling_mb);
                 self.state.apply(Event::Hidden(self.facts().is_hidden()));
                 self.notify(&ToRuntime::Device(self.facts()));
-                self.keep_awake();
             }
             HostEvent::AutoStartChanged => self.auto_start_changed(),
             HostEvent::BackoffOver => self.end_backoff(),
@@ -289,6 +286,7 @@ impl Host {
         if std::mem::replace(&mut self.gpu_state, gpu_state) != gpu_state {
             set_gpu_state(gpu_state.0, gpu_state.1);
         }
+        self.keep_awake();
         self.dom.show(view);
     }
 

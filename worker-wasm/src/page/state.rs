@@ -171,6 +171,17 @@ impl State {
         self.auto_start == AutoStart::Due && self.can_start()
     }
 
+    pub(super) fn awaits_auto_start(&self) -> bool {
+        self.auto_start != AutoStart::Off && matches!(self.mode(), Mode::Preparing | Mode::Ready)
+    }
+
+    /// Whether time alone ends the current pause.
+    pub(super) fn resumes_by_the_clock(&self) -> bool {
+        use crate::rules::PauseCause::{DataCap, Hours};
+        self.pause()
+            .is_some_and(|it| it.ends_in_s.is_some() || matches!(it.cause, Hours | DataCap))
+    }
+
     pub(super) fn is_backing_off(&self) -> bool {
         self.auto_start == AutoStart::BackingOff
     }

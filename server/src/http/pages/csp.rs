@@ -8,6 +8,11 @@ use shared::browser::{Browser, Engine};
 
 use crate::net::proxy::Authority;
 
+/// Policy of the frame whose only content is an inline video.
+pub(super) const OF_SCREEN: HeaderValue = HeaderValue::from_static(
+    "default-src 'none'; media-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'self'",
+);
+
 /// Policy of the dashboard, the worker page and their Web Workers. Each may create one Trusted Types policy, for the
 /// URL of the one Web Worker that it starts.
 pub(super) fn of_pages(authority: &Authority) -> HeaderValue {

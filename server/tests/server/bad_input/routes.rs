@@ -141,6 +141,7 @@ pub(super) fn all(base: &str, known: &Known) -> Vec<Route> {
         page("/parallel-guide.html"),
         page("/licences"),
         page("/sandbox"),
+        page("/screen"),
         page("/probe"),
         page("/metrics/prometheus"),
         route("/assets/{*name}", "GET", Auth::Nobody, 404),

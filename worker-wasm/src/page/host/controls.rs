@@ -8,7 +8,7 @@ use web_sys::Element;
 
 use super::{Host, HostEvent};
 use crate::messages::ToRuntime;
-use crate::page::{address, form, invite_input, wake_lock};
+use crate::page::{address, form, invite_input};
 use crate::slots::slots_of;
 
 /// The amount that the "more data" button adds. It must match the button's label.
@@ -84,11 +84,8 @@ impl Host {
         self.settings = self.persisted.settings();
         self.slots = slots_of(&self.facts());
         form::show(&self.dom, &self.settings, self.slots);
-        let is_possible = wake_lock::is_possible(&self.window);
-        self.dom.set_hidden("awake-choice", !is_possible);
         if self.facts().mobile {
             self.dom.move_into("awake-choice", "start-bar");
-            self.dom.set_hidden("awake-advice", is_possible);
         }
     }
 
@@ -103,7 +100,6 @@ impl Host {
         self.persisted.save_settings(&self.settings);
         form::show(&self.dom, &self.settings, self.slots);
         self.notify(&ToRuntime::Settings(self.settings));
-        self.keep_awake();
     }
 
     /// Sets the volunteer's own limit [`MORE_DATA_MB`] above today's data and the old limit.
@@ -115,12 +111,6 @@ impl Host {
         self.persisted.save_settings(&self.settings);
         form::show(&self.dom, &self.settings, self.slots);
         self.send_from_button(&ToRuntime::Settings(self.settings));
-    }
-
-    pub(super) fn keep_awake(&self) {
-        let is_wanted = self.settings.is_kept_awake && self.is_working && !self.state.is_paused();
-        self.screen_lock.keep(&self.window, is_wanted);
-        self.web_lock.hold_while(&self.window, self.is_working);
     }
 
     pub(super) fn pause(&self, minutes: u8) {

@@ -90,11 +90,7 @@ impl Host {
             | FromRuntime::Source { .. } => {}
         }
         let is_source = matches!(message, FromRuntime::Source { .. });
-        let was_paused = self.state.is_paused();
         self.state.apply(Event::Runtime(message));
-        if self.state.is_paused() != was_paused {
-            self.keep_awake();
-        }
         if self.state.is_blocked() {
             self.end_work();
         }
@@ -130,7 +126,6 @@ impl Host {
     pub(super) fn end_work(&mut self) {
         self.prepare_for_crash(None);
         self.is_working = false;
-        self.keep_awake();
         self.frame.remove();
         if let Some(runtime) = self.runtime.take() {
             runtime.terminate();
@@ -176,7 +171,6 @@ impl Host {
         self.dom.move_into("awake-choice", "settings");
         self.update_offer();
         self.is_working = true;
-        self.keep_awake();
         self.notify(&ToRuntime::Join(Box::new(join_request)));
         self.show();
         self.dom.focus("headline");
@@ -204,7 +198,6 @@ impl Host {
         self.frame.remove();
         self.notify(&ToRuntime::Leave);
         self.is_working = false;
-        self.keep_awake();
         self.state.apply(Event::LeaveAsked);
         self.show();
         self.dom.focus("headline");

@@ -1,4 +1,4 @@
-//! Starting and reloading without a touch. `pages/auto-start.js` keeps the volunteer's choice.
+//! Staying awake, starting and reloading without a touch. `pages/auto-start.js` keeps the volunteer's choice.
 
 use std::rc::Rc;
 
@@ -21,7 +21,26 @@ extern "C" {
     fn reload();
 }
 
+#[wasm_bindgen]
+extern "C" {
+    #[wasm_bindgen(js_name = keepScreenOn)]
+    fn keep_screen_on(is_wanted: bool);
+    #[wasm_bindgen(js_name = allowDarkView)]
+    fn allow_dark_view(is_allowed: bool);
+}
+
 impl Host {
+    /// Keeps the tab and the screen awake while the device works, or will do so again by itself. A locked phone could not.
+    pub(super) fn keep_awake(&self) {
+        let continues = match self.is_working {
+            true => !self.state.is_paused() || (is_on() && self.state.resumes_by_the_clock()),
+            false => self.state.awaits_auto_start() || (self.state.needs_reload() && is_on()),
+        };
+        keep_screen_on(self.settings.is_kept_awake && continues);
+        allow_dark_view(self.is_working);
+        self.web_lock.hold_while(&self.window, self.is_working);
+    }
+
     /// Plans an automatic start if the volunteer has chosen it on an earlier visit.
     pub(super) fn plan_auto_start(&mut self) {
         if !is_on() {
