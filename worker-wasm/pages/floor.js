@@ -25,6 +25,22 @@
     document.getElementById('explanation').textContent = explanation;
   }
 
+  // Tells the operator why this browser cannot join. The page's program passes the device's credential.
+  window.reportRefusal = function (reason, detail, credential) {
+    try {
+      var inLink = /[?&#]invite=([\w.-]*[A-Za-z0-9])/.exec(location.href);
+      var token = credential || (inLink ? inLink[1] : localStorage.getItem('cluster_session_token'));
+      if (!token) return;
+      var request = new XMLHttpRequest();
+      request.open('POST', 'api/refusals');
+      request.setRequestHeader('Content-Type', 'application/json');
+      request.setRequestHeader('X-Worker-Token', token);
+      request.send(JSON.stringify({ reason: reason, detail: detail.slice(0, 200) }));
+    } catch (error) {
+      // Storage is blocked, so the device has no credential.
+    }
+  };
+
   function broke(event) {
     var isOurs = (event.error || event.reason) instanceof WebAssembly.RuntimeError;
     if (isOurs || document.body.getAttribute('data-state') === 'preparing') {
@@ -46,9 +62,11 @@
   if (isOff) {
     tell('WebAssembly is switched off', 'This browser is recent enough, but a setting keeps it from computing: ' +
       'Lockdown Mode, or a strict security mode. Allow WebAssembly for this site, or use another browser.');
+    reportRefusal('webassembly-off', '');
   } else if (lacks) {
     tell('This browser is too old', 'It lacks ' + lacks +
       '. Chrome or Edge from version {{oldest:chrome}}, Firefox from {{oldest:firefox}}, or Safari from {{oldest:safari}} will work.');
+    reportRefusal('too-old', 'It lacks ' + lacks);
   } else {
     addEventListener('error', broke, true);
     addEventListener('unhandledrejection', broke);

@@ -22,7 +22,6 @@ use super::state::{Event, State};
 use super::{address, device, form};
 use crate::memory::MemoryBudget;
 use crate::messages::{FromRuntime, ToRuntime};
-use crate::page::blocked::BlockedReason;
 use crate::page::persisted::{MEMORY_CEILING, PersistedState};
 use crate::page::storage::BrowserStorage;
 use crate::page::web_lock::WebLock;
@@ -194,8 +193,7 @@ impl Host {
         self.check_entry();
         self.ask_battery();
         if self.start_runtime().is_err() {
-            self.state
-                .apply(Event::Blocked(BlockedReason::OldBrowser("module workers")));
+            self.refuse_old_browser("module workers");
         }
         self.show();
     }

@@ -24,6 +24,13 @@ const CONFIG_PATH: &str = "api/public-config";
 /// The route that says whether the server would admit this worker id with the token in the request.
 const ENTRY_PATH: &str = "api/worker/entry?worker=";
 
+#[wasm_bindgen]
+extern "C" {
+    /// Defined in `pages/floor.js`, which also reports browsers that cannot run this module.
+    #[wasm_bindgen(js_name = reportRefusal)]
+    fn report_refusal(reason: &str, detail: &str, token: Option<String>);
+}
+
 /// The fields of [`shared::api::PublicConfig`] that a worker needs.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -43,18 +50,35 @@ impl Host {
     /// Asks the server whether it would admit this device. Called before the volunteer is asked for consent, and after
     /// a failed connection, because browsers do not reveal why a WebSocket failed.
     pub(super) fn check_entry(&self) {
-        match self.credential() {
-            Some(Credential::Session { token, .. }) => {
-                let secret = self.persisted.secret(self.random16());
-                self.check_entry_with(&shared::group::with_proof(&token, &secret));
-            }
-            Some(Credential::Invite(invite)) if invite::group(&invite).is_some() => {
-                let secret = self.persisted.secret(self.random16());
-                self.check_entry_with(&shared::group::append_proof(&invite, &secret));
-            }
-            Some(Credential::Invite(invite)) => self.check_entry_with(&invite),
-            None => {}
+        if let Some(token) = self.request_token() {
+            self.check_entry_with(&token);
         }
+    }
+
+    /// Returns the credential as HTTP requests carry it.
+    fn request_token(&self) -> Option<String> {
+        let secret = || self.persisted.secret(self.random16());
+        Some(match self.credential()? {
+            Credential::Session { token, .. } => shared::group::with_proof(&token, &secret()),
+            Credential::Invite(invite) if invite::group(&invite).is_some() => {
+                shared::group::append_proof(&invite, &secret())
+            }
+            Credential::Invite(invite) => invite,
+        })
+    }
+
+    pub(super) fn refuse_old_browser(&mut self, missing: &'static str) {
+        report_refusal(
+            "too-old",
+            &format!("It lacks {missing}"),
+            self.request_token(),
+        );
+        self.state
+            .apply(Event::Blocked(BlockedReason::OldBrowser(missing)));
+    }
+
+    pub(super) fn report_open_sandbox(&self, open: &[String]) {
+        report_refusal("sandbox", &open.join(", "), self.request_token());
     }
 
     pub(super) fn check_entry_with(&self, pass: &str) {

@@ -8,7 +8,9 @@ use wasm_bindgen::prelude::*;
 use web_sys::{MessageEvent, MessagePort, Worker};
 
 use super::{Host, HostEvent};
-use crate::messages::{FromRuntime, JoinRequest, LinkView, RuntimeStatus, ToRuntime, to_js};
+use crate::messages::{
+    FromRuntime, JoinRequest, LinkView, RuntimeStatus, SelfTestOutcome, ToRuntime, to_js,
+};
 use crate::page::blocked::BlockedReason;
 use crate::page::state::Event;
 use crate::page::{address, device};
@@ -50,6 +52,9 @@ impl Host {
                 self.has_booted = true;
                 self.restore_runtime_settings();
                 self.replace_frame();
+            }
+            FromRuntime::SelfTested(SelfTestOutcome::Failed(open)) => {
+                self.report_open_sandbox(open)
             }
             FromRuntime::NeedFrame => {
                 self.learn_from_sandbox_crash();
@@ -113,13 +118,13 @@ impl Host {
     /// that is too old.
     pub(super) fn runtime_broke(&mut self) {
         let is_supported = device::browser(&self.window).is_some_and(Browser::is_supported);
-        let blocked_reason = if self.has_booted || is_supported {
-            BlockedReason::RuntimeBroke
-        } else {
-            BlockedReason::OldBrowser("module workers or WebAssembly")
-        };
         self.end_work();
-        self.state.apply(Event::Blocked(blocked_reason));
+        if self.has_booted || is_supported {
+            self.state
+                .apply(Event::Blocked(BlockedReason::RuntimeBroke));
+        } else {
+            self.refuse_old_browser("module workers or WebAssembly");
+        }
     }
 
     /// Removes the sandbox frame and terminates the runtime.
