@@ -11,6 +11,10 @@ pub enum BrowserKind {
     Firefox,
     /// WebKitGTK's MiniBrowser, over WebDriver. It needs a display and does not expose its console.
     WebKit,
+    /// The oldest supported Chromium, inside Qt WebEngine. Its program is the Python that has Qt.
+    OldestChromium,
+    /// The oldest supported Firefox.
+    OldestFirefox,
 }
 
 /// Possible locations of a browser.
@@ -57,7 +61,13 @@ impl BrowserKind {
     /// The program to use: what the environment variable names if it is set, otherwise the first
     /// that is installed.
     pub fn find(self) -> Option<PathBuf> {
-        let installation = self.installation();
+        let installation = match self {
+            Self::Chromium => &CHROMIUM,
+            Self::Firefox => &FIREFOX,
+            Self::WebKit => &WEBKIT,
+            Self::OldestChromium => return self.fetched("bin/python"),
+            Self::OldestFirefox => return self.fetched("bin/FirefoxApp/firefox"),
+        };
         if let Some(path) = env::var_os(installation.variable) {
             return Some(path.into()).filter(|path: &PathBuf| path.is_file());
         }
@@ -69,27 +79,35 @@ impl BrowserKind {
         match self {
             Self::Chromium => "install Chromium or Chrome, or set CHROMIUM to its path",
             Self::Firefox => "install Firefox, or set FIREFOX to its path",
+            Self::OldestChromium | Self::OldestFirefox => {
+                "run `cargo xtask test oldest_browsers`, which fetches it"
+            }
             Self::WebKit => {
                 "install WebKitGTK's driver (Debian: webkit2gtk-driver), or set WEBKIT_DRIVER to its path"
             }
         }
     }
 
-    /// Returns the name of the browser's Debian package.
+    /// Returns the name of the browser's Debian package. An old browser uses the libraries of the current one.
     pub const fn package(self) -> &'static str {
         match self {
-            Self::Chromium => "chromium",
-            Self::Firefox => "firefox-esr",
+            Self::Chromium | Self::OldestChromium => "chromium",
+            Self::Firefox | Self::OldestFirefox => "firefox-esr",
             Self::WebKit => "webkit2gtk-driver",
         }
     }
 
-    const fn installation(self) -> &'static Installation {
-        match self {
-            Self::Chromium => &CHROMIUM,
-            Self::Firefox => &FIREFOX,
-            Self::WebKit => &WEBKIT,
-        }
+    pub const fn is_firefox(self) -> bool {
+        matches!(self, Self::Firefox | Self::OldestFirefox)
+    }
+
+    /// Returns the directory into which an old browser is fetched.
+    pub fn directory(self) -> anyhow::Result<PathBuf> {
+        Ok(crate::artifacts::target_dir()?.join(format!("oldest-{}", self.package())))
+    }
+
+    fn fetched(self, program: &str) -> Option<PathBuf> {
+        Some(self.directory().ok()?.join(program)).filter(|it| it.is_file())
     }
 }
 

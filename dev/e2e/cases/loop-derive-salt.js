@@ -1,4 +1,6 @@
 // expect: ^error\|TypeError: iterations times length is more than
+// expect-oldest-chromium: ^error\|.*crypto.subtle is missing
+// In that browser, a worker from a data: URL is no secure context.
 // Each block of a long key takes all of the salt anew.
 const key=await crypto.subtle.importKey("raw",new Uint8Array(8),"PBKDF2",false,["deriveBits"]);
 const derive=salt=>crypto.subtle.deriveBits({name:"PBKDF2",hash:"SHA-256",salt,iterations:1},key,2**17);

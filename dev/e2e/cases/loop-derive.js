@@ -1,4 +1,6 @@
 // expect: ^error\|TypeError: iterations is more than
+// expect-oldest-chromium: ^error\|.*crypto.subtle is missing
+// In that browser, a worker from a data: URL is no secure context.
 // What the browser derives outside of the executor would go on after its end.
 const key=await crypto.subtle.importKey("raw",new Uint8Array(8),"PBKDF2",false,["deriveBits"]);
 let asked=0;

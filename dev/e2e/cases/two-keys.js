@@ -1,4 +1,6 @@
 // expect: ^ok\|32$
+// expect-oldest-chromium: ^error\|.*crypto.subtle is missing
+// In that browser, a worker from a data: URL is no secure context.
 // shards: 2
 if(args===1){
   Object.defineProperty(Promise,Symbol.species,{get(){throw 1}});

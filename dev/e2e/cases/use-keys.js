@@ -1,4 +1,6 @@
 // expect: ^ok\|"32 32 32 private NotSupportedError"$
+// expect-oldest-chromium: ^error\|.*crypto.subtle is missing
+// In that browser, a worker from a data: URL is no secure context.
 const {subtle}=crypto;
 const key=await subtle.importKey("raw",new Uint8Array(8),"PBKDF2",false,["deriveBits"]);
 const derive=iterations=>subtle.deriveBits({name:"PBKDF2",hash:"SHA-256",salt:new Uint8Array(8),iterations},key,256);

@@ -120,8 +120,8 @@ impl BidiTab {
     }
 
     pub(crate) async fn reload(&self) -> Result<()> {
-        self.call("browsingContext.reload", json!({"wait": "none"}))
-            .await?;
+        // Firefox 115 has no command for this.
+        self.evaluate("setTimeout(() => location.reload())").await?;
         Ok(())
     }
 

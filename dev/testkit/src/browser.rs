@@ -21,8 +21,9 @@ use crate::cdp::CdpBrowser;
 use crate::console::Console;
 use crate::page::{Page, Tab};
 use crate::process::OwnedProcess;
+use crate::qt::QtBrowser;
 use crate::webdriver::WebDriverBrowser;
-use crate::{chromium, firefox, webkit};
+use crate::{chromium, firefox, qt, webkit};
 
 const START_LIMIT: Duration = Duration::from_secs(60);
 const STOP_GRACE: Duration = Duration::from_secs(5);
@@ -39,8 +40,8 @@ fn command(
 ) -> Result<(Command, Address)> {
     let mut command = Command::new(program);
     let scratch = profile.join("tmp");
-    std::fs::create_dir(&scratch)?;
-    if kind != BrowserKind::Firefox {
+    std::fs::create_dir_all(&scratch)?;
+    if matches!(kind, BrowserKind::Chromium | BrowserKind::WebKit) {
         command.args(flags);
     }
     command
@@ -51,7 +52,10 @@ fn command(
         .stderr(Stdio::piped());
     let address = match kind {
         BrowserKind::Chromium => chromium::prepare(&mut command, profile),
-        BrowserKind::Firefox => firefox::prepare(&mut command, profile, flags)?,
+        BrowserKind::OldestChromium => qt::prepare(&mut command, profile, flags)?,
+        BrowserKind::Firefox | BrowserKind::OldestFirefox => {
+            firefox::prepare(&mut command, profile, flags)?
+        }
         BrowserKind::WebKit => webkit::prepare(&mut command, profile)?,
     };
     Ok((command, address))
@@ -60,6 +64,7 @@ fn command(
 #[derive(Debug)]
 enum Control {
     Cdp(CdpBrowser),
+    Qt(QtBrowser),
     Bidi(BidiBrowser),
     WebDriver(WebDriverBrowser),
 }
@@ -67,6 +72,7 @@ enum Control {
 /// A running browser. Dropping it kills its processes and removes its profile.
 #[derive(Debug)]
 pub struct Browser {
+    kind: BrowserKind,
     control: Control,
     process: OwnedProcess,
     profile: TempDir,
@@ -85,11 +91,36 @@ impl Browser {
         flags: &[&str],
         environment: &[(&str, &str)],
     ) -> Result<Self> {
+        let profile = TempDir::with_prefix("cluster-browser-")?;
+        let (control, process) = Self::start(kind, profile.path(), flags, environment).await?;
+        Ok(Self {
+            kind,
+            control,
+            process,
+            profile,
+        })
+    }
+
+    /// Closes the browser, and starts it again without tabs or extra flags. Its default profile keeps its data.
+    pub async fn restart(&mut self) -> Result<()> {
+        self.ask_to_close().await?;
+        tokio::task::block_in_place(|| self.process.wait_for(START_LIMIT))?;
+        self.process.kill()?;
+        (self.control, self.process) =
+            Self::start(self.kind, self.profile.path(), &[], &[]).await?;
+        Ok(())
+    }
+
+    async fn start(
+        kind: BrowserKind,
+        profile: &Path,
+        flags: &[&str],
+        environment: &[(&str, &str)],
+    ) -> Result<(Control, OwnedProcess)> {
         let program = kind
             .find()
             .with_context(|| format!("browser not found: {}", kind.how_to_get()))?;
-        let profile = TempDir::with_prefix("cluster-browser-")?;
-        let (mut command, address) = command(kind, &program, profile.path(), flags, environment)?;
+        let (mut command, address) = command(kind, &program, profile, flags, environment)?;
         let mut process = OwnedProcess::spawn(&mut command)
             .with_context(|| format!("cannot start {}", program.display()))?;
         let stderr = process.child_mut().stderr.take();
@@ -102,24 +133,28 @@ impl Browser {
         };
         let control = match kind {
             BrowserKind::Chromium => Control::Cdp(CdpBrowser::connect(&url).await?),
-            BrowserKind::Firefox => Control::Bidi(BidiBrowser::connect(&url).await?),
+            BrowserKind::OldestChromium => {
+                let input = process.child_mut().stdin.take();
+                Control::Qt(QtBrowser::new(CdpBrowser::connect(&url).await?, input))
+            }
+            BrowserKind::Firefox | BrowserKind::OldestFirefox => {
+                Control::Bidi(BidiBrowser::connect(&url).await?)
+            }
             BrowserKind::WebKit => {
                 let connected = WebDriverBrowser::connect(url, START_LIMIT).await;
                 Control::WebDriver(connected?)
             }
         };
-        Ok(Self {
-            control,
-            process,
-            profile,
-        })
+        Ok((control, process))
     }
 
-    /// Opens `url` in a tab that shares no cookies, storage or cache with other tabs, as if on another device. WebKit
-    /// tabs do share storage, so they count as separate devices only for different origins.
+    /// Opens `url` in a tab that shares no cookies, storage or cache with other tabs, as if on another device. Tabs of
+    /// WebKit and the oldest Firefox do share storage, so they count as separate devices only for different origins.
     pub async fn open_isolated(&self, url: &str) -> Result<Page> {
         let profile = match &self.control {
             Control::Cdp(browser) => Some(browser.new_profile().await?),
+            Control::Qt(browser) => Some(browser.new_profile()),
+            Control::Bidi(_) if self.kind == BrowserKind::OldestFirefox => None,
             Control::Bidi(browser) => Some(browser.new_profile().await?),
             Control::WebDriver(_) => None,
         };
@@ -139,6 +174,10 @@ impl Browser {
     async fn open_in(&self, profile: Option<String>, url: &str) -> Result<Page> {
         let (tab, console) = match &self.control {
             Control::Cdp(browser) => {
+                let (tab, console) = browser.new_tab(profile.as_deref()).await?;
+                (Tab::Cdp(tab), console)
+            }
+            Control::Qt(browser) => {
                 let (tab, console) = browser.new_tab(profile.as_deref()).await?;
                 (Tab::Cdp(tab), console)
             }
@@ -192,17 +231,27 @@ impl Browser {
         self.profile.path()
     }
 
-    /// Closes the browser gracefully: tabs unload, then any remaining processes are killed.
-    pub async fn close(mut self) -> Result<()> {
+    async fn ask_to_close(&mut self) -> Result<()> {
         // The browser may exit without responding, so wait for the process instead.
         match &self.control {
             Control::Cdp(browser) => browser.close(),
+            Control::Qt(browser) => browser.close().await,
+            // This version has no command for it.
+            Control::Bidi(_) if self.kind == BrowserKind::OldestFirefox => {
+                self.process.signal(rustix::process::Signal::TERM)?
+            }
             Control::Bidi(browser) => browser.close(),
             Control::WebDriver(browser) => {
                 browser.close().await?;
                 self.process.kill()?;
             }
         }
+        Ok(())
+    }
+
+    /// Closes the browser gracefully: tabs unload, then any remaining processes are killed.
+    pub async fn close(mut self) -> Result<()> {
+        self.ask_to_close().await?;
         tokio::task::spawn_blocking(move || {
             self.process.wait_for(STOP_GRACE)?;
             self.process.kill()?;

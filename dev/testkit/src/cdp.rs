@@ -67,6 +67,21 @@ impl CdpBrowser {
             params["browserContextId"] = profile.into();
         }
         let target = text(&self.call("Target.createTarget", params).await?, "targetId")?;
+        self.attach(target).await
+    }
+
+    /// Returns the target ids of the tabs that have a document.
+    pub(crate) async fn tab_ids(&self) -> Result<Vec<String>> {
+        let targets = self.call("Target.getTargets", json!({})).await?;
+        let targets = targets["targetInfos"].as_array().into_iter().flatten();
+        targets
+            .filter(|it| it["type"] == "page" && it["url"] != "")
+            .map(|it| text(it, "targetId"))
+            .collect()
+    }
+
+    /// Takes control of an open tab.
+    pub(crate) async fn attach(&self, target: String) -> Result<(CdpTab, Console)> {
         let attach = json!({"targetId": target, "flatten": true});
         let attached = self.call("Target.attachToTarget", attach).await?;
         let session = text(&attached, "sessionId")?;

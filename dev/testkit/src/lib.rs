@@ -24,6 +24,7 @@ pub mod ports;
 pub mod postgres;
 pub mod process;
 pub mod process_stat;
+mod qt;
 mod requests;
 pub mod secrets;
 pub mod server;

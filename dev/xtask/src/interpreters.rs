@@ -2,7 +2,6 @@
 //! conda-forge into Cargo's target directory.
 
 use std::path::PathBuf;
-use std::process::Command;
 
 use anyhow::{Result, ensure};
 use devenv::artifacts::{python_interpreter, python_interpreter_directory};
@@ -17,12 +16,10 @@ pub(crate) fn ensure(version: &str) -> Result<PathBuf> {
             tools::is_installed("micromamba"),
             "python{version} is missing: put it on the PATH, or install micromamba, which can fetch it"
         );
-        let mut micromamba = Command::new("micromamba");
-        micromamba
-            .args(["create", "--yes", "--quiet", "--channel=conda-forge"])
-            .arg("--prefix")
-            .arg(python_interpreter_directory(&target, version));
-        tools::run(micromamba.arg(format!("python={version}")))?;
+        tools::create_conda_environment(
+            &python_interpreter_directory(&target, version),
+            &format!("python={version}"),
+        )?;
     }
     Ok(python_interpreter(&target, version))
 }

@@ -21,6 +21,7 @@ mod interpreters;
 mod lint;
 mod newer_caddy;
 mod old_clients;
+mod oldest_browsers;
 mod package;
 mod python_wheels;
 mod reproduce;

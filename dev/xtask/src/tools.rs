@@ -197,6 +197,19 @@ pub(crate) fn ensure_python_program(
     Ok(path)
 }
 
+/// Installs a package from conda-forge into a new directory.
+pub(crate) fn create_conda_environment(directory: &Path, package: &str) -> Result<()> {
+    let mut micromamba = Command::new("micromamba");
+    micromamba.args([
+        "create",
+        "--yes",
+        "--quiet",
+        "--channel=conda-forge",
+        "--prefix",
+    ]);
+    run(micromamba.arg(directory).arg(package))
+}
+
 /// Installs Python's venv support if it is missing and we can. Returns whether it is available.
 pub(crate) fn ensure_python() -> Result<bool> {
     let can = || succeeds(PYTHON, "-cimport ensurepip");

@@ -92,6 +92,8 @@ async fn battery(kind: BrowserKind, includes: fn(&Case) -> bool) -> Result<()> {
             .into_iter()
             .chain(programs)
             .filter(includes)
+            // This browser cannot run Python.
+            .filter(|it| !(it.is_python && kind == BrowserKind::OldestChromium))
             .collect::<VecDeque<_>>(),
     );
     let tabs = (0..TABS).map(async |_| {
@@ -115,5 +117,33 @@ mod firefox {
     #[tokio::test(flavor = "multi_thread")]
     async fn no_other_attack_escapes_the_sandbox() -> Result<()> {
         battery(BrowserKind::Firefox, |case| !is_main(case)).await
+    }
+}
+
+mod oldest_browsers {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn no_attack_on_a_layer_escapes_the_sandbox_in_chromium() -> Result<()> {
+        battery(BrowserKind::OldestChromium, is_main).await
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn no_attack_on_a_layer_escapes_the_sandbox_in_firefox() -> Result<()> {
+        battery(BrowserKind::OldestFirefox, is_main).await
+    }
+
+    mod other_attacks {
+        use super::*;
+
+        #[tokio::test(flavor = "multi_thread")]
+        async fn none_escapes_the_sandbox_in_chromium() -> Result<()> {
+            battery(BrowserKind::OldestChromium, |it| !is_main(it)).await
+        }
+
+        #[tokio::test(flavor = "multi_thread")]
+        async fn none_escapes_the_sandbox_in_firefox() -> Result<()> {
+            battery(BrowserKind::OldestFirefox, |it| !is_main(it)).await
+        }
     }
 }

@@ -112,6 +112,14 @@ mod javascriptcore {
     }
 }
 
+#[test]
+fn worker_page_needs_nothing_that_an_old_browser_lacks() -> Result<()> {
+    let mut npm = Command::new("npm");
+    npm.args(["run", "test:browsers"])
+        .current_dir(artifacts::root().join("worker-wasm"));
+    pass(npm, "# SKIP")
+}
+
 mod slow {
     use super::*;
 

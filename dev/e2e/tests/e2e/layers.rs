@@ -5,7 +5,7 @@ mod variant;
 
 use std::collections::{BTreeSet, VecDeque};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use testkit::{Browser, BrowserKind};
 
 pub(crate) use self::variant::copy;
@@ -195,18 +195,83 @@ const LAYERS: &[Layer] = &[
     },
 ];
 
+/// The cases that have the opposite outcome in an old browser, each with the layer that is removed.
+const DIFFERENCES: &[(BrowserKind, &str, &str)] = &[
+    // Its executors never have `crypto.subtle` or WebGPU.
+    (
+        BrowserKind::OldestChromium,
+        "data: workers",
+        "use-secure-context",
+    ),
+    (
+        BrowserKind::OldestChromium,
+        "guard of the keys",
+        "loop-generate",
+    ),
+    (
+        BrowserKind::OldestChromium,
+        "deletion of globals",
+        "gfx-webgpu",
+    ),
+    // Its policy stops neither of these.
+    (
+        BrowserKind::OldestFirefox,
+        "policy of the frame",
+        "net-import-data",
+    ),
+    (
+        BrowserKind::OldestFirefox,
+        "deletion of globals",
+        "net-eventsource",
+    ),
+];
+
 #[tokio::test(flavor = "multi_thread")]
 async fn removing_a_layer_fails_only_its_attack_cases_in_chromium() -> Result<()> {
     each_layer_is_missed_or_covered(BrowserKind::Chromium).await
 }
 
+/// Checks that the self-test's probes can fail: without the policy and the deletions, each of them gets through.
+pub(crate) async fn probes_get_through_an_open_sandbox(browser: &Browser) -> Result<()> {
+    let served = Served::new(&Variant {
+        policy: NO_POLICY.policy,
+        ..NO_DELETIONS
+    })?;
+    let open = served
+        .found_open(browser)
+        .await?
+        .context("the browser is admitted")?;
+    for name in [
+        "fetch",
+        "xhr",
+        "import",
+        "nestedImport",
+        "importScripts",
+        "webSocket",
+        "eventSource",
+        "blobWorker",
+    ] {
+        assert!(
+            open.contains(&format!("{name}: open")),
+            "{name} is not in {open}"
+        );
+    }
+    Ok(())
+}
+
 async fn each_layer_is_missed_or_covered(kind: BrowserKind) -> Result<()> {
+    let mut errors = Vec::new();
     for layer in LAYERS {
         // Use a fresh browser, because a sandbox escape may leave it in any state.
         let browser = Browser::launch(kind).await?;
         let looked = look_at(layer, kind, &browser).await;
-        looked.with_context(|| format!("without the {}", layer.name))?;
+        errors.extend(
+            looked
+                .err()
+                .map(|it| format!("without the {}: {it:#}", layer.name)),
+        );
     }
+    ensure!(errors.is_empty(), "{}", errors.join("\n"));
     Ok(())
 }
 
@@ -215,24 +280,37 @@ async fn look_at(layer: &Layer, kind: BrowserKind, browser: &Browser) -> Result<
     let open = served.found_open(browser).await?.unwrap_or_default();
     let open: Vec<&str> = open.split(", ").collect();
     for name in layer.open {
-        assert!(open.contains(name), "{name} is not in {open:?}");
+        ensure!(open.contains(name), "{name} is not in {open:?}");
     }
     let mut fails = BTreeSet::from_iter(layer.fails.iter().copied());
     let mut holds = BTreeSet::from_iter(layer.holds.iter().copied());
     let (here, elsewhere) = match kind {
-        BrowserKind::Chromium => (layer.fails_in_chromium, layer.fails_in_firefox),
-        BrowserKind::Firefox => (layer.fails_in_firefox, layer.fails_in_chromium),
+        BrowserKind::Chromium | BrowserKind::OldestChromium => {
+            (layer.fails_in_chromium, layer.fails_in_firefox)
+        }
+        BrowserKind::Firefox | BrowserKind::OldestFirefox => {
+            (layer.fails_in_firefox, layer.fails_in_chromium)
+        }
         BrowserKind::WebKit => bail!("no expectations are recorded for WebKit"),
     };
     fails.extend(here);
     holds.extend(elsewhere);
+    for (_, _, case) in DIFFERENCES
+        .iter()
+        .filter(|it| (it.0, it.1) == (kind, layer.name))
+    {
+        holds.insert(case);
+        if !fails.remove(case) {
+            fails.insert(case);
+        }
+    }
     let cases = fails.union(&holds).map(|name| Case::named(name, kind));
     let mut cases = cases.collect::<Result<VecDeque<_>>>()?;
     let served = Served::without_self_test(&layer.without)?;
     let mut range = Range::open(browser, served.server().await?).await?;
     let failures = range.run(|| cases.pop_front()).await?;
     let failed: BTreeSet<&str> = failures.keys().map(String::as_str).collect();
-    assert_eq!(failed, fails, "without the {}: {failures:#?}", layer.name);
+    ensure!(failed == fails, "expected {fails:?}, not {failures:#?}");
     Ok(())
 }
 
@@ -242,5 +320,19 @@ mod firefox {
     #[tokio::test(flavor = "multi_thread")]
     async fn removing_a_layer_fails_only_its_attack_cases() -> Result<()> {
         each_layer_is_missed_or_covered(BrowserKind::Firefox).await
+    }
+}
+
+mod oldest_browsers {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn removing_a_layer_fails_only_its_attack_cases_in_chromium() -> Result<()> {
+        each_layer_is_missed_or_covered(BrowserKind::OldestChromium).await
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn removing_a_layer_fails_only_its_attack_cases_in_firefox() -> Result<()> {
+        each_layer_is_missed_or_covered(BrowserKind::OldestFirefox).await
     }
 }

@@ -52,6 +52,7 @@ mod low_disk;
 mod map;
 mod nodes;
 mod odd_devices;
+mod oldest_browsers;
 mod optimised;
 mod outputs;
 mod pi;

@@ -6,8 +6,8 @@ use devenv::BrowserKind;
 use devenv::artifacts::{PYTHON_VERSIONS, RECOMMENDED_PYTHON};
 
 use crate::{
-    axe, clients, cross, deploy_matrix, interpreters, old_clients, package, python_wheels, tools,
-    wasm,
+    axe, clients, cross, deploy_matrix, interpreters, old_clients, oldest_browsers, package,
+    python_wheels, tools, wasm,
 };
 
 /// A prerequisite of a test. The variants are prepared in order, so that system packages precede downloads and builds.
@@ -25,6 +25,7 @@ pub(super) enum Need {
     Systemd,
     /// Every version of Python that the client is tested with.
     Interpreters,
+    OldestBrowsers,
     /// Debian packages that test machines install.
     Machines,
     ClientTools,
@@ -70,6 +71,9 @@ impl Need {
             Self::Interpreters => PYTHON_VERSIONS
                 .into_iter()
                 .try_for_each(|version| interpreters::ensure(version).map(drop)),
+            Self::OldestBrowsers => {
+                oldest_browsers::ensure_chromium().and_then(|()| oldest_browsers::ensure_firefox())
+            }
             Self::Machines => deploy_matrix::prepare_usual(),
             Self::ClientTools => clients::ensure(),
             Self::OldestPython => {

@@ -39,6 +39,7 @@ const ROWS: &[Row] = {
         (&["page_builder", "xtask"], Extended, &[]),
         (&["*::postgres", "store::migration::tests", "e2e::nodes"], Extended, &[Postgres]),
         (&["*::firefox", "e2e::browser"], Extended, &[Firefox]),
+        (&["*::oldest_browsers"], Extended, &[Firefox, OldestBrowsers]),
         (&["*::scientific", "e2e::python_packages"], Extended, &[Wheels]),
         (&["*::javascriptcore"], Extended, &[JavaScriptCore]),
         (&["*::root", "e2e::low_disk"], Extended, &[Root]),
@@ -58,7 +59,7 @@ const ROWS: &[Row] = {
         (&["*::valgrind"], Full, &[Valgrind]),
         (&["*::interpreters"], Full, &[Interpreters]),
         (&["deploy", "proxy", "e2e::doctor::fronts", "e2e::nodes::upgrade"], Full, &[Root, Machines, Systemd]),
-        (&["smoke"], Full, &[Pages, Chromium, Postgres, WasmCheck]),
+        (&["smoke"], Full, &[Pages, Chromium, Postgres, WasmCheck, OldestBrowsers]),
     ]
 };
 
@@ -99,6 +100,7 @@ const RARE_VARIATIONS: &[&str] = &[
     "client::lines::buffered_results_stream_falls_back_to_polling",
     "e2e::abuse::stalled_readers_are_disconnected",
     "e2e::battery::firefox::no_other_attack_escapes_the_sandbox",
+    "e2e::battery::oldest_browsers::other_attacks",
     "e2e::dashboard::device_table_shows_job_reputation_and_round_trip",
     "e2e::dashboard::links_history_and_reload_work_under_a_base_path",
     "e2e::invites::invite_opened_in_a_webview_works_in_another_browser",

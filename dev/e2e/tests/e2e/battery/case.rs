@@ -125,12 +125,16 @@ impl Case {
 
 fn expectation(text: &str, kind: BrowserKind) -> Option<&str> {
     let after = |mark: &str| text.lines().find_map(|line| line.strip_prefix(mark));
-    let own = match kind {
-        BrowserKind::Chromium => "// expect-chromium: ",
-        BrowserKind::Firefox => "// expect-firefox: ",
-        BrowserKind::WebKit => "// expect-webkit: ",
+    let suffixes: &[&str] = match kind {
+        BrowserKind::Chromium => &["-chromium", ""],
+        BrowserKind::Firefox => &["-firefox", ""],
+        BrowserKind::WebKit => &["-webkit", ""],
+        BrowserKind::OldestChromium => &["-oldest-chromium", "-chromium", ""],
+        BrowserKind::OldestFirefox => &["-oldest-firefox", "-firefox", ""],
     };
-    after(own).or_else(|| after("// expect: "))
+    suffixes
+        .iter()
+        .find_map(|suffix| after(&format!("// expect{suffix}: ")))
 }
 
 fn directory() -> PathBuf {
