@@ -50,6 +50,13 @@ fn command(
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::piped());
+    if environment.iter().all(|(name, _)| *name != "DISPLAY") {
+        if kind == BrowserKind::Chromium {
+            command.arg("--headless=new");
+        } else if kind.is_firefox() {
+            command.arg("--headless").env_remove("DISPLAY");
+        }
+    }
     let address = match kind {
         BrowserKind::Chromium => chromium::prepare(&mut command, profile),
         BrowserKind::OldestChromium => qt::prepare(&mut command, profile, flags)?,
@@ -85,7 +92,7 @@ impl Browser {
     }
 
     /// Like [`Browser::launch`], with extra flags and environment variables. For Firefox the flags are
-    /// preferences, such as `"privacy.resistFingerprinting", true`.
+    /// preferences, such as `"privacy.resistFingerprinting", true`. With a `DISPLAY`, the browser has a real window.
     pub async fn launch_with(
         kind: BrowserKind,
         flags: &[&str],

@@ -11,7 +11,6 @@ use crate::address::Address;
 const FLAGS: &[&str] = &[
     // A loopback alias that, unlike 127.0.0.1, is not a secure context over plain HTTP.
     "--host-resolver-rules=MAP lan.test 127.0.0.1",
-    "--headless=new",
     "--disable-gpu",
     "--disable-quic",
     "--disable-dev-shm-usage",

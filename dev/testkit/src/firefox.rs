@@ -7,7 +7,6 @@ use std::process::Command;
 use crate::address::Address;
 
 const FLAGS: &[&str] = &[
-    "--headless",
     "--no-remote",
     "--width=1280",
     "--height=900",
@@ -84,7 +83,6 @@ pub(crate) fn prepare(command: &mut Command, profile: &Path, more: &[&str]) -> i
         .arg(profile)
         .arg("about:blank")
         .env("HOME", profile)
-        .env_remove("DISPLAY")
         .env_remove("XDG_CACHE_HOME")
         .env_remove("XDG_CONFIG_HOME");
     Ok(Address::Announced("WebDriver BiDi listening on "))

@@ -7,10 +7,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
-use testkit::{Page, WorkerTab};
+use testkit::WorkerTab;
 
 use crate::cable::{Cable, Old};
 use crate::cluster::{AWAY, Cluster, INVITE_SECRET, JOB_LIMIT, invite_that_ends_in, text};
+use crate::memory_use::MemoryUse;
 
 /// The default minimum duration. The test also runs until each event has occurred once.
 const SECONDS: u64 = 30;
@@ -55,62 +56,6 @@ const EVENTS: [Event; 13] = [
     Event::Reload,
     Event::NetworkForgets,
 ];
-
-/// A page's memory use after garbage collection: bytes of JavaScript heap and runtime memory, and counts of DOM nodes
-/// and listeners.
-#[derive(Debug, Clone, Copy)]
-struct MemoryUse {
-    heap: f64,
-    runtime: f64,
-    nodes: f64,
-    listeners: f64,
-}
-
-impl MemoryUse {
-    async fn by(page: &Page) -> Result<Self> {
-        page.call("Performance.enable", json!({})).await?;
-        page.call("HeapProfiler.collectGarbage", json!({})).await?;
-        let metrics = page.call("Performance.getMetrics", json!({})).await?;
-        let metrics = metrics["metrics"].as_array().context("metrics")?.clone();
-        let value = |name: &str| {
-            let found = metrics.iter().find(|metric| metric["name"] == name);
-            found.and_then(|metric| metric["value"].as_f64())
-        };
-        Ok(Self {
-            heap: value("JSHeapUsedSize").context("a heap")?,
-            runtime: memory_of_runtime(page).await?,
-            nodes: value("Nodes").context("nodes")?,
-            listeners: value("JSEventListeners").context("listeners")?,
-        })
-    }
-
-    /// Fails on growth beyond a margin for a few more displayed lines and the browser's own bookkeeping.
-    fn check_growth(self, later: Self) -> Result<()> {
-        ensure!(later.heap < self.heap * 1.5 + 1e6, "{self:?} to {later:?}");
-        ensure!(later.runtime <= self.runtime + 5e5, "{self:?} to {later:?}");
-        ensure!(later.nodes <= self.nodes + 200.0, "{self:?} to {later:?}");
-        ensure!(
-            later.listeners <= self.listeners + 20.0,
-            "{self:?} to {later:?}"
-        );
-        Ok(())
-    }
-}
-
-/// Returns the size of the runtime's WebAssembly memory, in bytes.
-async fn memory_of_runtime(page: &Page) -> Result<f64> {
-    let prototype = json!({"expression": "WebAssembly.Memory.prototype"});
-    let prototype = page.call_worker("Runtime.evaluate", prototype).await?;
-    let all = json!({"prototypeObjectId": prototype["result"]["objectId"]});
-    let all = page.call_worker("Runtime.queryObjects", all).await?;
-    let size = json!({
-        "objectId": all["objects"]["objectId"], "returnByValue": true,
-        "functionDeclaration":
-            "function () { return this.reduce((sum, it) => sum + it.buffer.byteLength, 0) }",
-    });
-    let size = page.call_worker("Runtime.callFunctionOn", size).await?;
-    size["result"]["value"].as_f64().context("a size")
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unattended_tabs_lose_no_results_and_leak_no_memory() -> Result<()> {

@@ -251,7 +251,7 @@ async fn changed_signing_key_blocks_the_tab() -> Result<()> {
 }
 
 /// Replaces the server's generated secrets. The invite secret stays, because it is set in the environment.
-fn change_signing_key(cluster: &Cluster) -> Result<()> {
+pub(crate) fn change_signing_key(cluster: &Cluster) -> Result<()> {
     let other = TempDir::new()?;
     drop(setup(&other)?.start()?);
     let secrets = std::fs::read(other.path().join("secrets.env"))?;

@@ -23,6 +23,8 @@ pub(super) enum Need {
     JavaScriptCore,
     Valgrind,
     Systemd,
+    /// A virtual display, and D-Bus with its Python bindings.
+    Desktop,
     /// Every version of Python that the client is tested with.
     Interpreters,
     OldestBrowsers,
@@ -68,6 +70,10 @@ impl Need {
             Self::JavaScriptCore => installed(tools::ensure_jsc()?, "jsc, of JavaScriptCore"),
             Self::Valgrind => installed(tools::ensure_valgrind()?, "valgrind"),
             Self::Systemd => installed(tools::ensure_systemd_analyze()?, "systemd"),
+            Self::Desktop => installed(
+                tools::ensure_desktop()?,
+                "xvfb, xauth, dbus, python3-dbus and python3-gi",
+            ),
             Self::Interpreters => PYTHON_VERSIONS
                 .into_iter()
                 .try_for_each(|version| interpreters::ensure(version).map(drop)),

@@ -50,6 +50,8 @@ const ROWS: &[Row] = {
         (&["installer::service::tests::systemd"], Extended, &[Systemd]),
 
         (&["e2e::layers", "e2e::endurance", "affinity", "liars", "package", "bench"], Full, &[]),
+        (&["e2e::unattended::endurance"], Full, &[OldestBrowsers]),
+        (&["e2e::unattended::screen"], Full, &[Firefox, OldestBrowsers, Desktop]),
         (&["wasm_vectors"], Full, &[WasmCheck]),
         (&["e2e::compatibility::cli"], Full, &[OldCli]),
         (&["xtask::package::tests", "xtask::package::sbom"], Full, &[PackageTools]),
