@@ -4,6 +4,7 @@
 //! baseline from the same run.
 
 mod efficiency;
+mod errors;
 mod page;
 mod politeness;
 mod rate;
@@ -41,7 +42,13 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) async fn start(setting: &Setting) -> Result<Self> {
-        Self::start_with(setting, DEVICES, setting.wheels.clone()).await
+        Self::start_with(
+            setting,
+            BrowserKind::Chromium,
+            DEVICES,
+            setting.wheels.clone(),
+        )
+        .await
     }
 
     /// Starts one device with one thread, and a server with the scientific wheels unless this is a smoke test.
@@ -50,13 +57,18 @@ impl Cluster {
             None if !setting.is_smoke => Some(python_wheels()?),
             wheels => wheels,
         };
-        let cluster = Self::start_with(setting, 1, wheels).await?;
+        let cluster = Self::start_with(setting, BrowserKind::Chromium, 1, wheels).await?;
         cluster.show().await?;
         cluster.use_one_thread_each().await?;
         Ok(cluster)
     }
 
-    async fn start_with(setting: &Setting, count: usize, wheels: Option<PathBuf>) -> Result<Self> {
+    async fn start_with(
+        setting: &Setting,
+        kind: BrowserKind,
+        count: usize,
+        wheels: Option<PathBuf>,
+    ) -> Result<Self> {
         let data = setting.directory()?;
         if let Some(wheels) = wheels {
             let wheels = wheels
@@ -68,7 +80,7 @@ impl Cluster {
         let invite = server.api().invite_url()?;
         let mut devices = Vec::new();
         for _ in 0..count {
-            let browser = Browser::launch(BrowserKind::Chromium).await?;
+            let browser = Browser::launch(kind).await?;
             let tab = WorkerTab::join(&browser, &invite).await?;
             devices.push(Device { browser, tab });
         }
@@ -126,8 +138,17 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let cluster = Cluster::start(setting).await?;
     figures.extend(rate::run(setting, &cluster).await?);
     figures.extend(efficiency::run(setting, &cluster).await?);
+    figures.push(errors::run(setting, &cluster).await?);
     figures.extend(page::run(setting, &cluster).await?);
     figures.extend(politeness::run(setting, &cluster).await?);
+    cluster.close().await?;
+    Ok(figures)
+}
+
+pub(crate) async fn run_oldest(setting: &Setting) -> Result<Vec<Figure>> {
+    let cluster = Cluster::start_with(setting, BrowserKind::OldestChromium, 1, None).await?;
+    let mut figures = efficiency::run(setting, &cluster).await?;
+    figures.push(errors::run(setting, &cluster).await?);
     cluster.close().await?;
     Ok(figures)
 }

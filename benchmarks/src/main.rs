@@ -106,6 +106,8 @@ enum Part {
     Restart,
     /// Real tabs: rates, efficiency, verification, and what a volunteer feels.
     Browser,
+    /// The efficiency of the oldest supported Chromium.
+    Oldest,
     /// The timeline of a million shards on 1,000 devices: its size, and the time to open it.
     Timeline,
     /// People's data: on its way in, to the devices, and back.
@@ -140,6 +142,7 @@ impl Part {
             Self::Nodes => nodes::run(setting).await,
             Self::Restart => restart::run(setting).await,
             Self::Browser => browser::run(setting).await,
+            Self::Oldest => browser::run_oldest(setting).await,
             Self::Timeline => timeline::run(setting).await,
             Self::Data => data::run(setting).await,
             Self::Languages => languages::run(setting).await,

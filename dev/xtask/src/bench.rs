@@ -6,7 +6,7 @@ use anyhow::Result;
 use build_pages::Mode;
 use devenv::artifacts::dask_directory;
 
-use crate::{clients, python_wheels, tools, wasm};
+use crate::{clients, oldest_browsers, python_wheels, tools, wasm};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -48,6 +48,9 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     if measures("native") || measures("cold") || measures("hybrid") {
         clients::ensure()?;
         python_wheels::ensure()?;
+    }
+    if has("oldest") || !names_parts {
+        oldest_browsers::ensure_chromium()?;
     }
     if measures("calls") || measures("fleet") {
         let directory = dask_directory(&tools::target_dir()?);
