@@ -119,7 +119,7 @@ const RARE_VARIATIONS: &[&str] = &[
     "server::bad_input::every_route_rejects_bad_input_under_a_base_path",
 ];
 
-/// Modules of browser tests that do not fit into the 30 minutes of `.ci/run`.
+/// Modules of browser tests that do not fit into the time limit of `.ci/run`.
 const LONG_SIDE_PATHS: &[&str] = &[
     "e2e::asleep",
     "e2e::bench",
