@@ -3,6 +3,8 @@
 
 const ZONE_LINE = /^zone (\S+)$/m;
 const DAY_MS = 864e5;
+const WEEK_MS = 7 * DAY_MS;
+const WEEKDAYS_FROM_EPOCH = ['Thu', 'Fri', 'Sat', 'Sun', 'Mon', 'Tue', 'Wed'];
 const MAX_TIME_MS = 864e13;
 const MAX_CACHED_DAYS = 100_000;
 const DATE_FIELDS = ['FullYear', 'Month', 'Date', 'Day', 'Hours', 'Minutes', 'Seconds', 'Milliseconds'];
@@ -20,7 +22,8 @@ let jobTimeZone;
 function installTimeZone(fileList) {
   const timeZone = (jobTimeZone = ZONE_LINE.exec(fileList)?.[1]);
   if (timeZone === undefined || timeZone === Intl.DateTimeFormat().resolvedOptions().timeZone) return;
-  replaceDate(zoneOffsets(zoneNames(timeZone, 'longOffset')), zoneNames(timeZone, 'long'));
+  const withName = zoneFormat(timeZone, { timeZoneName: 'long' });
+  replaceDate(zoneOffsets(timeZone), (time) => withName(time).split(', ')[1]);
 
   /** @type {(given: any[]) => unknown[]} */
   const zoned = ([locales, options]) => [locales, { __proto__: options, timeZone: options?.timeZone ?? timeZone }];
@@ -45,31 +48,34 @@ function installTimeZone(fileList) {
 
 /**
  * An unknown zone fails only the programs that use local time.
- * @type {(timeZone: string, timeZoneName: 'long' | 'longOffset') => (time: number) => string}
+ * @type {(timeZone: string, options: Intl.DateTimeFormatOptions) => (time: number) => string}
  */
-function zoneNames(timeZone, timeZoneName) {
+function zoneFormat(timeZone, options) {
   const { DateTimeFormat } = Intl;
   /** @type {Intl.DateTimeFormat | undefined} */
   let format;
   return (time) => {
     try {
-      format ??= new DateTimeFormat('en-US', { timeZone, timeZoneName });
+      format ??= new DateTimeFormat('en-US', { timeZone, ...options });
     } catch {
       throw new RangeError(`this device does not know the time zone ${timeZone}; set --time-zone (timeZone) to one like Europe/Berlin`);
     }
-    return format.format(Math.max(-MAX_TIME_MS, Math.min(time, MAX_TIME_MS))).split(', ')[1];
+    return format.format(Math.max(-MAX_TIME_MS, Math.min(time, MAX_TIME_MS)));
   };
 }
 
 /**
  * Returns the function from an instant to the milliseconds by which local time is ahead of UTC.
- * @type {(nameAt: (time: number) => string) => (time: number) => number}
+ * The oldest browsers cannot format an offset, so this compares the times of the week, which no calendar affects.
+ * @type {(timeZone: string) => (time: number) => number}
  */
-function zoneOffsets(nameAt) {
+function zoneOffsets(timeZone) {
+  const clockAt = zoneFormat(timeZone, { weekday: 'short', hour: 'numeric', minute: 'numeric', second: 'numeric', hourCycle: 'h23' });
   const read = (/** @type {number} */ time) => {
-    const name = nameAt(time);
-    const [hours, minutes = 0, seconds = 0] = name.slice('GMT+'.length).split(':').map(Number);
-    return (name.includes('+') ? 1000 : -1000) * (3600 * hours + 60 * minutes + seconds);
+    const utc = Math.floor(Math.max(-MAX_TIME_MS, Math.min(time, MAX_TIME_MS)) / 1000) * 1000;
+    const [weekday, hours, minutes, seconds] = clockAt(utc).split(/\W+/);
+    const ahead = WEEKDAYS_FROM_EPOCH.indexOf(weekday) * DAY_MS + 1000 * (3600 * +hours + 60 * +minutes + +seconds) - (utc % WEEK_MS);
+    return ahead - Math.round(ahead / WEEK_MS) * WEEK_MS;
   };
   /** @type {Map<number, number>} */
   const byDay = new Map();

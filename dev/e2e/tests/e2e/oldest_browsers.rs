@@ -10,11 +10,11 @@ use crate::cluster::{Cluster, JOB_LIMIT, sharded};
 use crate::command_line;
 use crate::layers::probes_get_through_an_open_sandbox;
 
-/// A program that uses the emulated web APIs and the polyfills.
+/// A program that uses the emulated web APIs, the polyfills and the job's time zone.
 const PROGRAM: &str = "export default async () => {
     const numbers = await (await fetch('data:,[1,2,3]')).json();
     const { seven } = await import('data:text/javascript,export const seven = 7');
-    return [numbers.at(-1), 'ab'.at(-2), numbers.at(3), numbers.findLast((it) => it < 3), Object.hasOwn(numbers, 0), seven].join();
+    return [numbers.at(-1), 'ab'.at(-2), numbers.at(3), numbers.findLast((it) => it < 3), Object.hasOwn(numbers, 0), seven, new Date(0).getMinutes()].join();
 };";
 
 async fn computes(kind: BrowserKind, name: &str) -> Result<()> {
@@ -51,9 +51,17 @@ async fn computes(kind: BrowserKind, name: &str) -> Result<()> {
     let directory = tempfile::tempdir()?;
     let program = directory.path().join("program.js");
     std::fs::write(&program, PROGRAM)?;
-    let ran = command_line::cluster(&cluster.server, &["run", &program.to_string_lossy()]).await?;
+    let ran = command_line::cluster(
+        &cluster.server,
+        &[
+            "run",
+            "--time-zone=Asia/Kolkata",
+            &program.to_string_lossy(),
+        ],
+    )
+    .await?;
     assert!(
-        ran.stdout.contains("3,a,,2,true,7"),
+        ran.stdout.contains("3,a,,2,true,7,30"),
         "{} {}",
         ran.stdout,
         ran.stderr
