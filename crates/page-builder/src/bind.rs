@@ -21,7 +21,6 @@ const WASM_OPT_FLAGS: &[&str] = &[
     "--enable-multivalue",
     "--enable-mutable-globals",
     "--enable-nontrapping-float-to-int",
-    "--enable-reference-types",
     "--enable-sign-ext",
 ];
 
@@ -63,7 +62,7 @@ fn bind(name: &str, program: &Path, directory: &Path) -> Result<()> {
     }
     fs::create_dir_all(directory)?;
     Bindgen::new()
-        .input_path(program)
+        .input_bytes(name, without_reference_types(fs::read(program)?))
         .out_name(name)
         .web(true)?
         .omit_default_module_path(false)
@@ -72,6 +71,16 @@ fn bind(name: &str, program: &Path, directory: &Path) -> Result<()> {
         .remove_producers_section(true)
         .generate(directory)
         .with_context(|| format!("cannot bind {}", program.display()))
+}
+
+/// Withdraws a module's permission to use reference types, which Chromium has only from 96. rustc grants it in the
+/// section `target_features` of an unstripped module, and wasm-bindgen would take it up.
+fn without_reference_types(mut module: Vec<u8>) -> Vec<u8> {
+    const ENTRY: &[u8] = b"+\x0freference-types";
+    if let Some(at) = module.windows(ENTRY.len()).rposition(|it| it == ENTRY) {
+        module[at] = b'-';
+    }
+    module
 }
 
 fn shrink(optimiser: &Path, module: &Path) -> Result<()> {
