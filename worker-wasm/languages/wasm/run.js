@@ -55,17 +55,17 @@ async function programOf(file) {
   return program;
 }
 
-// Integers that JavaScript would round keep their digits, where the browser can do that.
-const exact = (key, value, context) =>
-  JSON.rawJSON && /^-?\d{16,}$/.test(context?.source ?? '') ? JSON.rawJSON(context.source) : value;
+const STRING_OR_SPACE = /("[^"\\]*(?:\\.[^"\\]*)*")|\s+/g;
 
 // As JSON where it is some, without line breaks, and else as text.
 function resultOf(output) {
   const text = output.trim();
   if (text === '') return 'null';
   try {
-    const value = /\d{16}/.test(text) ? JSON.parse(text, exact) : JSON.parse(text);
-    return /[\t\r\n]/.test(text) ? JSON.stringify(value) : text;
+    const value = JSON.parse(text);
+    if (!/[\t\r\n]/.test(text)) return text;
+    // Integers that JavaScript would round keep their digits.
+    return /(^|[^\d.])\d{16}/.test(text) ? text.replace(STRING_OR_SPACE, '$1') : JSON.stringify(value);
   } catch {
     return JSON.stringify(output.replace(/\r?\n$/, ''));
   }
