@@ -74,6 +74,16 @@ function guardCanvas() {
   define(OffscreenCanvas.prototype, 'getContext', getContext, true);
 }
 
+function guardClocks() {
+  if (!hasFineClocks) return;
+  const timeStamp = getter(Event.prototype, 'timeStamp');
+  define(Performance.prototype, 'now', now, true);
+  defineProperty(Event.prototype, 'timeStamp', { get() { return coarse(timeStamp(this)); } });
+  // A mark keeps the exact time, which measures against it would reveal.
+  for (const name of ['mark', 'measure']) define(Performance.prototype, name, () => {}, true);
+  deleteProperty(DATA_CLASSES, 'PerformanceMark');
+}
+
 // Keys that take long to make are made outside of the executor, and go on being made after its end:
 // so none may take long, and one is made at a time.
 const MAX_ITERATIONS = 1000000;
@@ -230,6 +240,7 @@ function harden() {
   muteStrayErrors();
   guardTimer('setTimeout');
   guardTimer('setInterval');
+  guardClocks();
   countWakeups();
   const left = removeGlobals();
   guardCanvas();

@@ -26,7 +26,11 @@ const { isArray } = Array;
 const ObjectPrototype = Object.prototype;
 const Codes = Uint16Array;
 const isSecure = isSecureContext;
-const now = performance.now.bind(performance);
+// Chromium's clocks had steps of 5 microseconds until version 91, which made them 100.
+const hasFineClocks = /Chrome\/90\./.test(navigator.userAgent);
+const coarse = (ms) => round(ms * 10) / 10;
+const nativeNow = performance.now.bind(performance);
+const now = hasFineClocks ? () => coarse(nativeNow()) : nativeNow;
 const tellFrame = postMessage.bind(G);
 const setNativeTimeout = setTimeout.bind(G);
 const clearNativeTimeout = clearTimeout.bind(G);
