@@ -32,10 +32,10 @@ const EXECUTOR_SCRIPTS = find('worker-wasm/sandbox/trampoline/*.js', 'worker-was
 /** Built-ins that the scripts use only after testing for them. */
 const OPTIONAL = [
   'wakeLock', 'locks', 'request', 'release', 'released', 'storage', 'estimate', 'getDirectory', 'OffscreenCanvas', 'getContext',
-  'structuredClone', 'randomUUID', 'reason', 'dispose',
+  'randomUUID', 'reason', 'dispose',
 ];
 /** Built-ins of `sandbox/trampoline/polyfills.js`. */
-const POLYFILLED = ['at', 'findLast', 'findLastIndex', 'hasOwn', 'throwIfAborted'];
+const POLYFILLED = ['at', 'findLast', 'findLastIndex', 'hasOwn', 'throwIfAborted', 'structuredClone'];
 /** Styles without which the page only looks plainer. */
 const DECORATIVE = ['css-focus-visible'];
 

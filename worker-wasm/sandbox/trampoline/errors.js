@@ -58,5 +58,5 @@ function placeOf(thrown) {
 // Whoever reads only that `subtle` is undefined looks for the fault in the job.
 function whatLacks() {
   const isMissed = !isSecure && indexOf(job.code, 'subtle') >= 0;
-  return isMissed ? ' (crypto.subtle is missing on this device: it opened its page over plain http)' : missingFiles();
+  return isMissed ? ' (crypto.subtle is missing on this device: it opened its page over plain http, or its browser is old)' : missingFiles();
 }

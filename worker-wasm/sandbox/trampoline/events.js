@@ -3,9 +3,7 @@
 
 const { ErrorEvent: NativeErrorEvent, ProgressEvent: NativeProgressEvent, CloseEvent: NativeCloseEvent } = G;
 const { PromiseRejectionEvent: NativeRejectionEvent, MessageChannel: NativeMessageChannel } = G;
-const cloneValue = G.structuredClone?.bind(G) ?? (() => {
-  throw new NativeTypeError('postMessage() needs structuredClone, which this browser lacks');
-});
+const cloneValue = G.structuredClone.bind(G);
 /** @type {(target: EventTarget, event: Event) => boolean} Returns false if a listener has cancelled the event. */
 const fire = uncurry(EventTarget.prototype.dispatchEvent);
 

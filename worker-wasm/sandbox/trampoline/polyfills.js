@@ -45,3 +45,14 @@ polyfill(AbortSignal.prototype, {
     if (this.aborted) throw this.reason ?? new DOMException('The operation was aborted.', 'AbortError');
   },
 });
+
+const NativeMark = G.PerformanceMark;
+const markDetail = NativeMark && getter(NativeMark.prototype, 'detail');
+polyfill(G, {
+  /**
+   * A performance mark clones its detail with the browser's own algorithm. Buffers are copied instead of transferred,
+   * and a port throws.
+   * @param {unknown} value
+   */
+  structuredClone: (value) => markDetail(new NativeMark('', { startTime: 0, detail: [value] }))[0],
+});
