@@ -1,3 +1,12 @@
+-- Earlier releases would give work to paused devices. Their nodes are retired as in 3.sql.
+UPDATE nodes SET retired = true;
+UPDATE job_states s SET changed = pg_current_xact_id(), free = free +
+    (SELECT coalesce(range_agg(r), '{}') FROM job_parts p, unnest(p.open) r WHERE p.job = s.job)
+    WHERE outcome IS NULL;
+UPDATE job_parts SET open = '{}', changed = pg_current_xact_id();
+ALTER TABLE nodes DROP CONSTRAINT upgrade_this_server,
+    ADD CONSTRAINT upgrade_this_server CHECK (retired OR schema_version >= 10);
+
 ALTER TABLE devices ADD paused_by text COLLATE "C";  -- the name of the admin's key, '' for CLIENT_API_KEY; NULL unless paused
 ALTER TABLE devices ADD visited_ms bigint;  -- this column and those below describe the last visit
 ALTER TABLE devices ADD worker text COLLATE "C";
