@@ -1,14 +1,15 @@
-//! Administration from the dashboard: keys and their roles, groups, invites, and the names and bans of devices.
+//! Administration from the dashboard: keys and their roles, groups, invites, and the names, pauses and bans of devices.
 
 use anyhow::Result;
 use serde_json::json;
-use testkit::Page;
+use testkit::{ApiClient, Page};
 
 use crate::accessibility::check;
 use crate::client_file::choose_file;
 use crate::client_page::{choose, go, shown_job, texts};
-use crate::cluster::{Cluster, sharded, text};
+use crate::cluster::{Cluster, JOB_LIMIT, sharded, text};
 use crate::dashboard::{open_as, open_at, shows};
+use crate::volunteers::set;
 
 async fn visit(page: &Page, view: &str) -> Result<()> {
     page.evaluate(&format!("location.hash = '{view}'; 0"))
@@ -112,9 +113,65 @@ async fn admin_names_bans_and_unbans_a_device() -> Result<()> {
     page.wait_until("document.querySelector('#no-workers').checkVisibility()")
         .await?;
     page.click("#banned button").await?;
-    page.wait_until("!document.querySelector('#banned li')")
+    page.wait_until("!document.querySelector('#banned tbody tr')")
         .await?;
     assert!(cluster.api().workers()?["banned"].is_null());
+    page.check_console(&[])?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn admin_pauses_a_device_and_sees_absent_and_refused_ones() -> Result<()> {
+    let cluster = Cluster::start().await?;
+    let (api, tab) = (cluster.api(), cluster.join().await?);
+    set(tab.page(), "device-name", "Moto").await?;
+    let key = api.post("/api/keys", &json!({"name": "ada", "role": "admin"}))?;
+    let page = open_as(
+        &cluster.browser,
+        api.base(),
+        text(&key.body, "key")?,
+        "devices",
+    )
+    .await?;
+    shows(&page, "#workers", "Chromium ").await?;
+    page.click("#workers .menu summary").await?;
+    page.click("#workers .menu button:nth-of-type(5)").await?;
+    shows(&page, "#workers [data-label=State]", "by ada").await?;
+    shows(tab.page(), "#explanation", "“ada” has paused").await?;
+
+    let job = api.run_js(&sharded("return {hits: 1, samples: 1}", 20, 1))?;
+    tab.page().reload().await?;
+    tab.wait_for_start().await?;
+    tab.page().click("#start").await?;
+    shows(tab.page(), "#explanation", "“ada” has paused").await?;
+    assert!(text(&api.job(&job)?, "waiting")?.contains("paused"));
+    page.click("#resume-devices").await?;
+    // An open menu must outlast the updates of its row.
+    shows(&page, "#workers [data-label=Shards]", "20").await?;
+    page.click("#workers .menu summary").await?;
+    api.run_js(&sharded("return {hits: 1, samples: 1}", 7, 1))?;
+    shows(
+        &page,
+        "#workers:has(.menu[open]) [data-label=Shards]",
+        "27\n",
+    )
+    .await?;
+    assert_eq!(api.result(&job, JOB_LIMIT).await?["aggregate"]["hits"], 20);
+    tab.check_console(&[])?;
+    tab.close().await?;
+
+    shows(&page, "#away [data-label=Browser]", "Chromium ").await?;
+    shows(&page, "#away .device-name", "Moto").await?;
+    page.click("#pause-devices").await?;
+    page.click("dialog [value=yes]").await?;
+    shows(&page, "#away", "paused by ada").await?;
+    let invited = ApiClient::new(api.base(), text(&api.invite()?, "shortCode")?);
+    invited.post(
+        "/api/refusals",
+        &json!({"reason": "sandbox", "detail": "<b>fetch</b>"}),
+    )?;
+    shows(&page, "#refusals", "<b>fetch</b>").await?;
+    check(&page, "absent devices").await?;
     page.check_console(&[])?;
     cluster.close().await
 }

@@ -21,7 +21,7 @@ async fn shows(page: &Page, selector: &str, text: &str) -> Result<()> {
     .await
 }
 
-async fn set(page: &Page, id: &str, value: &str) -> Result<()> {
+pub(crate) async fn set(page: &Page, id: &str, value: &str) -> Result<()> {
     let script = format!(
         "Object.assign(document.getElementById('{id}'), {{value: {}}}).dispatchEvent(new Event('change', {{bubbles: true}}))",
         json!(value)
