@@ -116,6 +116,7 @@ impl Dispatch {
             scheduler,
             recorder: Default::default(),
             remote_slots: 0,
+            remote_browser: None,
             devices: Arc::clone(&parts.devices),
             effects: EffectRunner::new(parts, commits, ended),
             clock,

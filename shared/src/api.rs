@@ -40,7 +40,7 @@ mod timeline;
 mod workers;
 
 pub use crate::features::Feature;
-pub use crate::spec::language::Language;
+pub use crate::language::Language;
 pub use calls::{CALLS_CONTENT_TYPE, CallsProgress, CallsRequest};
 pub use checked::{Checked, WrongResults};
 pub use choice::UnknownChoice;

@@ -57,6 +57,17 @@ impl Browser {
         };
         Some(Self { engine, major })
     }
+
+    /// Returns roughly the Chromium version of the same age, by which browsers of different engines are ordered.
+    pub fn generation(self) -> u32 {
+        let major = u32::from(self.major);
+        match self.engine {
+            Engine::Chromium | Engine::Firefox => major,
+            // Safari has one release a year. 15 came with Chromium 94, and 26 followed 18.
+            Engine::Safari if major < 26 => (12 * major.min(18)).saturating_sub(86),
+            Engine::Safari => 140 + 12 * (major - 26),
+        }
+    }
 }
 
 impl fmt::Display for Browser {
@@ -97,6 +108,53 @@ impl From<Browser> for String {
     }
 }
 
+/// A browser on which a job fails, although it runs elsewhere. This is stored with the job, as JSON.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Incompatibility {
+    /// `None` stands for all unknown browsers.
+    pub browser: Option<Browser>,
+    /// The number of devices on which the job has failed.
+    pub devices: usize,
+    /// One of their errors. It is untrusted text.
+    pub error: String,
+    /// Some shards do run on this browser.
+    pub is_partial: bool,
+}
+
+impl Incompatibility {
+    /// Adds the entries of another node to `all`.
+    pub fn merge(all: &mut Vec<Self>, others: &[Self]) {
+        for other in others {
+            match all.iter_mut().find(|it| it.browser == other.browser) {
+                Some(known) => {
+                    known.devices += other.devices;
+                    known.is_partial |= other.is_partial;
+                }
+                None => all.push(other.clone()),
+            }
+        }
+    }
+}
+
+impl fmt::Display for Incompatibility {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { devices, error, .. } = self;
+        let plural = if *devices == 1 { "" } else { "s" };
+        let browser = self.browser.map(String::from);
+        let browser = browser.as_deref().unwrap_or("an unknown browser");
+        let extent = if self.is_partial {
+            " on some inputs"
+        } else {
+            ""
+        };
+        write!(
+            formatter,
+            "{devices} device{plural} with {browser} cannot run this program{extent}: {error}"
+        )
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -122,6 +180,13 @@ Safari 16|(iPad; CPU OS 16_7 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Ge
             assert_eq!(serde_json::to_value(browser).unwrap(), expected);
             assert_eq!(expected.parse(), Ok(browser));
         }
+    }
+
+    #[test]
+    fn generations_follow_the_release_dates() {
+        let names = "Chromium 90,Safari 15,Chromium 102,Safari 16,Firefox 115,Safari 18,Safari 26,Firefox 146";
+        let browsers = names.split(',').map(|it| it.parse::<Browser>().unwrap());
+        assert!(browsers.is_sorted_by_key(Browser::generation));
     }
 
     #[test]

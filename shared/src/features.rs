@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::language::Language;
+
 /// A WebAssembly feature that some browsers lack.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -37,7 +39,7 @@ impl Feature {
 }
 
 /// A bit set of the properties that a job can require of a device: WebAssembly features, a GPU, and being a different
-/// machine from the server.
+/// machine from the server. A device's set also has a bit for each language that it cannot run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct FeatureSet(pub u16);
 
@@ -60,6 +62,11 @@ impl FeatureSet {
         self.contains(Self::GPU)
     }
 
+    #[must_use]
+    pub const fn with_gpu(self, has_gpu: bool) -> Self {
+        Self((self.0 & !Self::GPU.0) | has_gpu as u16)
+    }
+
     pub const fn is_other_machine(self) -> bool {
         self.contains(Self::OTHER_MACHINE)
     }
@@ -69,6 +76,31 @@ impl FeatureSet {
         match is_other_machine {
             true => Self(self.0 | Self::OTHER_MACHINE.0),
             false => Self(self.0 & !Self::OTHER_MACHINE.0),
+        }
+    }
+
+    /// Marks a language whose runtime does not start on the device.
+    #[must_use]
+    pub const fn without_language(self, language: Language) -> Self {
+        Self(self.0 | Self::lack_of(language))
+    }
+
+    /// Whether the device can run the language, as far as it knows.
+    pub const fn runs(self, language: Language) -> bool {
+        self.0 & Self::lack_of(language) == 0
+    }
+
+    /// Returns the languages that the device [runs](Self::runs).
+    pub fn languages(self) -> impl Iterator<Item = Language> {
+        Language::ALL.into_iter().filter(move |it| self.runs(*it))
+    }
+
+    /// These bits are negative, so that a device that has not tried a language is offered it.
+    const fn lack_of(language: Language) -> u16 {
+        match language {
+            Language::Javascript => 0,
+            Language::Python => 1 << 14,
+            Language::Wasm => 1 << 13,
         }
     }
 

@@ -17,6 +17,7 @@ mod features;
 pub mod group;
 pub mod ids;
 pub mod job;
+mod language;
 pub mod limits;
 pub mod merkle;
 pub mod mnemonic;

@@ -4,7 +4,6 @@
 pub(crate) mod access;
 pub(crate) mod adjust;
 pub(crate) mod kinds;
-pub(crate) mod language;
 pub(crate) mod policy;
 pub(crate) mod program;
 pub(crate) mod redundancy;

@@ -14,12 +14,12 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::ids::{ClientSessionId, Digest32, JobId};
+use crate::language::Language;
 use crate::limits::{MAX_ADD_OPERAND, MAX_SAFE_INTEGER};
 use crate::plan::{Plan, RandomMode};
 use crate::reduce::Reducer;
 use crate::spec::access::Access;
 use crate::spec::kinds::{Operands, RunJs};
-use crate::spec::language::Language;
 use crate::spec::policy::Policy;
 use crate::spec::program::{Program, Runtimes};
 use crate::spec::redundancy::{KnownResult, Redundancy};

@@ -7,6 +7,7 @@ use shared::ids::WorkerId;
 use shared::job::FeatureSet;
 use shared::limits::MAX_SHARD_ATTEMPTS;
 
+use crate::browsers::{BrowserKind, Prospect, generation, might_succeed};
 use crate::config::MAX_REFUSERS;
 use crate::event::{BlockedReason, DeviceIdentity, Network};
 use crate::group::Group;
@@ -29,10 +30,14 @@ impl Limits {
             group: None,
             memory_mb: u32::MAX,
             features: FeatureSet::NONE,
+            language: shared::api::Language::Javascript,
         },
         data_left: None,
     };
 }
+
+/// A worker of which results can be expected, although it may be inactive at the moment.
+pub(crate) type Present = (DeviceIdentity, Resources);
 
 /// The workers that may be given work.
 #[derive(Debug, Default)]
@@ -44,6 +49,10 @@ pub(crate) struct Active {
     by_resources: BTreeMap<Resources, usize>,
     /// The workers of each group.
     groups: BTreeMap<Group, BTreeSet<WorkerId>>,
+    /// The present workers of each browser.
+    browsers: BTreeMap<BrowserKind, BTreeMap<WorkerId, Present>>,
+    /// The newest browser on the other nodes.
+    pub(crate) remote_browser: BrowserKind,
     /// Number of workers with a data limit, and the bytes that they have left.
     limited: usize,
     data_left: u128,
@@ -78,6 +87,40 @@ impl Active {
             self.limited -= usize::from(limits.data_left.is_some());
             self.data_left -= u128::from(limits.data_left.unwrap_or(0));
         }
+    }
+
+    pub(crate) fn replace_present(
+        &mut self,
+        worker: &WorkerId,
+        old: Option<Present>,
+        new: Option<Present>,
+    ) {
+        if old == new {
+            return;
+        }
+        if let Some(Entry::Occupied(mut workers)) =
+            old.map(|(it, _)| self.browsers.entry(it.browser))
+        {
+            workers.get_mut().remove(worker);
+            if workers.get().is_empty() {
+                workers.remove();
+            }
+        }
+        if let Some(new @ (device, _)) = new {
+            self.browsers
+                .entry(device.browser)
+                .or_default()
+                .insert(worker.clone(), new);
+        }
+    }
+
+    pub(crate) fn newest_browser(&self) -> BrowserKind {
+        *self.browsers.keys().max_by_key(|it| generation(**it))?
+    }
+
+    /// Whether the present workers have different browsers.
+    pub(crate) fn is_mixed(&self) -> bool {
+        self.browsers.len() > 1
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -143,6 +186,10 @@ pub(crate) struct Exclusions {
     refusers: BTreeSet<WorkerId>,
     /// Other workers, whose data limit does not allow it. Each has a session, which bounds their number.
     lacking_data: BTreeSet<WorkerId>,
+    /// Workers that are set aside for a while, because the job fails on their browser.
+    pub(crate) set_aside: BTreeSet<WorkerId>,
+    /// The first browsers that have rescued a shard. They are asked about every later failure.
+    pub(crate) rescuers: Vec<BrowserKind>,
     /// Resources that a worker needs for the job.
     pub(crate) required: Resources,
     /// The only group that may check results.
@@ -199,6 +246,10 @@ impl Exclusions {
     }
 
     fn names(&self, worker: &WorkerId) -> bool {
+        self.is_unwilling(worker) || self.set_aside.contains(worker)
+    }
+
+    fn is_unwilling(&self, worker: &WorkerId) -> bool {
         self.refusers.contains(worker) || self.lacks_data(worker)
     }
 }
@@ -213,6 +264,15 @@ impl DeviceIdentity {
     pub(crate) fn is_apart_from(self, others: &[Self]) -> bool {
         others.iter().all(|other| other.network != self.network)
     }
+}
+
+/// The devices that have run a shard that failed.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Opinions<'a> {
+    pub(crate) failed: &'a [DeviceIdentity],
+    pub(crate) voted: &'a [DeviceIdentity],
+    /// The job is sharded, so no single device may fail a shard.
+    pub(crate) needs_two: bool,
 }
 
 /// The workers that may be given a job: the active ones that are not excluded.
@@ -267,11 +327,20 @@ impl<'a> Candidates<'a> {
         } = self;
         let (refusers, lacking_data) = (&exclusions.refusers, &exclusions.lacking_data);
         let fitting = active.count(required);
-        if fitting > refusers.len() + lacking_data.len() + tried.len() {
+        if fitting > refusers.len() + lacking_data.len() + exclusions.set_aside.len() + tried.len()
+        {
             return true;
         }
         let tried = tried.iter().filter(|it| !exclusions.names(it));
-        let named = refusers.iter().chain(lacking_data).chain(tried);
+        let set_aside = exclusions
+            .set_aside
+            .iter()
+            .filter(|it| !exclusions.is_unwilling(it));
+        let named = refusers
+            .iter()
+            .chain(lacking_data)
+            .chain(set_aside)
+            .chain(tried);
         fitting > named.filter(|it| active.has(it, required)).count()
     }
 
@@ -284,18 +353,18 @@ impl<'a> Candidates<'a> {
             group,
             memory_mb,
             features,
+            language,
         } = self.required;
         let named = |workers: &BTreeSet<WorkerId>, required| {
             workers.iter().filter(|it| active.has(it, required)).count()
         };
         // Counts workers that accept the job and have these resources. Each requirement below includes the one before.
-        let willing = |memory_mb, features| {
-            let required = Resources {
-                group,
-                memory_mb,
-                features,
-            };
-            active.count(required) - named(&exclusions.refusers, required)
+        let willing = |required| active.count(required) - named(&exclusions.refusers, required);
+        let with = |memory_mb, features| Resources {
+            group,
+            memory_mb,
+            features,
+            language,
         };
         // Workers at their data limit are not counted by group.
         let out_of_data = if group.is_none() {
@@ -303,15 +372,17 @@ impl<'a> Candidates<'a> {
         } else {
             0
         };
-        let all = willing(0, FeatureSet::NONE);
-        let with_gpu = willing(0, FeatureSet::new(features.has_gpu(), []));
-        let with_features = willing(0, features);
+        let all = willing(with(0, FeatureSet::NONE).in_any_language());
+        let with_language = willing(with(0, FeatureSet::NONE));
+        let with_gpu = willing(with(0, FeatureSet::new(features.has_gpu(), [])));
+        let with_features = willing(with(0, features));
         (all + out_of_data > 0).then(|| BlockedReason::Unfit {
             devices: active.len_of(group) + out_of_data,
             data_limit: out_of_data + named(&exclusions.lacking_data, self.required),
-            gpu: all - with_gpu,
+            language: (language, all - with_language),
+            gpu: with_language - with_gpu,
             features: with_gpu - with_features,
-            memory: with_features - willing(memory_mb, features),
+            memory: with_features - willing(with(memory_mb, features)),
             refused: active.len_of(group) - all,
         })
     }
@@ -367,6 +438,56 @@ impl<'a> Candidates<'a> {
                 && (devices.len() < MAX_SHARD_ATTEMPTS || it.is_apart_from(witnesses))
         };
         networks.len() >= MAX_SHARD_ATTEMPTS || !self.willing().any(is_worth_asking)
+    }
+
+    /// Returns the browsers of the devices whose failures count.
+    pub(crate) fn failed_browsers(
+        self,
+        opinions: Opinions<'_>,
+    ) -> impl Iterator<Item = BrowserKind> + Clone {
+        let counted = opinions
+            .failed
+            .iter()
+            .filter(move |it| !self.needs_verifier(**it));
+        counted.map(|it| it.browser)
+    }
+
+    /// Returns the prospect of a second opinion from `browser`; `None` if it would add nothing.
+    pub(crate) fn prospect_on(
+        self,
+        browser: BrowserKind,
+        opinions: Opinions<'_>,
+    ) -> Option<Prospect> {
+        let failed = self.failed_browsers(opinions);
+        let newest_failed = failed.clone().map(generation).max()?;
+        let has_rescued = self.exclusions.rescuers.contains(&browser);
+        let is_useful = (has_rescued && failed.clone().all(|it| it != browser))
+            || might_succeed(browser, failed, opinions.needs_two);
+        is_useful.then(|| Prospect::of(browser, has_rescued, newest_failed))
+    }
+
+    pub(crate) fn may_give_opinion(self, device: DeviceIdentity, opinions: Opinions<'_>) -> bool {
+        device.is_new_to(opinions.failed)
+            && self.may_vote(device, opinions.voted)
+            && self.prospect_on(device.browser, opinions).is_some()
+    }
+
+    /// Returns the best prospect of a second opinion from a present worker.
+    pub(crate) fn best_prospect(self, opinions: Opinions<'_>) -> Option<Prospect> {
+        let is_eligible = |(worker, (device, resources)): (&WorkerId, &Present)| {
+            resources.cover(self.required)
+                && !self.exclusions.names(worker)
+                && self.may_give_opinion(*device, opinions)
+        };
+        let prospects = self
+            .active
+            .browsers
+            .iter()
+            .filter_map(|(browser, workers)| {
+                self.prospect_on(*browser, opinions)
+                    .filter(|_| workers.iter().any(is_eligible))
+            });
+        prospects.max()
     }
 
     /// Whether any candidate is neither in `tried` nor among `devices`.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use range_set_blaze::RangeSetBlaze;
 use shared::api::{Checked, Language};
-use shared::browser::Browser;
+use shared::browser::{Browser, Incompatibility};
 use shared::ids::{JobId, Nonce, ShardIndex, WorkerId, WorkerSessionId};
 use shared::job::{FeatureSet, KnownResult, Policy, Redundancy};
 use shared::plan::Plan;
@@ -127,6 +127,8 @@ pub enum Event {
         elsewhere: Box<RemoteState>,
         seen: Millis,
     },
+    /// The newest browser on the other nodes has changed.
+    RemoteBrowser(Option<Browser>),
     /// Another node has idle slots for a job. Repeats while it has.
     SpareSlots { job: JobId, spare: SpareSlots },
     /// The store ended a multi-node job: its last shard completed, or another node ended it.
@@ -318,6 +320,8 @@ pub struct RemoteState {
     pub slots: u64,
     /// Cross-check statistics of the other nodes.
     pub checked: Option<Checked>,
+    /// The browsers that cannot run the job there.
+    pub incompatible: Vec<Incompatibility>,
     /// Shards that no node owns.
     pub free: u64,
     /// Incomplete shards that other nodes own.
@@ -439,6 +443,8 @@ pub struct Delta {
     /// Cross-check statistics: set in the last delta of a checked job, or in every delta if the job is
     /// multi-node.
     pub checked: Option<Box<Checked>>,
+    /// The browsers that cannot run the job. Set in the same deltas as `checked`.
+    pub incompatible: Vec<Incompatibility>,
     /// The shard claim of a multi-node job. If set, `high_water` is meaningless.
     pub claim: Option<Claim>,
     /// Set by the last delta of a job.
@@ -584,6 +590,8 @@ pub enum BlockedReason {
     Unfit {
         devices: usize,
         data_limit: usize,
+        /// The job's language, and the devices that cannot run it.
+        language: (Language, usize),
         /// Devices that offer no GPU.
         gpu: usize,
         /// Devices that lack a WebAssembly feature.
@@ -591,6 +599,8 @@ pub enum BlockedReason {
         memory: usize,
         refused: usize,
     },
+    /// The job has failed on the browsers that are free, and waits for another.
+    Browser,
     /// The store rejects its results, and its end as well.
     Store,
     /// The storage quota for its results is reached.
@@ -635,6 +645,8 @@ pub struct JobView {
     pub progress: JobProgress,
     /// The reducer state of the completed shards.
     pub reducer_state: ReducerState,
+    /// The browsers that cannot run the job.
+    pub incompatible: Vec<Incompatibility>,
     /// `None` if the job is not cross-checked.
     pub checked: Option<Box<Checked>>,
 }

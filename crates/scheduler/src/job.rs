@@ -6,6 +6,7 @@
 //! See `job/results` for result handling, `job/delta` for building deltas, and `job/share` for multi-node
 //! jobs.
 
+mod compatibility;
 mod delta;
 mod results;
 mod share;
@@ -41,10 +42,12 @@ use crate::speed::Speed;
 use crate::start_cost::StartCost;
 use crate::trust::Trust;
 use crate::usage::UsageKey;
+use compatibility::Compatibility;
 use delta::Batch;
 use results::given_up;
 use share::Shared;
 
+pub(crate) use compatibility::REVIEW_MS;
 pub(crate) use results::{Delivery, Reply};
 
 /// A worker gets no more of a job after this many different shards in a row have crashed its executors.
@@ -96,6 +99,7 @@ pub(crate) struct Job {
     uncompiled: Vec<DeviceIdentity>,
     /// The first compile error reported.
     compile_error: Option<String>,
+    compatibility: Compatibility,
     /// Some device has returned a value, whether or not that counts.
     has_returned: bool,
     plan: Plan,
@@ -179,6 +183,7 @@ impl Job {
                     group: outline.group,
                     memory_mb: outline.memory_mb,
                     features: outline.features,
+                    language: outline.language,
                 },
                 outline.verifiers,
             ),
@@ -194,6 +199,7 @@ impl Job {
             crashed_shards: BTreeMap::new(),
             uncompiled: Vec::new(),
             compile_error: None,
+            compatibility: Compatibility::default(),
             has_returned: false,
             plan: outline.plan,
             reducer: outline.reducer,
@@ -235,6 +241,7 @@ impl Job {
                 }
                 None => self.shown.reducer_state.clone(),
             },
+            incompatible: self.incompatibilities(),
             checked: self.checked().map(|mut checked| {
                 let elsewhere = self.shared.as_ref().map(|shared| shared.elsewhere());
                 if let Some(others) = elsewhere.and_then(|it| it.checked.clone()) {
@@ -302,8 +309,15 @@ impl Job {
             // Only the number of other nodes' workers is known, so a multi-node job does not report these reasons.
             let reason = candidates.unfit().unwrap_or(BlockedReason::NoWorkers);
             devices.or((!self.is_shared()).then_some(reason))
+        } else if self.pending_shards.has_queued_opinions() {
+            Some(BlockedReason::Browser)
         } else if !candidates.has_other(&[]) {
             match candidates.unfit() {
+                _ if !self.exclusions.rescuers.is_empty()
+                    && self.compatibility.records.has_unable() =>
+                {
+                    Some(BlockedReason::Browser)
+                }
                 Some(unfit) => (!has_remote).then_some(unfit),
                 None => Some(BlockedReason::Rejections),
             }

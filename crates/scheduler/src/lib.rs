@@ -10,6 +10,7 @@
 
 mod affinity;
 mod assignment_batch;
+mod browsers;
 mod candidates;
 mod checks;
 mod config;

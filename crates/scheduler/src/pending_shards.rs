@@ -8,6 +8,7 @@
 mod copies;
 mod restarts;
 mod retries;
+mod second_opinions;
 mod suspects;
 mod tracked;
 mod votes;
@@ -27,7 +28,7 @@ use tracked::Tracked;
 
 pub(crate) use copies::Takeover;
 pub(crate) use restarts::Claim;
-pub(crate) use tracked::Lost;
+pub(crate) use tracked::{KeptFailure, Lost};
 
 /// Once this many failed shards wait for retry, no new shards are assigned, so that one broken device cannot
 /// fail its way through the whole job.
@@ -67,6 +68,8 @@ pub(crate) struct PendingShards {
     is_withholding: bool,
     /// Shards to try again.
     requeued: Retries,
+    /// Failed shards to try on another browser.
+    awaiting_opinions: BTreeSet<u64>,
     /// Shards to retry in isolation, because a worker was lost while running them.
     suspects: Retries,
     /// Shards with a result that other devices must confirm.
@@ -94,6 +97,7 @@ impl PendingShards {
             withheld: RangeSetBlaze::new(),
             is_withholding: false,
             requeued: Retries::default(),
+            awaiting_opinions: BTreeSet::new(),
             suspects: Retries::default(),
             awaiting_votes: Retries::default(),
             unchecked: 0,
@@ -109,6 +113,7 @@ impl PendingShards {
     pub(crate) fn has_work(&self) -> bool {
         (self.fresh_count > 0 && self.awaiting_votes.len() < MAX_AWAITING_VOTES)
             || !self.requeued.is_empty()
+            || self.has_queued_opinions()
             || !self.awaiting_votes.is_empty()
             || (!self.is_withholding && !self.withheld.is_empty())
     }
@@ -116,15 +121,19 @@ impl PendingShards {
     /// Unassigned shards, whether or not they can be assigned yet.
     pub(crate) fn remaining(&self) -> u64 {
         let withheld = u64::try_from(self.withheld.len()).unwrap_or(u64::MAX);
-        let queued = self.requeued.len() + self.suspects.len() + self.awaiting_votes.len();
+        let queued = self.queued_retries() + self.suspects.len() + self.awaiting_votes.len();
         self.fresh_count + self.ungranted + withheld + queued as u64
+    }
+
+    fn queued_retries(&self) -> usize {
+        self.requeued.len() + self.awaiting_opinions.len()
     }
 
     /// Whether only confirmation attempts are left to assign.
     pub(crate) fn is_exhausted(&self) -> bool {
         self.fresh_count + self.ungranted == 0
             && self.withheld.is_empty()
-            && self.requeued.is_empty()
+            && self.queued_retries() == 0
             && self.suspects.is_empty()
     }
 
@@ -183,7 +192,11 @@ impl PendingShards {
         let mut issued = Vec::new();
         let mut positions = positions;
         let may_run = |tried: &[WorkerId]| candidates.may_run(worker, tried);
-        let again = self.requeued.take(positions.len(), may_run, |_| true);
+        let mut again = self.take_for_opinion(positions.len(), (worker, device), candidates);
+        again.extend(
+            self.requeued
+                .take(positions.len() - again.len(), may_run, |_| true),
+        );
         for (shard, position) in again.into_iter().zip(&mut positions) {
             self.entry(shard).note_given(worker);
             issued.push(self.issue_tracked(shard, holder(position)));
@@ -199,7 +212,7 @@ impl PendingShards {
             self.entry(shard).note_given(worker);
             issued.push(self.issue_tracked(shard, holder(position)));
         }
-        if self.requeued.len() < MAX_WAITING && self.awaiting_votes.len() < MAX_AWAITING_VOTES {
+        if self.queued_retries() < MAX_WAITING && self.awaiting_votes.len() < MAX_AWAITING_VOTES {
             while !positions.is_empty()
                 && let Some(shard) = self.pop_withheld()
                 && let Some(position) = positions.next()
@@ -320,6 +333,8 @@ impl PendingShards {
         let entry = &self.tracked[&shard];
         if entry.is_suspect() {
             self.suspects.insert(shard, &entry.tried);
+        } else if entry.awaits_opinion {
+            self.awaiting_opinions.insert(shard);
         } else if entry.unverified().is_empty() {
             self.requeued.insert(shard, &entry.tried);
         } else {
@@ -332,6 +347,7 @@ impl PendingShards {
     fn unqueue(&mut self, shard: u64) -> bool {
         self.tracked.get(&shard).is_some_and(|entry| {
             self.requeued.remove(shard, &entry.tried)
+                | self.awaiting_opinions.remove(&shard)
                 | self.suspects.remove(shard, &entry.tried)
                 | self.awaiting_votes.remove(shard, entry.unverified())
         })
@@ -372,10 +388,12 @@ impl PendingShards {
         assert_eq!(self.in_flight, with_workers);
         for (shard, entry) in &self.tracked {
             let is_queued = self.requeued.contains(*shard)
+                || self.awaiting_opinions.contains(shard)
                 || self.suspects.contains(*shard)
                 || self.awaiting_votes.contains(*shard);
             assert_eq!(is_queued, entry.holders.is_empty(), "shard {shard}");
             assert!(!self.suspects.contains(*shard) || entry.is_suspect());
+            assert_eq!(entry.awaits_opinion, entry.opinions().is_some());
             let is_blamed = |worker: &WorkerId| self.blamed.contains(&(worker.clone(), *shard));
             assert!(entry.lost_on().all(is_blamed));
         }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use shared::api::Language;
 use shared::ids::WorkerSessionId;
 use shared::job::FeatureSet;
 
@@ -15,6 +16,8 @@ pub struct Resources {
     /// Memory for one shard.
     pub memory_mb: u32,
     pub features: FeatureSet,
+    /// The language that a job needs. A worker has the default here, and its languages in `features`.
+    pub language: Language,
 }
 
 impl Resources {
@@ -23,6 +26,19 @@ impl Resources {
         required.admits(self.group)
             && self.memory_mb >= required.memory_mb
             && self.features.contains(required.features)
+            && self.features.runs(required.language)
+    }
+
+    /// Whether a worker that has reported nothing might miss these requirements.
+    pub(crate) fn is_demanding(self) -> bool {
+        self.in_any_language() != Self::default()
+    }
+
+    pub(crate) fn in_any_language(self) -> Self {
+        Self {
+            language: Language::default(),
+            ..self
+        }
     }
 
     /// Whether these requirements allow a worker of `group`.
@@ -33,7 +49,7 @@ impl Resources {
     /// Returns the entries of an index that cover these requirements, without visiting those of other groups.
     pub(crate) fn find_in<T>(self, index: &BTreeMap<Self, T>) -> impl Iterator<Item = &T> {
         let entries = index
-            .range(self..)
+            .range(self.in_any_language()..)
             .take_while(move |(it, _)| self.admits(it.group));
         entries.filter_map(move |(it, value)| it.cover(self).then_some(value))
     }

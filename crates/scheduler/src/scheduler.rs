@@ -32,6 +32,7 @@ mod yielding;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use shared::browser::Browser;
 use shared::ids::{JobId, ShardIndex, WorkerId, WorkerSessionId};
 use shared::job::Capacity;
 use shared::limits::{BEAT_INTERVAL_MS, LEASE_MS};
@@ -285,6 +286,11 @@ impl Scheduler {
         }
     }
 
+    /// Returns the newest browser among the workers of which results can be expected.
+    pub fn newest_browser(&self) -> Option<Browser> {
+        self.queues.active.newest_browser()
+    }
+
     /// Returns the estimated memory of all uncommitted deltas, in bytes.
     pub const fn uncommitted_bytes(&self) -> usize {
         self.uncommitted.bytes()
@@ -413,6 +419,7 @@ impl Scheduler {
             Event::Control { job, command } => self.on_control(job, command),
             Event::ResultsFull(quota_exceeded) => self.on_results_full(quota_exceeded),
             Event::Unfollowed(jobs) => self.unfollowed = jobs.into_iter().collect(),
+            Event::RemoteBrowser(browser) => self.queues.active.remote_browser = browser,
             Event::Tick => {}
         }
     }
@@ -462,6 +469,13 @@ impl Scheduler {
             Timer::CompileError(job) => {
                 if let Some(it) = self.jobs.change(job) {
                     it.reconsider_compile_error(&self.queues.active);
+                }
+            }
+            Timer::Browsers(job) => {
+                if let Some(it) = self.jobs.change(job) {
+                    it.review_browsers(&self.queues.active);
+                    self.is_balanced = false;
+                    self.outbox.job_changed(job);
                 }
             }
             Timer::Grace(session) => self.end_session(session, SessionEnd::Vanished),

@@ -13,7 +13,7 @@ use shared::time::Millis;
 use shared::wire::{Disposition, Held};
 
 use crate::assignment_batch::{AssignmentBatch, Slot, SlotState};
-use crate::candidates::Limits;
+use crate::candidates::{Limits, Present};
 use crate::event::{DeviceIdentity, Environment, Owner};
 use crate::pace::Pace;
 use crate::pending_shards::Lost;
@@ -127,6 +127,8 @@ pub(crate) struct QueuePositions {
     pub(crate) counted_slots: u32,
     /// The limits listed in `Active`; `None` while the worker is inactive.
     pub(crate) limits: Option<Limits>,
+    /// The entry among the present workers of `Active`.
+    pub(crate) present: Option<Present>,
     pub(crate) is_out_of_data: bool,
     /// The usage key that the worker's busy slots are charged to, and their number.
     pub(crate) charged: Option<(UsageKey, u32)>,
@@ -260,6 +262,11 @@ impl Session {
             && !self.is_paused
             && !self.is_draining
             && self.limit > 0
+    }
+
+    /// Whether results can be expected of the worker, even if it is silent, reconnecting or backed off at the moment.
+    pub(crate) const fn is_present(&self) -> bool {
+        self.held > 0 || (self.limit > 0 && !self.is_draining)
     }
 
     /// Whether it takes no work because it has reached its data limit.

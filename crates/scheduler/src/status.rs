@@ -57,6 +57,7 @@ impl Status {
                 group: self.group,
                 memory_mb: report.map_or(u32::MAX, |it| it.memory_mb),
                 features: report.map_or(FeatureSet::NONE, |it| it.features),
+                ..Resources::default()
             },
             data_left: report.and_then(|it| it.data_left),
         }

@@ -20,6 +20,8 @@ pub(crate) enum Timer {
     Backoff(JobId),
     /// Check whether any device is left that might compile a job that others could not.
     CompileError(JobId),
+    /// Review the shards that wait for a second opinion, and the workers that are set aside.
+    Browsers(JobId),
     /// A disconnected worker has not reconnected at once.
     Silence(WorkerSessionId),
     /// A disconnected session's grace period ends.
@@ -44,6 +46,7 @@ impl Timer {
             | Self::Reclaim(_)
             | Self::Backoff(_)
             | Self::CompileError(_)
+            | Self::Browsers(_)
             | Self::Pause(_)
             | Self::Wake
             | Self::Balance => false,

@@ -3,6 +3,7 @@
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Delta, Ending, Granted, Share};
 use shared::api::{Checked, TaskBrief};
+use shared::browser::Incompatibility;
 use shared::ids::{JobId, ShardIndex};
 use shared::job::JobSpec;
 use shared::plan::Plan;
@@ -101,6 +102,8 @@ pub struct StoredJob {
     pub outcome: Option<Outcome>,
     /// The summary of result checks, once the job has ended.
     pub checked: Option<Checked>,
+    /// The browsers that could not run the job, once it has ended.
+    pub incompatible: Vec<Incompatibility>,
     /// The number of workers that contributed to a sharded job that has ended, if known.
     pub workers: Option<u64>,
 }

@@ -16,6 +16,7 @@ mod contract;
 pub mod data_dir;
 mod devices;
 mod error;
+mod findings;
 pub mod idempotency;
 pub mod invite_state;
 mod invites;

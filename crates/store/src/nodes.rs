@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use scheduler::RemoteState;
 use serde::{Deserialize, Serialize};
+use shared::browser::Browser;
 use shared::group::GroupName;
 use shared::ids::{Digest32, JobId};
 use shared::time::UnixMillis;
@@ -98,6 +99,8 @@ pub struct NodeFigures {
     pub slots: u64,
     /// Connected workers of each group.
     pub groups: BTreeMap<GroupName, u64>,
+    /// The newest browser that its workers claim to have.
+    pub newest_browser: Option<Browser>,
     /// Whether the node responds to messages from other nodes.
     #[serde(rename = "answers")]
     pub responds: bool,

@@ -258,6 +258,7 @@ fn row(app: &App, mut worker: LiveWorker, viewer: &Viewer) -> WorkerRow {
         gpu: features.has_gpu(),
         features: features.wasm().collect(),
         browser: worker.browser,
+        languages: features.languages().collect(),
         data_limit_reached: worker.is_out_of_data,
         device: app.devices.summary(&row.worker_id).unwrap_or_default(),
         ..row

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use scheduler::{Command, Effect, Event, Scheduler};
+use shared::browser::Browser;
 use shared::ids::{JobId, WorkerSessionId};
 use shared::time::Millis;
 use store::Sharing;
@@ -36,6 +37,8 @@ pub(super) struct Dispatcher {
     pub(super) devices: Arc<Devices>,
     /// The slots of the other nodes at the last poll.
     pub(super) remote_slots: u64,
+    /// The newest browser on the other nodes, as last told to the scheduler.
+    pub(super) remote_browser: Option<Browser>,
     pub(super) silence: SilenceDetector,
 }
 
@@ -223,6 +226,14 @@ impl Dispatcher {
         self.remote_slots = changes.others.iter().map(|node| node.figures.slots).sum();
         self.recorder.has_remote_workers = self.remote_slots > 0;
         self.effects.note_others(workers.sum(), changes.ended);
+        let browsers = changes
+            .others
+            .iter()
+            .filter_map(|node| node.figures.newest_browser);
+        let newest = browsers.max_by_key(|it| it.generation());
+        if std::mem::replace(&mut self.remote_browser, newest) != newest {
+            self.step(Event::RemoteBrowser(newest)).await;
+        }
         for (job, mut elsewhere) in changes.changed {
             if let Some((spec, _)) = self.effects.submitted(job)
                 && let Some(group) = spec.access().needed_group()

@@ -1,7 +1,7 @@
 //! Status and control state of a job, as the API and the metrics show them.
 
 use scheduler::{BlockedReason, Ending, JobProgress};
-use shared::api::{Checked, ControlState, JobStatus};
+use shared::api::{Checked, ControlState, JobStatus, Language};
 use shared::job::Access;
 use shared::plan::Plan;
 
@@ -26,6 +26,7 @@ const FULL: &str = "storage space for more results; delete jobs, files or datase
 /// Blocked reasons of a job that no connected device will run, each with its remedy.
 const REFUSED: &str = "a worker that does not refuse the job; connect another device, or cancel the job and check whether it runs out of memory";
 const LOST: &str = "another worker: those connected were lost while running it; connect another device, or cancel the job and check whether it runs out of memory";
+const BROWSER: &str = "a device with another browser: the program has failed on those that are free; connect one with a current browser, or cancel the job";
 const UNAVAILABLE: &str = "an available worker: those connected have paused, or are leaving; resume one, or connect another device";
 
 /// The reason why an unfinished job is blocked, as shown to clients.
@@ -76,13 +77,18 @@ fn general_reason(
     if let Some(BlockedReason::Unfit {
         devices,
         data_limit,
+        language: (language, unable),
         gpu,
         features,
         memory,
         refused,
     }) = progress.blocked_reason
     {
-        return Some(unfit(devices, [data_limit, gpu, features, memory, refused]));
+        return Some(unfit(
+            devices,
+            language,
+            [unable, data_limit, gpu, features, memory, refused],
+        ));
     }
     match loading(progress, has_workers) {
         Some(count) => Some(format!(
@@ -115,9 +121,11 @@ fn devices(count: usize) -> String {
 }
 
 /// For example "a suitable device (3 devices: 2 have reached their daily data limit, 1 has too little memory); …".
-fn unfit(all: usize, counts: [usize; 5]) -> String {
-    let [data_limit, gpu, features, memory, refused] = counts;
+fn unfit(all: usize, language: Language, counts: [usize; 6]) -> String {
+    let [unable, data_limit, gpu, features, memory, refused] = counts;
+    let cannot_run = format!("cannot run {} without a newer browser", language.title());
     let causes = [
+        (unable, &*cannot_run, &*cannot_run),
         (
             data_limit,
             "has reached its daily data limit",
@@ -167,6 +175,7 @@ fn blocked_reason(progress: &JobProgress, has_workers: bool) -> Option<&'static 
         Some(BlockedReason::StorageQuota) => Some(FULL),
         Some(BlockedReason::NoWorkers) => Some(UNAVAILABLE),
         Some(BlockedReason::Rejections) => Some(REFUSED),
+        Some(BlockedReason::Browser) => Some(BROWSER),
         Some(BlockedReason::Losses) => Some(LOST),
         Some(
             BlockedReason::Devices(_)

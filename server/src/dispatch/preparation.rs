@@ -69,6 +69,7 @@ impl SessionProgram {
                 group: job.spec.access().group.as_ref().map(Into::into),
                 memory_mb: program.memory_mb.unwrap_or(0),
                 features: program.features,
+                language: program.language,
             },
             task: Task::Program(task),
             code: code.clone(),
@@ -82,6 +83,7 @@ impl SessionProgram {
             group: group.map(Into::into),
             memory_mb: status.memory_mb,
             features: status.features,
+            ..Resources::default()
         };
         let sizes = read_file_list(&self.file_list).map(|(_, file)| file.bytes);
         let is_affordable = |left: u64| sizes.sum::<u64>() <= left / DATA_LIMIT_PARTS;

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use scheduler::{CheckpointAccess, Reputation};
 use shared::api::CallCounts;
+use shared::browser::Browser;
 use shared::group::GroupName;
 use shared::ids::{ClientSessionId, Digest32, JobId, WorkerId, WorkerSessionId};
 use shared::job::{Capacity, SharedText};
@@ -63,6 +64,11 @@ impl Dispatch {
     /// Returns the capacity of the workers, including those in their grace period.
     pub(crate) async fn capacity(&self) -> Result<Capacity, Overloaded> {
         self.query(|dispatcher| dispatcher.scheduler.capacity())
+            .await
+    }
+
+    pub(crate) async fn newest_browser(&self) -> Result<Option<Browser>, Overloaded> {
+        self.query(|dispatcher| dispatcher.scheduler.newest_browser())
             .await
     }
 

@@ -203,8 +203,11 @@ impl Follower {
 
     async fn beat(&self) -> Result<(), StoreError> {
         let dispatch = &self.app.dispatch;
-        let Ok((capacity, groups)) = tokio::try_join!(dispatch.capacity(), dispatch.groups())
-        else {
+        let Ok((capacity, groups, newest_browser)) = tokio::try_join!(
+            dispatch.capacity(),
+            dispatch.groups(),
+            dispatch.newest_browser()
+        ) else {
             return Ok(());
         };
         let figures = NodeFigures {
@@ -213,6 +216,7 @@ impl Follower {
             workers: capacity.workers,
             slots: capacity.slots,
             groups,
+            newest_browser,
             responds: true,
         };
         self.app.store.beat(figures).await

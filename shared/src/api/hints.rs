@@ -3,8 +3,8 @@
 //! Hints never change a result. A new hint must not appear for a correct script.
 
 use super::RunEnvelope;
+use crate::language::Language;
 use crate::spec::adjust::DOWNGRADED_HINT;
-use crate::spec::language::Language;
 use crate::task::JobSpec;
 
 /// Returns the hints to add to the notes of a single run.

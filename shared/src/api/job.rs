@@ -12,9 +12,9 @@ use super::{Checked, IsoTime, ReducedResult, ReducerView, RunEnvelope};
 use crate::caption::JobPurpose;
 use crate::group::GroupName;
 use crate::ids::JobId;
+use crate::language::Language;
 use crate::plan::{Plan, RandomMode, Sharding};
 use crate::spec::kinds::RunJs;
-use crate::spec::language::Language;
 use crate::spec::policy::{OnShardError, Policy};
 use crate::spec::program::WHEELS;
 use crate::task::JobSpec;
@@ -176,6 +176,10 @@ pub struct JobState {
     /// Result verification statistics.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checks: Option<Box<Checked>>,
+    /// Sentences for people about facts that the result does not show: browsers that cannot run the program, and failed
+    /// shards in the aggregate.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes: Vec<String>,
     /// Name of the key that submitted it; `None` for `CLIENT_API_KEY`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
@@ -502,6 +506,7 @@ mod tests {
             progress: None,
             time_left_ms: None,
             checks: None,
+            notes: Vec::new(),
             key: None,
             session_id: None,
             created_at: None,

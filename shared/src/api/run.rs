@@ -10,8 +10,8 @@ use super::submit::Args;
 use crate::caption::JobPurpose;
 use crate::features::Feature;
 use crate::group::GroupName;
+use crate::language::Language;
 use crate::plan::RandomMode;
-use crate::spec::language::Language;
 use crate::spec::policy::{OnShardError, Priority};
 
 /// The share of results that other devices verify.

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::request::{Fields, JobLimits, given};
 use crate::api::CommandFields;
 use crate::ids::Digest32;
-use crate::spec::language::Language;
+use crate::language::Language;
 
 const NAMES: [&str; 6] = ["argv", "argv0", "stdin", "env", "okExit", "collect"];
 

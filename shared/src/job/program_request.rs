@@ -15,10 +15,10 @@ use crate::api::submit::RunJsRequest;
 use crate::api::{CommandFields, RedundancyName, Reuse};
 use crate::features::FeatureSet;
 use crate::ids::{DatasetId, Digest32, JobId};
+use crate::language::Language;
 use crate::limits::MAX_SAFE_INTEGER;
 use crate::plan::{Plan, RandomMode, Sharding};
 use crate::reduce::Reducer;
-use crate::spec::language::Language;
 use crate::spec::policy::OnShardError;
 use crate::spec::program::{
     Data, InlineItems, JobFile, PROGRAM_FILE, Program, WHEELS, files_of_items, is_zone_name,

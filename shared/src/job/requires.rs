@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::api::{Feature, UnknownChoice};
 use crate::features::FeatureSet;
-use crate::spec::language::Language;
+use crate::language::Language;
 
 /// The most memory that a browser gives one executor, in MB.
 pub const MAX_MEMORY_MB: u32 = 16_384;

@@ -9,8 +9,8 @@ use super::redundancy::{CheckRule, KnownResult, Redundancy};
 use super::text::SharedText;
 use crate::features::FeatureSet;
 use crate::ids::{DatasetId, Digest32};
+use crate::language::Language;
 use crate::spec::kinds::RunJs;
-use crate::spec::language::Language;
 
 /// A program and everything that its run depends on.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

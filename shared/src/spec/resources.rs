@@ -1,7 +1,7 @@
 //! Estimates of a program's memory use and start time, from its language and files.
 
-use super::language::Language;
 use super::program::{Program, WHEELS};
+use crate::language::Language;
 
 const MB: u64 = 1_000_000;
 

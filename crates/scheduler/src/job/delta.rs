@@ -102,6 +102,7 @@ impl Job {
                 kept.cloned().collect()
             }
         };
+        let has_findings = batch.end.is_some() || claim.is_some();
         let delta = Delta {
             job: self.id,
             seq,
@@ -113,7 +114,11 @@ impl Job {
             failed_shards: self.failed_shards,
             high_water: self.reserved,
             is_paused: self.is_paused,
-            checked: match batch.end.is_some() || claim.is_some() {
+            incompatible: match has_findings {
+                true => self.compatibility.records.incompatibilities(),
+                false => Vec::new(),
+            },
+            checked: match has_findings {
                 true => self.checked().map(Box::new),
                 false => None,
             },

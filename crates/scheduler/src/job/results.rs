@@ -2,7 +2,7 @@
 
 use shared::api::ItemError;
 use shared::ids::{AttemptId, ShardIndex, WorkerId, WorkerSessionId};
-use shared::job::OnShardError;
+use shared::job::{FeatureSet, OnShardError};
 use shared::limits::MAX_SHARD_ATTEMPTS;
 use shared::plan::Plan;
 use shared::reduce::{ReduceError, Reducer};
@@ -10,7 +10,7 @@ use shared::wire::{AttemptRange, Disposition, ResultStatus, ShardResult};
 
 use super::{Job, MAX_CRASHED_SHARDS};
 use crate::assignment_batch::Slot;
-use crate::candidates::{Active, Candidates};
+use crate::candidates::{Active, Candidates, Opinions};
 use crate::checks::{Confirmed, Decision, ResultSource, UncheckedResults};
 use crate::config::MAX_REFUSERS;
 use crate::event::{Contribution, DeviceIdentity, JobEnd};
@@ -38,6 +38,8 @@ pub(crate) struct Delivery<'a> {
     pub(crate) attempt: AttemptId,
     pub(crate) slot: Slot,
     pub(crate) result: ShardResult,
+    /// The features that the worker has reported.
+    pub(crate) features: FeatureSet,
     /// Attempts of the job that the worker holds, including this one.
     pub(crate) held: u32,
 }
@@ -66,6 +68,7 @@ impl Job {
             attempt,
             slot,
             result,
+            features,
             held,
         } = delivery;
         let ResultSource {
@@ -87,18 +90,25 @@ impl Job {
             .is_some_and(|it| it.rejects_expelled(from))
         {
             self.refused_by(worker);
-            self.pending_shards.track(slot.shard, slot.is_tracked, by);
-            self.pending_shards.take_back(slot.shard, by);
-            return Reply::AtOnce(Disposition::Stale);
+            return self.discard(slot, by);
+        }
+        if !result.has_returned() && !features.runs(self.exclusions.required.language) {
+            // The runtime did not start, so the shard was not even tried.
+            let records = &mut self.compatibility.records;
+            records.note_failure(worker, from.device, &result);
+            records.blame(from.device.browser, Some(&result));
+            return self.discard(slot, by);
         }
         self.has_returned |= result.has_returned();
-        let compile_error = self.compile_error(&result);
-        let is_retried = match &compile_error {
-            Some(error) => !self.believes_compile_error(error, (from, held), active),
+        self.compare_browsers(slot.shard, from, &result);
+        let is_retried = match self.compile_error(&result) {
+            Some(error) => !self.believes_compile_error(&error, (from, held), active),
             None => self.shall_retry(slot, attempt, &result, from, active),
         };
         self.track_crashes(worker, slot.shard, &result, active);
-        if is_retried {
+        let is_final_failure = !is_retried && !result.has_returned();
+        let wants_opinion = is_final_failure && self.wants_opinion(slot.shard, from.device, active);
+        if is_retried || wants_opinion {
             if self.pending_shards.fail(
                 slot.shard,
                 by,
@@ -107,26 +117,71 @@ impl Job {
             ) {
                 self.contribution(worker).failed += 1;
             }
+            if wants_opinion || (active.is_mixed() && !self.exclusions.needs_verifier(from.device))
+            {
+                self.keep_failure(slot.shard, (from, by), result);
+            }
+            if wants_opinion {
+                self.pending_shards.set_awaits_opinion(slot.shard, true);
+                self.compatibility.is_waiting = true;
+            }
             return Reply::AtOnce(Disposition::Stale);
         }
         let given = (slot.shard, !slot.is_tracked);
-        let result = match self.confirm(given, (from, attempt), result, (active, trust)) {
-            Ok(result) => result,
-            Err(reply) => return reply,
-        };
-        let result = self.with_attempts(slot, attempt, result, worker);
-        let redundant = self.pending_shards.complete(slot.shard, by);
-        self.batch.redundant.extend(redundant);
-        if let Some(error) = compile_error {
-            self.contribution(worker).failed += 1;
-            self.end(JobEnd::Failed(error));
+        let result = if is_final_failure {
+            self.forget_votes(slot.shard);
+            self.final_failure(slot.shard, from.device.browser, result)
         } else {
-            self.fold(worker, slot.shard, result);
-        }
+            match self.confirm(given, (from, attempt), result, (active, trust)) {
+                Ok(result) => result,
+                Err(reply) => return reply,
+            }
+        };
+        self.conclude(slot.shard, (worker, by), result);
         self.defer_disposition(session, attempt, Disposition::Durable)
     }
 
-    /// Submits a result for cross-checking if the job requires it; `Err` while it does not count. `is_plain`
+    /// Requeues a shard as if this attempt had not run.
+    fn discard(&mut self, slot: Slot, by: Holder) -> Reply {
+        self.pending_shards.track(slot.shard, slot.is_tracked, by);
+        self.pending_shards.take_back(slot.shard, by);
+        Reply::AtOnce(Disposition::Stale)
+    }
+
+    /// Makes `result` the outcome of the shard.
+    fn conclude(&mut self, shard: u64, (worker, by): (&WorkerId, Holder), result: ShardResult) {
+        let result = self.with_attempts(shard, by.attempt, result, worker);
+        let redundant = self.pending_shards.complete(shard, by);
+        self.batch.redundant.extend(redundant);
+        if let Some(error) = self.compile_error(&result) {
+            self.contribution(worker).failed += 1;
+            self.end(JobEnd::Failed(error));
+        } else {
+            self.fold(worker, shard, result);
+        }
+    }
+
+    /// Ends a shard's wait for a second opinion with the failure that started it.
+    pub(super) fn accept_kept_failure(&mut self, shard: u64) {
+        let Some(kept) = self.pending_shards.kept_failure(shard) else {
+            return;
+        };
+        let (worker, by, result) = (kept.worker.clone(), kept.by, kept.result.clone());
+        self.forget_votes(shard);
+        self.conclude(shard, (&worker, by), result);
+        // The attempt was counted when it arrived.
+        self.contribution(&worker).failed -= 1;
+    }
+
+    /// Drops the votes of a shard that has failed for good.
+    fn forget_votes(&mut self, shard: u64) {
+        let voters = self.checks.as_mut().map(|checks| checks.forget(shard));
+        for voter in voters.unwrap_or_default() {
+            self.defer_disposition(voter.session, voter.attempt, Disposition::Durable);
+        }
+    }
+
+    /// Submits a returned value for cross-checking if the job requires it; `Err` while it does not count. `is_plain`
     /// means that no other worker was given the shard.
     fn confirm(
         &mut self,
@@ -138,12 +193,6 @@ impl Job {
         let Some(checks) = &mut self.checks else {
             return Ok(result);
         };
-        if !result.has_returned() {
-            for to_settle in checks.forget(shard) {
-                self.defer_disposition(to_settle.session, to_settle.attempt, Disposition::Durable);
-            }
-            return Ok(result);
-        }
         let by = Holder {
             session: from.session,
             attempt,
@@ -370,7 +419,14 @@ impl Job {
 
     /// Accepts the compile error after all if the remaining devices have left or refuse the job.
     pub(crate) fn reconsider_compile_error(&mut self, active: &Active) {
+        let opinions = Opinions {
+            failed: &self.uncompiled,
+            voted: &[],
+            needs_two: true,
+        };
         if self.may_not_compile()
+            && !self.compatibility.is_waiting
+            && self.awaited(opinions, active).is_none()
             && !active.is_empty()
             && self.pending_shards.in_flight() == 0
             && self.candidates(active).believe(&self.uncompiled, &[])
@@ -383,7 +439,7 @@ impl Job {
     /// Adds the number of attempts to the stored result of a permanently failed shard.
     fn with_attempts(
         &self,
-        slot: Slot,
+        shard: u64,
         attempt: AttemptId,
         mut result: ShardResult,
         worker: &WorkerId,
@@ -393,9 +449,7 @@ impl Job {
             && !result.has_returned()
             && let Some(details) = &mut result.details
         {
-            let (failures, _) = self
-                .pending_shards
-                .failures_with(slot.shard, attempt, worker);
+            let (failures, _) = self.pending_shards.failures_with(shard, attempt, worker);
             details.attempts = u32::try_from(failures.attempts).unwrap_or(u32::MAX);
         }
         result

@@ -177,6 +177,7 @@ impl Checks {
             | Event::WorkerPaused { .. }
             | Event::NumericClassReported { .. }
             | Event::WorkerStatus { .. }
+            | Event::RemoteBrowser(_)
             | Event::Update { .. }
             | Event::Beat { .. }
             | Event::Slots { .. }

@@ -123,6 +123,7 @@ impl World {
         }
         if has_reports {
             to_submit = form_groups(seed, &mut devices, to_submit);
+            mix_browsers(seed, &mut devices);
         }
         Self {
             devices,
@@ -785,6 +786,24 @@ impl World {
             && self.specs.keys().all(has_ended)
             && !self.store.is_busy()
             && self.devices.iter().all(is_quiet)
+    }
+}
+
+/// In half of the schedules, gives the devices different browsers, so that failures need second opinions. Programs that
+/// depend on the browser are in `scheduler/tests/browsers.rs`.
+fn mix_browsers(seed: u64, devices: &mut [Device]) {
+    let mut rng = Rng::new(seed.rotate_left(40));
+    if rng.percent(50) {
+        for device in devices {
+            let names = [
+                "unknown",
+                "Chromium 90",
+                "Firefox 115",
+                "Safari 26",
+                "Chromium 150",
+            ];
+            device.identity.browser = rng.pick(&names).parse().ok();
+        }
     }
 }
 

@@ -9,7 +9,7 @@ use crate::event::DeviceIdentity;
 impl PendingShards {
     /// Whether any shard waits for a worker that has not tried it.
     pub(crate) fn has_failed_shards(&self) -> bool {
-        self.requeued.len() > self.requeued.len_of(&[])
+        self.requeued.len() > self.requeued.len_of(&[]) || self.has_queued_opinions()
     }
 
     /// Workers that have tried the shard without success.

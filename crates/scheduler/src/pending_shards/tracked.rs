@@ -8,9 +8,11 @@ use std::collections::BTreeSet;
 use shared::ids::{AttemptId, WorkerId};
 use shared::limits::MAX_SHARD_ATTEMPTS;
 use shared::time::Millis;
+use shared::wire::ShardResult;
 
 use super::Holder;
-use crate::candidates::Candidates;
+use crate::browsers::BrowserKind;
+use crate::candidates::{Candidates, Opinions};
 use crate::event::{DeviceIdentity, Network};
 
 /// Size of `ever_tried` from which late workers are no longer added to it.
@@ -45,6 +47,17 @@ pub(crate) struct Failures {
     pub(crate) workers: usize,
 }
 
+/// A failed attempt that may become the shard's outcome.
+#[derive(Debug)]
+pub(crate) struct KeptFailure {
+    pub(crate) result: ShardResult,
+    pub(crate) worker: WorkerId,
+    pub(crate) browser: BrowserKind,
+    pub(crate) by: Holder,
+    /// See [`Opinions::needs_two`].
+    pub(crate) needs_two: bool,
+}
+
 /// A shard that was, or may have been, assigned more than once.
 #[derive(Debug, Default)]
 pub(super) struct Tracked {
@@ -75,6 +88,10 @@ pub(super) struct Tracked {
     pub(super) devices: Vec<DeviceIdentity>,
     /// The shard has failed in a job with verifiers, and is now left to them.
     pub(super) awaits_verifier: bool,
+    /// In a mixed fleet, the most [relevant](crate::browsers::relevance) failure so far.
+    pub(super) kept_failure: Option<Box<KeptFailure>>,
+    /// That failure is final, unless a second opinion differs.
+    pub(super) awaits_opinion: bool,
     /// Attempts that workers hold. While there are any, the shard is in no queue.
     pub(super) holders: Vec<Holder>,
 }
@@ -119,6 +136,16 @@ impl Tracked {
         }
     }
 
+    /// Returns the opinions so far, if the shard waits for another.
+    pub(super) fn opinions(&self) -> Option<Opinions<'_>> {
+        let kept = self.kept_failure.as_ref().filter(|_| self.awaits_opinion)?;
+        Some(Opinions {
+            failed: &self.witnesses,
+            voted: &self.devices,
+            needs_two: kept.needs_two,
+        })
+    }
+
     pub(super) const fn is_suspect(&self) -> bool {
         !self.lost_on.is_empty() || self.losses >= ODD_LOSSES
     }
@@ -133,7 +160,8 @@ impl Tracked {
     /// Whether the shard is reserved for a device on a network without losses, and such a device is available.
     fn is_kept_for_others(&self, candidates: Candidates<'_>) -> bool {
         let may_try = |it: DeviceIdentity| self.is_last_resort(it);
-        self.lost_on.len() >= DEADLY_WORKERS
+        !self.awaits_opinion
+            && self.lost_on.len() >= DEADLY_WORKERS
             && candidates.for_checks().untried(&self.tried).any(may_try)
     }
 
@@ -163,8 +191,12 @@ impl Tracked {
         worker: (&WorkerId, DeviceIdentity),
         candidates: Candidates<'_>,
     ) -> bool {
-        self.candidates(candidates)
-            .may_get(worker, &self.tried, &self.devices)
+        match self.opinions() {
+            Some(opinions) => candidates.may_give_opinion(worker.1, opinions),
+            None => self
+                .candidates(candidates)
+                .may_get(worker, &self.tried, &self.devices),
+        }
     }
 
     /// Whether the worker may get this suspect shard to run alone.

@@ -2,6 +2,7 @@
 
 use super::Scheduler;
 use crate::event::ShardResults;
+use crate::job::REVIEW_MS;
 use crate::session::Session;
 use crate::timers::Timer;
 
@@ -47,6 +48,10 @@ impl Scheduler {
             if job.may_not_compile() && !self.timers.is_set(Timer::CompileError(id)) {
                 self.timers
                     .set(Timer::CompileError(id), self.now.plus(COMPILE_RECHECK_MS));
+            }
+            if job.needs_review() {
+                self.timers
+                    .set_if_earlier(Timer::Browsers(id), self.now.plus(REVIEW_MS));
             }
             if let Some(delta) = closed.delta {
                 self.outbox.persist(delta);

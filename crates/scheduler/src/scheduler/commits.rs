@@ -138,6 +138,7 @@ impl Scheduler {
             Timer::Lent(id),
             Timer::Backoff(id),
             Timer::CompileError(id),
+            Timer::Browsers(id),
         ] {
             self.timers.cancel(timer);
         }

@@ -76,7 +76,7 @@ impl Scheduler {
             let exclusions = &self.jobs[&id].exclusions;
             let (required, for_checks) = (exclusions.required, exclusions.required_for_checks());
             self.serve_covering(id, for_checks);
-            if required != for_checks && required != Resources::default() {
+            if required != for_checks && required.is_demanding() {
                 self.serve_covering(id, required);
             }
         }

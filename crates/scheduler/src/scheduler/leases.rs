@@ -51,7 +51,14 @@ impl Scheduler {
         let is_late = |run: &Run| late_ms(&run.job).is_some_and(|late_ms| run.run_ms > late_ms);
         let mut runs = self.timed_runs(session);
         runs.retain(is_late);
-        for Run { attempt, .. } in runs {
+        let device = session.device;
+        for Run {
+            attempt, job, slot, ..
+        } in runs
+        {
+            if let Some(job) = self.jobs.change(job) {
+                job.pending_shards.note_missed_opinion(slot.shard, device);
+            }
             let session = id;
             self.take_from_late(Holder { session, attempt });
         }

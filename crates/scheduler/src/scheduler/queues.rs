@@ -63,6 +63,7 @@ impl Queues {
         let candidates = job.candidates(&self.active);
         job.is_shared()
             && (candidates.lack_group()
+                || job.is_left_to_newer_node(&self.active)
                 || job.is_verified_elsewhere(&self.active)
                 || (!candidates.has_other(&[]) && candidates.unfit().is_some()))
     }
@@ -124,6 +125,8 @@ impl Queues {
         if positions.limits.is_some() {
             self.active.remove(&session.worker);
         }
+        self.active
+            .replace_present(&session.worker, positions.present, None);
         self.active.out_of_data -= usize::from(positions.is_out_of_data);
         self.affinity
             .remove_report(id, &session.status, positions.idle);
@@ -137,7 +140,7 @@ impl Queues {
         } else {
             self.suspected.remove(&job.id);
         }
-        if job.exclusions.required_for_checks() != Resources::default() {
+        if job.exclusions.required_for_checks().is_demanding() {
             match job.has_work() {
                 true => self.demanding.insert(job.id),
                 false => self.demanding.remove(&job.id),
@@ -177,6 +180,9 @@ impl Queues {
                 0
             },
             limits: session.is_active().then(|| session.status.limits()),
+            present: session
+                .is_present()
+                .then(|| (session.device, session.status.limits().resources)),
             is_out_of_data: session.is_out_of_data(),
             charged: session
                 .primary
@@ -209,6 +215,8 @@ impl Queues {
                 .insert(session.worker.clone(), session.device, limits),
             None => self.active.remove(&session.worker),
         }
+        self.active
+            .replace_present(&session.worker, old.present, new.present);
         self.active.out_of_data += usize::from(new.is_out_of_data);
         self.active.out_of_data -= usize::from(old.is_out_of_data);
         session.positions = new;

@@ -195,6 +195,7 @@ impl IncomingResults<'_> {
                         attempt,
                         slot,
                         result: row.result,
+                        features: self.session.status.limits().resources.features,
                         held: of_job + batch.held() - held_before,
                     };
                     job.deliver(delivery, self.active, self.trust)
@@ -349,6 +350,9 @@ fn take_spared(
             Some(last) => last.count += 1,
             None => over.push(range),
         }
+    }
+    if shards > 0 {
+        job.note_value(from.device.browser);
     }
     job.pending_shards.wait(shards);
     job.dispose_stale(from.session, over);

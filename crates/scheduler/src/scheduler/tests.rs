@@ -21,6 +21,7 @@ use crate::{
 };
 
 mod affinity;
+mod browsers;
 mod checks;
 mod commits;
 mod contributions;

@@ -114,6 +114,7 @@ pub(crate) fn delta(job: JobId, seq: u64, completed: std::ops::RangeInclusive<u6
         high_water: 100,
         is_paused: false,
         checked: None,
+        incompatible: Vec::new(),
         claim: None,
         end: None,
     }

@@ -10,7 +10,7 @@ use crate::postgres::{Columns, PgConnection};
 use crate::ranges::between;
 use crate::records::{encode_result, encode_state};
 use crate::sql::number;
-use crate::{postgres, sqlite};
+use crate::{findings, postgres, sqlite};
 
 /// Totals that must be equal in the source and the destination.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -170,12 +170,7 @@ pub(super) fn to_file(
         let state = postgres::whole_job(connection, job)?;
         let (stored, completed) = (&state.stored, &state.completed);
         let progress = &stored.progress;
-        let checks = stored
-            .checked
-            .as_ref()
-            .map(serde_json::to_string)
-            .transpose();
-        let checks = checks.map_err(|error| MoveError::Failed(error.to_string()))?;
+        let checks = findings::encode(stored.checked.as_ref(), &stored.incompatible);
         let handed_out = completed.last().map_or(0, |last| last + 1);
         file.prepare_cached(
             "INSERT INTO job_states (job, updated_ms, seq, high_water, completed, failed_shards, reducer_state, paused, \

@@ -7,6 +7,7 @@ use shared::time::UnixMillis;
 use super::connection::{Columns, PgConnection};
 use super::errors::PostgresError;
 use super::{parts, ranges, rows};
+use crate::findings;
 use crate::merged_deltas::{Found, MergedDelta};
 use crate::nodes::NodeId;
 use crate::ranges::between;
@@ -140,10 +141,8 @@ fn update_part(
                checks = coalesce($9, checks), changed = pg_current_xact_id() \
                WHERE job = $1 AND node = $2 AND open @> $5::text::int8multirange RETURNING isempty(open) AS done";
     let completed = ranges::to_text(&folded.completed);
-    let checks = last
-        .checked
-        .as_ref()
-        .map(|checked| serde_json::to_vec(checked).expect("the value is serialisable"));
+    let checks =
+        findings::encode(last.checked.as_deref(), &last.incompatible).map(String::into_bytes);
     let state = folded.reducer_state.map(encode_state);
     let (key, own) = (job.as_bytes().as_slice(), node.0.as_slice());
     for is_first in [true, false] {

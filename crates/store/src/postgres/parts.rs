@@ -6,6 +6,7 @@
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Claim, Ending, Granted, JobEnd, RemoteState};
 use shared::api::Checked;
+use shared::browser::Incompatibility;
 use shared::ids::JobId;
 use shared::job::JobSpec;
 use shared::reduce::{ReduceError, Reducer, ReducerState};
@@ -17,6 +18,7 @@ use super::errors::PostgresError;
 use super::node::LEASE_SEC;
 use super::{ranges, shard_votes};
 use crate::error::corrupt;
+use crate::findings;
 use crate::nodes::{NodeId, SharedJobEnd};
 use crate::outcomes;
 use crate::outcomes::Written;
@@ -44,6 +46,7 @@ pub(super) struct Part {
     pub(super) failed: u64,
     pub(super) state: Option<ReducerState>,
     pub(super) checked: Option<Checked>,
+    pub(super) incompatible: Vec<Incompatibility>,
 }
 
 pub(super) fn of_job(
@@ -67,13 +70,14 @@ pub(super) fn of_job(
 pub(super) fn done(row: &Row) -> Result<Part, PostgresError> {
     let state: Option<&[u8]> = row.try_get("reducer_state")?;
     let checks: Option<&[u8]> = row.try_get("checks")?;
-    let checked = checks.map(serde_json::from_slice).transpose();
+    let (checked, incompatible) = findings::decode(checks).map_err(corrupt)?;
     Ok(Part {
         seq: row.count("seq")?,
         completed: row.count("completed")?,
         failed: row.count("failed_shards")?,
         state: state.map(decode_state).transpose()?,
-        checked: checked.map_err(corrupt)?,
+        checked,
+        incompatible,
         ..Part::default()
     })
 }
@@ -94,6 +98,7 @@ pub(super) fn sum<'p>(
             (none @ None, Some(own), _) => *none = Some(own.clone()),
             (_, Some(_) | None, _) => {}
         }
+        Incompatibility::merge(&mut sum.incompatible, &part.incompatible);
         match (&mut sum.checked, &part.checked) {
             (Some(sum), Some(own)) => sum.merge(own.clone()),
             (none @ None, own) => none.clone_from(own),
@@ -116,6 +121,7 @@ pub(super) fn elsewhere<'p>(
         workers: 0,
         slots: 0,
         checked: sum.checked,
+        incompatible: sum.incompatible,
         wanted: RangeSetBlaze::new(),
         free,
         open: u64::try_from(sum.open.len()).unwrap_or(u64::MAX),
@@ -346,10 +352,8 @@ pub(super) fn end(
         }
     };
     let is_readable = !matches!(end, JobEnd::Failed(_));
-    let checks = whole
-        .checked
-        .as_ref()
-        .map(|checked| serde_json::to_vec(checked).expect("the value is serialisable"));
+    let checks =
+        findings::encode(whole.checked.as_ref(), &whole.incompatible).map(String::into_bytes);
     let Written {
         outcome,
         result,

@@ -12,6 +12,7 @@ use super::arrivals;
 use super::shard_sets::{self, delete_completed, insert_completed, insert_skipped};
 use super::sql::Db;
 use super::usage::ROW_OVERHEAD_BYTES;
+use crate::findings;
 use crate::merged_deltas::{Found, MergedDelta, MergedDeltas};
 use crate::outcomes::Written;
 use crate::ranges;
@@ -211,9 +212,7 @@ fn update_state(
         last.is_paused,
         !is_readable,
         last.end.as_ref().map(|_| running.0),
-        last.checked
-            .as_ref()
-            .map(|it| serde_json::to_string(it).expect("the value is serialisable")),
+        findings::encode(last.checked.as_deref(), &last.incompatible),
         added_row_bytes,
     ])?;
     Ok(())

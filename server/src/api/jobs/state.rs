@@ -5,8 +5,9 @@ use serde_json::value::{RawValue, to_raw_value};
 use shared::api::{
     ControlState, ItemsResult, JobState, JobStatus, ReducedResult, RunEnvelope, TaskView, hints,
 };
+use shared::browser::Incompatibility;
 use shared::ids::JobId;
-use shared::job::{JobSpec, RunJs};
+use shared::job::{JobSpec, OnShardError, RunJs};
 use shared::plan::Plan;
 use shared::reduce::{Reducer, ReducerState};
 use shared::wire::ShardResult;
@@ -41,6 +42,7 @@ pub(super) fn of_live(job: JobId, live: &LiveJob) -> JobState {
     state.status = status;
     state.partial = partial(&live.spec, &live.view.reducer_state, completed);
     state.checks = live.view.checked.clone();
+    state.notes = notes(&live.spec, &live.view.incompatible, failed);
     state.loading = live.loading();
     state.progress = live.progress();
     state.time_left_ms = live.time_left_ms();
@@ -79,6 +81,7 @@ pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
         .calls_session(&stored.owner)
         .map(|it| it.to_string());
     state.status = status;
+    state.notes = notes(&stored.spec, &stored.incompatible, failed_shards);
     state.checks = stored.checked.clone().map(Box::new);
     if let (Some(checks), Some(_)) = (&mut state.checks, &stored.outcome) {
         checks.waiting = 0;
@@ -108,6 +111,18 @@ pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
         }
     }
     state
+}
+
+/// Builds [`JobState::notes`]. Skipped shards need none, because the result lists them, as does one that keeps rows.
+fn notes(spec: &JobSpec, incompatible: &[Incompatibility], failed: u64) -> Vec<String> {
+    let is_folded = spec.policy().on_shard_error == OnShardError::Fold
+        && spec.reducer().is_some_and(|it| !it.keeps_rows());
+    let folded = (is_folded && failed > 0).then(|| {
+        let total = spec.plan().total_shards();
+        format!("the aggregate is incomplete: {failed} of {total} shards failed, and were folded in without a value")
+    });
+    let browsers = incompatible.iter().map(ToString::to_string);
+    browsers.chain(folded).collect()
 }
 
 /// Returns whether the job keeps per-item results, which clients fetch from `/results` instead of the job's state.
@@ -167,6 +182,7 @@ fn unfinished(
         progress: None,
         time_left_ms: None,
         checks: None,
+        notes: Vec::new(),
         key: None,
         session_id: None,
         created_at: None,

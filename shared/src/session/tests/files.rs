@@ -1,7 +1,7 @@
 //! Shards start only when their input files are available.
 
 use super::*;
-use crate::spec::language::Language;
+use crate::language::Language;
 use crate::task::ProgramTask;
 
 /// Returns a stand-in hash for the file called `name`.

@@ -13,6 +13,7 @@ fn unfit(devices: usize, data_limit: usize, memory: usize, refused: usize) -> Bl
     BlockedReason::Unfit {
         devices,
         data_limit,
+        language: (Language::Javascript, 0),
         gpu: 0,
         features: 0,
         memory,

@@ -61,6 +61,7 @@ fn a_job_that_nobody_can_run_counts_each_device_under_one_cause() {
     let unfit = BlockedReason::Unfit {
         devices: 4,
         data_limit: 0,
+        language: (Language::Javascript, 0),
         gpu: 2,
         features: 1,
         memory: 1,

@@ -106,6 +106,7 @@ pub(crate) fn worker_row(name: &str, slots: u32, in_flight: u32) -> Value {
         "dispatchScore": "<number>", "hardwareConcurrency": null, "deviceMemoryGB": null,
         "effectiveType": null, "+currentJobId?": "<text>", "+roundTripMs?": "<int>",
         "+gpu": false, "+features": [], "+dataLimitReached": false,
+        "+languages": ["javascript", "python", "wasm"],
         "+deviceId": "<text>", "+contribution": {"shards": "<int>", "computeSeconds": "<number>"},
     })
 }
