@@ -181,3 +181,12 @@ test('the call trampoline with WebAssembly GC is never compiled where it would c
     assert.equal(compiled, expected);
   }
 });
+
+// The Python client's runner recognises this text, and has the call tried on another browser.
+test('an extension module that the engine rejects is an ImportError that names the CompileError', async () => {
+  const unknownSection = '\x7f\0';
+  const module = `\0asm\x01\0\0\0\0\x0f\x08dylink.0\x01\x04\0\0\0\0${unknownSection}`;
+  const files = { ':wheels/newer.whl': wheel({ 'newer.so': module }) };
+  const code = 'def run():\n  try: import newer\n  except ImportError as error: return str(error)';
+  assert.match(await call(job(code, { files })), /CompileError: /);
+});

@@ -27,6 +27,10 @@ _NAME = re.compile(r'#.*|\bas\s+\w+|([\w.]+)')
 #: Names of the imported modules that came from the job's files.
 own_modules: set[str] = set()
 
+#: The errors of extension modules that the browser cannot compile, by path. The dynamic loader reports one only once, and
+#: afterwards pretends that the library is empty.
+_compile_errors: dict[str, str] = {}
+
 # importlib has no public hook around the execution of a module. The interpreter's version is pinned.
 _bootstrap: Any = sys.modules['_frozen_importlib']
 _load_unlocked: Callable[[ModuleSpec], ModuleType] = _bootstrap._load_unlocked
@@ -37,11 +41,17 @@ def _load(spec: ModuleSpec) -> ModuleType:
     if location.startswith(f'{DATA}/'):
         own_modules.add(spec.name)
         return _load_unlocked(spec)
+    if location in _compile_errors:
+        raise ImportError(_compile_errors[location], name=spec.name, path=location)
     # Libraries create many objects and almost no garbage while they are imported.
     collects = gc.isenabled()
     gc.disable()
     try:
         module = _load_unlocked(spec)
+    except ImportError as error:
+        if error.path == location and 'CompileError: ' in str(error):
+            _compile_errors[location] = str(error)
+        raise
     finally:
         if collects:
             gc.enable()

@@ -193,6 +193,16 @@ def run_exact(item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[Any
     return encoder.message(["tuple", ["list", *values], *rest])
 
 
+def _may_succeed_elsewhere(error: BaseException) -> bool:
+    """Tells whether the device is at fault: it lacks memory, or its browser cannot compile an extension module. Such an
+    error fails the item, which the server then tries on other devices.
+    """
+    if isinstance(error, ImportError):
+        # Packages often wrap the loader's error in advice of their own.
+        return any("CompileError: " in str(it) for it in (error, error.__cause__, error.__context__))
+    return isinstance(error, MemoryError)
+
+
 def _run_calls(
     item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[Any], job: Any, notices: Sequence[list[Notice]]
 ) -> tuple[Encoder, list[Any], dict[int, Any]]:
@@ -207,9 +217,9 @@ def _run_calls(
             item.scope = _scope(entry, initialized, _facts.sent.get("generation", 0))
             classes = item.scope.classes + (initialized.classes if initialized else [])
             references = item.scope.references + (initialized.references if initialized else [])
-    except MemoryError:
-        raise
     except BaseException as error:
+        if _may_succeed_elsewhere(error):
+            raise
         for own in notices[1:]:
             own += notices[0]
         return Encoder(), values, dict.fromkeys(range(len(calls)), (stage, error, _traceback(error)))
@@ -230,9 +240,9 @@ def _run_calls(
             if item.args.get("pickles"):
                 value = (_pickled.pickled if _runs_on_callers_machine else _pickled.packed)(value, classes, references)
             values[position] = encoder.attempt(value)
-        except MemoryError:
-            raise  # Another device may have more memory.
         except BaseException as error:
+            if _may_succeed_elsewhere(error):
+                raise
             if stage == "result" and isinstance(error, Unsupported):
                 stage = "result" if _pickled.packed(value, classes, references)[0] == "pickle" else "unpicklable"
                 failures[position] = (stage, None, _refusal(error, value, classes, references, encoder.admitted))
@@ -305,9 +315,9 @@ def _run_json(function: Any, calls: Sequence[Any], args: dict[str, Any]) -> list
         arguments, named = json.loads(call, object_hook=_revived) if isinstance(call, bytes) else call
         try:
             value = function(*arguments, **named)
-        except MemoryError:
-            raise  # Another device may have more memory.
         except Exception as error:
+            if _may_succeed_elsewhere(error):
+                raise
             value = None
             errors[str(position)] = _described(error)
         values.append(value)
