@@ -135,4 +135,20 @@ async function cachePut(key, blob) {
   await orUndefined(CACHE_WRITE_TIMEOUT_MS, writing);
 }
 
-Object.assign(globalThis, { cacheGet, cachePut });
+// A runtime that cannot start leaves a mark, so that it is not downloaded again once its file has been evicted. A mark has
+// no entry, and never expires. It holds for one browser version and one build of the runtimes, which the page builder names.
+const unsupportedMark = () => `{{runtimes}} ${navigator.userAgent}`;
+
+/** @param {string} language */
+async function wasUnsupported(language) {
+  const reading = cacheTransaction((blobs) => requestResult(blobs.get(`unsupported:${language}`)));
+  return (await orUndefined(CACHE_READ_TIMEOUT_MS, reading)) === unsupportedMark();
+}
+
+/** @param {string} language */
+async function storeUnsupported(language) {
+  const writing = cacheTransaction(async (blobs) => blobs.put(unsupportedMark(), `unsupported:${language}`));
+  await orUndefined(CACHE_WRITE_TIMEOUT_MS, writing);
+}
+
+Object.assign(globalThis, { cacheGet, cachePut, wasUnsupported, storeUnsupported });

@@ -9,9 +9,9 @@ const DAY = 24 * 3600 * 1000;
 let now = 0;
 
 /** Runs the script as a new tab would, and returns its globals. */
-function tab(indexedDB, globals = {}) {
+function tab(indexedDB, globals = {}, runtimes = '') {
   const scope = { indexedDB, navigator: {}, Date: { now: () => ++now }, setTimeout, clearTimeout, ...globals };
-  runInNewContext(source, scope);
+  runInNewContext(source.replace('{{runtimes}}', runtimes), scope);
   return scope;
 }
 
@@ -89,4 +89,15 @@ test('a Blob whose file is lost is a cache miss', async (t) => {
   await cache.cachePut('a', bytes(1));
   t.mock.method(Blob.prototype, 'arrayBuffer', () => Promise.reject(new Error('NotFoundError')));
   assert.equal(await cache.cacheGet('a'), undefined);
+});
+
+test('an unsupported language is remembered until the browser or the runtimes change', async () => {
+  const storage = new IDBFactory();
+  await tab(storage).storeUnsupported('Python');
+  now += 100 * DAY;
+  await tab(storage).cachePut('a', bytes(1));
+  assert.equal(await tab(storage).wasUnsupported('Python'), true);
+  assert.equal(await tab(storage).wasUnsupported('WASI'), false);
+  assert.equal(await tab(storage, { navigator: { userAgent: 'newer' } }).wasUnsupported('Python'), false);
+  assert.equal(await tab(storage, {}, 'rebuilt').wasUnsupported('Python'), false);
 });

@@ -40,6 +40,17 @@ pub(crate) fn make(root: &Path, target: &Path, mode: Mode) -> Result<Vec<Runtime
     Ok(bundles)
 }
 
+/// Returns a short text that changes with the content of any bundle.
+pub(crate) fn version(bundles: &[RuntimeBundle]) -> String {
+    let hash = bundles
+        .iter()
+        .fold(Sha256::new(), |hash, (_, bytes)| hash.chain_update(bytes));
+    hash.finalize()[..8]
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
+}
+
 fn wasm(sources: &Path, mode: Mode) -> Result<Vec<u8>> {
     let entries = fs::read_dir(sources).with_context(|| sources.display().to_string())?;
     let paths = entries.map(|entry| Ok(entry?.path()));

@@ -51,7 +51,7 @@ fn build(root: &Path, target: &Path, dist: &Path, mode: Mode) -> Result<()> {
         println!("{} is up to date", dist.display());
         return Ok(());
     }
-    let mut assets = sources::collect(root)?;
+    let mut assets = sources::collect(root, &bundles::version(&bundles))?;
     for (name, file) in &programs {
         bind::add_program(name, file, &mut assets, &target.join("bound"))?;
     }

@@ -83,8 +83,8 @@ pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Reads every source file that is not a page as an asset.
-pub(crate) fn collect(root: &Path) -> Result<Assets> {
+/// Reads every source file that is not a page as an asset. `runtimes` is the version of the runtime bundles.
+pub(crate) fn collect(root: &Path, runtimes: &str) -> Result<Assets> {
     let mut assets = Assets::default();
     let editor = root.join(EDITOR_FILE);
     let editor = fs::read(&editor).with_context(|| editor.display().to_string())?;
@@ -98,7 +98,11 @@ pub(crate) fn collect(root: &Path) -> Result<Assets> {
                 _ if name_of(&file) == RUNTIME_SCRIPT => {
                     let names = RUNTIME_PARTS.into_iter().chain([RUNTIME_SCRIPT]);
                     let parts = names.map(|name| read_compact(&file.with_file_name(name)));
-                    assets.add_template(RUNTIME_SCRIPT, parts.collect::<Result<String>>()?)?;
+                    let script = parts.collect::<Result<String>>()?;
+                    assets.add_template(
+                        RUNTIME_SCRIPT,
+                        substitute(&script, "{{runtimes}}", runtimes)?,
+                    )?;
                 }
                 "css" | "js" => {
                     assets.add_template(name_of(&file), read_compact(&file)?)?;

@@ -11,7 +11,7 @@ async function boot(randomByte) {
   // The next executor's Python is fast from the start if somebody holds what the browser has compiled here.
   const { instantiate } = WebAssembly;
   let interpreter;
-  WebAssembly.instantiate = async (source, imports) => {
+  const instantiateHeld = async (source, imports) => {
     if (source.byteLength === undefined) return instantiate(source, imports);
     const module = await WebAssembly.compile(source);
     try {
@@ -23,6 +23,14 @@ async function boot(randomByte) {
     if (instance.exports.stack_resume) interpreter = instance.exports;
     return { module, instance };
   };
+  // Pyodide only logs a module that the browser rejects, and then waits for ever.
+  const rejection = new Promise((_, reject) => {
+    WebAssembly.instantiate = (source, imports) => {
+      const instantiated = instantiateHeld(source, imports);
+      if (source.byteLength > 1 << 20) instantiated.catch(reject);
+      return instantiated;
+    };
+  });
   try {
     const parts = {};
     let at = 0;
@@ -36,7 +44,7 @@ async function boot(randomByte) {
       memory.set(parts.snapshot.subarray(read, read + to - from), from);
       read += to - from;
     }
-    const python = await startPython(parts, { _loadSnapshot: memory }, randomByte);
+    const python = await Promise.race([startPython(parts, { _loadSnapshot: memory }, randomByte), rejection]);
     guardStack(python, interpreter, host.hasUnsafeWasmGc);
     return python;
   } finally {

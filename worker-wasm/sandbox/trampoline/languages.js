@@ -18,6 +18,9 @@ function isOldWebKit(userAgent) {
 // Read before `harden` hides the user agent.
 const hasUnsafeWasmGc = isOldWebKit(G.navigator.userAgent);
 
+// Whether a runtime that threw this while it started would do so every time. A lack of memory may pass.
+const isUnsupported = (error) => /^(Compile|Link|Syntax|Reference|Type)Error/.test(error) && !/out of memory|allocat/i.test(error);
+
 async function startRuntime(shared, mayCache) {
   const pack = job.files[1];
   const begin = 8 + +textIn(pack, 0, 8);
@@ -63,7 +66,10 @@ async function loadForeign(hasItems, isFirst) {
     foreign = await runtime.load(shared);
     post(port, 'ready');
   } catch (thrown) {
-    post(port, 'ready\t-' + stringify(excerpt(describe(thrown), MAX_LINE)));
+    const error = excerpt(describe(thrown), MAX_LINE);
+    // Without a runtime, no job code has run here that could have caused the error.
+    if (isFirst && runtime === null && isUnsupported(error)) post(port, 'unsupported\t' + error);
+    else post(port, 'ready\t-' + stringify(error));
   }
 }
 

@@ -60,6 +60,7 @@ pub(crate) fn start() {
     });
     let platform = Platform::new();
     listen_to_page(&platform, &emit);
+    features::recall_unsupported(&emit);
     let booted = Runtime::new(platform, emit);
     booted.notify(&FromRuntime::Booted);
     *runtime.borrow_mut() = Some(booted);
@@ -213,6 +214,9 @@ impl Runtime {
             }
             Event::CheckpointSent { attempt, is_new } => self.checkpoint_sent(attempt, is_new),
             Event::CheckpointFetched { attempt, data } => self.checkpoint_fetched(attempt, data),
+            Event::Unsupported(language) => {
+                self.features = self.features.without_language(language)
+            }
             Event::Timer => self.tick(now),
         }
         self.run_commands(now);

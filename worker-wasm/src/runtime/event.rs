@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use js_sys::ArrayBuffer;
+use shared::api::Language;
 use shared::ids::{AttemptId, Digest32};
 use wasm_bindgen::JsValue;
 use web_sys::MessagePort;
@@ -47,6 +48,8 @@ pub(super) enum Event {
         attempt: AttemptId,
         data: Option<ArrayBuffer>,
     },
+    /// An earlier visit found that this language cannot run here.
+    Unsupported(Language),
     Timer,
 }
 

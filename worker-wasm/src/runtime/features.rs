@@ -1,8 +1,23 @@
-//! Detection of this browser's WebAssembly features.
+//! Detection of this browser's WebAssembly features, and the memory of languages that it cannot run.
 
-use js_sys::{Uint8Array, WebAssembly};
-use shared::api::Feature;
+use std::rc::Rc;
+
+use js_sys::{Promise, Uint8Array, WebAssembly};
+use shared::api::{Feature, Language};
 use shared::job::FeatureSet;
+use wasm_bindgen::prelude::*;
+use wasm_bindgen_futures::{JsFuture, spawn_local};
+
+use super::event::{Emit, Event};
+
+#[wasm_bindgen]
+extern "C" {
+    /// In `pages/file-cache.js`.
+    #[wasm_bindgen(js_name = wasUnsupported)]
+    fn was_unsupported(language: &str) -> Promise;
+    #[wasm_bindgen(js_name = storeUnsupported)]
+    fn store_unsupported(language: &str);
+}
 
 const HEADER: &[u8] = b"\0asm\x01\0\0\0";
 
@@ -13,6 +28,23 @@ pub(super) fn detect() -> FeatureSet {
         WebAssembly::validate(&Uint8Array::from(&module[..])).unwrap_or(false)
     };
     FeatureSet::new(false, Feature::ALL.into_iter().filter(is_supported))
+}
+
+pub(super) fn remember_unsupported(language: Language) {
+    store_unsupported(language.title());
+}
+
+/// Emits each language that failed to start on an earlier visit, with the same browser and runtimes.
+pub(super) fn recall_unsupported(emit: &Emit) {
+    let emit = Rc::clone(emit);
+    spawn_local(async move {
+        for language in Language::ALL.into_iter().filter(|it| it.needs_runtime()) {
+            let stored = JsFuture::from(was_unsupported(language.title())).await;
+            if stored.is_ok_and(|it| it.is_truthy()) {
+                emit(Event::Unsupported(language));
+            }
+        }
+    });
 }
 
 const fn sections_using(feature: Feature) -> &'static [u8] {

@@ -17,9 +17,10 @@ mod warm;
 use std::collections::VecDeque;
 
 use indexmap::IndexMap;
+use shared::api::Language;
 use shared::ids::{AttemptId, JobId};
 use shared::time::Millis;
-use shared::wire::ShardResult;
+use shared::wire::{ResultStatus, ShardResult};
 
 use super::report::{ReadyReport, Report};
 use super::work::{JobPayload, Message, Purpose, Work};
@@ -60,6 +61,8 @@ pub(crate) enum Command {
     Skipped(Vec<AttemptId>),
     /// This job has killed too many executors.
     RefuseJob(JobId),
+    /// The runtime of this language cannot start in this browser.
+    DropLanguage(Language),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -302,6 +305,7 @@ impl Pool {
                 }
             }
             Report::Memory(megabytes) => executor.set_measured_memory(megabytes),
+            Report::Unsupported(error) => self.drop_language(now, id, &error),
             Report::Spent => executor.mark_spent(),
             Report::Overrun => self.give_back_skipped(now, id),
             Report::Cache(_)
@@ -357,6 +361,28 @@ impl Pool {
         if !attempts.is_empty() {
             self.commands.push_back(Command::Interrupted(attempts));
         }
+    }
+
+    /// Handles [`Report::Unsupported`]. The failed results only tell the job's author why: the server learns of the
+    /// missing language first, and does not count them.
+    fn drop_language(&mut self, now: Millis, id: ExecutorId, error: &str) {
+        let language = self.first_load(id).map(|it| it.language);
+        let Some(language) = language.filter(|it| it.needs_runtime()) else {
+            return self.died(now, id, "it reported on a runtime that it was not starting");
+        };
+        self.commands.push_back(Command::DropLanguage(language));
+        if let Some(Unreported { culprit, others }) = self.remove(id).map(Executor::into_unreported)
+        {
+            let message = format!("{} does not start: {error}", language.title());
+            let result = ShardResult::failed(ResultStatus::ExecutorFailed, 0, message);
+            let results = culprit
+                .into_iter()
+                .chain(others)
+                .map(|it| (it, result.clone()));
+            self.commands
+                .push_back(Command::Finished(results.collect()));
+        }
+        self.keep_spare(now);
     }
 
     /// Handles [`Report::Overrun`].

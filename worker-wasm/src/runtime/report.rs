@@ -19,6 +19,8 @@ const MAX_DURATION_US: u64 = 365 * 24 * 3600 * 1_000_000;
 pub(crate) enum Report {
     /// The executor is hardened, or has loaded its program, and accepts work.
     Ready(ReadyReport),
+    /// The language runtime cannot start in this browser, for this reason.
+    Unsupported(String),
     /// Outcomes of rows, in the order in which they ran.
     Outcomes(Vec<Outcome>),
     /// The response to a ping: how often job code has asked to be woken since the last one, while there was no work.
@@ -91,6 +93,11 @@ pub(crate) fn parse(text: &str, max_value_bytes: usize) -> Result<Report, Malfor
             return megabytes.parse().map(Report::Memory).or(Err(Malformed));
         }
         Some(("cache", name)) => return Ok(Report::Cache(name.into())),
+        Some(("unsupported", error)) => {
+            return Ok(Report::Unsupported(
+                error.chars().take(MAX_LOG_LINE_CHARS).collect(),
+            ));
+        }
         Some(("gpu", state)) => {
             return Ok(Report::Gpu {
                 is_busy: state != "0",

@@ -25,6 +25,7 @@ impl Runtime {
             Report::Ready(_)
             | Report::Pong { .. }
             | Report::Memory(_)
+            | Report::Unsupported(_)
             | Report::Spent
             | Report::Overrun
             | Report::Progress { .. }

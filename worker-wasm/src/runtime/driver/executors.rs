@@ -9,6 +9,7 @@ use shared::wire::ShardResult;
 use super::Runtime;
 use crate::messages::{FromRuntime, SelfTestOutcome};
 use crate::runtime::event::SandboxEvent;
+use crate::runtime::features;
 use crate::runtime::heartbeat::Heartbeat;
 use crate::runtime::pool::{Command, ExecutorId};
 use crate::runtime::report;
@@ -142,6 +143,11 @@ impl Runtime {
                 self.forget_live(&|it| attempts.contains(&it));
                 self.input(now, Input::Skipped(attempts));
             }
+            Command::DropLanguage(language) => {
+                self.features = self.features.without_language(language);
+                features::remember_unsupported(language);
+                self.update_worker_status(now);
+            }
             Command::RefuseJob(job) => {
                 self.refuse_job(now, job, format!("it broke the sandbox: job {job}"));
             }
@@ -209,9 +215,12 @@ impl Runtime {
         true
     }
 
-    /// Starts work, unless it needs a GPU that is not offered: the server may not know that yet, and is not trusted to.
+    /// Starts work, unless it needs a GPU or a language that is not offered: the server may not know that yet, and is
+    /// not trusted to.
     fn give(&mut self, now: Reading, work: Work) {
-        if work.payload.needs_gpu && !self.gpu.is_offered() {
+        if (work.payload.needs_gpu && !self.gpu.is_offered())
+            || !self.features.runs(work.payload.language)
+        {
             let attempts = work.shards.iter().map(|shard| shard.attempt);
             self.execute(now, Command::Interrupted(attempts.collect()));
         } else {

@@ -29,6 +29,7 @@ struct Tab {
     finished: Vec<(u32, ResultStatus)>,
     interrupted: Vec<u32>,
     refused: Vec<JobId>,
+    dropped: Vec<Language>,
     rebuilds: usize,
     pinged: Vec<ExecutorId>,
     /// The executor that received the latest message.
@@ -47,6 +48,7 @@ impl Tab {
             finished: Vec::new(),
             interrupted: Vec::new(),
             refused: Vec::new(),
+            dropped: Vec::new(),
             rebuilds: 0,
             pinged: Vec::new(),
             target: ExecutorId(0),
@@ -86,6 +88,7 @@ impl Tab {
                         .extend(attempts.iter().map(|attempt| attempt.index));
                 }
                 Command::RefuseJob(job) => self.refused.push(job),
+                Command::DropLanguage(language) => self.dropped.push(language),
             }
         }
     }

@@ -236,3 +236,21 @@ fn a_speculative_copy_uses_the_warm_executor() {
     let id = tab.run_in_session(1, 1);
     assert_eq!(tab.give_in_session(2, 1, 2), id);
 }
+
+#[test]
+fn only_an_executor_that_is_starting_a_runtime_can_drop_its_language() {
+    let unsupported = || Report::Unsupported("CompileError".into());
+    let mut tab = Tab::new(1);
+    let used = tab.run_in_session(1, 1);
+    tab.report(used, unsupported());
+    assert_eq!(tab.dropped, []);
+
+    let fresh = tab.give_in_session(2, 2, 1);
+    tab.report(fresh, unsupported());
+    assert_eq!(tab.dropped, [Language::Python]);
+    assert_eq!(
+        tab.finished.last(),
+        Some(&(1, ResultStatus::ExecutorFailed))
+    );
+    assert_eq!(tab.killed, [used, fresh]);
+}
