@@ -118,6 +118,11 @@ pub fn packages(names: &[String]) -> Option<String> {
     (!shown.is_empty()).then(|| format!("Python packages: {}.", shown.join(", ")))
 }
 
+/// Puts each of the server's notes on a line of its own.
+pub fn notes(notes: &[String]) -> Option<String> {
+    (!notes.is_empty()).then(|| format!("Note: {}", notes.join("\nNote: ")))
+}
+
 /// Turns the `waiting` field of a job's state into a sentence.
 fn waiting(why: &str) -> String {
     match why {

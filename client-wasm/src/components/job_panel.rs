@@ -69,6 +69,8 @@ fn ActiveJob() -> impl IntoView {
         let state = state.job.as_ref()?.state.as_ref()?;
         Some(status_text::checks(state.checks.as_deref()?))
     });
+    let notes =
+        store.select(|state| status_text::notes(&state.job.as_ref()?.state.as_ref()?.notes));
     let link = store.select(|state| status_text::link(state.job.as_ref()?.link).map(str::to_owned));
     let partial = store.select(partial);
     let partial_title =
@@ -113,6 +115,7 @@ fn ActiveJob() -> impl IntoView {
     view! {
         <p id="job-status" class=tone role="status" prop:textContent=status></p>
         <p class="error" id="job-error" role="alert" prop:textContent=error></p>
+        <p id="job-notes" prop:textContent=notes></p>
         {script.view()}
         <Progress/>
         <JobActions/>

@@ -201,6 +201,11 @@ impl Client {
         self.get(&format!("/api/jobs/{job}"))
     }
 
+    /// Returns the state of a job without its result, which may be large.
+    pub fn job_without_result(&self, job: &str) -> Result<JobState, CallError> {
+        self.get(&format!("/api/jobs/{job}?result=none"))
+    }
+
     /// Returns the state of a job as the server sends it, for printing.
     pub fn job_json(&self, job: &str) -> Result<Value, CallError> {
         self.get(&format!("/api/jobs/{job}"))

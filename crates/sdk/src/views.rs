@@ -51,6 +51,8 @@ pub struct JobView {
     #[serde(default)]
     pub task: TaskSummary,
     pub error: Option<String>,
+    #[serde(default)]
+    pub notes: Vec<String>,
     pub waiting: Option<String>,
     pub loading: Option<u64>,
     pub progress: Option<f64>,

@@ -9,7 +9,7 @@ use crate::connection::settings;
 use crate::job::delivery::{self, CsvOptions, Destination, Screening};
 use crate::job::logged_notes::LoggedNotes;
 use crate::job::resume::Bookmark;
-use crate::job::{advice, job_status, node_only, verification};
+use crate::job::{advice, job_status, node_only, run_notes, verification};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::{interrupt, output};
 
@@ -80,8 +80,10 @@ fn fetch_results(
         if matches!(delivered, Err(Failure::Superseded(_))) {
             return delivered;
         }
-        if state.checks.is_some() {
-            verification::report(&client.job(job)?);
+        // The results are out, so a server that has gone since is no failure.
+        if let Ok(state) = client.job_without_result(job) {
+            verification::report(&state);
+            run_notes::print(&state.notes);
         }
         if options.with_state {
             let state = output::json_text(&client.job_json(job)?);
@@ -107,6 +109,10 @@ fn fetch_results(
         delivery::print_notes(&logged.notes, unit);
     }
     verification::report(&state);
+    run_notes::print(&state.notes);
+    if has_folded_failures(&state) {
+        run_notes::print_example(client, job);
+    }
     let mut run = state.envelope();
     if let Some(run) = &mut run {
         run.output.text = live.rest_of(&run.output.text);
@@ -125,6 +131,11 @@ fn fetch_results(
         Some(value) => delivery::deliver_value(client, job, value, printed, destination),
         None => delivery::deliver_text(&aggregate.unwrap_or_default(), job, destination),
     }
+}
+
+fn has_folded_failures(state: &JobState) -> bool {
+    matches!(&state.task, TaskView::RunJs(task)
+        if task.on_shard_error.is_none() && task.shards.is_some_and(|it| it.failed > 0))
 }
 
 fn keeps_results(state: &JobState) -> bool {

@@ -17,8 +17,20 @@ pub(crate) fn report(client: &Client, job: &str, state: &WithJson<JobView>) {
         Some(_) => Vec::new(),
         None => RunView::of(state.result()).map(of_run).unwrap_or_default(),
     };
+    print(&notes);
+}
+
+/// Prints each note on a line of stderr.
+pub(crate) fn print(notes: &[String]) {
     for note in notes {
-        output::err(&format!("Note: {}", output::one_line(&note)));
+        output::err(&format!("Note: {}", output::one_line(note)));
+    }
+}
+
+/// Prints the error of one failed shard, if the server still has it.
+pub(crate) fn print_example(client: &Client, job: &str) {
+    if let Some((shard, error)) = first_failure(client, job) {
+        print(&[format!("shard {shard}, for example, failed with {error}")]);
     }
 }
 

@@ -143,6 +143,7 @@ pub(crate) fn follow(client: &Client, job: &str, wait: Wait) -> Result<(), Failu
     };
     progress.clear();
     let state = ended?.ok_or_else(|| timed_out(client, job, wait.poll.limit))?;
+    run_notes::print(&state.parsed.notes);
     if wait.is_json {
         output::json(&state.json);
         return check_outcome(&state);
