@@ -51,6 +51,7 @@ mod long_shards;
 mod low_disk;
 mod map;
 mod memory_use;
+mod mixed_fleet;
 mod nodes;
 mod odd_devices;
 mod oldest_browsers;

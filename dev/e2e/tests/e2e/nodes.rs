@@ -8,6 +8,7 @@ mod everywhere;
 mod groups;
 mod limits;
 mod moving;
+mod oldest_browsers;
 mod outages;
 mod rotation;
 mod uneven;
@@ -167,7 +168,7 @@ fn counting(shards: u64) -> Value {
 }
 
 /// Polls `path` until the response satisfies `is_wanted`, and returns the time taken.
-async fn until(
+pub(crate) async fn until(
     api: &ApiClient,
     path: &str,
     is_wanted: impl Fn(&Value) -> bool,

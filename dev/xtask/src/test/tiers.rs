@@ -109,6 +109,7 @@ const RARE_VARIATIONS: &[&str] = &[
     "e2e::long_shards::wasi_checkpoint_survives_tab_and_server_loss",
     "e2e::nodes::moving::long_shard_is_visible_and_resumes_on_another_node",
     "e2e::nodes::moving::reputation_follows_a_device_to_another_node",
+    "e2e::nodes::oldest_browsers",
     "e2e::outputs::the_dashboard_runs_a_command_over_a_directory_and_saves_its_outputs",
     "e2e::reuse::library_file_of_a_later_item_is_added_and_own_file_is_not",
     "e2e::scripts::slow_shards_that_were_batched_as_fast_ones_are_assigned_again",
