@@ -134,6 +134,7 @@ async fn admin_pauses_a_device_and_sees_absent_and_refused_ones() -> Result<()> 
     )
     .await?;
     shows(&page, "#workers", "Chromium ").await?;
+    shows(&page, "#workers", "JavaScript, ").await?;
     page.click("#workers .menu summary").await?;
     page.click("#workers .menu button:nth-of-type(5)").await?;
     shows(&page, "#workers [data-label=State]", "by ada").await?;

@@ -2,7 +2,7 @@
 //! accessible and makes no third-party request.
 
 use std::net::SocketAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
@@ -298,6 +298,16 @@ async fn unsupported_browser_is_told_why() -> Result<()> {
         page.goto(&invite).await?;
         check(&page, "blocked", &error_page).await?;
         page.close().await?;
+    }
+    let deadline = Instant::now() + LIMIT;
+    for reason in ["too-old", "webassembly-off"] {
+        while !cluster.api().text("/api/workers?all=1")?.contains(reason) {
+            assert!(
+                Instant::now() < deadline,
+                "the operator is not told of {reason}"
+            );
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
     }
     let without_policy = HostileServer::start_with(cluster.server.base(), |_| None).await?;
     let invite = without_policy.invite_url();

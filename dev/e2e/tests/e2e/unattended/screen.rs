@@ -1,4 +1,4 @@
-//! What a browser with a real window asks of the desktop's screen saver.
+//! The requests that a browser with a real window makes of the desktop's screen saver.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};
