@@ -145,7 +145,7 @@ def test_server_that_never_responded_is_soon_unreachable(monkeypatch: pytest.Mon
 def test_endless_arguments_are_sent_in_growing_jobs_and_the_rest_is_cancelled(
     state: server.State, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("cluster_client._dispatch._map._GATHER_SECONDS", 600)  # A stall would end a batch early.
+    monkeypatch.setattr("cluster_client._api._map._GATHER_SECONDS", 600)  # A stall would end a batch early.
     state.permits = 1200
     results = Cluster().map(square, itertools.count())
     assert list(itertools.islice(results, 1500)) == [number * number for number in range(1500)]

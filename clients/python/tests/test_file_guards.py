@@ -25,7 +25,7 @@ from cluster_client._codec._encoder import dumps
 from cluster_client._files import _contents, _outputs, _report, _sharing, _snapshot
 from cluster_client._files._outputs import name_problem
 from cluster_client._files._paths import on_device
-from cluster_client._task import RunAgain
+from cluster_client._support._task import RunAgain
 
 
 def forged(calls=1, **sections):

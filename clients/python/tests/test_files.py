@@ -20,9 +20,9 @@ import pytest
 from conftest import REAL
 
 from cluster_client import ClusterError, ClusterExecutor, DeviceDiffers
+from cluster_client._calls._sending import Options
 from cluster_client._dispatch._batch import Batch
 from cluster_client._dispatch._dispatcher import Dispatcher
-from cluster_client._dispatch._sending import Options
 from cluster_client._files import _sharing
 
 pytestmark = pytest.mark.skipif(not all(REAL.values()), reason="needs devices: set CLUSTER_HOST and CLIENT_API_KEY")

@@ -19,7 +19,7 @@ from cluster_client import Cluster, ClusterError, ClusterExecutor, Refused
 def without_clocks(monkeypatch):
     """Disables time thresholds. On a slow machine, jobs would count as long, and idle threads would release them."""
     monkeypatch.setattr("cluster_client._dispatch._accepted._KEPT_SECONDS", 600)
-    monkeypatch.setattr("cluster_client._dispatch._releases._DELAY_SECONDS", 600)
+    monkeypatch.setattr("cluster_client._transport._releases._DELAY_SECONDS", 600)
     monkeypatch.setattr("cluster_client._dispatch._accepted._LONG_CALL_SECONDS", 600)
 
 
@@ -84,7 +84,7 @@ def test_result_is_not_acknowledged_before_its_file_has_arrived(state):
 
 
 def test_failed_acknowledgement_is_repeated(state, monkeypatch):
-    monkeypatch.setattr("cluster_client._dispatch._releases._DELAY_SECONDS", 0.01)
+    monkeypatch.setattr("cluster_client._transport._releases._DELAY_SECONDS", 0.01)
     state.permits = 0
     with ClusterExecutor() as pool:
         results = pool.map(square, [1])
@@ -177,7 +177,7 @@ def test_shutdown_waits_for_the_thread_that_is_stopping_a_job(state, monkeypatch
         release()
         threading.Timer(0.1, may_request.set).start()
 
-    monkeypatch.setattr("cluster_client._dispatch._releases.CLEANUP_SECONDS", 60)
+    monkeypatch.setattr("cluster_client._transport._releases.CLEANUP_SECONDS", 60)
     monkeypatch.setattr(pool._api.http, "request", lambda *arguments: may_request.wait(60) and request(*arguments))
     monkeypatch.setattr(dispatcher._releases, "_send", overtaken)
     dispatcher.clean_up()

@@ -10,8 +10,8 @@ import pytest
 
 from cluster_client import CannotTravel, Cluster, ClusterError, ClusterExecutor, Pool
 from cluster_client._codec._encoder import dumps
-from cluster_client._groups import Guard
 from cluster_client._transport._api import ApiClient
+from cluster_client._transport._groups import Guard
 from cluster_client._transport._http import Http
 
 PICKLES = {"group": "local", "results": "pickle"}

@@ -108,7 +108,7 @@ def test_script_without_usable_devices_runs_locally_with_one_note_and_uploads_no
         state.faults = [("", None)] * 100
     body = """
         with multiprocessing.Pool(1) as pool:
-            while "fleet" not in sys.modules["cluster_client._replace"]._active[0].run._shown_note_keys:
+            while "fleet" not in sys.modules["cluster_client._replace._block"]._active[0].run._shown_note_keys:
                 pool.apply(pause)
             print(pool.map(square, range(4)))
     """
@@ -146,7 +146,7 @@ def test_function_with_different_results_on_devices_stays_local_unless_differenc
     """
     body = """
         with multiprocessing.Pool(1) as pool:
-            noted = sys.modules["cluster_client._replace"]._active[0].run._shown_note_keys
+            noted = sys.modules["cluster_client._replace._block"]._active[0].run._shown_note_keys
             for result in pool.imap(where, range(1000)):
                 if result["is_device"] or noted:
                     break
@@ -314,8 +314,8 @@ def test_progress_bar_of_replace_pools_counts_local_calls(state, monkeypatch):
     state.workers, drawn = [], threading.Event()
     texts = []
     bar = SimpleNamespace(draw=lambda text, _: (texts.append(text), drawn.set()), end=lambda: None)
-    monkeypatch.setattr("cluster_client._dispatch._progress._bar", lambda: bar)
-    monkeypatch.setattr("cluster_client._dispatch._progress._FIRST_DRAW_SECONDS", 0)
+    monkeypatch.setattr("cluster_client._support._display._bar", lambda: bar)
+    monkeypatch.setattr("cluster_client._support._display._FIRST_DRAW_SECONDS", 0)
     context = multiprocessing.get_context("spawn")
     with replace_pools(hybrid=True, progress=True), context.Pool(1) as pool:
         assert pool.map(abs, [-1, -2, -3], 3) == [1, 2, 3] and drawn.wait(60)
@@ -332,7 +332,7 @@ def test_result_with_a_temporary_path_of_the_device_is_not_accepted(state, direc
         with multiprocessing.Pool(1) as pool:
             for _ in range(100):
                 assert pool.map(scratch, range(10), 1) == list(range(10))
-                if sys.modules["cluster_client._replace"]._active[0].run._shown_note_keys:
+                if sys.modules["cluster_client._replace._block"]._active[0].run._shown_note_keys:
                     break
     """
     _, messages = run(directory, body, "--hybrid", "--no-compare", definitions=definitions)

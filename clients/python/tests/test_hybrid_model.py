@@ -15,7 +15,7 @@ from cluster_client import CannotTravel, Unreachable
 from cluster_client._hybrid._check import Check, Sample
 from cluster_client._hybrid._device_side import DeviceSide
 from cluster_client._hybrid._functions import Function
-from cluster_client._hybrid._lane import Lane
+from cluster_client._hybrid._queue import Lane
 from cluster_client._hybrid._work import Sendable, Work
 
 SCHEDULES = int(os.environ.get("HYBRID_SCHEDULES", 300))

@@ -20,7 +20,7 @@ from cluster_client._packages import _index, _wheels
 from cluster_client._packages._finder import Finder
 from cluster_client._packages._missing import Requests, import_kinds
 from cluster_client._pickling._modules import Needs
-from cluster_client._task import RunAgain
+from cluster_client._support._task import RunAgain
 
 FORK = '{"url": "https://user:secret@example.org/fork.git", "vcs_info": {}}'
 EDITABLE = '{"url": "file:///project", "dir_info": {"editable": true}}'

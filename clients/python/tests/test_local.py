@@ -17,8 +17,8 @@ from pathlib import Path
 import pytest
 
 from cluster_client import Cluster, ClusterError, ClusterExecutor, LocalCluster, Unreachable
-from cluster_client._local import _cluster, _managed
-from cluster_client._local._view import rendered
+from cluster_client._api import _local_cluster, _managed
+from cluster_client._api._view import rendered
 
 psutil = pytest.importorskip("psutil")
 
@@ -151,7 +151,7 @@ def test_earlier_calls_are_deleted_beyond_the_first_page():
             for job in body["release"]:
                 jobs.remove(job)
 
-    _cluster._delete_earlier_calls(SweepingServer())
+    _local_cluster._delete_earlier_calls(SweepingServer())
     assert jobs == []
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from cluster_client import ClusterExecutor, DeviceDiffers
 from cluster_client._device import _logs
-from cluster_client._state._logs import Logs
+from cluster_client._results._logs import Logs
 
 log = logging.getLogger("survey.rows")
 

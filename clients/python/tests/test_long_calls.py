@@ -17,7 +17,7 @@ import cluster_client
 from cluster_client import Cluster, ClusterExecutor, LogLine, current_job
 from cluster_client._device import _remote
 from cluster_client._dispatch import _output
-from cluster_client._dispatch._progress import Progress, State, _TerminalBar
+from cluster_client._support._display import Progress, State, _TerminalBar
 
 JOB = current_job()
 
@@ -152,7 +152,7 @@ def test_progress_bar_shows_rate_and_time_left(state, text, monkeypatch):
 
 def test_time_left_ignores_a_wait_for_devices(monkeypatch):
     progress = Progress("f()", 4, lambda: State(0, 0, "waiting for a device to connect"), is_shown=False)
-    monkeypatch.setattr("cluster_client._dispatch._progress._FIRST_DRAW_SECONDS", 1)
+    monkeypatch.setattr("cluster_client._support._display._FIRST_DRAW_SECONDS", 1)
     monkeypatch.setattr(progress._closed, "wait", lambda _, ticks=iter(range(61)): next(ticks) == 60)  # noqa: B008
     progress._bar = types.SimpleNamespace(draw=lambda *_: None)
     progress._redraw()
@@ -161,7 +161,7 @@ def test_time_left_ignores_a_wait_for_devices(monkeypatch):
 
 
 def test_progress_goes_to_a_log_file_as_lines(tmp_path, monkeypatch):
-    monkeypatch.setattr("cluster_client._dispatch._progress._LOG_SECONDS", 0)
+    monkeypatch.setattr("cluster_client._support._display._LOG_SECONDS", 0)
     log = tmp_path / "nohup.out"
     with log.open("w", encoding="utf-8") as file, contextlib.redirect_stderr(file):
         progress = Progress("f()", 4, lambda: State(1), is_shown=None)

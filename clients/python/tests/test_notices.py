@@ -26,7 +26,7 @@ import pytest
 
 from cluster_client import ClusterExecutor, DeviceDiffers
 from cluster_client._device import _fonts, _notices
-from cluster_client._notices import KINDS, Notices, Origin
+from cluster_client._support._notices import KINDS, Notices, Origin
 
 
 @contextlib.contextmanager

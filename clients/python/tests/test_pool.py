@@ -12,7 +12,8 @@ import time
 
 import pytest
 
-from cluster_client import CannotTravel, ClusterError, Pool, _pool
+from cluster_client import CannotTravel, ClusterError, Pool
+from cluster_client._api import _pool
 
 
 @pytest.fixture(scope="module")

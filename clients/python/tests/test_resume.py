@@ -15,9 +15,9 @@ from test_futures import until
 from test_hybrid import sides
 
 from cluster_client import ClusterExecutor
-from cluster_client._resume import _store
-from cluster_client._resume._inputs import conditions_of
-from cluster_client._resume._store import FILE_NAME, LARGE_DIRECTORY, Label, Store
+from cluster_client._cache import _store
+from cluster_client._cache._inputs import conditions_of
+from cluster_client._cache._store import FILE_NAME, LARGE_DIRECTORY, Label, Store
 
 MODEL = "OFFSET = 1\n\ndef scale(number):\n    return 2 * number + OFFSET\n"
 SCRIPT = """

@@ -15,9 +15,10 @@ from pathlib import Path
 import pytest
 import server
 
-from cluster_client import Cluster, ClusterExecutor, DeviceDiffers, SecretUpload, _storage
+from cluster_client import Cluster, ClusterExecutor, DeviceDiffers, SecretUpload
 from cluster_client._packages._wheels import write_wheel
-from cluster_client._secrets import Secrets
+from cluster_client._transport import _storage
+from cluster_client._transport._secrets import Secrets
 
 MASK = "*" * len(server.KEY)
 # A fake secret. It is computed, so that the source of the functions below does not contain it.

@@ -84,9 +84,9 @@ def test_pools_of_one_block_draw_distinct_numbers(state):
 
 
 def test_seeded_chunks_do_not_depend_on_the_speed_of_the_input(state, monkeypatch):
-    monkeypatch.setattr("cluster_client._dispatch._map._FIRST_CALLS", 4)
-    monkeypatch.setattr("cluster_client._dispatch._map._USUAL_ITEMS", 4)
-    monkeypatch.setattr("cluster_client._dispatch._map._GATHER_SECONDS", 0.001)
+    monkeypatch.setattr("cluster_client._api._map._FIRST_CALLS", 4)
+    monkeypatch.setattr("cluster_client._api._map._USUAL_ITEMS", 4)
+    monkeypatch.setattr("cluster_client._api._map._GATHER_SECONDS", 0.001)
     with ClusterExecutor(seed=7) as executor:
         list(executor.map(abs, (time.sleep(0.002) or number for number in range(20))))
     items = itertools.chain.from_iterable(job.items for job in state.jobs)

@@ -8,7 +8,7 @@ import typing
 
 import pytest
 
-from cluster_client._dispatch._packing import ExactPacker
+from cluster_client._calls._packing import ExactPacker
 from cluster_client._pickling._program import packed
 
 SECRET = "-".join(["never", "sent"])

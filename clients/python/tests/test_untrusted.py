@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from cluster_client import ClusterError
-from cluster_client._dispatch._outcomes import json_outcomes
 from cluster_client._errors import raised, reported
+from cluster_client._results._outcomes import json_outcomes
 from cluster_client._transport._results import Restorer
 
 

@@ -14,8 +14,8 @@ from typing import Any
 import pytest
 
 from cluster_client import CannotTravel, ValueChanged
+from cluster_client._support._values import to_json
 from cluster_client._transport._results import Restorer
-from cluster_client._values import to_json
 
 Pair = namedtuple("Pair", "a b")
 

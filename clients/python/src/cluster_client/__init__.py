@@ -5,8 +5,10 @@
 """
 
 from . import _version
-from ._cluster import Cluster
-from ._comparison import Comparison
+from ._api._cluster import Cluster
+from ._api._executor import ClusterExecutor
+from ._api._local_cluster import LocalCluster
+from ._api._pool import Pool
 from ._current import CurrentJob, current_job
 from ._errors import (
     CannotTravel,
@@ -22,15 +24,13 @@ from ._errors import (
     Unreachable,
     UntrustedOutput,
 )
-from ._executor import ClusterExecutor
-from ._job import Job, LogLine, Result
-from ._local import LocalCluster
-from ._options import CallOptions, Checks, JobOptions, WrongResults
 from ._packages._messages import PackageUpload
-from ._pool import Pool
-from ._replace import replace_pools
-from ._storage import DataSet
-from ._values import ValueChanged
+from ._replace._block import replace_pools
+from ._results._comparison import Comparison
+from ._support._options import CallOptions, Checks, JobOptions, WrongResults
+from ._support._values import ValueChanged
+from ._transport._job import Job, LogLine, Result
+from ._transport._storage import DataSet
 
 __all__ = [
     "CallOptions",

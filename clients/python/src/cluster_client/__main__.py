@@ -11,14 +11,15 @@ import subprocess
 import sys
 from collections.abc import Sequence
 
-from . import _run, _version
+from . import _version
+from ._api._managed import ManagedProcess
 from ._errors import ClusterError
-from ._local._managed import ManagedProcess
 from ._packages._environment import Environment
 from ._packages._finder import offer_of
 from ._packages._messages import MATCHING_PYTHON
 from ._packages._resolver import Offer
 from ._packages._wheels import normalized
+from ._replace import _run
 from ._transport._api import ApiClient
 from ._transport._http import Http
 from ._transport._settings import account, connection_check

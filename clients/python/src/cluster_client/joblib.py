@@ -29,15 +29,15 @@ from joblib.parallel import (
     get_active_backend,
 )
 
-from ._dispatch._futures import Task
-from ._dispatch._joblib import check_scikit_learn, joblib_batch
-from ._dispatch._seeds import seed_of
+from ._api._executor import CAN_RUN_LOCALLY, ClusterExecutor
+from ._calls._futures import Task
+from ._calls._joblib import check_scikit_learn, joblib_batch
+from ._calls._seeds import seed_of
 from ._errors import CannotTravel, ClusterError, RanLocally
-from ._executor import CAN_RUN_LOCALLY, ClusterExecutor
-from ._groups import restrictions_of
 from ._packages._missing import missing_module_note
 from ._pickling._program import Packed, name_of
-from ._restrictions import current as current_restrictions
+from ._transport._groups import restrictions_of
+from ._transport._restrictions import current as current_restrictions
 from ._transport._settings import account
 
 __all__ = ["ClusterBackend", "RanLocally"]

@@ -25,7 +25,6 @@ from typing import Any
 
 from .. import _current
 from . import _annotations, _exports, _lookups
-from ._concern import Concern
 from ._filters import compile_quietly, parse_quietly
 
 #: File, first line and text of a definition, and whether it has `from __future__ import annotations`.
@@ -248,12 +247,8 @@ def reorder(module: types.ModuleType, names: Sequence[str]) -> None:
     namespace.update([(name, namespace.pop(name)) for name in names if name in namespace])
 
 
-class MissingGlobals(Concern):
-    """Lets the caller explain a `NameError` for one of its globals."""
-
-    def end_call(self, error: BaseException | None) -> None:
-        if error is not None:
-            _lookups.failed(error, lambda namespace: any(vars(it) is namespace for it in _active.owners()))
+def is_own_namespace(namespace: object) -> bool:
+    return any(vars(owner) is namespace for owner in _active.owners())
 
 
 def bind(owner: Any, name: str, value: Any) -> None:

@@ -28,7 +28,7 @@ from typing import Any
 from .. import _adapters, _current  # noqa: F401 (fills the registry)
 from .._codec._encoder import Encoder, dumps
 from .._codec._format import Unsupported
-from . import _facts, _notices, _pickled, _random
+from . import _facts, _lookups, _notices, _pickled, _random
 from ._chunks import Chunk
 from ._concern import Concern, Item
 from ._environment import Environment
@@ -37,7 +37,7 @@ from ._imports import Imports
 from ._logs import logs
 from ._notices import Notice
 from ._output import Output
-from ._remote import MissingGlobals, Scope
+from ._remote import Scope, is_own_namespace
 from ._sandbox import Sandbox
 from ._settings import Settings
 
@@ -45,6 +45,15 @@ _DIRECTORY = "/data/cluster-client"
 _MAX_SCOPES = 8
 #: Large definitions are kept only while they are the latest.
 _MAX_KEPT_BYTES = 16 << 20
+
+
+class MissingGlobals(Concern):
+    """Lets the caller explain a `NameError` for one of its globals."""
+
+    def end_call(self, error: BaseException | None) -> None:
+        if error is not None:
+            _lookups.failed(error, is_own_namespace)
+
 
 _output = Output()
 _CONCERNS: tuple[Concern, ...] = (

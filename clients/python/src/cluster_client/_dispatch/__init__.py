@@ -1,1 +1,1 @@
-"""The path of a call: packed, queued, submitted, followed, and turned into a value or an exception."""
+"""Runs tasks on devices: batches them into jobs, and follows those until each task has its result."""

@@ -5,12 +5,12 @@ from __future__ import annotations
 import time
 from typing import Any
 
-from .._storage import Blob
+from .._calls._futures import Task
+from .._calls._request import Request
+from .._support._task import Blob
 from .._transport._reasons import PAUSED, reason_in
 from ._batch import Batch
-from ._futures import Task
 from ._output import LiveOutput
-from ._request import Request
 
 #: A job that takes this long stays in the job list.
 _KEPT_SECONDS = 5.0

@@ -9,13 +9,13 @@ import uuid
 from functools import cache, lru_cache
 from typing import Any
 
+from .._calls._environment import Variables
+from .._calls._futures import Task
+from .._calls._sending import Sending
+from .._calls._snapshot import Snapshot
 from .._pickling._modules import Needs
 from .._pickling._program import SOURCES_FILE, Packed, program, sources
-from .._state._environment import Variables
-from .._state._snapshot import Snapshot
-from .._storage import Blob
-from ._futures import Task
-from ._sending import Sending
+from .._support._task import Blob
 
 # The size limit for the items of one request. The server allows 8 MiB in all.
 _MAX_BYTES = 7 << 20

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from .._errors import ClusterError
-from .._groups import Guard
-from .._notices import Origin
 from .._packages._finder import Finder
-from .._secrets import Secrets
-from .._storage import Uploads
+from .._support._notices import Origin
 from .._transport._api import ApiClient
+from .._transport._groups import Guard
 from .._transport._http import Http
+from .._transport._script import script_of
+from .._transport._secrets import Secrets
 from .._transport._settings import DEFAULT_URL, Account, account, connection_check
-from ._script import script_of
+from .._transport._storage import Uploads
 
 
 class Connection:

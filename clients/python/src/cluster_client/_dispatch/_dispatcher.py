@@ -15,25 +15,25 @@ from concurrent.futures import CancelledError, Future
 from functools import partial
 from typing import Any
 
+from .._calls._futures import Task
+from .._calls._request import Request
+from .._calls._sending import Sending
 from .._codec._exceptions import printable
 from .._errors import ClusterError, JobFailed, Refused, Unreachable
-from .._job import ended_early
-from .._storage import UploadFailed
-from .._task import Outcome, Postponed, RunAgain
+from .._results._unpickling import ResultIsPickle
+from .._support._task import Outcome, Postponed, RunAgain
+from .._support._waiting import wait_for
 from .._transport._api import Backoff, is_quota_full
+from .._transport._job import ended_early
+from .._transport._releases import CLEANUP_SECONDS, Releases
 from .._transport._results import Line, Restorer
+from .._transport._storage import UploadFailed
 from . import _exit
 from ._accepted import AcceptedJob
 from ._batch import Batch
 from ._connection import Connection
-from ._futures import Task
-from ._releases import CLEANUP_SECONDS, Releases
-from ._request import Request
-from ._sending import Sending
 from ._stored import StoredTasks
 from ._streams import Follower, Streams
-from ._unpickling import ResultIsPickle
-from ._waiting import wait_for
 from ._watcher import Watcher
 
 _log = logging.getLogger("cluster_client")

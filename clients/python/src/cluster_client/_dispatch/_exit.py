@@ -11,7 +11,7 @@ import weakref
 from collections.abc import Callable
 from typing import Protocol
 
-from . import _script
+from .._transport import _script
 
 
 class _Client(Protocol):

@@ -1,22 +1,16 @@
-"""The output of calls: shown from the job's log while they run, and the rest from their results."""
+"""Shows the output of long calls from their job's log, while they run."""
 
 from __future__ import annotations
 
 import json
-import sys
 import threading
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Mapping
 
-from .._codec._exceptions import printable
+from .._calls._futures import Task
 from .._errors import ClusterError
-from .._forking import no_fork
+from .._support._display import Piece, show
 from .._transport._api import ApiClient
-from ._futures import Task
-from ._progress import erase_bar
-
-#: 1 for standard output or 2 for standard error, and text.
-Piece = tuple[int, str]
 
 _STREAMS = {"[log]": 1, "[warn]": 2}
 #: The log cuts lines at 280 UTF-16 code units, and marks them.
@@ -63,25 +57,3 @@ class LiveOutput:
         """Removes and returns the lines that were shown for a task. The task must have left `tasks` first."""
         with self._lock:
             return self._shown.pop(index, None)
-
-
-def show(pieces: Iterable[Piece], shown: Counter[Piece] | None = None) -> None:
-    """Writes output without control characters, and without the lines that were `shown`."""
-    for number, text in _lines(pieces) if shown else pieces:
-        if shown and shown[number, text]:
-            shown[number, text] -= 1
-        elif stream := sys.stdout if number == 1 else sys.stderr:
-            encoding = getattr(stream, "encoding", None) or "utf-8"
-            with no_fork():
-                erase_bar()
-                stream.write(printable(text).encode(encoding, "backslashreplace").decode(encoding))
-                stream.flush()
-
-
-def _lines(pieces: Iterable[Piece]) -> Iterator[Piece]:
-    """Regroups output into whole lines, as the job's log does. An incomplete last line gets a newline."""
-    rests = {1: "", 2: ""}
-    for number, text in pieces:
-        *lines, rests[number] = (rests[number] + text).split("\n")
-        yield from ((number, f"{line}\n") for line in lines)
-    yield from ((number, f"{rest}\n") for number, rest in rests.items() if rest)

@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from ._futures import Task
+from .._calls._futures import Task
 
 
 class StoredTasks:

@@ -15,10 +15,10 @@ from collections.abc import Callable
 from .._errors import Refused, Unreachable
 from .._transport._api import ApiClient, Backoff
 from .._transport._http import Stream
+from .._transport._releases import JSON, Releases
 from .._transport._results import Line, call_lines
 from ._accepted import AcceptedJob
 from ._batch import Batch
-from ._releases import JSON, Releases
 
 _MAX_STREAMS = 4
 # The most jobs that one request may follow.

@@ -9,7 +9,8 @@ from itertools import chain, islice
 from typing import Any
 
 from .._errors import ClusterError
-from .._storage import Blob, Uploads
+from .._support._task import Blob
+from .._transport._storage import Uploads
 from ._report import Shortage, malformed
 from ._snapshot import Snapshot
 

@@ -15,7 +15,7 @@ from functools import cached_property, partial
 from pathlib import Path
 
 from .._errors import ClusterError
-from .._storage import Blob
+from .._support._task import Blob
 
 # The limit for one executor's temporary copies. Files beyond it must not change until they are sent.
 _MAX_COPIED_BYTES = 1 << 30

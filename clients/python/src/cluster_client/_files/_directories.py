@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from .._errors import ClusterError, DeviceDiffers
-from .._values import warn
+from .._support._values import warn
 from ._paths import is_hidden, is_link
 
 #: The server allows a job 1,000 files, some of which may hold definitions.

@@ -19,10 +19,10 @@ from typing import Any, NamedTuple
 from .._device._concern import SETUP
 from .._device._files import DEVICE_HOME
 from .._errors import ClusterError, DeviceDiffers, RemoteError, UntrustedOutput
-from .._notices import Notices, Origin
-from .._storage import Uploads
-from .._task import MISSING_FILE, Outcome, Part, RunAgain
-from .._values import warn
+from .._support._notices import Notices, Origin
+from .._support._task import MISSING_FILE, Outcome, Part, RunAgain
+from .._support._values import warn
+from .._transport._storage import Uploads
 from . import _report
 from ._attachments import Attachments
 from ._contents import Copies

@@ -13,7 +13,7 @@ from functools import cached_property
 from pathlib import Path
 
 from .._errors import ClusterError
-from .._storage import Blob
+from .._support._task import Blob
 from ._contents import Copies, SharedFile, Version, changed_at
 from ._paths import Root, is_hidden, is_link, on_device
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import threading
 
-from .._dispatch._progress import Progress, State
+from .._support._display import Progress, State
 
 
 class RunBar:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Hashable, Sequence
 from typing import Any
 
-from .._comparison import Field, differences
+from .._results._comparison import Field, differences
 from ._functions import Function
 from ._work import Sendable, Work
 

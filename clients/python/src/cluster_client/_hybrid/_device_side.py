@@ -10,10 +10,10 @@ from functools import partial
 from itertools import islice
 
 from .._errors import CannotTravel, Unreachable
-from .._unread import summary_of
+from .._results._unread import summary_of
 from ._check import Check, Sample
 from ._functions import Function
-from ._lane import DEVICES, Attempt, Entry, Lane
+from ._queue import DEVICES, Attempt, Entry, Lane
 from ._work import DeviceResult, Sendable, Work
 
 #: At most this many tasks are sent to devices before results are read again, as each takes 1 to 2 ms to serialise.

@@ -12,8 +12,8 @@ from urllib.parse import urlsplit
 
 from .._dispatch._connection import Connection
 from .._errors import ClusterError
-from .._groups import group_of
 from .._transport._api import error_of
+from .._transport._groups import group_of
 
 #: The name of the device group of the browser that `cluster up` and `LocalCluster` start on the server's machine.
 _LOCAL_GROUP = "local"

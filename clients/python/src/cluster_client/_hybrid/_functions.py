@@ -9,8 +9,8 @@ from functools import partial
 from types import BuiltinFunctionType, FunctionType, MethodType
 from typing import Any
 
-from .._comparison import Field
 from .._pickling._program import Packed
+from .._results._comparison import Field
 
 #: A task that takes less than this on this machine is not worth a round trip to a device.
 CHEAP_SECONDS = 0.02

@@ -18,21 +18,21 @@ from functools import cache, partial
 from types import ModuleType
 from typing import Any
 
+from .._calls._exact import ExactTasks, KeptCall, PoolState
+from .._calls._futures import Submitted, Task
+from .._calls._packing import Packer
+from .._calls._request import Request
+from .._calls._seeds import RandomStream
+from .._calls._sending import Sending
 from .._dispatch import _exit
-from .._dispatch._exact import ExactTasks, KeptCall, PoolState
-from .._dispatch._futures import Submitted, Task
-from .._dispatch._native import LazyPool, NativeRun
-from .._dispatch._packing import Packer
-from .._dispatch._request import Request
-from .._dispatch._seeds import RandomStream
-from .._dispatch._sending import Sending
 from .._dispatch._stored import StoredTasks
-from .._dispatch._waiting import wait_for
 from .._errors import CannotTravel, ClusterError
 from .._pickling._program import Packed, check_callable, name_of, packed_all
-from .._task import Outcome, Part
+from .._processes._pool import LazyPool, NativeRun
+from .._support._task import Outcome, Part
+from .._support._waiting import wait_for
 from ._functions import identities_of
-from ._host import HybridRun
+from ._run import HybridRun
 from ._work import Sendable, Work
 
 

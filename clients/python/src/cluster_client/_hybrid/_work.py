@@ -7,7 +7,7 @@ from collections.abc import Callable, Hashable, Sequence
 from concurrent.futures import Future
 from typing import Any, NamedTuple, Protocol
 
-from .._task import Outcome
+from .._support._task import Outcome
 from ._functions import Function
 
 

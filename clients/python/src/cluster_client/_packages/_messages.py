@@ -7,7 +7,7 @@ import sys
 from collections.abc import Mapping
 
 from .._errors import DeviceDiffers
-from .._values import warn
+from .._support._values import warn
 from ._environment import Environment, records_module
 from ._installed import Installed
 from ._resolver import Offer, Resolution, Source

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 from .._errors import ClusterError
-from .._task import RunAgain
+from .._support._task import RunAgain
 from ._finder import Finder
 
 _FAILED = "cannot import "

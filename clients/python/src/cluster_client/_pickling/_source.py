@@ -23,7 +23,7 @@ from typing import Any, NamedTuple
 from .._device._annotations import mangled
 from .._device._filters import compile_quietly, parse_quietly
 from .._errors import CannotTravel, DeviceDiffers
-from .._values import warn
+from .._support._values import warn
 from . import _loaded, _modules, _names
 
 _MAX_CACHED = 4096

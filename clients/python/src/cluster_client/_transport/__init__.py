@@ -1,1 +1,1 @@
-"""Finding the server, and requests to it."""
+"""Talks to the server, and guards what is sent to it."""

@@ -1,0 +1,258 @@
+"""The implementation that `Cluster` and `ClusterExecutor` share: one session on one server."""
+
+from __future__ import annotations
+
+import dataclasses
+import operator
+import time
+import uuid
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from concurrent.futures import Executor
+from pathlib import Path
+from types import TracebackType
+from typing import Any, NoReturn
+
+from .._calls._environment import Variables
+from .._calls._futures import Submitted, Task
+from .._calls._packing import Packer
+from .._calls._route import Route, TaskFactory
+from .._calls._seeds import Seeds
+from .._calls._sending import Files, Options, Sending
+from .._calls._task_limit import TaskLimit
+from .._codec._exceptions import printable
+from .._dispatch._connection import Connection
+from .._dispatch._dispatcher import Dispatcher
+from .._errors import CannotTravel, ClusterError
+from .._pickling._program import Packed, name_of
+from .._transport import _restrictions
+from .._transport._groups import merged
+from ._map import Mapped, Plan
+
+#: Fields that belong to one kind of redundancy, and do not carry over to another.
+_REDUNDANCY_FIELDS = ("quorum", "checkRate")
+#: Libraries that hand out work keep at least this many calls submitted, so that joining devices find some.
+_MIN_PARALLELISM = 4
+_SLOTS_SECONDS = 10.0
+
+
+class BaseExecutor(Executor, ABC):
+    """An executor whose jobs share warm interpreters on devices."""
+
+    #: Whether arguments and results keep their Python types (`ClusterExecutor`) instead of becoming JSON
+    #: (`Cluster`). If so, the client also shows what calls print, and sends devices the pure-Python packages
+    #: that are installed here.
+    _is_exact = False
+    _task_limit: TaskLimit | None = None
+    #: Whether `shutdown()` and interpreter exit wait for the submitted calls to finish.
+    _awaits_calls = True
+    #: Whether the executor has `hybrid=True`, and so runs calls in local processes as well as on devices. It must then
+    #: keep working while the server is unreachable.
+    _is_hybrid = False
+    # The default `chunksize` of `map`. None lets it grow with the number of calls.
+    _chunksize: int | None = None
+
+    def __init__(
+        self,
+        url: str | None,
+        key: str | None,
+        packages: Sequence[str | Path],
+        files: Files,
+        progress: bool | None,
+        fields: Mapping[str, Any],
+        max_in_flight: int | None = None,
+        initializer: Packed | None = None,
+        variables: Variables | None = None,
+    ) -> None:
+        fields = merged({"session": uuid.uuid4().hex}, _camel(fields))
+        self._connection = Connection(url, key, fields["session"], is_exact=self._is_exact, is_optional=self._is_hybrid)
+        self._api = self._connection.api
+        fields = _restrictions.inherited(self.url, fields)
+        self._check_restrictions(fields)
+        self._dispatcher = Dispatcher(self._connection, max_in_flight, shows_output=self._is_exact)
+        self._route: Route = self._dispatcher
+        self._options = Options(packages, files, fields, initializer, variables or {})
+        self._progress, self._max_in_flight = progress, max_in_flight
+        #: The names of the functions passed to `map` so far. Only the first `map` of a function marks a job to stay in
+        #: the server's job list.
+        self._mapped: set[str] = set()
+        self._slots = (0, -_SLOTS_SECONDS)
+        self._is_shut = False
+        self._seeds = Seeds()
+        self._submissions: tuple[object, Sending] | None = None
+
+    def __repr__(self) -> str:
+        return f"{type(self).__name__}({self.url!r})"
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError(f"a {type(self).__name__} cannot be pickled: job code has no access to the server")
+
+    @property
+    def url(self) -> str:
+        """The server's address."""
+        return self._api.http.url
+
+    @property
+    def _max_workers(self) -> int:
+        """The number of calls to keep submitted. Dask reads this attribute of an executor."""
+        if self._max_in_flight:
+            return self._max_in_flight
+        if time.monotonic() > self._slots[1] + _SLOTS_SECONDS:
+            try:
+                slots = sum(int(it.get("maxSlots", 1)) for it in self._api.get("/api/workers")["workers"])
+            except ClusterError:  # The key's role may not list workers.
+                slots = 32
+            self._slots = slots, time.monotonic()
+        # Twice the slots, so that a device has its next call while a result travels.
+        return max(2 * self._slots[0], _MIN_PARALLELISM)
+
+    def report(self) -> str:
+        """Returns the server's verdict on the calls so far: the fleet's use, the largest loss, and its remedy."""
+        return printable(self._connection.script.verdict())
+
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        """Takes no more calls, and waits for those that were submitted. Ctrl-C cancels them."""
+        self._is_shut = True
+        if cancel_futures:
+            self._route.cancel_waiting()
+        if not wait:
+            return
+        try:
+            self._route.wait()
+        except KeyboardInterrupt:
+            self._route.abandon()
+            raise
+        finally:
+            self._route.clean_up()
+            self._api.http.close()
+
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
+    ) -> None:
+        if isinstance(error, KeyboardInterrupt):
+            self._route.abandon()
+        self.shutdown()
+
+    @abstractmethod
+    def _tasks(self, sending: Sending) -> TaskFactory:
+        """Returns the task factory for the `submit` or `map` that is being called."""
+
+    def _check_open(self) -> None:
+        if self._is_shut:
+            raise RuntimeError("cannot schedule new futures after shutdown")
+
+    def _fields_with(self, fields: Mapping[str, Any]) -> dict[str, Any]:
+        """Merges `fields` over the client's defaults, and checks the restrictions. Call this before any upload."""
+        common = self._options.fields
+        if "redundancy" in fields:
+            common = {name: value for name, value in common.items() if name not in _REDUNDANCY_FIELDS}
+        combined = _restrictions.inherited(self.url, merged(common, _camel(fields)))
+        self._check_restrictions(combined)
+        return combined
+
+    def _check_restrictions(self, fields: Mapping[str, Any]) -> None:
+        self._connection.guard.check_options(fields)
+        if not self._is_hybrid:
+            self._connection.guard.check_with_server(fields)
+
+    @property
+    def _submitting(self) -> Sending:
+        """The job settings that all `submit` calls of this executor share.
+
+        They are rebuilt when `replace_pools` changes the device group or the privacy that it imposes on the process.
+        """
+        restrictions = _restrictions.current()
+        if self._submissions is None or self._submissions[0] != restrictions:
+            options = dataclasses.replace(self._options, files=dict(self._options.files), fields=self._fields_with({}))
+            self._submissions = restrictions, self._sending(options)
+        return self._submissions[1]
+
+    def _sending(self, options: Options) -> Sending:
+        sending = Sending(self._connection.finder, self._connection.uploads, options, self._task_limit)
+        sending.is_awaited = self._awaits_calls
+        return sending
+
+    def _submit(
+        self,
+        tasks: TaskFactory,
+        packer: Packer,
+        arguments: tuple[Any, ...],
+        named: Mapping[str, Any],
+        submitted: Submitted,
+    ) -> Task:
+        try:
+            call = packer.call(arguments, named)
+            definitions = packer.definitions()
+        except CannotTravel as error:
+            if (local := tasks.unsendable(arguments, named, error, submitted)) is None:
+                raise
+            self._route.submit([local])
+            return local
+        tasks.check(definitions)
+        streams = self._seeds.streams(self._options.fields)
+        task = tasks.task(
+            packer.name, definitions, (packer.callee, call), next(streams) if streams else None, submitted
+        )
+        self._route.submit([task])
+        return task
+
+    def _map(
+        self,
+        function: Callable[..., Any],
+        iterables: Sequence[Iterable[Any]],
+        timeout: float | None,
+        chunksize: int | None,
+        buffersize: int | None,
+        packages: Sequence[str | Path] | None,
+        files: Files | None,
+        progress: bool | None,
+        fields: Mapping[str, Any],
+        variables: Variables | None = None,
+    ) -> Mapped:
+        self._check_open()
+        until = None if timeout is None else time.monotonic() + timeout
+        if chunksize is not None and chunksize < 1:
+            raise ValueError("chunksize must be >= 1.")
+        if buffersize is not None and not isinstance(buffersize, int):
+            raise TypeError("buffersize must be an integer or None")
+        if buffersize is not None and buffersize < 1:
+            raise ValueError("buffersize must be None or > 0")
+        options = Options(
+            self._options.packages if packages is None else packages,
+            dict(self._options.files if files is None else files),
+            self._fields_with(fields),
+            self._options.initializer,
+            self._options.variables if variables is None else variables,
+        )
+        sending = self._sending(options)
+        sending.is_kept = name_of(function) not in self._mapped
+        self._mapped.add(name_of(function))
+        plan = Plan(
+            function,
+            self._tasks(sending),
+            _length(iterables),
+            chunksize or self._chunksize,
+            buffersize,
+            until,
+            self._progress if progress is None else progress,
+            lambda: self._max_workers,
+            self._seeds,
+            "seed" in fields,
+        )
+        return Mapped(self._route, plan, zip(*iterables))
+
+
+def _camel(fields: Mapping[str, Any]) -> dict[str, Any]:
+    """Converts field names to the API's camel case, such as `timeout_ms` to `timeoutMs`."""
+    renamed = {}
+    for name, value in fields.items():
+        first, *others = name.split("_")
+        is_nested = name == "requires" and isinstance(value, Mapping)
+        renamed[first + "".join(map(str.capitalize, others))] = _camel(value) if is_nested else value
+    return renamed
+
+
+def _length(iterables: Sequence[Iterable[Any]]) -> int | None:
+    """The number of calls, where that is known."""
+    lengths = (operator.length_hint(iterable, -1) for iterable in iterables)
+    return min((length for length in lengths if length >= 0), default=None)

@@ -1,0 +1,302 @@
+"""The replacement for `ProcessPoolExecutor`."""
+
+from __future__ import annotations
+
+import contextvars
+import copy
+import sys
+import threading
+import uuid
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import Future
+from functools import partial
+from pathlib import Path
+from types import BuiltinFunctionType, CodeType, FrameType, FunctionType
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from .._cache._cache import Resume, keeper_for
+from .._cache._tasks import KeptTasks
+from .._calls._environment import Env, variables_of
+from .._calls._exact import ExactTasks, PoolState
+from .._calls._futures import CallFuture, Submitted
+from .._calls._sending import Files, Sending
+from .._calls._task_limit import TaskLimit
+from .._codec import _registry
+from .._device._batches import run_batch
+from .._errors import CannotTravel, mention_hybrid
+from .._files._paths import Paths
+from .._files._sharing import Sharing
+from .._hybrid._options import check_counts, check_options
+from .._hybrid._route import HybridRoute, HybridTasks
+from .._hybrid._run import HybridRun
+from .._pickling._program import name_of, packed_initializer
+from .._results import _unread
+from .._results._comparison import Comparison, compared
+from .._support._options import ExecutorOptions, MapOptions
+from .._transport._script import stem_of
+from ._base_executor import BaseExecutor
+from ._map import Mapped
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+_T = TypeVar("_T")
+
+#: Set around a submission that will run on this machine if it raises `CannotTravel`.
+CAN_RUN_LOCALLY = contextvars.ContextVar("can_run_locally", default=False)
+
+#: Libraries such as Dask read `_max_workers` to decide how many calls to keep submitted. With `hybrid=True`, it is
+#: raised by this number, so that a device that joins finds calls waiting.
+_SPARE_HYBRID_CALLS = 16
+#: Arguments of the standard library's other pools, with their replacements.
+_OTHER_POOL_ARGUMENTS = {
+    "processes": "use max_workers",
+    "maxtasksperchild": "use max_tasks_per_child",
+    "context": "omit it",
+    "thread_name_prefix": "calls do not run in threads, so omit it",
+}
+
+
+class _KeptHybridTasks(KeptTasks, HybridTasks):
+    """Creates the tasks of an executor with both `hybrid=True` and `resume=`.
+
+    Only the calls whose results no earlier run has saved are run.
+    """
+
+
+class ClusterExecutor(BaseExecutor):
+    """An executor that runs calls on a cluster's devices, as a replacement for `ProcessPoolExecutor`.
+
+    Arguments and results keep their exact types and values. A call for which that is impossible raises `CannotTravel`.
+
+    `max_workers` limits the calls in flight; by default there is no limit. `initializer(*initargs)` runs once in each
+    interpreter, before its first call. Without `url` and `key`, the executor uses CLUSTER_HOST and CLIENT_API_KEY, then
+    what `cluster login` stored, then a running `cluster up`. `retry_seconds` limits how long it waits for a server that
+    has become unreachable.
+
+    Devices get the packages that the functions import, and those in `packages`. Calls read the files and directories in
+    `share`, and write to the directories in `outputs`, by their ordinary paths. `files` appear below `/data`. `env`
+    lists the environment variables to send, or maps their names to values.
+
+    Other keywords are fields of every job submission, such as `redundancy="quorum"` or `group="lab"`. With a group,
+    `results="pickle"` allows any result that can be pickled, and lets the group's devices and the server run code on
+    this machine. `result_types` names further classes that results may contain.
+
+    With `hybrid=True`, `local_workers` processes on this machine compute too, and run the calls that devices cannot.
+    The devices' results are first compared with local ones, unless `compare=False`.
+
+    `resume=True`, or a directory, saves the results on this machine, and reuses those of earlier runs.
+    """
+
+    _is_exact = True
+    #: Whether `shutdown` tells the user how many results of earlier runs were reused. False for the pools that
+    #: `replace_pools` creates, because it reports once for all of them.
+    _reports_reuse = True
+    _latest_tasks: tuple[object, ExactTasks] | None = None
+
+    def __init__(
+        self,
+        max_workers: int | None = None,
+        mp_context: object = None,  # noqa: ARG002
+        initializer: Callable[..., object] | None = None,
+        initargs: Iterable[Any] = (),
+        *,
+        url: str | None = None,
+        key: str | None = None,
+        packages: Sequence[str | Path] | None = None,
+        share: Paths | None = None,
+        outputs: Paths | None = None,
+        files: Files | None = None,
+        env: Env | None = None,
+        progress: bool = True,
+        max_tasks_per_child: int | None = None,
+        hybrid: bool = False,
+        local_workers: int | None = None,
+        compare: bool = True,
+        resume: Resume = False,
+        retry_seconds: float | None = None,
+        **submission_fields: Unpack[ExecutorOptions],
+    ) -> None:
+        """No interpreter runs more than `max_tasks_per_child` calls or chunks. `mp_context` has no meaning here."""
+        if max_workers is not None and not isinstance(max_workers, int):
+            raise TypeError(f"max_workers must be an integer, not {max_workers!r}. Pass a server's address as url=…")
+        if max_workers is not None and max_workers <= 0:
+            raise ValueError("max_workers must be greater than 0")
+        if initializer is not None and not callable(initializer):
+            raise TypeError("initializer must be a callable")
+        if max_tasks_per_child is not None and not isinstance(max_tasks_per_child, int):
+            raise TypeError("max_tasks_per_child must be an integer")
+        if max_tasks_per_child is not None and max_tasks_per_child <= 0:
+            raise ValueError("max_tasks_per_child must be >= 1")
+        _check_fields(submission_fields)
+        check_counts(is_hybrid=hybrid, local_workers=local_workers, compare=compare)
+        if hybrid:
+            check_options({**submission_fields, "files": files, "max_tasks_per_child": max_tasks_per_child})
+        variables, initargs = variables_of(env), tuple(initargs)
+        self._is_hybrid = hybrid
+        self._pool_state = PoolState(
+            Sharing(share, outputs, initargs), is_hybrid=hybrid, is_compared=hybrid and compare
+        )
+        self._keeper = keeper_for(resume)
+        prepared = None
+        try:
+            if initializer is not None:
+                prepared = packed_initializer(initializer, initargs, has_fingerprint=self._keeper is not None)
+        except CannotTravel as error:
+            if not hybrid:
+                mention_hybrid(error)
+                raise
+            self._pool_state.refusal = error
+        stem = stem_of(submission_fields.get("session")) or uuid.uuid4().hex
+        self._session_prefix = f"{stem}-{uuid.uuid4().hex[:12]}"
+        fields = {**submission_fields, **({"session": self._session_prefix} if max_tasks_per_child else {})}
+        super().__init__(url, key, packages or (), files or {}, progress, fields, max_workers, prepared, variables)
+        self._api.limit_retries(retry_seconds)
+        self._task_limit = TaskLimit(self._session_prefix, max_tasks_per_child) if max_tasks_per_child else None
+        self._chunksize = max_tasks_per_child and 1
+        if hybrid:
+            self._hybrid_run = HybridRun(self._connection, self._dispatcher, self._options.fields, compares=compare)
+            self._hybrid_run.keeps_results = self._keeper is not None
+            self._hybrid_run.reuses_results = self._keeper is not None and self._keeper.reuses
+            self._start_hybrid(local_workers, initializer, initargs)
+
+    def _start_hybrid(self, processes: int | None, initializer: Callable[..., object] | None, initargs: Any) -> None:
+        try:
+            self._route = route = HybridRoute(self._hybrid_run, processes, self._max_in_flight, initializer, initargs)
+        except BaseException:
+            self._hybrid_run.close()
+            raise
+        route.close_with(self)
+
+    @property
+    def _max_workers(self) -> int:
+        if isinstance(self._route, HybridRoute) and not self._max_in_flight:
+            return 2 * (self._route.processes + (self._hybrid_run.slots or 0)) + _SPARE_HYBRID_CALLS
+        return super()._max_workers
+
+    def submit(self, fn: Callable[..., _T], /, *args: Any, **kwargs: Any) -> Future[_T]:
+        """Calls a function on some device. If the call cannot be sent, its future raises `CannotTravel`."""
+        self._check_open()
+        try:
+            adapter = _registry.of_module(str(getattr(fn, "__module__", None)))
+            fn, args, finish = adapter.rewrite(fn, args) or (fn, args, None)
+            calls = len(args[0]) if isinstance(fn, partial) and fn.func is run_batch else 1
+            future = self._submit_call(fn, args, kwargs, Submitted(finish, calls))
+        except CannotTravel as error:
+            mention_hybrid(error)
+            future = CallFuture()
+            future.set_exception(error)
+        failures = self._failures(fn)
+        future.on_read = failures.mark_read
+        failures.watch(future, is_chunk=False)
+        return failures.read_through(future)
+
+    def map(
+        self,
+        fn: Callable[..., _T],
+        *iterables: Iterable[Any],
+        timeout: float | None = None,
+        chunksize: int | None = None,
+        buffersize: int | None = None,
+        packages: Sequence[str | Path] | None = None,
+        files: Files | None = None,
+        env: Env | None = None,
+        progress: bool | None = None,
+        **submission_fields: Unpack[MapOptions],
+    ) -> Iterator[_T]:
+        """Calls a function for each argument, and returns the results in order, as they come.
+
+        The iterables are read at once, unless `buffersize` limits the chunks that are submitted ahead of the reader.
+        A device gets `chunksize` calls at a time: by default one, and more where there are thousands.
+        """
+        _check_fields(submission_fields)
+        if self._is_hybrid:
+            check_options({**submission_fields, "files": files})
+        variables = None if env is None else variables_of(env)
+        mapped = self._map(
+            fn, iterables, timeout, chunksize, buffersize, packages, files, progress, submission_fields, variables
+        )
+        mapped.start()
+        failures = self._failures(fn)
+        for chunk in mapped.chunks():
+            failures.watch(chunk, is_chunk=True)
+        return failures.read_through(failures.iterate(mapped.results()))
+
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        """Takes no more calls, waits for those that were submitted, and warns of failures that nobody has read."""
+        super().shutdown(wait, cancel_futures=cancel_futures)
+        if isinstance(self._route, HybridRoute):
+            self._route.end_when_idle()
+        if self._keeper and self._reports_reuse:
+            self._keeper.report()
+        if sys.exc_info()[1] is None:  # Otherwise the program is probably about to show one of them.
+            _unread.report(self._session_prefix)
+
+    def _failures(self, function: object) -> _unread.Failures:
+        return _unread.Failures(self._session_prefix, name_of(function))
+
+    def compare(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Comparison:
+        """Runs a call on a device and on this machine, and reports the first difference between the results."""
+        if self._is_hybrid:
+            raise ValueError("compare() needs an executor without hybrid=True, whose calls always run on a device")
+        remote = self.submit(fn, *args, **kwargs)
+        arguments, named = copy.deepcopy((args, kwargs))
+        return compared(fn(*arguments, **named), remote.result())
+
+    def _submit_call(
+        self, function: Callable[..., Any], args: tuple[Any, ...], kwargs: Mapping[str, Any], submitted: Submitted
+    ) -> CallFuture:
+        """Submits one call.
+
+        Repeated `submit` calls from the same place, as in a loop, reuse one task factory for as long as the process's
+        settings stay the same.
+        """
+        sending, latest, self._latest_tasks = self._submitting, self._latest_tasks, None
+        place = threading.get_ident(), CAN_RUN_LOCALLY.get(), len(sys.modules), _call_stack()
+        # Cache the task factory only for plain functions. Other callables may hold large data, which the
+        # cache would keep alive.
+        is_plain = type(function) in (FunctionType, BuiltinFunctionType)
+        key = (sending, getattr(function, "__code__", None), name_of(function), place) if is_plain else None
+        tasks = latest[1] if latest and latest[0] == key and latest[1].is_current() else self._tasks(sending)
+        future = self._submit(tasks, tasks.packer(function), args, kwargs, submitted)
+        if key and tasks.is_reusable:
+            self._latest_tasks = key, tasks
+        return future
+
+    def _tasks(self, sending: Sending) -> ExactTasks:
+        is_strict = CAN_RUN_LOCALLY.get()
+        if self._keeper:
+            kind = _KeptHybridTasks if self._is_hybrid else KeptTasks
+            return kind(sending, self._pool_state, self._keeper, self._api, is_strict=is_strict)
+        return (HybridTasks if self._is_hybrid else ExactTasks)(sending, self._pool_state, is_strict=is_strict)
+
+    def _map(self, *arguments: Any, **named: Any) -> Mapped:
+        try:
+            return super()._map(*arguments, **named)
+        except CannotTravel as error:
+            mention_hybrid(error)
+            raise
+
+
+def _call_stack() -> list[tuple[CodeType, int]]:
+    """Returns the code object and bytecode offset of each frame on the caller's stack."""
+    frame: FrameType | None = sys._getframe(1)
+    places = []
+    while frame:
+        places.append((frame.f_code, frame.f_lasti))
+        frame = frame.f_back
+    return places
+
+
+def _check_fields(fields: Mapping[str, Any]) -> None:
+    kinds = fields.get("result_types") or ()
+    if not isinstance(kinds, Collection) or not all(isinstance(it, type) for it in kinds):
+        raise TypeError(f"result_types must be a list of classes, not {kinds!r}")
+    for kind in (it for it in kinds if hasattr(it, "__del__")):
+        raise TypeError(f"{kind.__qualname__} cannot be in result_types, because it has __del__: return its data")
+    for name in fields.keys() & {"share", "outputs", "hybrid", "local_workers", "compare", "resume", "retry_seconds"}:
+        raise TypeError(f"{name} applies to all calls: pass it when you create the executor")
+    for name in fields.keys() & _OTHER_POOL_ARGUMENTS.keys():
+        raise TypeError(f"ClusterExecutor has no argument {name}: {_OTHER_POOL_ARGUMENTS[name]}")
+    if fields.get("tolerance"):
+        raise ValueError("ClusterExecutor compares the results of devices exactly: omit tolerance, or use Cluster")

@@ -1,0 +1,335 @@
+"""Calls of one function for many arguments, in chunks and in order."""
+
+from __future__ import annotations
+
+import time
+import weakref
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from concurrent import futures
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, NamedTuple
+
+from .._calls._futures import Task
+from .._calls._packing import MAX_ITEM_CHARACTERS, Packer
+from .._calls._route import Route, TaskFactory
+from .._calls._seeds import RandomStream, Seeds, seed_of
+from .._dispatch._dispatcher import Dispatcher
+from .._errors import CannotTravel, ClusterError, OutOfTime, mention_hybrid, note_position
+from .._pickling._program import Packed
+from .._support._display import Progress, State
+from .._support._task import Outcome, Part
+from .._transport._http import TOO_LATE
+
+#: Batches of an input of unknown length grow, so that the first results come soon.
+_FIRST_CALLS, _GROWTH = 1_000, 4
+# The limits of one batch.
+_MAX_CALLS, _MAX_BYTES = 200_000, 32 << 20
+# After waiting this long for the input iterator, the arguments read so far are sent.
+_GATHER_SECONDS = 0.5
+# Up to this many calls get an item each. More are grouped into this many items.
+_USUAL_ITEMS = 1_000
+# Chunks that can be split start this many times as long. Each has at most one share of the remaining calls, so that
+# devices finish together (guided self-scheduling). There are two shares for each slot, and at least `_MIN_SHARES`.
+# That many calls at the start go alone, so that the first results come soon.
+_HEAD_FACTOR, _MIN_SHARES = 4, 64
+
+#: Takes the place of a call whose arguments cannot be serialized: either the error, or a task that runs it locally.
+_Unsent = CannotTravel | Task
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The parts of a `map` that its executor provides."""
+
+    function: Callable[..., Any]
+    tasks: TaskFactory
+    count: int | None
+    chunksize: int | None
+    buffersize: int | None
+    # The deadline, in `time.monotonic()` seconds.
+    until: float | None
+    is_shown: bool | None
+    #: Returns twice the number of slots, which may take a request.
+    parallelism: Callable[[], int]
+    seeds: Seeds
+    #: Whether `seed=` was passed to this `map` rather than to the executor. Another `map` with the same seed, function
+    #: and arguments then gets the same random numbers.
+    has_own_seed: bool
+
+
+class _Chunk(NamedTuple):
+    #: An error stands for a call that could not be sent.
+    task: Task | ClusterError
+    calls: int
+
+
+class Mapped:
+    """The calls of a `map` that are submitted and not yet returned."""
+
+    def __init__(self, route: Route, plan: Plan, arguments: Iterator[tuple[Any, ...]]) -> None:
+        self._route, self._plan, self._tasks = route, plan, plan.tasks
+        self._sending = plan.tasks.sending
+        self._arguments: Iterator[tuple[Any, ...]] | None = arguments
+        self._packer = self._tasks.packer(plan.function)
+        self._tasks.check(self._packer.definitions())
+        self._name = self._packer.name
+        # Seeded random numbers follow the chunks, and devices that check each other must run the same calls.
+        options = self._sending.options
+        is_fixed = not options.is_captured or options.fields.keys() & {"seed", "deterministic"}
+        self._sending.may_split = not (plan.chunksize or is_fixed)
+        self._sending.repeats_failed_chunks = True
+        self._size = _FIRST_CALLS if plan.count is None else min(max(plan.count, 1), _MAX_CALLS)
+        self._is_seeded = seed_of(options.fields) is not None
+        self._streams = None if plan.has_own_seed else plan.seeds.streams(options.fields)
+        #: How many calls the last batch was short of its planned size, for example because the input iterator was slow.
+        #: A seeded map submits exactly that many next, so that its chunk boundaries do not depend on timing.
+        self._missing = 0
+        self._chunks: deque[_Chunk] = deque()
+        #: The next batch is submitted when fewer chunks than this are left.
+        self._low_water = 0
+        self._packed = self._finished = 0
+        self._fails_alone = True
+        #: The size of all calls so far, with their files.
+        self.packed_bytes = 0
+
+    def start(self) -> None:
+        """Submits all calls, or as many as `buffersize` allows. One that cannot be sent fails at its position."""
+        try:
+            self._refill()
+            while self._arguments and not self._plan.buffersize:
+                self._submit_batch(self._size)
+        except BaseException:
+            _abandon(self._route, self._chunks)
+            raise
+
+    def start_lazily(self, dispatcher: Dispatcher) -> None:
+        """Submits the first batch, and raises if that fails. Calls are cancelled when this object is freed."""
+        self._fails_alone = self._sending.is_awaited = False
+        weakref.finalize(self, _abandon, self._route, self._chunks).atexit = False
+        try:
+            self._refill()
+            if self._chunks and isinstance(first := self._chunks[0].task, Task):
+                dispatcher.wait_until_accepted(first)
+        except BaseException:
+            _abandon(self._route, self._chunks)
+            raise
+
+    def submit(self, arguments: Iterable[tuple[Any, ...]]) -> list[futures.Future[list[Outcome]]]:
+        """Submits these calls, and returns the futures of their chunks. The program does not wait for them at exit."""
+        self._arguments, self._sending.is_awaited = iter(arguments), False
+        self._sending.repeats_failed_chunks = False
+        self.start()
+        chunks: list[futures.Future[list[Outcome]]] = []
+        while self._chunks:
+            task, calls = self._chunks.popleft()
+            chunks.append(task if isinstance(task, Task) else failed(task))
+            chunks[-1].add_done_callback(partial(self._count_finished, calls))
+        return chunks
+
+    def chunks(self) -> list[futures.Future[list[Outcome]]]:
+        """The futures of the chunks that are submitted and not yet returned."""
+        return [it.task if isinstance(it.task, Task) else failed(it.task) for it in self._chunks]
+
+    @property
+    def unfinished_calls(self) -> int:
+        """The number of submitted calls that belong to chunks which have not finished yet."""
+        return self._packed - self._finished
+
+    def _count_finished(self, calls: int, _: object) -> None:
+        self._finished += calls
+
+    def progress(self) -> Progress:
+        """Starts a progress bar, which the caller must close."""
+        progress = Progress(self._name, self._plan.count, self._state, is_shown=self._plan.is_shown)
+        self._sending.has_bar = progress.is_visible
+        return progress
+
+    def _refill(self) -> None:
+        if self._plan.buffersize:
+            while self._arguments and (remaining := self._plan.buffersize - len(self._chunks)) > 0:
+                self._submit_batch(remaining * (self._plan.chunksize or 1))
+        elif self._arguments and len(self._chunks) <= self._low_water:
+            self._low_water = self._submit_batch(self._size)
+
+    def _submit_batch(self, size: int) -> int:
+        """Submits up to `size` calls, and returns the number of chunks."""
+        first, wanted = self._packed, self._missing or size
+        length = self._plan.chunksize or (1 if self._plan.buffersize else -(-size // _USUAL_ITEMS))
+        # With a seed, each chunk gets its own random numbers, so chunk boundaries must be reproducible. A slow input
+        # iterator may therefore end the batch early only after a whole chunk.
+        calls = self._gathered(wanted, length if self._is_seeded else 1)
+        if self._is_seeded and self._arguments and not self._plan.buffersize:
+            self._missing = wanted - len(calls)
+        if len(calls) == wanted and size == self._size:
+            self._size = min(self._size * _GROWTH, _MAX_CALLS)
+        if self._is_seeded and self._streams is None:
+            texts = hash(tuple(part.text for _, part in calls if isinstance(part, Part)))
+            self._streams = self._plan.seeds.streams(self._sending.options.fields, (self._name, texts))
+        try:
+            chunks = self._chunked(self._packer, [part for _, part in calls], length)
+        except CannotTravel:  # An argument has brought a function or class that cannot be sent.
+            chunks = [self._alone(arguments, number) for number, (arguments, _) in enumerate(calls, first)]
+            self._packer = self._tasks.packer(self._plan.function)
+        self._chunks += chunks
+        self._route.submit(it.task for it in chunks if isinstance(it.task, Task))
+        return len(chunks)
+
+    def _gathered(self, size: int, step: int) -> list[tuple[tuple[Any, ...], Part | _Unsent]]:
+        """Reads and serializes the arguments of up to `size` calls.
+
+        If the input iterator is slow, it returns early, once the number of calls is a multiple of `step`.
+        """
+        calls: list[tuple[tuple[Any, ...], Part | _Unsent]] = []
+        remaining, seconds_left = _MAX_BYTES, _GATHER_SECONDS
+        counted: set[str] = set()
+        while self._arguments and len(calls) < size and remaining > 0 and (seconds_left > 0 or len(calls) % step):
+            begin = time.monotonic()
+            arguments = next(self._arguments, None)
+            seconds_left -= time.monotonic() - begin
+            if arguments is None:
+                self._arguments = None
+                break
+            try:
+                part = self._packer.call(arguments, {})
+            except CannotTravel as error:
+                calls.append((arguments, self._unsent(arguments, error, self._packed)))
+            else:
+                calls.append((arguments, part))
+                remaining -= len(part.text)
+                self.packed_bytes += len(part.text)
+                for blob in part.blobs:
+                    self.packed_bytes += blob.size
+                    # The first call's files do not count, because all calls may share its large arguments.
+                    remaining -= blob.size if len(calls) > 1 and blob.hash not in counted else 0
+                    counted.add(blob.hash)
+            self._packed += 1
+        return calls
+
+    def _unsent(self, arguments: tuple[Any, ...], error: CannotTravel, number: int) -> _Unsent:
+        if task := self._tasks.unsendable(arguments, {}, error, None):
+            return task
+        numbered = CannotTravel(f"{error}. This is in call {number}, counted from 0")
+        if not self._fails_alone:
+            raise numbered from None
+        mention_hybrid(numbered)
+        return numbered
+
+    def _alone(self, arguments: tuple[Any, ...], number: int) -> _Chunk:
+        try:
+            packer = self._tasks.packer(self._plan.function)
+            return self._chunked(packer, [packer.call(arguments, {})], 1)[0]
+        except CannotTravel as error:
+            return _Chunk(self._unsent(arguments, error, number), 1)
+
+    def _chunked(self, packer: Packer, calls: Sequence[Part | _Unsent], length: int) -> list[_Chunk]:
+        definitions = packer.definitions()
+        self._tasks.check(definitions)
+        if definitions.needs.uses_job:  # Progress and checkpoints belong to a shard.
+            length = 1
+        groups: list[list[Part] | _Unsent] = []
+        group: list[Part] = []
+        size = 0
+        shares = max(self._plan.parallelism(), _MIN_SHARES) if self._sending.may_split and length > 1 else 0
+        longest = min(_HEAD_FACTOR * length, _MAX_CALLS // _USUAL_ITEMS)
+        for position, call in enumerate(calls):
+            if not isinstance(call, Part):
+                groups.append(call)
+                group = []
+                continue
+            # The files of a chunk are in a device's memory together.
+            weight = len(call.text) + sum(blob.size for blob in call.blobs) // 128 if call.blobs else len(call.text)
+            weight += self._tasks.shared_bytes(call) // 128 if call.paths else 0
+            if not group or len(group) > length or size + weight > MAX_ITEM_CHARACTERS:
+                group, size = [packer.callee], 0
+                groups.append(group)
+                if shares:
+                    length = min(longest, -(-(len(calls) - position) // shares)) if position >= shares else 1
+            group.append(call)
+            size += weight
+        chunks: list[_Chunk] = []
+        for parts in groups:
+            chunks += self._chunks_of(definitions, parts) if isinstance(parts, list) else [_Chunk(parts, 1)]
+        return chunks
+
+    def _chunks_of(self, definitions: Packed, parts: Sequence[Part]) -> list[_Chunk]:
+        """Creates one chunk for these calls.
+
+        If the shared files that they need cannot be attached, it creates one chunk for each call instead, so that only
+        the affected calls fail.
+        """
+        calls, sending = len(parts) - 1, self._sending
+        stream = next(self._streams) if self._streams else None
+        is_divisible = calls > 1 and (
+            sending.may_split or sending.options.has_time_limit or sending.repeats_failed_chunks
+        )
+        single = partial(_single, self._tasks, self._name, definitions, parts, stream) if is_divisible else None
+        task = self._tasks.task(self._name, definitions, parts, stream, None, single)
+        if single and sending.repeats_failed_chunks and task.done():
+            return [_Chunk(single(position), 1) for position in range(calls)]
+        return [_Chunk(task, calls)]
+
+    def results(self) -> Iterator[Any]:
+        """Yields the values in order. A call's exception is raised, and cancels the other calls, as closing does."""
+        progress = self.progress()
+        try:
+            self._refill()
+            while self._chunks:
+                outcomes = self._next_outcomes()
+                while outcomes:
+                    self._finished += 1
+                    if (error := outcomes[-1][1]) is not None:
+                        note_position(error, self._finished - 1)
+                        raise error
+                    yield outcomes.pop()[0]
+        finally:
+            progress.close()
+            self._arguments = None
+            _abandon(self._route, self._chunks)
+
+    def _next_outcomes(self) -> list[tuple[Any, Exception | None]]:
+        """Waits for the first chunk, and returns its outcomes in reverse, so that each is freed once yielded."""
+        task = self._chunks[0].task
+        if not isinstance(task, Task):
+            raise task
+        try:
+            task.exception(self._time_left())
+        except futures.TimeoutError as timeout:
+            raise OutOfTime(". ".join((TOO_LATE, *timeout.args))) from None
+        self._chunks.popleft()
+        outcomes: list[tuple[Any, Exception | None]] = task.result()
+        outcomes.reverse()
+        self._refill()
+        return outcomes
+
+    def _time_left(self) -> float | None:
+        return None if self._plan.until is None else max(self._plan.until - time.monotonic(), 0)
+
+    def _state(self) -> State:
+        ahead = sum(it.calls for it in self._chunks.copy() if isinstance(it.task, Task) and it.task.done())
+        return State(self._finished + ahead + self._sending.ended_in_split_chunks, *self._route.activity(self._sending))
+
+
+def _single(
+    tasks: TaskFactory,
+    name: str,
+    definitions: Packed,
+    parts: Sequence[Part],
+    stream: RandomStream | None,
+    position: int,
+) -> Task:
+    return tasks.task(name, definitions, (parts[0], parts[position + 1]), stream and stream.for_call(position))
+
+
+def failed(error: BaseException) -> futures.Future[Any]:
+    """Returns a future that has failed with `error`."""
+    future: futures.Future[Any] = futures.Future()
+    future.set_exception(error)
+    return future
+
+
+def _abandon(route: Route, chunks: deque[_Chunk]) -> None:
+    tasks = [it.task for it in chunks if isinstance(it.task, Task)]
+    chunks.clear()
+    route.abandon(tasks)

@@ -1,0 +1,394 @@
+"""The SQLite database of results that a later run can reuse. `docs/LONG_RUNS.md` states its size and age limits."""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import hashlib
+import json
+import os
+import shutil
+import sys
+import threading
+import time
+import uuid
+import zlib
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from .._support._display import write_line
+from .._support._forking import no_fork
+
+if TYPE_CHECKING:
+    import sqlite3
+
+FILE_NAME, LARGE_DIRECTORY = "results.sqlite", "large"
+KEY_BYTES = 16
+#: One stored row holds the results of several calls, with a key for each. A failed call gets this placeholder key, so
+#: that its result is never reused.
+NO_KEY = bytes(KEY_BYTES)
+_MAX_BYTES = 4 << 30
+_MAX_AGE_SECONDS = 30 * 24 * 3600
+#: How long a write waits for another run to release the database lock.
+_BUSY_SECONDS = 30.0
+#: SQLite's page size. Larger pages need fewer system calls, which dominate the cost of writing medium-sized results,
+#: but each commit writes a few whole pages.
+_PAGE_BYTES = 16 << 10
+#: A result of at least this size is stored in a separate file, because SQLite would write it twice (to its log and to
+#: the database), at four times the CPU time.
+_LARGE_BYTES = 1 << 20
+_SIZE_PRAGMAS = ("page_count", "freelist_count", "page_size")
+_FORMAT_1 = (
+    "CREATE TABLE scopes (scope TEXT PRIMARY KEY, program TEXT, function TEXT, parts TEXT, used_at REAL)",
+    "CREATE INDEX scopes_by_use ON scopes (used_at)",
+    "CREATE INDEX scopes_by_function ON scopes (program, function, used_at)",
+    """CREATE TABLE results (id INTEGER PRIMARY KEY AUTOINCREMENT, scope TEXT REFERENCES scopes ON DELETE CASCADE,
+        conditions TEXT, keys BLOB, checksum INTEGER, message BLOB)""",
+    "CREATE INDEX results_by_scope ON results (scope)",
+    "CREATE TABLE jobs (job TEXT PRIMARY KEY, run TEXT, server TEXT, program TEXT, items TEXT, created_at REAL)",
+)
+_FORMAT_2 = (
+    # A large result is stored in a file named after its row's `id`. In that row, `file_bytes` is the file's size, and
+    # `message` holds the file's SHA-256 instead of the result.
+    "ALTER TABLE results ADD COLUMN file_bytes INTEGER",
+    "CREATE INDEX results_in_files ON results (file_bytes) WHERE file_bytes IS NOT NULL",
+)
+#: The SQL statements that upgrade the database to each format version from the previous one.
+_MIGRATIONS = (_FORMAT_1, _FORMAT_2)
+
+
+class Label(NamedTuple):
+    """The metadata of a stored result: which calls it belongs to, and under which trust conditions they ran.
+
+    `scope` is the hash of the calls' code and settings. `conditions` lists, for example, their group and redundancy.
+    """
+
+    scope: str
+    conditions: Sequence[str]
+    #: The hashes that identify the calls by their arguments, concatenated. Each is `KEY_BYTES` long.
+    keys: bytes
+
+    def key_list(self) -> list[bytes]:
+        return [self.keys[start : start + KEY_BYTES] for start in range(0, len(self.keys), KEY_BYTES)]
+
+
+#: Locates stored results, where one row holds the results of several calls:
+#: `{row id: {position in the row: position among the requested calls}}`.
+Places = dict[int, dict[int, int]]
+
+
+def default_directory() -> Path:
+    if named := os.environ.get("CLUSTER_RESUME_DIR"):
+        return Path(named)
+    if sys.platform == "win32":
+        cache = os.environ.get("LOCALAPPDATA") or "~/AppData/Local"
+    elif sys.platform == "darwin":
+        cache = "~/Library/Caches"
+    else:
+        cache = os.environ.get("XDG_CACHE_HOME") or "~/.cache"
+    return Path(os.path.expanduser(cache), "cluster", "resume")  # noqa: PTH111  # Path's raises without a home.
+
+
+class Store:
+    """The thread-safe database of results that a later run can reuse.
+
+    No method raises: after a failure, the store prints one note and then acts as if it were empty. If it has merely
+    reached its size limit, it stops storing results but can still be read.
+    """
+
+    def __init__(self, directory: Path) -> None:
+        self._directory, self._run_id, self._opened_at = directory, uuid.uuid4().hex, time.time()
+        self._lock = threading.Lock()
+        self._database: sqlite3.Connection | None = None
+        #: Holds the lock on this run's `.run` file, which tells other runs that this one is alive and still owns its
+        #: jobs.
+        self._run_lock: sqlite3.Connection | None = None
+        self._removed_jobs: list[str] = []
+        self._max_bytes = 0
+        #: The total size of the large results that are stored as separate files. It is recounted when this run adds or
+        #: deletes such files.
+        self._file_bytes = 0
+        self._is_closed = self._is_full = False
+
+    @contextlib.contextmanager
+    def _reporting_errors(self) -> Iterator[None]:
+        # Block `fork` meanwhile: a child would inherit SQLite's internal locks while held, and could hang using SQLite.
+        with no_fork(), self._lock:
+            try:
+                yield
+            except Exception as error:
+                if not self._is_closed:
+                    self._is_closed = True
+                    self._report_problem(
+                        f"cannot be used ({error}). Free some space, delete it, or name another directory"
+                    )
+
+    def _report_problem(self, problem: str) -> None:
+        write_line(f"note: further results are not kept, because {self._directory / FILE_NAME} {problem}")
+
+    @property
+    def _open_database(self) -> sqlite3.Connection:
+        if self._is_closed:
+            raise OSError("it is closed")
+        self._database = self._database or self._connect()
+        return self._database
+
+    def _connect(self) -> sqlite3.Connection:
+        import sqlite3  # Imported only when needed, because some builds of Python lack `sqlite3`.
+
+        self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        path = self._directory / FILE_NAME
+        # Create the database readable by its owner only. SQLite gives its journal files the same permissions.
+        if not path.exists():
+            path.touch(mode=0o600)
+        database = self._database = sqlite3.connect(path, timeout=_BUSY_SECONDS, check_same_thread=False)
+        atexit.register(self.close)
+        if (version := database.execute("PRAGMA user_version").fetchone()[0]) > len(_MIGRATIONS):
+            raise OSError(f"a newer version of cluster-client has written it, in format {version}")
+        # `synchronous = NORMAL` skips the fsync at each commit. A power failure may then lose the last results, but
+        # leaves the database intact.
+        database.executescript("PRAGMA foreign_keys = ON; PRAGMA synchronous = NORMAL")
+        database.executescript(f"PRAGMA page_size = {_PAGE_BYTES}; PRAGMA auto_vacuum = FULL")
+        _use_write_ahead_log(database)
+        with database:
+            database.execute("BEGIN IMMEDIATE")
+            # Read the version again under the write lock, because another run may have migrated the database meanwhile.
+            version = database.execute("PRAGMA user_version").fetchone()[0]
+            for number, statements in enumerate(_MIGRATIONS[version:], version + 1):
+                for statement in (*statements, f"PRAGMA user_version = {number}"):
+                    database.execute(statement)
+            expiry = time.time() - _MAX_AGE_SECONDS
+            database.execute("DELETE FROM scopes WHERE used_at < ?", [expiry])
+            database.execute("DELETE FROM jobs WHERE created_at < ?", [expiry])
+            self._delete_unlisted_files(database)
+        for file in self._directory.glob("*.run"):
+            with contextlib.suppress(OSError):
+                if file.stat().st_mtime < expiry:
+                    self._remove_if_ended(file.stem)
+        self._max_bytes = min(_MAX_BYTES, self._used_bytes(database) + shutil.disk_usage(self._directory).free // 2)
+        return database
+
+    def close(self) -> None:
+        with self._lock, contextlib.suppress(Exception):
+            self._is_closed = True
+            if self._database:
+                with contextlib.suppress(Exception), contextlib.closing(self._database), self._database as database:
+                    self._delete_removed_jobs(database)
+            if self._run_lock:
+                self._run_lock.close()
+                self._run_lock_file(self._run_id).unlink()
+
+    def disown(self) -> None:
+        """Stops a forked child from touching its parent's connections."""
+        self._lock, self._is_closed = threading.Lock(), True
+        atexit.unregister(self.close)
+
+    # Storing and reading the results of calls
+
+    def begin_scope(self, scope: str, program: str, function: str, parts: Mapping[str, str]) -> None:
+        """Marks a scope (a hash of code and settings) as used by this run, which protects its results from eviction."""
+        with self._reporting_errors(), self._open_database as database:
+            database.execute(
+                "INSERT INTO scopes VALUES (?, ?, ?, ?, ?) "
+                "ON CONFLICT (scope) DO UPDATE SET used_at = excluded.used_at",
+                [scope, program, function, json.dumps(parts), time.time()],
+            )
+
+    def earlier_parts(self, program: str, function: str) -> Mapping[str, str] | None:
+        """Returns the hashes of the code, packages and other inputs with which an earlier run last used the function.
+
+        Comparing them with the current ones tells the user what has changed. Returns None if there was no such use.
+        """
+        with self._reporting_errors():
+            query = "SELECT parts FROM scopes WHERE program = ? AND function = ? AND used_at < ? ORDER BY used_at DESC"
+            for (parts,) in self._open_database.execute(
+                f"{query} LIMIT 1", [program, function, self._opened_at]
+            ).fetchall():
+                return dict(json.loads(parts))
+        return None
+
+    def keep(self, label: Label, message: bytes, digest: str | None = None) -> int | None:
+        """Stores a task's encoded result, and returns its row id, or None if it was not stored.
+
+        `digest` is the SHA-256 of `message`, if the caller already knows it.
+        """
+        is_large = len(message) >= _LARGE_BYTES
+        content = (digest or hashlib.sha256(message).hexdigest()).encode() if is_large else message
+        with self._reporting_errors(), self._open_database as database:
+            if not self._make_space(database, len(message) + len(label.keys)):
+                return None
+            checksum, file_bytes = _checksum(label, content), len(message) if is_large else None
+            added = database.execute(
+                "INSERT INTO results SELECT NULL, scope, ?, ?, ?, ?, ? FROM scopes WHERE scope = ?",
+                [json.dumps(label.conditions), label.keys, checksum, content, file_bytes, label.scope],
+            )
+            if added.rowcount <= 0:
+                return None
+            # Write a large result's file before its row is committed, so that no row refers to a partly written file.
+            if is_large:
+                (self._directory / LARGE_DIRECTORY).mkdir(mode=0o700, exist_ok=True)
+                self._file_of(added.lastrowid).write_bytes(message)
+                self._count_file_bytes(database)
+            return added.lastrowid
+        return None
+
+    def _make_space(self, database: sqlite3.Connection, size: int) -> bool:
+        """Evicts the least recently used results, except those used since this run began.
+
+        Returns whether `size` fits.
+        """
+        oldest = "SELECT scope FROM scopes WHERE used_at < ? ORDER BY used_at LIMIT 1"
+        while not self._is_full and self._used_bytes(database) + size > self._max_bytes:
+            if database.execute(f"DELETE FROM scopes WHERE scope = ({oldest})", [self._opened_at]).rowcount:
+                self._delete_unlisted_files(database)
+            else:
+                self._is_full = True
+                self._report_problem(f"has reached its limit of {self._max_bytes >> 20:,} MiB")
+        return not self._is_full
+
+    def _used_bytes(self, database: sqlite3.Connection) -> int:
+        pages, free, size = (database.execute(f"PRAGMA {name}").fetchone()[0] for name in _SIZE_PRAGMAS)
+        return int((pages - free) * size) + self._file_bytes
+
+    def _file_of(self, number: int | None) -> Path:
+        return self._directory / LARGE_DIRECTORY / f"{number}.message"
+
+    def _count_file_bytes(self, database: sqlite3.Connection) -> None:
+        query = "SELECT total(file_bytes) FROM results WHERE file_bytes IS NOT NULL"
+        self._file_bytes = int(database.execute(query).fetchone()[0])
+
+    def _delete_unlisted_files(self, database: sqlite3.Connection) -> None:
+        """Deletes the result files that no row refers to.
+
+        Call this within a write transaction, so that no other run is between writing a file and committing its row.
+        """
+        rows = database.execute("SELECT id FROM results WHERE file_bytes IS NOT NULL")
+        listed = {self._file_of(number) for (number,) in rows}
+        for path in set((self._directory / LARGE_DIRECTORY).glob("*.message")) - listed:
+            with contextlib.suppress(OSError):  # On Windows, a file cannot be deleted while another run is reading it.
+                path.unlink()
+        self._count_file_bytes(database)
+
+    def index(self, scope: str, conditions: Sequence[str]) -> dict[bytes, tuple[int, int]]:
+        """Lists the stored results for one hash of code and settings, as `{call key: (row id, position in the row)}`.
+
+        Only results that were obtained under all trust `conditions` count. If a call has several, the latest wins.
+        """
+        found: dict[bytes, tuple[int, int]] = {}
+        with self._reporting_errors():
+            query = "SELECT id, conditions, keys FROM results WHERE scope = ? ORDER BY id"
+            for number, met, keys in self._open_database.execute(query, [scope]):
+                if not conditions or set(conditions) <= set(json.loads(met)):
+                    positions = enumerate(Label(scope, (), keys).key_list())
+                    found.update({key: (number, position) for position, key in positions})
+        return found
+
+    def message(self, number: int) -> tuple[Label, bytes] | None:
+        """Reads a stored result and its label. Returns None if it was evicted, or a power failure damaged its file."""
+        with self._reporting_errors():
+            query = "SELECT scope, conditions, keys, checksum, message, file_bytes FROM results WHERE id = ?"
+            for scope, conditions, keys, checksum, content, file_bytes in self._open_database.execute(
+                query, [number]
+            ).fetchall():
+                label = Label(scope, json.loads(conditions), keys)
+                if checksum != _checksum(label, content):
+                    raise OSError("it is damaged")
+                if file_bytes is None:
+                    return label, content
+                with contextlib.suppress(FileNotFoundError):
+                    message = self._file_of(number).read_bytes()
+                    return (label, message) if hashlib.sha256(message).hexdigest().encode() == content else None
+        return None
+
+    # Recording the jobs that are open on the server, so that a later run can take them over
+
+    def add_job(self, job: str, server: str, program: str, labels: Sequence[Label | None]) -> None:
+        """Records which calls each item of a job computes, so that a later run can use it if this one is killed."""
+        items = json.dumps([it and (it.scope, it.conditions, it.keys.hex()) for it in labels])
+        with self._reporting_errors(), self._open_database as database:
+            self._run_lock = self._run_lock or _lock_file(self._run_lock_file(self._run_id))
+            values = [job, self._run_id, server, program, items, time.time()]
+            database.execute("INSERT OR REPLACE INTO jobs VALUES (?, ?, ?, ?, ?, ?)", values)
+            self._delete_removed_jobs(database)
+
+    def remove_job(self, job: str) -> None:
+        """Marks a job's row for deletion at the next `add_job` or at exit.
+
+        Takes no lock, so a finalizer may call it.
+        """
+        self._removed_jobs.append(job)
+
+    def _delete_removed_jobs(self, database: sqlite3.Connection) -> None:
+        while self._removed_jobs:
+            database.execute("DELETE FROM jobs WHERE job = ?", [self._removed_jobs.pop()])
+
+    def left_jobs(self, server: str, program: str) -> dict[str, list[Label | None]]:
+        """Returns the jobs that earlier runs of the program, which are no longer alive, have left on the server.
+
+        Each job id maps to a list that identifies the calls in each of the job's items.
+        """
+        with self._reporting_errors():
+            query = "SELECT job, run, items FROM jobs WHERE server = ? AND program = ?"
+            rows = self._open_database.execute(query, [server, program]).fetchall()
+            ended = {run for run in {run for _, run, _ in rows} if self._remove_if_ended(run)}
+            return {job: [*map(_label_of, json.loads(items))] for job, run, items in rows if run in ended}
+        return {}
+
+    def _run_lock_file(self, run: str) -> Path:
+        return self._directory / f"{run}.run"
+
+    def _remove_if_ended(self, run: str) -> bool:
+        """Returns whether a run's process has ended, which its unlocked lock file shows. If so, deletes that file."""
+        import sqlite3
+
+        try:
+            _lock_file(self._run_lock_file(run)).close()
+        except sqlite3.OperationalError:
+            return False
+        self._run_lock_file(run).unlink(missing_ok=True)
+        return True
+
+
+def _lock_file(path: Path) -> sqlite3.Connection:
+    """Takes an exclusive lock on a file, using SQLite because its locking works on every platform.
+
+    The lock is released when the returned connection is closed or the process ends.
+    """
+    import sqlite3
+
+    connection = sqlite3.connect(path, timeout=0, check_same_thread=False)
+    try:
+        connection.executescript("PRAGMA journal_mode = OFF")
+        connection.execute("BEGIN EXCLUSIVE")
+    except BaseException:
+        connection.close()
+        raise
+    return connection
+
+
+def _use_write_ahead_log(database: sqlite3.Connection) -> None:
+    """Enables WAL mode, retrying while another run has the database locked, since SQLite does not wait here itself."""
+    import sqlite3
+
+    deadline = time.monotonic() + _BUSY_SECONDS
+    while True:
+        try:
+            database.execute("PRAGMA journal_mode = WAL").fetchall()
+            return
+        except sqlite3.OperationalError as error:
+            if "locked" not in str(error) or time.monotonic() > deadline:
+                raise
+            time.sleep(0.01)
+
+
+def _checksum(label: Label, message: bytes) -> int:
+    """Returns a CRC-32 of a stored result and its metadata.
+
+    SQLite detects damage to its own structure, but not to the bytes of a stored value.
+    """
+    return zlib.crc32(message, zlib.crc32(json.dumps([label.scope, label.conditions]).encode() + label.keys))
+
+
+def _label_of(item: Any) -> Label | None:
+    return Label(item[0], item[1], bytes.fromhex(item[2])) if item else None

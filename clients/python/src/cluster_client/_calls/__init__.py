@@ -1,0 +1,1 @@
+"""Prepares calls: packs them into tasks, with the settings of this process."""

@@ -1,0 +1,344 @@
+"""Creates the tasks of a `ClusterExecutor`, whose arguments and results keep their Python types, unlike JSON."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Protocol
+
+from .._adapters import UNPICKLING
+from .._codec import _registry
+from .._errors import CannotTravel, ClusterError
+from .._files._sharing import ItemFiles, Sharing, Submission
+from .._packages._missing import Requests, import_kinds
+from .._pickling._modules import PACKAGE
+from .._pickling._program import Packed, packed_all
+from .._pickling._statements import Statements
+from .._results._globals import lookups_of
+from .._results._outcomes import SentCode
+from .._results._reading import ExactReader, Reporting, TentativeReader
+from .._results._unpickling import ResultIsPickle, pickles_results
+from .._support._forking import no_fork
+from .._support._notices import KINDS, Notices, Origin
+from .._support._task import Outcome, Part
+from .._transport._groups import group_of
+from ._futures import Submitted, Task
+from ._packing import ExactPacker, Packer
+from ._request import Request
+from ._seeds import RandomStream
+from ._sending import Sending
+from ._snapshot import Snapshot
+
+_MAX_FROZEN = 16
+_MAX_REUSED_BYTES = 1 << 20
+_CHECKED_LIMIT = (
+    "With redundancy or verify_on, an attempt that the server repeats may reuse an interpreter despite "
+    "max_tasks_per_child. Reset the state that your function depends on at its start"
+)
+_CHECKED_LOGS = (
+    "With redundancy, the log records of calls go to the job's log instead of your handlers, because the results of "
+    "devices must be equal. Read them with `cluster logs`, or return the messages with the result"
+)
+
+
+@dataclass
+class Warned:
+    """Records the warnings that were already issued, so that none is repeated.
+
+    All process pools that are opened inside one `with replace_pools()` statement share one instance.
+    """
+
+    notices: Notices = field(default_factory=Notices)
+    statements: Statements = field(default_factory=Statements)
+    texts: set[str] = field(default_factory=set)
+    #: The `registry` for `warnings.warn_explicit`, which suppresses repeats of the warnings that calls raise.
+    registry: dict[Any, Any] = field(default_factory=dict)
+
+    def warn_once(self, text: str) -> None:
+        if text not in self.texts:
+            self.texts.add(text)
+            Origin.here().warn(text)
+
+
+@dataclass
+class PoolState:
+    """The state that all submissions of one executor or pool have in common."""
+
+    sharing: Sharing
+    warned: Warned = field(default_factory=Warned)
+    #: Tells apart the pools that use the same interpreters on devices one after another. A device keeps separate module
+    #: globals for each value, so a new pool does not see those of an earlier one.
+    generation: int = 0
+    #: A cache of serialized code, for a pool that serializes each function only once, because a real process pool does
+    #: not see later changes to globals either. None for other pools. The key is the ids of the functions and classes,
+    #: and the entry keeps them alive.
+    frozen: dict[tuple[int, ...], tuple[list[object], Packed]] | None = None
+    #: Whether this is a standard process pool that `replace_pools` has redirected to the cluster. It may then belong to
+    #: a library that unpickles the results, which is unsafe for results from devices.
+    is_replaced: bool = False
+    is_hybrid: bool = False
+    #: Whether hybrid mode checks devices' results against local ones. If so, the client omits the warnings about
+    #: possible differences that it derives from the user's source code.
+    is_compared: bool = False
+    #: The error from serializing the initializer of a `hybrid=True` executor. If set, all calls must run locally.
+    refusal: CannotTravel | None = None
+
+
+class KeptCall(Protocol):
+    """One task's entry in the store on disk that saves results, so that a later run with `resume=` can reuse them."""
+
+    def stored(self, reader: ExactReader) -> Outcome | None:
+        """Returns the result that an earlier run saved for this call, or None.
+
+        It also prints the call's saved output and writes its files, so call it only once.
+        """
+
+    def watch(self, reader: ExactReader) -> None:
+        """Arranges for a device's result to be saved for later runs, once `reader` has decoded and accepted it."""
+
+    def keep_local(self, values: Sequence[Any]) -> None:
+        """Saves values from a local process for later runs.
+
+        Call this only after a comparison has shown that devices compute the same values.
+        """
+
+
+class ExactTasks:
+    """Creates the tasks of one `submit` or `map` of a `ClusterExecutor`.
+
+    The tasks carry a snapshot of the process's settings, such as its warning filters, taken when
+    this object is created.
+    """
+
+    def __init__(self, sending: Sending, pool: PoolState, *, is_strict: bool = False) -> None:
+        """`is_strict` is for calls that can be rerun locally.
+
+        It rejects a device's result that contains library objects whose methods would be disabled here for safety.
+        """
+        self.sending, self._pool, self._is_strict = sending, pool, is_strict or pool.is_hybrid
+        self._options = options = sending.options
+        self._state, self._origin = Snapshot(options.variables, pool.generation), Origin.here()
+        has_data, has_group = bool(options.files), group_of(options.fields) is not None
+        self._files = Submission(pool.sharing, sending.uploads, pool.warned.notices, has_data, has_group)
+        self.directory = working_directory()
+        self._refuses_pickles = pool.is_replaced and not options.unpickles
+        #: Whether the function must run locally because it pickles its results, which is unsafe to accept from devices.
+        self._is_local = False
+        #: The most recently used serialized code, with the settings for decoding its results and reporting its
+        #: warnings. Consecutive tasks with the same code share them.
+        self._latest: tuple[Packed, SentCode, Reporting] | None = None
+
+    @property
+    def is_reusable(self) -> bool:
+        """Whether later `submit` calls may reuse this task factory.
+
+        It must not hold a snapshot of files, which may change, nor large serialized code.
+        """
+        has_files = self._pool.sharing.is_used or bool(self._options.files)
+        return not has_files and self._latest is not None and len(self._latest[0].payload) <= _MAX_REUSED_BYTES
+
+    def is_current(self) -> bool:
+        """Whether the working directory and the process's settings are unchanged since this object was created."""
+        return self.directory == working_directory() and self._state.is_current()
+
+    def packer(self, function: Callable[..., Any]) -> Packer:
+        self._is_local = self._refuses_pickles and pickles_results([function])
+        return ExactPacker(function, self.sending.uploads, self._pack, has_share=bool(self._pool.sharing.roots))
+
+    def _pack(self, definitions: Sequence[object]) -> Packed:
+        frozen, key = self._pool.frozen, tuple(map(id, definitions))
+        if frozen is None:
+            return self._pack_now(definitions)
+        if (known := frozen.get(key)) is None:
+            if len(frozen) >= _MAX_FROZEN:
+                frozen.clear()
+            known = frozen[key] = list(definitions), self._pack_now(definitions)
+        return known[1]
+
+    def _pack_now(self, definitions: Sequence[object]) -> Packed:
+        with no_fork():
+            whole = packed_all(definitions)
+        if self._stays_local(whole) or not (absent := self.sending.finder.absent(self._options.packages, whole.needs)):
+            return whole
+        with no_fork():
+            return packed_all(definitions, absent=absent)
+
+    def _stays_local(self, definitions: Packed) -> bool:
+        if self._refuses_pickles and not self._is_local:
+            self._is_local = bool(UNPICKLING & definitions.needs.imports) or pickles_results(definitions.references)
+        return self._is_local
+
+    def check(self, definitions: Packed) -> None:
+        if self._stays_local(definitions):
+            return
+        for module in () if self._options.unpickles else UNPICKLING & definitions.needs.imports:
+            raise CannotTravel(
+                f"{module} unpickles what its pool returns, which would let a device run code on this machine. "
+                'Use devices that you trust, with group= and results="pickle"'
+            )
+        for code in filter(None, (self._options.initializer, definitions)):
+            self.sending.finder.check(self._options.packages, code.needs)
+
+    def shared_bytes(self, call: Part) -> int:
+        return self._files.shared_bytes(call)
+
+    def task(
+        self,
+        name: str,
+        definitions: Packed,
+        parts: Sequence[Part],
+        stream: RandomStream | None = None,
+        submitted: Submitted | None = None,
+        single: Callable[[int], Task] | None = None,
+    ) -> Task:
+        if not self._is_local and (self._latest is None or self._latest[0] is not definitions):
+            self._warn_of_differences(definitions)
+        reader, files = self._reader(name, definitions, parts)
+        try:
+            task = Task(self._request(name, definitions, parts, files, stream), reader, submitted, single)
+        except ClusterError as error:
+            task = Task(Request(self.sending, name, definitions, parts), reader, submitted)
+            task.fail(error)
+        if self._pool.sharing.is_used:
+            task.add_done_callback(files.release)
+        return task
+
+    def attempt(self, name: str, definitions: Packed, parts: Sequence[Part], kept: KeptCall | None = None) -> Task:
+        """Creates a task that tries calls on a device in hybrid mode, where a local process may run them too.
+
+        Its result is a `TentativeResult`, which can still be discarded. Raises `CannotTravel` if the calls must stay
+        local, for example because a library setting cannot be sent.
+        """
+        if self._is_local:
+            raise ResultIsPickle(name)
+        for problem in self._unsent_settings(definitions):
+            raise CannotTravel(problem)
+        self._warn_of_differences(definitions)
+        reader, files = self._reader(name, definitions, parts)
+        request = self._request(name, definitions, parts, files)._replace(sending=self.sending.unsplit)
+        if kept:
+            kept.watch(reader)
+        return Task(request, TentativeReader(reader), Submitted())
+
+    def kept_call(
+        self,
+        name: str,  # noqa: ARG002
+        definitions: Packed,  # noqa: ARG002
+        parts: Sequence[Part],  # noqa: ARG002
+        weight: int,  # noqa: ARG002
+        earlier: KeptCall | None,  # noqa: ARG002
+    ) -> KeptCall | None:
+        """Returns the entry in which the task's result is saved for `resume=`, or None if results are not saved.
+
+        `earlier` is the entry from the last time that the task was serialized, and is reused if it still matches.
+        """
+        return None
+
+    def stored(self, name: str, definitions: Packed, parts: Sequence[Part], kept: KeptCall) -> Outcome | None:
+        return kept.stored(self._reader(name, definitions, parts)[0])
+
+    def _keep_result(self, task: Task, kept: KeptCall) -> None:
+        """Arranges for the task's result to be saved in the entry `kept`, so that a later run can reuse it."""
+        assert isinstance(task.reader, ExactReader)
+        kept.watch(task.reader)
+
+    def unsendable(
+        self,
+        arguments: tuple[Any, ...],  # noqa: ARG002
+        named: Mapping[str, Any],  # noqa: ARG002
+        error: CannotTravel,  # noqa: ARG002
+        submitted: Submitted | None,  # noqa: ARG002
+    ) -> Task | None:
+        return None
+
+    def _request(
+        self,
+        name: str,
+        definitions: Packed,
+        parts: Sequence[Part],
+        files: ItemFiles,
+        stream: RandomStream | None = None,
+    ) -> Request:
+        attachment, limit = files.attachment(), self.sending.task_limit
+        session, may_run_again = (
+            limit.next_session() if limit else None,
+            bool(limit or self._pool.sharing.roots or self._refuses_pickles),
+        )
+        return Request(
+            self.sending,
+            name,
+            definitions,
+            parts,
+            self._state,
+            session,
+            attachment,
+            may_run_again,
+            self._is_local,
+            stream,
+        )
+
+    def _reader(self, name: str, definitions: Packed, parts: Sequence[Part]) -> tuple[ExactReader, ItemFiles]:
+        latest = self._latest
+        if latest is None or latest[0] is not definitions:
+            latest = self._latest = definitions, self._sent_code(name, definitions), self._reporting(name, definitions)
+        _, code, reporting = latest
+        files = ItemFiles(self._files, reporting.origin, parts, code.source_paths.values())
+        checks: dict[str, Callable[[object], None]] = {"imports": Requests(self.sending.finder, self._options.packages)}
+        checks |= files.checks
+        if self.sending.task_limit:
+            checks["spent"] = self.sending.task_limit.reader()
+        return ExactReader(code, len(parts) - 1, reporting, files, checks), files
+
+    def _sent_code(self, name: str, definitions: Packed) -> SentCode:
+        codes = [code for code in (definitions, self._options.initializer) if code]
+        references = [reference for code in codes for reference in code.references]
+        # In results, library objects of unapproved classes have their methods disabled, except the ordinary methods of
+        # these packages. Hybrid mode names none, because it can run the call locally to get the real object.
+        packages = frozenset() if self._pool.is_hybrid else _packages_of(codes)
+        policy = _registry.Policy(self._options.result_types, packages, self._is_strict, references)
+        source_paths = {file: path for code in reversed(codes) for file, path in code.source_paths.items()}
+        classes = [kind for code in codes for kind in code.classes]
+        return SentCode(name, source_paths, classes, policy, self._options.unpickles, self._refuses_pickles)
+
+    def _reporting(self, name: str, definitions: Packed) -> Reporting:
+        initializer, environment, warned = self._options.initializer, self._state.environment, self._pool.warned
+        kinds = {
+            **KINDS,
+            **import_kinds(self.sending.finder, self._options.packages),
+            "variable": environment.explain_read,
+            "environment": environment.explain_listing,
+            "global": lookups_of(definitions, initializer),
+        }
+        withheld = {**initializer.withheld, **definitions.withheld} if initializer else definitions.withheld
+        origin = self._origin._replace(name=name)
+        return Reporting(origin, warned.notices, kinds, withheld, self._state.logs, warned.registry)
+
+    def _warn_of_differences(self, definitions: Packed) -> None:
+        warned = self._pool.warned
+        for problem in self._unsent_settings(definitions):
+            warned.warn_once(problem)
+        if "logging" in definitions.needs.imports and not self._options.is_captured:
+            warned.warn_once(_CHECKED_LOGS)
+        if self.sending.task_limit and not self._options.is_captured:
+            warned.warn_once(_CHECKED_LIMIT)
+        if not self._pool.is_compared and (text := warned.statements.warning(definitions, self._options.initializer)):
+            warned.warn_once(text)
+
+    def _unsent_settings(self, definitions: Packed) -> list[str]:
+        """Returns a message for each library setting that cannot be sent to devices, if the code uses the library."""
+        packages = {module.partition(".")[0] for module in definitions.needs.imports}
+        return [problem for package, problem in self._state.problems if package in packages]
+
+
+def working_directory() -> str:
+    with contextlib.suppress(OSError):  # It was deleted.
+        return os.getcwd()  # noqa: PTH109
+    return os.curdir
+
+
+def _packages_of(codes: Sequence[Packed]) -> frozenset[str]:
+    """The packages that code imports, except those with an adapter, which lists the classes that are safe."""
+    modules = (name for code in codes for name in (*code.needs.imports, *code.needs.optional))
+    return frozenset(name.partition(".")[0] for name in modules).difference(_registry.MODULES, [PACKAGE])

@@ -1,0 +1,69 @@
+"""`Request`, the immutable input of one task for a device, and `ResultReader`, which decodes the task's result."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple, Protocol
+
+from .._errors import ClusterError
+from .._pickling._program import Packed
+from .._support._task import Blob, Outcome, Part
+from .._transport._results import Line
+from ._seeds import RandomStream
+from ._sending import Sending
+from ._snapshot import Snapshot
+
+
+class Request(NamedTuple):
+    """All that a device needs to run one or more calls of a function."""
+
+    sending: Sending
+    name: str
+    definitions: Packed
+    #: The serialized callable, followed by the serialized arguments of each call.
+    parts: Sequence[Part]
+    #: `state` is a snapshot of the submitting process's settings, which only a `ClusterExecutor` sends.
+    #: `session` overrides the client's session name, which selects the interpreters on devices. Tasks share a
+    #: job only if both are equal.
+    state: Snapshot | None = None
+    session: str | None = None
+    #: For the options `share=` and `outputs=`: the listing of the shared files, and those files that are sent along.
+    attachment: Part | None = None
+    #: Whether a device may ask for the task to be resubmitted, for example with a missing file. If so, this request
+    #: must stay in memory until the task is done.
+    may_run_again: bool = False
+    #: Whether the calls must run locally, because the program would unpickle their results, which is unsafe for
+    #: results from a device.
+    is_local: bool = False
+    #: The random number stream for the calls, if the client has a seed.
+    stream: RandomStream | None = None
+
+    @property
+    def item_parts(self) -> Sequence[Part]:
+        return (*self.parts, self.attachment) if self.attachment else self.parts
+
+    def names(self, digest: str) -> bool:
+        """Whether the request needs the uploaded file with this hash, for its code, an argument or a shared file."""
+        return self.definitions.key == digest or any(blob.hash == digest for it in self.item_parts for blob in it.blobs)
+
+    def without_uploads(self) -> Request:
+        """Returns the request with its uploaded large arguments reduced to their hashes, since the server has them."""
+        if not any(blob.size for part in self.parts for blob in part.blobs):
+            return self
+        return self._replace(parts=[part._replace(blobs=[*map(_hash_only, part.blobs)]) for part in self.parts])
+
+
+def _hash_only(blob: Blob) -> Blob:
+    return Blob(blob.hash, _raise_expired, blob.size) if blob.size else blob
+
+
+def _raise_expired() -> bytes:
+    raise ClusterError("The server deleted a large argument while this program was away: submit the call again")
+
+
+class ResultReader(Protocol):
+    def read(self, line: Line) -> list[Outcome]:
+        """Decodes a task's result into a `(value, exception)` pair for each call.
+
+        Raises if the task failed as a whole, and raises `RunAgain` if it must be resubmitted.
+        """

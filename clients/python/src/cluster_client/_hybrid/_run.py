@@ -1,0 +1,315 @@
+"""The state that all pools of one hybrid run share: its threads, its counts, and its messages to the user."""
+
+from __future__ import annotations
+
+import atexit
+import contextlib
+import logging
+import os
+import sys
+import threading
+import time
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import CancelledError, Future
+from typing import Any, cast
+
+from .._calls._futures import Task
+from .._calls._sending import Sending
+from .._codec._exceptions import printable
+from .._dispatch._connection import Connection
+from .._dispatch._dispatcher import Dispatcher
+from .._errors import ClusterError, advice
+from .._pickling._program import name_of
+from .._results._unread import summary_of
+from .._support._display import write_line
+from .._transport._groups import is_private
+from ._bar import RunBar
+from ._device_side import DeviceSide
+from ._fleet import Fleet
+from ._functions import Function, identity_of, innermost_function
+from ._queue import DEVICES, LOCAL, Lane
+from ._work import DeviceResult
+
+_log = logging.getLogger("cluster_client")
+
+#: The pauses of the background thread that exchanges tasks with devices: the longest while calls are unfinished, the
+#: shortest, and the longest while there are no calls.
+_STEP_SECONDS, _MIN_STEP_SECONDS, _IDLE_STEP_SECONDS = 0.1, 0.002, 1.0
+#: A run that uses no device appears in the dashboard once it has lasted this long.
+_REPORT_AFTER_SECONDS = 2.0
+#: When a hybrid run closes, it waits this long for the server's first response, if none has arrived yet, and this long
+#: for its clean-up requests to finish.
+_FIRST_ANSWER_SECONDS, _CLOSING_SECONDS = 0.2, 1.0
+_MAX_FUNCTIONS, _MAX_NOTES, _MAX_NOTE_CHARACTERS = 1_000, 10, 1_000
+
+
+class HybridRun:
+    """The state shared by all pools that use devices under one `replace_pools` or executor with `hybrid=True`.
+
+    Thread-safe.
+    """
+
+    def __init__(
+        self, connection: Connection, dispatcher: Dispatcher, fields: Mapping[str, Any], *, compares: bool
+    ) -> None:
+        """`dispatcher` sends tasks to devices, in jobs that are submitted with the options in `fields`."""
+        self.connection, self._dispatcher, self._compares_results = connection, dispatcher, compares
+        self.fleet = Fleet(connection, fields, self._on_fleet_update)
+        #: The progress bar for `replace_pools(progress=True)`. None for a `ClusterExecutor`, which draws its own bars.
+        self.bar: RunBar | None = None
+        #: Whether results are written to a resume store, and whether those of earlier runs are read from it.
+        self.keeps_results = self.reuses_results = False
+        self._is_private, self._owner_process_id = is_private(fields), os.getpid()
+        self._lock = threading.RLock()
+        self._device_sides: dict[Lane, DeviceSide] = {}
+        self._functions: dict[object, Function] = {}
+        self._calls_by_side = Counter[str]()
+        self._shown_note_keys: set[object] = set()
+        self._wants_step, self._has_closed = threading.Event(), threading.Event()
+        self._began_at: float | None = None
+        self._is_idle = self._is_closing = self._is_finished = self._has_sent = False
+        #: The number of devices that ran calls, if the server reported it at the end of the run.
+        self._used_device_count: int | None = None
+        # Warn that devices have other package versions only if their results are not compared with local ones, since
+        # the comparison shows whether the difference matters.
+        connection.finder.warns_of_versions = not compares
+        connection.script.open(self)
+        atexit.register(self.close)
+
+    def new_lane(
+        self, processes: int, wake_pool: Callable[[], None], has_ended: Callable[[], bool], max_attempts: int | None
+    ) -> Lane:
+        lane = Lane(self, processes, wake_pool, has_ended)
+        with self._lock:
+            self._device_sides[lane] = DeviceSide(
+                lane, self._send_attempts, compares=self._compares_results, max_attempts=max_attempts
+            )
+        return lane
+
+    def function(self, callee: object, name: str | None = None) -> Function:
+        """Returns the timing and failure statistics of the callable `callee`, and creates them on first use.
+
+        `name` distinguishes different functions that are called through the same wrapper.
+        """
+        identity = identity_of(callee), name
+        if (known := self._functions.get(identity)) is None:
+            if len(self._functions) >= _MAX_FUNCTIONS:
+                self._functions.clear()
+            known = self._functions.setdefault(identity, Function(name or name_of(innermost_function(callee))))
+        return known
+
+    def has_devices(self) -> bool:
+        """Whether devices are connected. Unlike `slots`, this waits for the server's first answer."""
+        self.fleet.wait_until_known()
+        return bool(self.slots)
+
+    def prepare(self, sending: Sending) -> None:
+        """Prepares tasks for sending: has the server confirm that it supports their device group and privacy options.
+
+        Also excludes a browser that the server runs on this machine, which would compete with the local processes.
+        """
+        self.connection.guard.check_with_server(sending.options.fields)
+        sending.needs_other_machine = self.fleet.has_own_browser
+
+    # The methods that each pool's task queue calls, as declared by the protocol `Host` in `_lane.py`
+
+    now = staticmethod(time.monotonic)
+
+    @property
+    def slots(self) -> int | None:
+        return 0 if self._is_closing else self.fleet.slots
+
+    def call_later(self, seconds: float, callback: Callable[[], None]) -> None:
+        timer = threading.Timer(seconds, callback)
+        timer.name, timer.daemon = "cluster-timer", True
+        # No thread can start while the interpreter exits. The timer is dispensable, because the background thread also
+        # wakes the pools regularly.
+        with contextlib.suppress(RuntimeError):
+            timer.start()
+
+    def wake(self) -> None:
+        if self._began_at is None:
+            self._start_threads()
+        elif self.fleet.slots or self._is_idle:
+            self._wants_step.set()
+
+    def abandon(self, attempts: Sequence[Future[DeviceResult]] | None = None) -> None:
+        """Cancels the given runs on devices.
+
+        Without an argument, signals that the whole script was cancelled in the dashboard. The background thread is then
+        woken, and fails all unfinished tasks.
+        """
+        if attempts is None:
+            self._wants_step.set()
+        elif attempts:
+            self._dispatcher.abandon(cast("Sequence[Task]", attempts))
+
+    def note(self, function: Function, kind: str, text: str) -> None:
+        self._show_note_once(
+            (function.name, kind),
+            f"calls of {function.name} run on this machine{self._not_kept_clause}. Reason: {text}",
+        )
+
+    def note_not_reused(self, function: Function, error: BaseException) -> None:
+        self._show_note_once(
+            (function.name, "reuse"), f"no results of {function.name} are reused. Reason: {summary_of(error)}"
+        )
+
+    @property
+    def _not_kept_clause(self) -> str:
+        return ", and their results are not kept" if self.reuses_results else ""
+
+    def count_submitted(self, function: Function, calls: int) -> None:
+        self.connection.script.submitted(function.name, calls, is_private=self._is_private)
+        if bar := self.bar:
+            bar.add(function.name, calls)
+
+    def count_ended(self, function: Function, calls: int, side: str | None, error: BaseException | None) -> None:
+        errors = [] if error is None else [(error, 1)]
+        done = calls - len(errors) if side else 0
+        self.connection.script.ended(function.name, None, done, errors, 0 if side else calls)
+        if bar := self.bar:
+            bar.advance(calls)
+        if side:
+            with self._lock:
+                self._calls_by_side[side] += calls
+
+    def running(self) -> Counter[str]:
+        """Counts the calls running locally or on devices, by function name, for progress reports to the server."""
+        return sum((lane.running() for lane in self._lanes()), Counter[str]())
+
+    # The background threads
+
+    def _start_threads(self) -> None:
+        with self._lock:
+            if self._began_at is not None:
+                return
+            self._began_at = self.now()
+        try:
+            threading.Thread(target=self._step_until_closed, name="cluster-hybrid", daemon=True).start()
+            threading.Thread(target=self.fleet.run, name="cluster-fleet", daemon=True).start()
+        except RuntimeError:  # The interpreter is exiting.
+            self.fleet.slots = 0
+
+    def _lanes(self) -> dict[Lane, DeviceSide]:
+        with self._lock:
+            return dict(self._device_sides)
+
+    def _step_until_closed(self) -> None:
+        while not self._is_closing:
+            self._wants_step.clear()
+            # Set this before checking the pools. Otherwise `wake` could ignore a task that arrives during the check.
+            self._is_idle = True
+            if self._step_lanes():
+                self._is_idle = False
+                self.fleet.keep_polling()
+                time.sleep(_MIN_STEP_SECONDS)
+            elif bar := self.bar:
+                bar.close()
+            self._wants_step.wait(_IDLE_STEP_SECONDS if self._is_idle else _STEP_SECONDS)
+        try:
+            self._close_connection()
+        finally:
+            self._has_closed.set()
+
+    def _step_lanes(self) -> bool:
+        """Exchanges tasks and results with devices once for each pool. Returns whether any has unfinished tasks."""
+        is_busy = False
+        for lane, side in self._lanes().items():
+            lane.count_bypassed()
+            try:
+                self.connection.script.check_not_cancelled()
+            except CancelledError as cancellation:
+                lane.fail_all(cancellation)
+            try:
+                if lane.has_ended():
+                    self._drop_tasks_and_close_lane(lane)
+                    continue
+                side.step()
+            except Exception:  # A bug in the code that talks to devices must not stop the pool's local processes.
+                _log.exception("Devices no longer help this pool, because of an error in cluster_client")
+                self._close_device_side(lane)
+            if not side.is_idle:
+                is_busy = True
+                lane.wake_pool()
+        return is_busy
+
+    def _drop_tasks_and_close_lane(self, lane: Lane) -> None:
+        with lane.lock:
+            works = list(lane.entries)
+        lane.drop(*works)
+        self._close_device_side(lane)
+
+    def _close_device_side(self, lane: Lane) -> None:
+        with self._lock:
+            side = self._device_sides.pop(lane, None)
+            lane.count_bypassed()
+        if side:
+            side.close()
+            lane.wake_pool()
+
+    def _send_attempts(self, attempts: Sequence[Future[DeviceResult]]) -> None:
+        self._has_sent = True
+        self._dispatcher.enqueue(cast("Sequence[Task]", attempts))
+
+    def _on_fleet_update(self, problem: str | None) -> None:
+        if problem and not self._is_finished:
+            self._show_note_once("fleet", f"calls run on this machine only{self._not_kept_clause}. {problem}")
+        if self.fleet.is_reachable and self.now() >= (self._began_at or 0) + _REPORT_AFTER_SECONDS:
+            self.connection.script.accepted()
+        self._wants_step.set()
+
+    # Closing the run
+
+    def close(self) -> None:
+        """Stops using devices, and prints how many calls ran locally and on devices. Open pools continue locally."""
+        with self._lock:
+            if self._is_closing or self._owner_process_id != os.getpid():
+                return
+            for lane in self._device_sides:
+                lane.count_bypassed()
+            self._is_closing = True
+        atexit.unregister(self.close)
+        self._wants_step.set()
+        if self._began_at is not None:
+            self.fleet.wait_until_known(_FIRST_ANSWER_SECONDS)
+            self._has_closed.wait(_CLOSING_SECONDS if self.fleet.is_reachable else 0)
+        self.fleet.close()
+        self._is_finished = True
+        if bar := self.bar:
+            self.bar = None
+            bar.close()
+        if total := self._calls_by_side.total():
+            with contextlib.suppress(AttributeError, OSError, ValueError):
+                # If stdout and stderr go to one log, the program's output should come before the summary line.
+                sys.stdout.flush()
+            here, there, devices = (
+                self._calls_by_side[LOCAL],
+                self._calls_by_side[DEVICES],
+                self._used_device_count or self.fleet.most_devices,
+            )
+            where = f"{devices:,} device{'s' * (devices > 1)}" if there else "devices"
+            if not there and self.fleet.most_devices and not self._shown_note_keys:
+                where += " (they were still loading, or too slow)" if self._has_sent else " (too little work to send)"
+            write_line(f"{total:,} call{'s' * (total > 1)}: {here:,} on this machine, {there:,} on {where}")
+
+    def _close_connection(self) -> None:
+        for lane in self._lanes():
+            (self._drop_tasks_and_close_lane if lane.has_ended() else self._close_device_side)(lane)
+        self._dispatcher.abandon()
+        self._dispatcher.clean_up()
+        self.connection.script.close(self)
+        with contextlib.suppress(ClusterError, LookupError):
+            if self._calls_by_side[DEVICES] and self.fleet.most_devices > 1:
+                self._used_device_count = sum(
+                    device["attempts"] > 0 for device in self.connection.script.timeline()["devices"]
+                )
+        self.connection.api.http.close()
+
+    def _show_note_once(self, key: object, text: str) -> None:
+        with self._lock:
+            if key in self._shown_note_keys or len(self._shown_note_keys) >= _MAX_NOTES:
+                return
+            self._shown_note_keys.add(key)
+        write_line("note: " + " ".join(advice(printable(text[:_MAX_NOTE_CHARACTERS])).splitlines()))

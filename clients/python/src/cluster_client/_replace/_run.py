@@ -1,0 +1,177 @@
+"""`python -m cluster_client run`: runs an unchanged script with its pools on the cluster."""
+
+from __future__ import annotations
+
+import argparse
+import atexit
+import builtins
+import os
+import pkgutil
+import re
+import runpy
+import sys
+import sysconfig
+import types
+from importlib.machinery import SourceFileLoader
+from pathlib import Path
+from typing import Any
+
+from .. import _errors
+from .._cache._cache import Keeping
+from .._calls._environment import from_flags
+from .._errors import ClusterError
+from .._pickling._loaded import remember
+from .._support._display import write_line
+from . import _block
+
+_MANY, _NUMBER, _SWITCH = {"action": "append"}, {"type": int, "metavar": "N"}, {"action": "store_true"}
+_YES_OR_NO = {"action": argparse.BooleanOptionalAction}
+#: The options of `ClusterExecutor`, with their help and their arguments for `argparse`.
+_OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
+    "hybrid": ("computes on this machine too, and runs here whatever devices cannot", _SWITCH),
+    "compare": ("with --hybrid, first compares devices with this machine (default: yes)", _YES_OR_NO),
+    "local_workers": ("with --hybrid, the size of a pool that the script gives none (default: all cores)", _NUMBER),
+    "resume": ("reuses the results of earlier runs whose inputs are unchanged", _SWITCH),
+    "keep": ("keeps results on this machine for --resume (default: yes)", _YES_OR_NO),
+    "share": ("a file or directory that calls read", {**_MANY, "metavar": "PATH"}),
+    "outputs": ("a directory that calls write to", {**_MANY, "metavar": "DIRECTORY"}),
+    "env": ("an environment variable to send, or sys.argv", {**_MANY, "metavar": "NAME[=VALUE]"}),
+    "packages": ("a further requirement, wheel or module", {**_MANY, "metavar": "PACKAGE"}),
+    "files": ("a file that devices get as /data/NAME", {**_MANY, "metavar": "NAME=PATH"}),
+    "result_types": ("a further class that results may contain", {**_MANY, "metavar": "MODULE.CLASS"}),
+    "initializer": ("runs in each interpreter of a pool that has none", {"metavar": "MODULE.FUNCTION"}),
+    "max_workers": ("limits the calls in flight of each pool (default: all devices)", _NUMBER),
+    "max_tasks_per_child": ("starts a new interpreter after this many calls", _NUMBER),
+    "group": ("uses only the devices of this group", {}),
+    "verify_on": ("has this group check the results", {"metavar": "GROUP"}),
+    "purpose": ("tells volunteers what the script is for", {"metavar": "TEXT"}),
+    "private": ("hides the jobs from other keys", _SWITCH),
+    "results": ("lets the group's devices return anything, and run code here", {"choices": ["pickle"]}),
+    "redundancy": ("verifies results on other devices", {"choices": ["none", "adaptive", "quorum"]}),
+    "quorum": ("the number of equal results that a quorum needs", _NUMBER),
+    "check_rate": ("the fraction of results that adaptive redundancy checks", {"type": float}),
+    "priority": ("the scheduling weight, 1 to 100", _NUMBER),
+    "timeout_ms": ("the time limit of a call", _NUMBER),
+    "seed": ("the seed of the devices' random numbers", {}),
+    "speculation": ("copies slow calls to idle devices", _YES_OR_NO),
+    "progress": ("shows a bar for each map", _SWITCH),
+    "retry_seconds": ("gives up on a server that has been away this long (default: never)", {"type": float}),
+    "url": ("the server (default: that of ClusterExecutor())", {}),
+    "key": ("its API key (default: CLIENT_API_KEY, or that of `cluster login`)", {}),
+}
+_KEYWORD = re.compile(
+    rf"""(?<![\w/'-])({"|".join(_OPTIONS)})=(\[[^\]]*\]|"[^"]*"|'[^']*'|True\b|False\b|…|(?![^\s.,:]))"""
+)
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.usage = "%(prog)s [OPTIONS] (SCRIPT | -m MODULE) [ARGS]"
+    for name, (text, details) in _OPTIONS.items():
+        text += " (repeatable)" if details.get("action") == "append" else ""
+        parser.add_argument(_flag(name), help=text, default=None, **details)
+    parser.add_argument("-m", dest="is_module", action="store_true", help="runs a module, as python -m does")
+    parser.add_argument("program", nargs=argparse.REMAINDER, metavar="SCRIPT", help="the script, and its arguments")
+
+
+def _flag(name: str) -> str:
+    return f"--{name.replace('_', '-')}"
+
+
+def _as_flags(advice: str) -> str:
+    """Rewrites `env=["A", "B"]` as `--env A --env B`."""
+
+    def flags(found: re.Match[str]) -> str:
+        if found[2] in ("True", "False"):
+            return _flag(found[1] if found[2] == "True" else f"no_{found[1]}")
+        values = (it.strip("\"' ") for it in found[2].strip("[]").split(","))
+        return " ".join(f"{_flag(found[1])} {it}".strip() for it in values)
+
+    return _KEYWORD.sub(flags, advice)
+
+
+def run(given: argparse.Namespace) -> int:
+    """Runs the program as Python would. Raises `ClusterError` if it cannot start."""
+    sys.argv[:] = given.program[given.program[:1] == ["--"] :]
+    if not sys.argv:
+        raise ClusterError("Name a script, or a module after -m")
+    name, path = sys.argv[0], Path(sys.argv[0]).absolute()
+    if not (given.is_module or path.exists()):
+        raise ClusterError(f"The script {name} does not exist. Options take one value each, and come before it")
+    is_file = not given.is_module and pkgutil.get_importer(str(path)) is None
+    has_cwd = not getattr(sys.flags, "safe_path", sys.flags.isolated)
+    if not given.is_module:
+        sys.path[:has_cwd] = [str(path.resolve().parent)] * has_cwd if is_file else [str(path)]
+    # Register the script as `__mp_main__` too. Child processes that `multiprocessing` starts with `spawn` or
+    # `forkserver` use that name for it, so their pickled results refer to the script's classes by it.
+    main = sys.modules["__main__"] = sys.modules["__mp_main__"] = types.ModuleType("__main__")
+    vars(main)["__builtins__"] = builtins
+    _errors.ADVICE_FILTERS.append(_as_flags)
+    try:
+        replacement = _block.begin(_options(given))
+    except (AttributeError, ImportError, OSError, TypeError, ValueError) as error:
+        raise ClusterError(_as_flags(str(error))) from None
+    atexit.register(_note_unused, replacement, name, os.getpid())
+    if not given.is_module and (has_cwd or not is_file):
+        _forget_shadowed_modules(sys.path[0])
+    try:
+        if is_file:
+            main.__file__, main.__loader__ = str(path), SourceFileLoader("__main__", str(path))
+            remember(str(path))
+            exec(compile(path.read_bytes(), path, "exec", dont_inherit=True), vars(main))
+        else:  # Unlike the public functions, this leaves the module in place for calls that end at exit.
+            vars(runpy)["_run_module_as_main"](name if given.is_module else "__main__", given.is_module)
+    except KeyboardInterrupt:
+        _note_kept_results(replacement)
+        raise
+    except Exception as error:
+        _note_kept_results(replacement)
+        below = error.__traceback__ and error.__traceback__.tb_next
+        sys.last_value = BaseException.with_traceback(error, below)
+        sys.excepthook(type(error), error, below)
+        # Before Python 3.11, tracebacks omit an exception's `__notes__`, where this package puts its advice.
+        if sys.version_info < (3, 11):
+            sys.stderr.writelines(f"{note}\n" for note in vars(error).get("__notes__", ()))
+        return 1
+    return 0
+
+
+def _note_kept_results(replacement: _block.Replacement) -> None:
+    if (keeper := replacement.executor._keeper) and (count := keeper.kept_calls):
+        results = "1 result is" if count == 1 else f"{count:,} results are"
+        write_line(f"note: {results} kept. Run the script again with `run --resume` to compute only what is missing")
+
+
+def _note_unused(replacement: _block.Replacement, name: str, process: int) -> None:
+    if process == os.getpid() and not (replacement.has_pools or replacement.executor._submissions):
+        pools = "multiprocessing.Pool, ProcessPoolExecutor or joblib.Parallel with several processes"
+        sys.stderr.write(f"note: no pool was replaced, because the main process of {name} opened no {pools}\n")
+
+
+def _forget_shadowed_modules(directory: str) -> None:
+    """Removes a standard module from `sys.modules` if the script's directory has a module of the same name.
+
+    The script then imports its own module, as it would if plain `python` had started it.
+    """
+    standard = Path(sysconfig.get_path("stdlib"))
+    for found in pkgutil.iter_modules([directory]):
+        origin = getattr(getattr(sys.modules.get(found.name), "__spec__", None), "origin", None)
+        if found.name in sys.stdlib_module_names and origin and Path(origin).is_relative_to(standard):
+            for name in [name for name in sys.modules if name.partition(".")[0] == found.name]:
+                del sys.modules[name]
+            note = f"{found.name} in {directory} has the name of a standard module, which devices import in its place"
+            sys.stderr.write(f"note: {note}. Rename it if calls use it\n")
+
+
+def _options(given: argparse.Namespace) -> dict[str, Any]:
+    readers: dict[str, Any] = {
+        "env": from_flags,
+        "files": lambda texts: {it.partition("=")[0]: Path(it.split("=", 1)[-1]).absolute() for it in texts},
+        "result_types": lambda names: [*map(pkgutil.resolve_name, names)],
+        "initializer": pkgutil.resolve_name,
+    }
+    options = {name: it for name, it in vars(given).items() if name in _OPTIONS and it is not None}
+    if options.pop("keep", True):
+        options.setdefault("resume", Keeping.ONLY)
+    elif "resume" in options:
+        raise ValueError("--resume keeps results too, so it cannot be combined with --no-keep")
+    return {name: readers[name](it) if name in readers else it for name, it in options.items()}

@@ -1,0 +1,1 @@
+"""Decodes, checks and shows the results of tasks."""

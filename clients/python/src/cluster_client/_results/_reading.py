@@ -1,0 +1,209 @@
+"""Decodes the result of a `ClusterExecutor`'s task, shows its output, warnings and logs, and writes its files."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping, Sequence, Set
+from itertools import chain
+from typing import Any, NamedTuple
+
+from .._device._files import DEVICE_TEMPORARY
+from .._device._filters import is_overflow
+from .._device._output import MAX_OUTPUT_BYTES
+from .._errors import CannotTravel, mention_hybrid
+from .._files._sharing import ItemFiles
+from .._support._display import show
+from .._support._forking import no_fork
+from .._support._notices import Explain, Notices, Origin, explained
+from .._support._task import Outcome, Postponed
+from .._transport._results import Line
+from ._logs import Logs
+from ._outcomes import Message, SentCode, decoded, issue_warnings, warning_texts
+from ._unpickling import ResultIsPickle, holds_pickle
+from ._unread import summary_of
+
+#: The optional parts that a finished result may have. A result with any other part may be a device's request to run the
+#: task again, so it is not reused in a later run.
+_FINAL_SECTIONS = frozenset(("files", "logs", "notices", "seen", "slow"))
+
+
+class Reporting(NamedTuple):
+    """The objects needed to show a task's warnings and log records to the user.
+
+    It holds no reference to the executor or the calls' arguments, so that those can be freed.
+    """
+
+    origin: Origin
+    notices: Notices
+    #: `kinds` turns each type of report from a device, such as "a font is missing", into a message for the user.
+    #: `withheld` has the reason for each global variable that was not sent to devices.
+    kinds: Mapping[str, Explain]
+    withheld: Mapping[str, str]
+    logs: Logs
+    #: The `warnings` registry that suppresses repeated warnings from devices.
+    shown: dict[Any, Any]
+
+
+class ExactReader:
+    """Decodes the result of one `ClusterExecutor` task, shows its output, warnings and logs, and writes its files."""
+
+    def __init__(
+        self,
+        code: SentCode,
+        calls: int,
+        reporting: Reporting,
+        files: ItemFiles,
+        checks: Mapping[str, Callable[[object], None]],
+    ) -> None:
+        """`checks` maps the names of optional parts of a device's result to functions.
+
+        Each function inspects its part before the result is used, and may raise `RunAgain` to resubmit the task.
+        """
+        self._code, self._calls, self._reporting, self.files, self._checks = code, calls, reporting, files, checks
+        self.name = code.name
+        #: A callback that gets a device's raw result and the decoded outcome of each call, after the calls' output was
+        #: shown and their files were written. It is used to save results for `resume=`.
+        self.on_read: Callable[[Line, Sequence[Outcome]], None] | None = None
+        #: A callback for hybrid mode. It runs when a device's result shows that the function has side effects (printed
+        #: output, log records or files), even if that result is then discarded.
+        self.on_effects: Callable[[], None] | None = None
+
+    def read(self, line: Line) -> list[Outcome]:
+        message = self.decode(line)
+        self.show(message, line.get("shown"))
+        # Write the files after `show`, which can still fail a call by raising a warning as an error. The files of a
+        # failed call must not be written.
+        self.write_files(message)
+        for _, error in message.outcomes:
+            if error is not None and _is_fault_of_device(error):
+                mention_hybrid(error)
+        if self.on_read:
+            self.on_read(line, message.outcomes)
+        return message.outcomes
+
+    def read_stored(self, content: bytes, calls: int, wanted: Set[int]) -> dict[int, Outcome]:
+        """Decodes the result of a chunk that an earlier run saved, and replays its output and files.
+
+        `calls` is the number of calls in that chunk. Returns the reusable outcomes among the positions in `wanted`.
+        """
+        try:
+            message = decoded({"value": content}, calls, self._code)
+            outcomes, sections = message.outcomes, message.sections
+            started = {n for n, (_, error) in enumerate(outcomes) if not isinstance(error, Postponed)}
+            usable = {n for n in wanted if outcomes[n][1] is None}
+            # Output, log records and files belong to the whole chunk, so a chunk with any is reused whole or not at
+            # all.
+            if (
+                not usable
+                or not sections.keys() <= _FINAL_SECTIONS
+                or (_has_effects(message) and usable != started)
+                or ("files" in sections and self.files.changes_existing_files(sections["files"], calls))
+                or (self._code.refuses_pickles and holds_pickle(value for value, _ in outcomes))
+            ):
+                return {}
+            self.write_files(message)
+            self.show(message)
+        except Exception:
+            # Treat a saved result that cannot be replayed as missing. Its calls then run again, and raise the error
+            # themselves if it was not caused by the saved copy.
+            return {}
+        return {n: outcomes[n] for n in usable if outcomes[n][1] is None}
+
+    def read_native(self, content: bytes, *, has_shown_output: bool) -> list[Outcome]:
+        """Decodes the result from a local worker process, which is trusted to return pickles, and shows its output."""
+        message = decoded({"value": content}, self._calls, self._code._replace(unpickles=True))
+        self.show(message._replace(output=[]) if has_shown_output else message)
+        return message.outcomes
+
+    def decode(self, line: Line) -> Message:
+        """Decodes a device's result without showing its output, issuing its warnings or writing its files."""
+        with self.files.explaining_size():
+            message = decoded(line, self._calls, self._code, self._checks)
+        if self._code.refuses_pickles and holds_pickle(value for value, _ in message.outcomes):
+            raise ResultIsPickle(self._code.name)
+        return message
+
+    def objection(self, message: Message) -> str | None:
+        """Returns a reason to suspect that the calls behaved differently on the device than they would locally.
+
+        Examples are an exception, an integer overflow and a missing file. Returns None if there is no such reason.
+        """
+        name, reporting = self._code.name, self._reporting
+        notices = explained(reporting.kinds, message.sections.get("notices"), reporting.withheld)
+        files = self.files.differences(message.sections["files"], self._calls) if "files" in message.sections else ()
+        sentences = (f"{name} {sentence}" for sentence in chain(notices, files))
+        errors = (f"A device raised {summary_of(error)}" for _, error in message.outcomes if error is not None)
+        overflows = (f"A device warned of an {text}" for text in warning_texts(message.warnings) if is_overflow(text))
+        is_cut = sum(len(text) for _, text in message.output) > MAX_OUTPUT_BYTES
+        return next(chain(sentences, errors, overflows), "It prints more than a device may return" if is_cut else None)
+
+    def show(self, message: Message, shown: Any = None) -> None:
+        """Shows a result's printed output, warnings and log records.
+
+        If the user's warning filters turn a warning about a call into an error, that call fails.
+        """
+        origin, notices, kinds, withheld, logs, registry = self._reporting
+        show(message.output, shown)
+        issue_warnings(message.warnings, self._code.source_paths, registry)
+        if logger := logs.handle(message.sections.get("logs"), self._code.source_paths):
+            notices.warn(origin, "level", f"logged to {logger!r} below its level here. Lower that to see it")
+        notices.read(origin, kinds, message.sections.get("notices"), message.outcomes, withheld)
+
+    def write_files(self, message: Message) -> None:
+        """Writes the output files of the successful calls to disk. A call fails if one of its files is rejected."""
+        if "files" in message.sections:
+            self.files.read(message.sections["files"], message.outcomes)
+
+
+def _has_effects(message: Message) -> bool:
+    return bool(message.output) or "logs" in message.sections or "files" in message.sections
+
+
+def _is_fault_of_device(error: Exception) -> bool:
+    """Whether an error was caused by a limitation of devices, so that the call might succeed locally.
+
+    The client adds notes to a call's exception to explain such a limitation, so any note counts as a sign of one.
+    """
+    return isinstance(error, CannotTravel) or bool(vars(error).get("__notes__"))
+
+
+class TentativeResult:
+    """A device's result whose output is not shown and whose files are not written yet.
+
+    Hybrid mode can therefore still discard it and use the result of a local process.
+    """
+
+    def __init__(self, reader: ExactReader, line: Line) -> None:
+        began = time.thread_time()
+        self._reader, self._message = reader, reader.decode(line)
+        self._line = line if reader.on_read else {}
+        if reader.on_effects and _has_effects(self._message):
+            reader.on_effects()
+        self.values = [value for value, _ in self._message.outcomes]
+        self.objection = reader.objection(self._message)
+        if not self.objection and f"{DEVICE_TEMPORARY}/".encode() in line["value"]:
+            self.objection = "It returns or prints the path of a temporary file, which would exist only on the device"
+        self.cpu_seconds = time.thread_time() - began
+
+    def accept(self) -> list[Outcome]:
+        with no_fork():
+            # Write the files before showing the output. If a file is rejected, the calls run again locally, and their
+            # output would otherwise appear twice.
+            self._reader.write_files(self._message)
+            if self.objection or all(error is None for _, error in self._message.outcomes):
+                self._reader.show(self._message)
+        if self._reader.on_read and not self.objection:
+            self._reader.on_read(self._line, self._message.outcomes)
+        return self._message.outcomes
+
+
+class TentativeReader(NamedTuple):
+    """Decodes a device's result in hybrid mode, without showing its output or writing its files.
+
+    It returns one `TentativeResult` for the whole task, which can be accepted or discarded later.
+    """
+
+    reader: ExactReader
+
+    def read(self, line: Line) -> list[Outcome]:
+        return [(TentativeResult(self.reader, line), None)]

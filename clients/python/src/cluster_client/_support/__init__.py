@@ -1,0 +1,1 @@
+"""Types and helpers that all layers on the caller's machine use."""

@@ -1,0 +1,138 @@
+"""Turns the notices of calls (see `_device/_notices.py`) into warnings, or into notes on their exceptions."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Iterator, Mapping
+from typing import NamedTuple
+
+from .._codec._exceptions import printable
+from .._device import _facts, _filters, _fonts
+from .._device._logs import MAX_CHARACTERS as MAX_LOG_CHARACTERS
+from .._device._notices import MAX_CHARACTERS, MAX_NOTICES
+from .._device._sandbox import ADVICE
+from .._errors import CannotTravel, DeviceDiffers, advice
+from ._task import Outcome
+
+# Turns the untrusted text of a notice into a sentence that follows the function's name, or None to ignore it.
+Explain = Callable[[str], str | None]
+
+#: Packages that submit calls for the program, whose line is more useful in a warning.
+_SUBMITTERS = ("cluster_client", "joblib", "multiprocessing", "tqdm")
+
+
+def _explain_version(text: str) -> str | None:
+    """Explains an error about syntax, or about a name that this Python's standard library has."""
+    version, _, feature = text.partition(" ")
+    module, _, name = feature.rpartition(".")
+    is_here = feature in sys.modules or name in getattr(sys.modules.get(module), "__dict__", ())
+    if feature != "syntax" and not (is_here and feature.partition(".")[0] in sys.stdlib_module_names):
+        return None
+    return f"uses {feature} of Python 3.{sys.version_info[1]}, which devices lack: they run {version[:8]} in a browser"
+
+
+#: A device reports each event that may change a call's result with a kind and a text. This maps a kind to the function
+#: that turns the text into a message for the user. `ExactTasks` adds the kinds that need details of the submission.
+KINDS: Mapping[str, Explain] = {
+    "fact": _facts.REPORTS.get,
+    "version": _explain_version,
+    "font": _fonts.explain,
+    "logs": lambda _: (
+        f"logged more than {MAX_LOG_CHARACTERS >> 20} MiB, and the later records were dropped. "
+        "Raise the logging level, or lower chunksize"
+    ),
+    "sandbox": lambda kind: f"tried something that a browser cannot do. {ADVICE[kind]}" if kind in ADVICE else None,
+    "setting": lambda text: f"ran without your {text}. Install the devices' version here, or use initializer=",
+}
+
+
+def explained(kinds: Mapping[str, Explain], notices: object, withheld: Mapping[str, str]) -> Iterator[str]:
+    """Yields a message for each event that a device has reported, such as reading a variable that was not sent.
+
+    Unlike `Notices.read`, it issues no warnings.
+    """
+    for notice in notices if isinstance(notices, list) else ():
+        match notice:
+            case (int(), "global", str(text)) if text in withheld:
+                yield f"cannot travel: {withheld[text]}"
+            case (int(), str(kind), str(text)) if kind in kinds:
+                yield from filter(None, [kinds[kind](printable(text[:MAX_CHARACTERS]))])
+
+
+class Origin(NamedTuple):
+    """The function of some calls, and the line that submitted them."""
+
+    name: str
+    file: str
+    line: int
+    module: str
+
+    @classmethod
+    def here(cls, name: str = "") -> Origin:
+        """Returns the origin at the innermost stack frame outside this package."""
+        frame = sys._getframe()
+        while frame.f_back and str(frame.f_globals.get("__name__")).partition(".")[0] in _SUBMITTERS:
+            frame = frame.f_back
+        return cls(name, frame.f_code.co_filename, frame.f_lineno, str(frame.f_globals.get("__name__")))
+
+    def warn(self, text: str) -> None:
+        self.issue(DeviceDiffers(text))
+
+    def issue(self, warning: Warning) -> None:
+        _filters.insist(warning, self.file, self.line, self.module)
+
+
+class Notices:
+    """Gives each warning once for an `Origin`, and at most `MAX_NOTICES` of a kind."""
+
+    def __init__(self) -> None:
+        self._given: dict[tuple[Origin, str], dict[str, object]] = {}
+
+    def read(
+        self,
+        origin: Origin,
+        kinds: Mapping[str, Explain],
+        notices: object,
+        outcomes: list[Outcome],
+        withheld: Mapping[str, str] = {},
+    ) -> None:
+        """The reader of the section `notices`. A warning that a filter makes an error fails its call.
+
+        So does the use of a `withheld` variable, even if the call has caught the error.
+        """
+        counts: dict[tuple[int, str], int] = {}
+        for notice in notices if isinstance(notices, list) else ():
+            match notice:
+                case (int(position), "global", str(text)) if text in withheld and 0 <= position < len(outcomes):
+                    error = CannotTravel(f"{origin.name} cannot travel: {withheld[text]}")
+                    error.__cause__, outcomes[position] = outcomes[position][1], (None, error)
+                case (int(position), str(kind), str(text)) if kind in kinds and 0 <= position < len(outcomes):
+                    count = counts[position, kind] = counts.get((position, kind), 0) + 1
+                    # The first call also has the notices of the initializer and of the definitions.
+                    if count <= 3 * MAX_NOTICES and (sentence := kinds[kind](printable(text[:MAX_CHARACTERS]))):
+                        outcomes[position] = self.added(outcomes[position], origin, kind, sentence)
+
+    def warn(self, origin: Origin, kind: str, sentence: str) -> None:
+        """Issues a warning, once for each origin and sentence."""
+        given, token = self._given.setdefault((origin, kind), {}), object()
+        if len(given) >= MAX_NOTICES or given.setdefault(sentence, token) is not token:
+            return
+        try:
+            origin.warn(f"{origin.name} {sentence}")
+        except DeviceDiffers:
+            del given[sentence]  # Later calls must fail too.
+            raise
+
+    def added(self, outcome: Outcome, origin: Origin, kind: str, sentence: str) -> Outcome:
+        """Applies a notice to an outcome: as a note on its exception, or else as a warning."""
+        error = outcome[1]
+        if error is not None:
+            notes = vars(error).setdefault("__notes__", [])
+            if (note := advice(f"{origin.name} {sentence}.")) not in notes:
+                notes.append(note)
+        if error is None or sys.version_info < (3, 11):  # Python 3.10 does not show notes.
+            try:
+                self.warn(origin, kind, sentence)
+            except DeviceDiffers as raised:
+                return None, error or raised
+        return outcome
