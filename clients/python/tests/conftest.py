@@ -44,6 +44,12 @@ def _resume_directory(tmp_path_factory):
         yield
 
 
+@pytest.fixture(autouse=True)
+def _forget_secrets(monkeypatch):
+    """A process remembers each secret that its environment has had, which would include those of earlier tests."""
+    monkeypatch.setattr("cluster_client._transport._secrets._seen", {})
+
+
 @pytest.fixture
 def python(version):
     """The path of the interpreter with the test's `version`."""

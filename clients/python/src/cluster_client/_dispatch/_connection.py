@@ -37,6 +37,6 @@ class Connection:
         self.guard = Guard(self.api, may_unpickle=is_exact)
         self.finder = Finder(self.api, sends_installed=is_exact)
         self.finder.is_patient = not is_optional
-        self.uploads = Uploads(self.api, Secrets(self.account.key, Origin.here().issue))
+        self.uploads = Uploads(self.api, Secrets(self.account.key, None if is_optional else Origin.here().issue))
         self.script = script_of(self.api, self.account.key, session)
         self.script.is_optional = self.is_optional = is_optional

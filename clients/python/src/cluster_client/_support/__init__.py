@@ -1,1 +1,6 @@
 """Types and helpers that all layers on the caller's machine use."""
+
+import os
+
+#: The variables when the package was imported. A program may remove one with a secret when it reads it.
+FIRST_ENVIRONMENT = dict(os.environ)

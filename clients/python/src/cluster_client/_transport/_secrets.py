@@ -21,7 +21,8 @@ from typing import NamedTuple
 from urllib.parse import quote
 
 from .._device._facts import ARGUMENTS
-from .._errors import DeviceDiffers, SecretUpload
+from .._errors import CannotTravel, DeviceDiffers, SecretUpload
+from .._support import FIRST_ENVIRONMENT
 
 #: The server's minimum length for an API key. A shorter key is not masked, because it could match unrelated data.
 _MIN_KEY_LENGTH = 16
@@ -56,10 +57,15 @@ class Scan(NamedTuple):
     secrets: frozenset[str]
 
 
+#: The variables and options with secrets that this process has had.
+_seen: dict[tuple[Source, str], None] = {}
+
+
 class Secrets:
     """Searches outgoing data for a client's API key, and for secrets from the environment and the command line."""
 
-    def __init__(self, key: str, warn: Callable[[Warning], None]) -> None:
+    def __init__(self, key: str, warn: Callable[[Warning], None] | None) -> None:
+        """Without `warn`, data with a secret raises `CannotTravel`, for a client that can run its call locally."""
         self._warn = warn
         keys = {it.strip() for it in (key, os.environ.get("CLIENT_API_KEY", ""))}
         self._keys = {it for it in keys if len(it) >= _MIN_KEY_LENGTH and it.isascii()}
@@ -80,7 +86,9 @@ class Secrets:
         Returns True if it found a new one, in which case data that was scanned before must be scanned again.
         """
         sources = {value: set(found) for value, found in self._sources.items()}
-        for source, text in (*_variables(), *_options(sys.orig_argv), *_options(sys.argv)):
+        found = (*_variables(), *_options(sys.orig_argv), *_options(sys.argv))
+        _seen.update({(source, text): None for source, text in found if _secrets_in(source.name, text)})
+        for source, text in _seen.copy():
             for value in _secrets_in(source.name, text) - self._keys:
                 sources.setdefault(value, set()).add(source)
                 self.longest = max(self.longest, *map(len, _patterns(value)))
@@ -140,15 +148,20 @@ class Secrets:
             name, is_option = min(sources)
             text = (
                 f"{subject} contains the value of the {'option' if is_option else 'environment variable'} {name}, "
-                "which looks like a secret, and devices can read it. Send only the values that the calls need"
+                f"which looks like a secret{', and devices can read it' if self._warn else ''}. "
+                "Send only the values that the calls need"
             )
             if env is not None:
                 text += f', or allow it with env=["{ARGUMENTS if is_option else name}"]'
+            if self._warn is None:
+                raise CannotTravel(text)
             self._warn(SecretUpload(text))
             self._reported.add(value)
 
     def report_key(self, subject: str) -> None:
         """Warns once that the API key was found in outgoing data and masked. `subject` names that data."""
+        if self._warn is None:
+            raise CannotTravel(f"{subject} contains your API key, which is never sent")
         if not self._has_reported_key:
             text = f"{subject} contains your API key, which is never sent. Devices get asterisks in its place"
             self._warn(DeviceDiffers(text))
@@ -156,7 +169,7 @@ class Secrets:
 
 
 def _variables() -> Iterator[tuple[Source, str]]:
-    for name, value in os.environ.copy().items():
+    for name, value in FIRST_ENVIRONMENT.items() | os.environ.copy().items():
         yield Source(name, is_option=False), value
 
 
