@@ -65,7 +65,7 @@ def test_changed_objects_of_libraries_keep_their_state(state, tmp_path):
     prepare = (
         f"cluster_client._pickling._program._PROGRAM = {setup!r} + '\\n' + cluster_client._pickling._program._PROGRAM"
     )
-    (tmp_path / "script.py").write_text(f"{setup}\nimport cluster_client\n{prepare}\n{SCRIPT}")
+    (tmp_path / "script.py").write_text(f"{setup}\nimport cluster_client._pickling._program\n{prepare}\n{SCRIPT}")
     done = subprocess.run([sys.executable, tmp_path / "script.py"], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     assert json.loads(done.stdout) == [[1000, False], 1000, [1000, 3, 2000], [7, 3, 14], [1000, 3, 2000], 5]

@@ -86,7 +86,7 @@ def main():
     math.pi = 3
 
 if __name__ == "__main__":
-    cluster_client._pickling._statements._MAX_LISTED = 99
+    import cluster_client._pickling._statements; cluster_client._pickling._statements._MAX_LISTED = 99
     prepare()
     main()
     math.inf = 0

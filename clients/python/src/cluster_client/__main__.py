@@ -34,7 +34,8 @@ _PIN = re.compile(r"[a-z0-9][a-z0-9-]*==[0-9][A-Za-z0-9.!+]*")
 def main(arguments: Sequence[str] | None = None) -> int:
     """Runs the command line, and returns the exit status."""
     parser = argparse.ArgumentParser(prog="python -m cluster_client", allow_abbrev=False)
-    parser.add_argument("--version", action="version", version=_version.version())
+    is_asked = "--version" in (arguments or sys.argv)  # Computing the version reads all source files.
+    parser.add_argument("--version", action="version", version=_version.version() if is_asked else "")
     commands = parser.add_subparsers(required=True, dest="command")
     about = "Runs an unchanged script, with its process pools on the cluster. With --hybrid, this machine computes too."
     _run.add_arguments(commands.add_parser("run", help=about, description=about, allow_abbrev=False))
