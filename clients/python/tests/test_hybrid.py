@@ -28,6 +28,9 @@ from concurrent.futures import ProcessPoolExecutor
 def is_device():
     return bool(sys.flags.isolated)
 
+def notes():
+    return sys.modules["cluster_client._replace._replacement"].active[0].executor._hybrid_run._shown_note_keys
+
 def pause():
     time.sleep(0 if is_device() else 0.2)
 
@@ -108,7 +111,7 @@ def test_script_without_usable_devices_runs_locally_with_one_note_and_uploads_no
         state.faults = [("", None)] * 100
     body = """
         with multiprocessing.Pool(1) as pool:
-            while "fleet" not in sys.modules["cluster_client._replace._block"]._active[0].run._shown_note_keys:
+            while "fleet" not in notes():
                 pool.apply(pause)
             print(pool.map(square, range(4)))
     """
@@ -146,7 +149,7 @@ def test_function_with_different_results_on_devices_stays_local_unless_differenc
     """
     body = """
         with multiprocessing.Pool(1) as pool:
-            noted = sys.modules["cluster_client._replace._block"]._active[0].run._shown_note_keys
+            noted = notes()
             for result in pool.imap(where, range(1000)):
                 if result["is_device"] or noted:
                     break
@@ -332,7 +335,7 @@ def test_result_with_a_temporary_path_of_the_device_is_not_accepted(state, direc
         with multiprocessing.Pool(1) as pool:
             for _ in range(100):
                 assert pool.map(scratch, range(10), 1) == list(range(10))
-                if sys.modules["cluster_client._replace._block"]._active[0].run._shown_note_keys:
+                if notes():
                     break
     """
     _, messages = run(directory, body, "--hybrid", "--no-compare", definitions=definitions)
@@ -398,3 +401,98 @@ def test_server_learns_the_type_and_line_of_a_local_exception_but_none_of_its_te
     [error] = state.reports[-1]["exceptions"]
     assert (error["type"], error["file"], error["line"]) == ("OSError", "script.py", PRELUDE.count("\n") + 3)
     assert "confidential" not in json.dumps(state.reports)
+
+
+def test_callee_with_state_gets_the_chunks_of_the_standard_pool(state, directory):
+    body = "with multiprocessing.Pool(2) as pool: print(pool.map(__import__('random').Random(7).randrange, [99] * 200))"
+    output, messages = run(directory, body, "--hybrid")
+    assert output == run(directory, body)[0] and "It changes an object that its calls share" in messages
+
+
+def until_noted(function):
+    return f"""
+        with multiprocessing.Pool(1) as pool:
+            for _ in pool.imap({function}, range(1000)):
+                if notes():
+                    break
+    """
+
+
+@pytest.mark.slow
+def test_result_of_a_call_that_leaves_state_only_on_a_device_is_not_accepted(state, directory):
+    definitions = "rows = []\ndef collect(number): pause(); rows.extend([number] * is_device())"
+    _, messages = run(directory, until_noted("collect"), "--hybrid", "--no-compare", definitions=definitions)
+    assert "It changes `rows`" in messages and sides(messages)[1] == 0
+
+
+@pytest.mark.full
+def test_call_that_leaves_a_temporary_file_stays_local(real_pool, directory, monkeypatch):
+    monkeypatch.setenv("TMPDIR", str(directory))
+    definitions = "import tempfile\ndef render(_): time.sleep(0.2); os.close(tempfile.mkstemp()[0])"
+    _, messages = run(directory, until_noted("render"), "--hybrid", definitions=definitions)
+    assert "It changes the temporary directory" in messages and sides(messages)[1] == 0
+
+
+def test_call_with_a_secret_stays_local_even_if_the_script_removes_its_variable(state, directory, monkeypatch):
+    monkeypatch.setenv("SERVICE_TOKEN", "made-up-5e1f09")
+    definitions = "TOKEN = os.environ.pop('SERVICE_TOKEN', '')\ndef fetch(_): pause(); return len(TOKEN)"
+    _, messages = run(directory, until_noted("fetch"), "--hybrid", definitions=definitions)
+    assert "--env SERVICE_TOKEN" in messages and not (state.jobs or state.files)
+
+
+@pytest.mark.parametrize("max_tasks", [None, 1])
+def test_pool_goes_on_after_its_processes_crash(state, directory, max_tasks):
+    state.workers = []
+    body = f"""
+        with multiprocessing.get_context("fork").Pool(1, maxtasksperchild={max_tasks}) as pool:
+            for status in 1, 1, 0, 0, 1:
+                pool.apply_async(os._exit, [status])
+            print(pool.apply(abs, [-1]))
+    """
+    assert run(directory, body, "--hybrid")[0] == ["1"]
+
+
+@pytest.mark.parametrize("has_device", [True, False])
+def test_function_that_processes_cannot_load_runs_on_a_device_or_raises(state, directory, has_device):
+    state.workers *= has_device
+    body = """
+        def hidden(number=0):
+            return -number
+        for initializer, function in (None, hidden), (hidden, abs):
+            with multiprocessing.get_context("spawn").Pool(1, initializer) as pool:
+                try:
+                    print(sum(pool.map(function, [-1] * 9)))
+                except AttributeError as error:
+                    print("hidden" in str(error))
+    """
+    assert run(directory, body, "--hybrid")[0] == ["9" if has_device else "True"] * 2
+
+
+@pytest.mark.slow
+def test_cancelled_script_starts_no_further_calls(state, directory):
+    state.workers, state.cancels_scripts = [], True
+    body = """
+        with multiprocessing.Pool(1) as pool:
+            result = pool.map_async(time.sleep, [0.1] * 3000, 1)
+            result.wait()
+            pool.apply_async(square, [1], error_callback=lambda error: print(type(error).__name__)).wait()
+    """
+    assert run(directory, body, "--hybrid")[0] == ["CancelledError"]
+
+
+@pytest.mark.parametrize("method", ["_hybrid._run.HybridRun._step_queues", "_replace._tasks.PoolTask.start"])
+def test_calls_go_on_locally_after_an_error_in_a_thread_of_the_client(state, directory, method):
+    body = f"""
+        import cluster_client
+        cluster_client.{method} = None
+        with multiprocessing.Pool(1) as pool, ProcessPoolExecutor(1) as executor:
+            print(sum(pool.imap(abs, range(30))), sum(executor.map(abs, range(30))))
+    """
+    assert run(directory, body, "--hybrid")[0] == ["435 435"]
+
+
+@pytest.mark.full
+def test_devices_help_with_slow_calls_that_follow_many_trivial_ones(state, directory):
+    body = "with multiprocessing.Pool(1) as pool: print(any(pool.imap_unordered(where, range(1300))))"
+    definitions = "def where(number): return number >= 1000 and (pause() or is_device())"
+    assert run(directory, body, "--hybrid", "--no-compare", definitions=definitions)[0] == ["True"]

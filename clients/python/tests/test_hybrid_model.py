@@ -1,4 +1,4 @@
-"""A randomised model test of `Lane`, the task queue that local processes share with devices.
+"""A randomised model test of `SharedQueue`, the task queue that local processes share with devices.
 
 It checks that each task takes effect once, in any order of local and device events. The process pool, the devices and
 the clock are simulated. The environment variable HYBRID_SCHEDULES sets the number of random event orders.
@@ -15,7 +15,7 @@ from cluster_client import CannotTravel, Unreachable
 from cluster_client._hybrid._check import Check, Sample
 from cluster_client._hybrid._device_side import DeviceSide
 from cluster_client._hybrid._functions import Function
-from cluster_client._hybrid._queue import Lane
+from cluster_client._hybrid._queue import SharedQueue
 from cluster_client._hybrid._work import Sendable, Work
 
 SCHEDULES = int(os.environ.get("HYBRID_SCHEDULES", 300))
@@ -24,7 +24,7 @@ SCHEDULES = int(os.environ.get("HYBRID_SCHEDULES", 300))
 class Result:
     """A simulated result of a device. `accept` records that the task took effect, or fails if `is_refused` is set."""
 
-    cpu_seconds = 0.0
+    cpu_seconds, change = 0.0, None
 
     def __init__(self, work, value, objection=None, is_refused=False):
         self.work, self.values, self.objection, self.is_refused = work, [value], objection, is_refused
@@ -51,6 +51,10 @@ class Task(Work):
         self.is_claimed = not self.has_been_cancelled
         return self.is_claimed
 
+    def successors(self):
+        later = self.world.tasks[self.number + 1 : self.number + 4] if self.world.happens(0.1) else ()
+        return [task for task in later if task.claim()]
+
     def pack(self):
         self.world.interleave()
         if self.world.happens(0.03):
@@ -75,8 +79,8 @@ class World:
     def __init__(self, seed, has_faults=True):
         self.random, self.has_faults = random.Random(seed), has_faults
         self.time, self.slots = 0.0, self.random.choice([None, 1, 6])
-        self.lane = Lane(self, self.random.randint(1, 3), lambda: None, lambda: False)
-        self.side = DeviceSide(self.lane, self.send, compares=True)
+        self.queue = SharedQueue(self, self.random.randint(1, 3), lambda: None, lambda: False)
+        self.side = DeviceSide(self.queue, self.send, compares=True)
         self.right, self.wrong = Function("right()"), Function("wrong()")
         self.tasks, self.local, self.remote, self.notes = [], [], [], []
         self.counts, self.is_interleaving = Counter(), False
@@ -86,6 +90,9 @@ class World:
 
     def call_later(self, seconds, _callback):
         assert seconds > 0
+
+    def cancellation(self):
+        return None
 
     def wake(self):
         pass
@@ -122,13 +129,13 @@ class World:
     def submit(self):
         for _ in range(self.random.randint(1, 10) if len(self.tasks) < 60 else 0):
             self.tasks.append(Task(self, self.wrong if self.happens(0.2) else self.right, len(self.tasks)))
-            self.lane.add(self.tasks[-1])
+            self.queue.add(self.tasks[-1])
 
     def take(self):
-        while task := self.lane.take():
+        while task := self.queue.take():
             if self.happens(0.02):
                 task.is_unpicklable = True
-                self.lane.leave_to_devices(task, TypeError("cannot pickle"))
+                self.queue.leave_to_devices(task, TypeError("cannot pickle"))
             else:
                 task.effects.append("local")
                 self.local.append(task)
@@ -137,7 +144,13 @@ class World:
         if self.local:
             task = self.local.pop(self.random.randrange(len(self.local)))
             error = ValueError() if self.happens(0.05) else None
-            if self.lane.end_local(task, lambda: [task.number], error):
+            followers = task.followers if self.happens(0.5) else ()
+            for follower in followers:
+                follower.effects.append("local")
+                follower.outcomes.append((follower.number, None))
+            if self.happens(0.03):
+                self.queue.process_died()
+            if self.queue.end_local(task, lambda: [task.number], error, with_followers=bool(followers)):
                 task.outcomes.append((None, error) if error else (task.number, None))
 
     def end_remote(self):
@@ -176,7 +189,7 @@ class World:
             self.time += 100
             self.take()
             self.end_local()
-        assert all(task.is_unpicklable for task in self.lane.entries)
+        assert all(task.is_unpicklable for task in self.queue.works)
         self.side.close()
 
 
@@ -195,7 +208,7 @@ def test_each_task_takes_effect_once_in_any_order_of_events():
                 assert error or value == task.number or task.is_unpicklable, seed
             assert not (task.has_been_cancelled and task.effects), seed
             seen.update(task.effects or ["no effect"])
-        assert not world.lane.entries and not world.lane.queue, seed
+        assert not world.queue.works and not world.queue.waiting, seed
         assert world.counts.pop("submitted", 0) == world.counts.total(), seed
         assert (world.right, "difference") not in world.notes, seed
         seen.update(kind for _, kind in world.notes)
@@ -215,7 +228,7 @@ def verdict(draw_local, draw_remote):
     function = Function("f()")
     check = Check(function, "the code", is_required=True)
     while not check.has_passed:
-        sample = Sample(Task(None, function, 0))
+        sample = Sample()
         check.samples.append(sample)
         sample.local = [draw_local()]
         while not sample.has_passed:

@@ -15,7 +15,7 @@ from test_futures import until
 
 import cluster_client
 from cluster_client import Cluster, ClusterExecutor, LogLine, current_job
-from cluster_client._device import _remote
+from cluster_client._device import _batches
 from cluster_client._dispatch import _output
 from cluster_client._support._display import Progress, State, _TerminalBar
 
@@ -58,7 +58,7 @@ def test_a_call_resumes_with_the_callers_classes(state, kind):
 
 def test_tasks_of_one_joblib_batch_do_not_share_checkpoints(state):
     with ClusterExecutor() as pool:
-        assert pool.submit(_remote.call_each, [(walk, [3], {}), (walk, [5], {})]).result() == [walk(3), walk(5)]
+        assert pool.submit(_batches.call_each, [(walk, [3], {}), (walk, [5], {})]).result() == [walk(3), walk(5)]
 
 
 def test_the_same_function_runs_on_devices_and_in_a_process_pool(pool):

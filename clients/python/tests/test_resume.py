@@ -1,14 +1,19 @@
 """A second run reuses results, unless one of their inputs has changed. Each run is a process of its own."""
 
+import ast
+import contextlib
 import importlib.metadata
 import json
 import os
 import random
 import re
+import shutil
 import sqlite3
 import stat
 import subprocess
 import sys
+import tarfile
+from pathlib import Path
 
 import pytest
 from test_futures import until
@@ -18,6 +23,7 @@ from cluster_client import ClusterExecutor
 from cluster_client._cache import _store
 from cluster_client._cache._inputs import conditions_of
 from cluster_client._cache._store import FILE_NAME, LARGE_DIRECTORY, Label, Store
+from cluster_client._codec._decoder import loads
 
 MODEL = "OFFSET = 1\n\ndef scale(number):\n    return 2 * number + OFFSET\n"
 SCRIPT = """
@@ -254,28 +260,33 @@ def test_hybrid_run_reuses_both_local_and_device_results(project, state, kind):
     _, on_devices = sides(errors.partition("note: no pool was replaced")[0])
     state.faults = [("POST /api/calls", (503, {}))] * 1000
     second, errors = run(project, script, "--hybrid", "--resume")
-    reused = sum(one == other for one, other in zip(first, second))
-    assert [number for number, _ in second] == list(range(80))
-    assert reused > on_devices > 0 and f"Reused {reused} of 80 calls" in errors
+    assert second == first and on_devices > 0 and "Reused 80 of 80 calls" in errors
 
 
-@pytest.mark.slow
-def test_hybrid_run_keeps_no_local_result_whose_output_would_be_lost(project):
-    script = HYBRID.replace("MAP", POOLS["pool"]).replace("BODY", "print(f'{number}\\n', end='', flush=True)")
-    _, on_devices = sides(run(project, script, "--hybrid")[1])
-    options = {"cwd": project, "capture_output": True, "text": True, "timeout": 200}
-    done = subprocess.run(command("--hybrid", "--resume"), check=True, **options)
-    assert sorted(map(int, done.stdout.splitlines()[:-1])) == list(range(80))
-    assert f"Reused {on_devices} of 80 calls" in done.stderr
-    assert "draw() are not kept, because it prints" in done.stderr
+def test_results_survive_another_pool_size_an_added_import_and_adding_or_dropping_hybrid(project, state):
+    script = HYBRID.replace("MAP", "it.mark for it in multiprocessing.Pool(2).map(wrapped, [*range(COUNT)])")
+    script = script.replace("BODY", "pass").replace("0.25", "0.06").replace(", joblib", "")
+    script = "class Box: pass\ndef wrapped(n): box = Box(); box.mark = draw(n); return box\n" + script
+    on_devices, _ = run(project, script.replace("COUNT", "4"))
+    state.workers = []
+    hybrid, errors = run(project, script.replace("COUNT", "12"), "--hybrid", "--resume")
+    assert hybrid[:4] == on_devices and "Reused 4 of 12 calls" in errors
+    edited = "import decimal, logging\nlogging.basicConfig(level='INFO')\n" + script.replace("COUNT", "12")
+    for options in ["--hybrid"], []:
+        assert run(project, edited.replace("Pool(2)", "Pool(1)"), "--resume", *options)[0] == hybrid
 
 
-def test_hybrid_run_without_a_server_says_that_it_keeps_nothing(project, monkeypatch):
-    monkeypatch.setenv("CLIENT_API_KEY", "wrong")
-    script = HYBRID.replace("MAP", POOLS["pool"].replace("80", "2")).replace("BODY", "pass")
-    first, errors = run(project, script, "--hybrid", "--resume")
-    assert errors.startswith("note: calls run on this machine only, and their results are not kept.")
-    assert not {*map(tuple, first)} & {*map(tuple, run(project, script, "--hybrid", "--resume")[0])}
+def test_hybrid_run_does_not_reuse_a_result_of_a_device_that_lacked_a_variable(project, state, monkeypatch):
+    script = HYBRID.replace("MAP", POOLS["pool"].replace("80", "1")).replace(", joblib", ", os")
+    run(project, script := script.replace("BODY", "number = os.getenv('SCALE')"))
+    monkeypatch.setenv("SCALE", "10")
+    results, errors = run(project, script, "--hybrid", "--resume")
+    assert results[0][0] == "10" and "read the environment variable SCALE" in errors
+
+
+def test_exit_with_an_error_gives_the_command_that_resumes(project):
+    _, errors = run(project, draws([1]) + "sys.exit('failed')", "--env", "A=b c", status=1)
+    assert "-m cluster_client run --resume --env 'A=b c' sweep.py\n" in errors
 
 
 def test_seeded_chunk_is_reused_whole_or_not_at_all(project):
@@ -313,7 +324,7 @@ def kill_after_submitting(project, state, script, received=0):
     (project / "sweep.py").write_text(script)
     state.set(permits=received)
     with subprocess.Popen(command(), cwd=project) as first:
-        until(lambda: list((project.parent / "store").glob("*.run")) and count_rows(project, "jobs"))
+        until(lambda: state.jobs and count_rows(project, "jobs"))
         until(lambda: state.jobs[0].received == received)
         first.kill()
 
@@ -335,16 +346,20 @@ def test_job_of_a_killed_run_is_picked_up_and_no_call_is_sent_again(project, sta
     assert count_rows(project, "jobs") == 0 and not list((project.parent / "store").glob("*.run"))
 
 
-def test_calls_missing_from_the_resumed_job_of_a_killed_run_are_recomputed(project, state):
+@pytest.mark.parametrize("is_abandoned", [True, False])
+def test_calls_of_a_resumed_job_are_recomputed_unless_the_user_has_cancelled_it(project, state, is_abandoned):
     kill_after_submitting(project, state, draws(list(range(3))))
     with resume(project) as second:
         assert second.stderr.readline().startswith("note: picking up the job 0")
         state.set(permits=1)
         until(lambda: state.jobs[0].results)
-        state.jobs[0].is_cancelled = True
+        state.jobs[0].is_abandoned, state.jobs[0].is_cancelled = is_abandoned, True
         state.set(permits=None)
         output, errors = second.communicate(timeout=200)
-    assert [number for number, _ in json.loads(output)] == [0, 1, 2] and "Reused 1 of 3 calls" in errors
+    if is_abandoned:
+        assert [number for number, _ in json.loads(output)] == [0, 1, 2] and "Reused 1 of 3 calls" in errors
+    else:
+        assert (second.returncode, len(state.jobs)) == (1, 1) and "cancelled" in errors
 
 
 def test_call_that_failed_before_the_kill_does_not_wait_for_the_rest_of_its_job(project, state):
@@ -368,11 +383,31 @@ def test_job_of_a_killed_run_is_cancelled_if_the_edited_script_does_not_need_it(
     assert [number for number, _ in json.loads(output)] == [2, 3]
 
 
+def test_interactive_session_leaves_the_job_of_another_one_running(project, state):
+    code = "import cluster_client as c; print(c.ClusterExecutor(resume=True).submit(abs, {}).result())"
+    state.set(permits=0)
+    with subprocess.Popen([sys.executable, "-c", code.format(1)]) as first:
+        until(lambda: state.jobs and count_rows(project, "jobs"))
+        first.kill()
+    state.jobs[0].started = 1
+    state.set(permits=None)
+    assert subprocess.check_output([sys.executable, "-c", code.format(2)], timeout=200).strip() == b"2"
+    assert not state.jobs[0].is_cancelled
+
+
+def test_time_of_a_shared_file_counts_for_code_that_reads_it(project):
+    (path := project / "in.txt").touch()
+    script = draws([1], f"number = os.path.getmtime({str(path)!r})").replace("import json", "import os, json")
+    for seconds in 1000, 2000:
+        os.utime(path, (seconds, seconds))
+        assert run(project, script, "--resume", "--share", "in.txt")[0][0][0] == seconds
+
+
 def test_jobs_of_a_live_run_are_left_alone(project, state):
     (project / "sweep.py").write_text(draws([1, 2]))
     state.set(permits=0)
     with subprocess.Popen(command(), cwd=project) as first:
-        until(lambda: list((project.parent / "store").glob("*.run")) and count_rows(project, "jobs"))
+        until(lambda: state.jobs and count_rows(project, "jobs"))
         with subprocess.Popen(command("--resume"), cwd=project) as second:
             until(lambda: len(state.jobs) == 2)
             is_released = state.jobs[0].is_released
@@ -417,8 +452,7 @@ def execute(statement):
 
 
 def replace_directory(path):
-    path.unlink()
-    path.parent.rmdir()
+    shutil.rmtree(path.parent)
     path.parent.touch()
 
 
@@ -426,7 +460,6 @@ def replace_directory(path):
     ("change", "reason"),
     [
         (damage_header, "not a database"),
-        (execute("UPDATE results SET message = zeroblob(length(message))"), "damaged"),
         (execute("PRAGMA user_version = 3"), "newer version"),
         (replace_directory, "File exists"),
     ],
@@ -438,6 +471,27 @@ def test_unusable_store_gives_one_note_and_the_script_computes(project, change, 
     note, summary = errors.splitlines()
     assert note.startswith("note: further results are not kept") and reason in note
     assert summary.startswith("Reused 0 of 2") and [number for number, _ in second] == [1, 2] and second != first
+
+
+@pytest.mark.parametrize("damage", ["message = zeroblob(length(message))", "conditions = CAST(x'5bff' AS TEXT)"])
+def test_damaged_entry_costs_one_result_once(project, damage):
+    run(project, draws([1, 2, 3]))
+    execute(f"UPDATE results SET {damage} WHERE id = 1")(project.parent / "store" / FILE_NAME)
+    assert [run(project, draws([1, 2, 3]), "--resume")[1][:13] for _ in range(2)] == ["Reused 2 of 3", "Reused 3 of 3"]
+
+
+def test_released_store_keeps_its_results_and_the_run_says_why_it_computes(project):
+    with tarfile.open(Path(__file__).with_name("resume-3b9cbd2.tar.gz")) as archive:
+        files = {Path(it.name).name: archive.extractfile(it).read() for it in archive if it.isfile()}
+    (directory := project.parent / "store").mkdir()
+    (directory / FILE_NAME).write_bytes(files[FILE_NAME])
+    execute("UPDATE scopes SET used_at = strftime('%s', 'now') - 60")(directory / FILE_NAME)
+    (project / "sweep.py").write_bytes(files["sweep.py"])
+    done = subprocess.run(command("--resume"), cwd=project, capture_output=True, text=True, timeout=200, check=True)
+    assert "Reused 0 of 12 calls" in done.stderr and "the version of cluster-client has changed" in done.stderr
+    with contextlib.closing(Store(directory)) as store:
+        values = [loads(store.message(row)[1])[0][0] for row in range(1, 13)]
+    assert sorted(values) == sorted(ast.literal_eval(files["expected.txt"].decode()))
 
 
 def test_store_of_format_1_is_migrated_and_its_results_are_reused(project):
@@ -469,11 +523,32 @@ def test_full_store_evicts_earlier_runs_and_then_reports_once_that_it_is_full(
         store = Store(tmp_path)
         store.begin_scope(scope, "program", "f()", {})
         kept += [bool(store.keep(Label(scope, [], bytes([n + 1]) * 16), bytes(400_000))) for n in range(count)]
-        sizes = len(store.index("earlier", [])), len(store.index("now", []))
+        sizes = len(store.index("earlier")), len(store.index("now"))
         store.close()
     assert (kept, sizes) == ([True, True, True, False, False], (0, 2))
     assert len(list(tmp_path.glob(f"{LARGE_DIRECTORY}/*"))) == (2 if large_bytes < 400_000 else 0)
     assert capsys.readouterr().err.count("has reached its limit of 1 MiB") == 1
+
+
+def test_full_store_evicts_superseded_results_but_none_of_a_live_run(tmp_path, monkeypatch):
+    monkeypatch.setattr(_store, "_MAX_BYTES", 3 << 19)
+    with contextlib.closing(Store(tmp_path)) as live:
+        live.begin_scope("live", "program", "f()", {})
+        live.keep(Label("live", [], b"a" * 16), bytes(400_000))
+        with contextlib.closing(Store(tmp_path)) as other:
+            other.begin_scope("other", "program", "g()", {})
+            kept = [other.keep(Label("other", [], bytes([key]) * 16), bytes(400_000)) for key in b"bbbbbcd"]
+        assert [*map(bool, kept)] == [True] * 6 + [False] and len(live.index("live")) == 1
+
+
+def test_cancelled_call_is_not_counted_as_a_replicate(state, tmp_path):
+    state.set(permits=0)
+    with ClusterExecutor(resume=tmp_path / "store") as pool:
+        keys = []
+        for _ in range(2):
+            keys.append((future := pool.submit(os.urandom, 3)).reader.listener.keys)
+            assert future.cancel()
+    assert keys[0] == keys[1]
 
 
 def test_executors_of_one_process_do_not_share_the_results_of_equal_calls(state, tmp_path):

@@ -30,6 +30,7 @@ from joblib.parallel import (
 )
 
 from ._api._executor import CAN_RUN_LOCALLY, ClusterExecutor
+from ._cache._route import CachedTask
 from ._calls._futures import Task
 from ._calls._joblib import check_scikit_learn, joblib_batch
 from ._calls._seeds import seed_of
@@ -76,8 +77,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
     supports_retrieve_callback = True
     supports_timeout = True
     parallel: Any = None
-    #: Whether the results of the most recently finished batch came from an earlier run (`resume=`)
-    #: instead of being computed.
+    #: Whether the latest batch had stored results.
     _was_reused = False
 
     def __init__(self, executor: ClusterExecutor | None = None, **options: Any) -> None:
@@ -139,7 +139,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
     def batch_completed(self, batch_size: int, duration: float) -> None:
         """Feeds a batch's duration to joblib's automatic batch sizing, unless its results came from an earlier run.
 
-        Such a batch takes no time, so later batches would grow, and no longer match the saved ones.
+        Such a batch takes no time, so later batches would grow, and hold far too many of the remaining calls.
         """
         if not self._was_reused:
             super().batch_completed(batch_size, duration)
@@ -202,7 +202,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
 
     def _finished(self, outcome: Future[Any], batch: Any, future: Future[Any]) -> None:
         self._futures.discard(future)
-        self._was_reused = isinstance(future, Task) and future.is_stored
+        self._was_reused = isinstance(future, CachedTask)
         try:
             try:
                 result = future.result()

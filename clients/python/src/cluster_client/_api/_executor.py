@@ -12,10 +12,13 @@ from concurrent.futures import Future
 from functools import partial
 from pathlib import Path
 from types import BuiltinFunctionType, CodeType, FrameType, FunctionType
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
-from .._cache._cache import Resume, keeper_for
-from .._cache._tasks import KeptTasks
+from .._cache._cache import Resume, cache_for
+from .._cache._entry import Lookup
+from .._cache._inputs import initializer_of
+from .._cache._route import CachedRoute
+from .._cache._tasks import CachedTasks
 from .._calls._environment import Env, variables_of
 from .._calls._exact import ExactTasks, PoolState
 from .._calls._futures import CallFuture, Submitted
@@ -32,6 +35,7 @@ from .._hybrid._run import HybridRun
 from .._pickling._program import name_of, packed_initializer
 from .._results import _unread
 from .._results._comparison import Comparison, compared
+from .._support._display import notebook
 from .._support._options import ExecutorOptions, MapOptions
 from .._transport._script import stem_of
 from ._base_executor import BaseExecutor
@@ -55,13 +59,6 @@ _OTHER_POOL_ARGUMENTS = {
     "context": "omit it",
     "thread_name_prefix": "calls do not run in threads, so omit it",
 }
-
-
-class _KeptHybridTasks(KeptTasks, HybridTasks):
-    """Creates the tasks of an executor with both `hybrid=True` and `resume=`.
-
-    Only the calls whose results no earlier run has saved are run.
-    """
 
 
 class ClusterExecutor(BaseExecutor):
@@ -92,6 +89,7 @@ class ClusterExecutor(BaseExecutor):
     #: Whether `shutdown` tells the user how many results of earlier runs were reused. False for the pools that
     #: `replace_pools` creates, because it reports once for all of them.
     _reports_reuse = True
+    _hybrid_route: HybridRoute | None = None
     _latest_tasks: tuple[object, ExactTasks] | None = None
 
     def __init__(
@@ -137,11 +135,10 @@ class ClusterExecutor(BaseExecutor):
         self._pool_state = PoolState(
             Sharing(share, outputs, initargs), is_hybrid=hybrid, is_compared=hybrid and compare
         )
-        self._keeper = keeper_for(resume)
         prepared = None
         try:
             if initializer is not None:
-                prepared = packed_initializer(initializer, initargs, has_fingerprint=self._keeper is not None)
+                prepared = packed_initializer(initializer, initargs)
         except CannotTravel as error:
             if not hybrid:
                 mention_hybrid(error)
@@ -151,14 +148,20 @@ class ClusterExecutor(BaseExecutor):
         self._session_prefix = f"{stem}-{uuid.uuid4().hex[:12]}"
         fields = {**submission_fields, **({"session": self._session_prefix} if max_tasks_per_child else {})}
         super().__init__(url, key, packages or (), files or {}, progress, fields, max_workers, prepared, variables)
+        self._cache = cache_for(resume, self._api)
+        self._hashed_initializer = initializer_of(initializer, initargs) if self._cache else None
         self._api.limit_retries(retry_seconds)
         self._task_limit = TaskLimit(self._session_prefix, max_tasks_per_child) if max_tasks_per_child else None
         self._chunksize = max_tasks_per_child and 1
         if hybrid:
             self._hybrid_run = HybridRun(self._connection, self._dispatcher, self._options.fields, compares=compare)
-            self._hybrid_run.keeps_results = self._keeper is not None
-            self._hybrid_run.reuses_results = self._keeper is not None and self._keeper.reuses
             self._start_hybrid(local_workers, initializer, initargs)
+        if self._cache:
+            self._route = CachedRoute(self._route, self._connection.script)
+
+    def _new_session(self) -> str:
+        """Names a session with interpreters of its own, which the server counts as part of the same script."""
+        return f"{stem_of(self._options.fields['session'])}-{uuid.uuid4().hex[:12]}"
 
     def _start_hybrid(self, processes: int | None, initializer: Callable[..., object] | None, initargs: Any) -> None:
         try:
@@ -166,12 +169,13 @@ class ClusterExecutor(BaseExecutor):
         except BaseException:
             self._hybrid_run.close()
             raise
+        self._hybrid_route = route
         route.close_with(self)
 
     @property
     def _max_workers(self) -> int:
-        if isinstance(self._route, HybridRoute) and not self._max_in_flight:
-            return 2 * (self._route.processes + (self._hybrid_run.slots or 0)) + _SPARE_HYBRID_CALLS
+        if self._hybrid_route and not self._max_in_flight:
+            return 2 * (self._hybrid_route.processes + (self._hybrid_run.slots or 0)) + _SPARE_HYBRID_CALLS
         return super()._max_workers
 
     def submit(self, fn: Callable[..., _T], /, *args: Any, **kwargs: Any) -> Future[_T]:
@@ -217,6 +221,8 @@ class ClusterExecutor(BaseExecutor):
             fn, iterables, timeout, chunksize, buffersize, packages, files, progress, submission_fields, variables
         )
         mapped.start()
+        if self._cache and not buffersize and notebook():  # There, an executor often stays open.
+            self._cache.report()
         failures = self._failures(fn)
         for chunk in mapped.chunks():
             failures.watch(chunk, is_chunk=True)
@@ -225,10 +231,10 @@ class ClusterExecutor(BaseExecutor):
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Takes no more calls, waits for those that were submitted, and warns of failures that nobody has read."""
         super().shutdown(wait, cancel_futures=cancel_futures)
-        if isinstance(self._route, HybridRoute):
-            self._route.end_when_idle()
-        if self._keeper and self._reports_reuse:
-            self._keeper.report()
+        if self._hybrid_route:
+            self._hybrid_route.end_when_idle()
+        if self._cache and self._reports_reuse:
+            self._cache.report()
         if sys.exc_info()[1] is None:  # Otherwise the program is probably about to show one of them.
             _unread.report(self._session_prefix)
 
@@ -264,11 +270,13 @@ class ClusterExecutor(BaseExecutor):
         return future
 
     def _tasks(self, sending: Sending) -> ExactTasks:
-        is_strict = CAN_RUN_LOCALLY.get()
-        if self._keeper:
-            kind = _KeptHybridTasks if self._is_hybrid else KeptTasks
-            return kind(sending, self._pool_state, self._keeper, self._api, is_strict=is_strict)
-        return (HybridTasks if self._is_hybrid else ExactTasks)(sending, self._pool_state, is_strict=is_strict)
+        tasks = (HybridTasks if self._is_hybrid else ExactTasks)(
+            sending, self._pool_state, is_strict=CAN_RUN_LOCALLY.get()
+        )
+        if self._cache is None:
+            return tasks
+        is_reachable = self._hybrid_run.is_reachable if self._is_hybrid else lambda: True
+        return cast("ExactTasks", CachedTasks(Lookup(self._cache, tasks, self._hashed_initializer, is_reachable)))
 
     def _map(self, *arguments: Any, **named: Any) -> Mapped:
         try:

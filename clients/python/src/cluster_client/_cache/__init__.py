@@ -1,10 +1,8 @@
-"""Resuming: the results of finished calls are kept on this machine, and a later run reuses them.
+"""The result cache, which keeps the results of finished calls on this machine for a later run.
 
-A result is found by two hashes. Its *scope* (see `_inputs`) covers all that the calls of one `submit` or `map` have in
-common, from the code to the shared files. Its *key* covers the arguments of one call, and the number of equal calls
-before it.
+A call's *scope* is a hash of its code, globals and settings. Its *key* also covers its arguments, and the number of
+equal calls before it. Neither depends on chunks, or on where the call runs. A stored result also has *conditions*,
+which describe the place that computed it, and which the run that reuses it must accept.
 
-`_tasks` looks calls up before they are sent, and stores the results that come back. `_store` holds devices' results
-still encoded, so a reused result is decoded and validated like a new one. `_left_jobs` takes over the jobs that a
-killed run has left on the server.
+A `Lookup` finds stored results, and makes an `Entry` for the other calls. Execution knows that only as a `Listener`.
 """

@@ -11,10 +11,11 @@ import atexit
 import contextlib
 import json
 import math
+import sys
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future, InvalidStateError
 from dataclasses import dataclass, field
 from functools import partial
@@ -22,15 +23,17 @@ from functools import partial
 from .._errors import ClusterError, OutOfTime, Unreachable
 from .._support._display import write_line
 from .._transport._api import ApiClient
+from .._transport._job import ended_early
 from .._transport._reasons import reason_in
 from .._transport._releases import JSON, Releases
 from .._transport._results import Line, Restorer, call_lines
-from ._store import Label, Places, Store
+from ._store import NO_KEY, Label, Places, Store
 
 #: The server streams a job's finished results without delay, so a silence this long means that all have arrived.
 _PAUSE_SECONDS = 2.0
-#: How long a resumed run waits for the server's first response about the jobs of a killed run.
-_RESPONSE_SECONDS = 10.0
+#: How long a resumed run waits for the server's first response about the jobs of a killed run, and how long a
+#: hybrid one does.
+_RESPONSE_SECONDS, _IMPATIENT_SECONDS = 10.0, 1.0
 #: Once its first job is accepted, a run has this long to submit calls that a killed run's jobs are computing. Jobs that
 #: no call waits for are then cancelled.
 _GRACE_SECONDS = 2.0
@@ -48,7 +51,7 @@ class _LeftJob:
     last_result_seq: int = 0
     first_completed_count: int | None = None
     #: The `time.monotonic()` at which to stop waiting for results that the job had finished before this run began.
-    results_deadline: float = field(default_factory=lambda: time.monotonic() + _RESPONSE_SECONDS)
+    results_deadline: float = 0.0
     #: The server's reason why none of the job's items is running.
     waiting_reason: str | None = None
     #: The number of this run's tasks that wait for items of the job.
@@ -57,6 +60,8 @@ class _LeftJob:
     #: the server has been asked which of the job's items are finished.
     is_followed: bool = False
     is_checked: bool = False
+    #: Whether the job was still running when a call of this run began to wait for it.
+    is_adopted: bool = False
 
 
 @dataclass(eq=False, slots=True)
@@ -98,15 +103,18 @@ class LeftJobs:
     Thread-safe. If the server is unreachable, the jobs stay in the store for a later run.
     """
 
-    def __init__(self, store: Store, api: ApiClient, program: str) -> None:
+    def __init__(self, store: Store, api: ApiClient, program: str, *, is_patient: bool) -> None:
         """Starts streaming the results of killed runs' jobs, and blocks until those that are finished are stored."""
         self._store, self._api, self._releases = store, api, Releases(api.http)
         self._jobs_changed = threading.Condition()
         self._jobs: dict[str, _LeftJob] = {}
         self._has_own_job = self._is_past_grace = self._has_announced = False
+        #: All notebooks and shells count as one program, so there a job may be another one's, and is left running.
+        self._is_script = hasattr(sys.modules["__main__"], "__file__")
         for name, labels in store.left_jobs(api.http.url, program).items():
             job = self._jobs[name] = _LeftJob(name, size=len(labels))
             job.items = {index: _LeftItem(job, label) for index, label in enumerate(labels) if label}
+            job.results_deadline = time.monotonic() + (_RESPONSE_SECONDS if is_patient else _IMPATIENT_SECONDS)
         jobs = list(self._jobs.values())
         for start in range(0, len(jobs), _MAX_JOBS_PER_REQUEST):
             group = jobs[start : start + _MAX_JOBS_PER_REQUEST]
@@ -114,37 +122,33 @@ class LeftJobs:
         with self._jobs_changed:
             while not self._is_caught_up():
                 self._jobs_changed.wait(_PAUSE_SECONDS / 10)
-            #: Maps each call, identified by the hash of its code and settings and the hash of its arguments, to the
-            #: killed run's job item that is computing it and to the call's position in that item.
             self._item_and_position_by_key = {
-                (item.label.scope, key): (item, position)
+                key: (item, position)
                 for job in self._jobs.values()
                 for item in job.items.values()
                 for position, key in enumerate(item.label.key_list())
             }
-        #: The scopes (hashes of code and settings) of the calls that the killed runs' jobs are still computing.
-        self.scopes = {scope for scope, _ in self._item_and_position_by_key}
+        #: The scopes of the calls that the killed runs' jobs are still computing.
+        self.scopes = {item.label.scope for item, _ in self._item_and_position_by_key.values()}
         atexit.register(self.close)
 
     def _is_caught_up(self) -> bool:
-        jobs = self._jobs.values()
+        jobs = [job for job in self._jobs.values() if job.items]
         has_all = all(
             job.first_completed_count is not None and job.last_result_seq >= job.first_completed_count for job in jobs
         )
         return has_all or all(job.results_deadline < time.monotonic() for job in jobs)
 
-    def claim(self, scope: str, conditions: Sequence[str], keys: Sequence[bytes]) -> Future[Places] | None:
+    def claim(self, keys: Sequence[bytes], accepts: Callable[[Sequence[str]], bool]) -> Future[Places] | None:
         """Returns a future for the results of the given calls if a killed run's jobs compute all of them, or else None.
 
         Cancel the future when it is no longer needed, so that those jobs can be cancelled too.
         """
-        if not self._item_and_position_by_key or not all(
-            (scope, key) in self._item_and_position_by_key for key in keys
-        ):
+        if not all(key in self._item_and_position_by_key and key != NO_KEY for key in keys):
             return None
-        places = [self._item_and_position_by_key.pop((scope, key)) for key in keys]
+        places = [self._item_and_position_by_key.pop(key) for key in keys]
         items = {item for item, _ in places}
-        if not all(item.job.is_followed and set(conditions) <= set(item.label.conditions) for item in items):
+        if not all(item.job.is_followed and accepts(item.label.conditions) for item in items):
             return None
         for job in {item.job for item in items}:
             self._drop_delivered_items(job)
@@ -178,6 +182,7 @@ class LeftJobs:
             return
         job.is_checked = True
         with contextlib.suppress(ClusterError, OutOfTime, LookupError, TypeError):
+            job.is_adopted = self._api.get(f"/api/jobs/{job.id}", until=time.monotonic())["status"] != "cancelled"
             cells = self._api.get(f"/api/jobs/{job.id}/shards", until=time.monotonic())["map"]
             width = cells["shardsPerCell"]
             for cell, finished in enumerate(cells["done"]):
@@ -204,13 +209,14 @@ class LeftJobs:
             self._release_if_unwanted(job)
 
     def _release_if_unwanted(self, job: _LeftJob) -> None:
-        if self._is_past_grace and not job.waiting_tasks:
+        if self._is_past_grace and not job.waiting_tasks and (self._is_script or job.is_adopted):
             self._cancel_and_delete(job)
 
     def close(self) -> None:
         """Cancels the killed runs' jobs that are still running, just as a program cancels its own jobs at exit."""
         for job in list(self._jobs.values()):
-            self._cancel_and_delete(job)
+            if self._is_script or job.is_adopted:
+                self._cancel_and_delete(job)
         self._releases.flush()
 
     def _cancel_and_delete(self, job: _LeftJob) -> None:
@@ -274,6 +280,10 @@ class LeftJobs:
                 line["progress"].get("completed", 0) if job.first_completed_count is None else job.first_completed_count
             )
         elif "end" in line:
+            if job.is_adopted and line["end"].get("status") == "cancelled" and not line["end"].get("abandoned"):
+                for claim in {claim for item in [*job.items.values()] for claim in item.claims or ()}:
+                    with contextlib.suppress(InvalidStateError):
+                        claim.set_exception(ended_early(job.id, line["end"]))
             self._cancel_and_delete(job)
         with self._jobs_changed:
             self._jobs_changed.notify_all()

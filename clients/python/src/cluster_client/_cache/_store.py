@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import functools
 import hashlib
 import json
 import os
+import pickle
 import shutil
 import sys
 import threading
@@ -23,7 +25,7 @@ from .._support._forking import no_fork
 if TYPE_CHECKING:
     import sqlite3
 
-FILE_NAME, LARGE_DIRECTORY = "results.sqlite", "large"
+FILE_NAME, LARGE_DIRECTORY, INBOX_DIRECTORY = "results.sqlite", "large", "inbox"
 KEY_BYTES = 16
 #: One stored row holds the results of several calls, with a key for each. A failed call gets this placeholder key, so
 #: that its result is never reused.
@@ -59,10 +61,7 @@ _MIGRATIONS = (_FORMAT_1, _FORMAT_2)
 
 
 class Label(NamedTuple):
-    """The metadata of a stored result: which calls it belongs to, and under which trust conditions they ran.
-
-    `scope` is the hash of the calls' code and settings. `conditions` lists, for example, their group and redundancy.
-    """
+    """The metadata of a stored result. The package's `__init__.py` defines its terms."""
 
     scope: str
     conditions: Sequence[str]
@@ -76,6 +75,8 @@ class Label(NamedTuple):
 #: Locates stored results, where one row holds the results of several calls:
 #: `{row id: {position in the row: position among the requested calls}}`.
 Places = dict[int, dict[int, int]]
+#: For each key, its results from the latest to the oldest: the row id, the position in the row, and the conditions.
+Index = dict[bytes, list[tuple[int, int, tuple[str, ...]]]]
 
 
 def default_directory() -> Path:
@@ -101,8 +102,9 @@ class Store:
         self._directory, self._run_id, self._opened_at = directory, uuid.uuid4().hex, time.time()
         self._lock = threading.Lock()
         self._database: sqlite3.Connection | None = None
-        #: Holds the lock on this run's `.run` file, which tells other runs that this one is alive and still owns its
-        #: jobs.
+        #: The number of this run's calls whose results are in the store.
+        self.kept_calls = 0
+        #: Locks this run's `.run` file, which tells other runs to leave its jobs and results alone.
         self._run_lock: sqlite3.Connection | None = None
         self._removed_jobs: list[str] = []
         self._max_bytes = 0
@@ -162,14 +164,17 @@ class Store:
             database.execute("DELETE FROM scopes WHERE used_at < ?", [expiry])
             database.execute("DELETE FROM jobs WHERE created_at < ?", [expiry])
             self._delete_unlisted_files(database)
-        for file in self._directory.glob("*.run"):
-            with contextlib.suppress(OSError):
-                if file.stat().st_mtime < expiry:
-                    self._remove_if_ended(file.stem)
+            # Under the write lock, no other run finds this file before it is locked, and takes it for a dead run's.
+            self._run_lock = _lock_file(self._run_lock_file(self._run_id))
+            (self._directory / INBOX_DIRECTORY).mkdir(mode=0o700, exist_ok=True)
+            records, live = [*(self._directory / INBOX_DIRECTORY).iterdir()], self._live_runs(database)
         self._max_bytes = min(_MAX_BYTES, self._used_bytes(database) + shutil.disk_usage(self._directory).free // 2)
+        self._store_records(database, [it for it in records if it.name.partition("-")[0] not in live])
+        self.kept_calls = 0
         return database
 
     def close(self) -> None:
+        self.collect()
         with self._lock, contextlib.suppress(Exception):
             self._is_closed = True
             if self._database:
@@ -194,17 +199,22 @@ class Store:
                 "ON CONFLICT (scope) DO UPDATE SET used_at = excluded.used_at",
                 [scope, program, function, json.dumps(parts), time.time()],
             )
+            self._delete_superseded(database, [scope])
 
-    def earlier_parts(self, program: str, function: str) -> Mapping[str, str] | None:
+    def earlier_parts(self, program: str, function: str, *, or_other_program: bool = False) -> Mapping[str, str] | None:
         """Returns the hashes of the code, packages and other inputs with which an earlier run last used the function.
 
         Comparing them with the current ones tells the user what has changed. Returns None if there was no such use.
         """
         with self._reporting_errors():
             query = "SELECT parts FROM scopes WHERE program = ? AND function = ? AND used_at < ? ORDER BY used_at DESC"
-            for (parts,) in self._open_database.execute(
-                f"{query} LIMIT 1", [program, function, self._opened_at]
-            ).fetchall():
+            values = [program, function, self._opened_at]
+            rows = self._open_database.execute(f"{query} LIMIT 1", values).fetchall()
+            if or_other_program and not rows:  # The script may have been moved.
+                query = query.replace("program = ?", "program LIKE ?")
+                values[0] = f"%{Path(program).name}"
+                rows = self._open_database.execute(f"{query} LIMIT 1", values).fetchall()
+            for (parts,) in rows:
                 return dict(json.loads(parts))
         return None
 
@@ -213,34 +223,77 @@ class Store:
 
         `digest` is the SHA-256 of `message`, if the caller already knows it.
         """
-        is_large = len(message) >= _LARGE_BYTES
-        content = (digest or hashlib.sha256(message).hexdigest()).encode() if is_large else message
         with self._reporting_errors(), self._open_database as database:
-            if not self._make_space(database, len(message) + len(label.keys)):
-                return None
-            checksum, file_bytes = _checksum(label, content), len(message) if is_large else None
-            added = database.execute(
-                "INSERT INTO results SELECT NULL, scope, ?, ?, ?, ?, ? FROM scopes WHERE scope = ?",
-                [json.dumps(label.conditions), label.keys, checksum, content, file_bytes, label.scope],
-            )
-            if added.rowcount <= 0:
-                return None
-            # Write a large result's file before its row is committed, so that no row refers to a partly written file.
-            if is_large:
-                (self._directory / LARGE_DIRECTORY).mkdir(mode=0o700, exist_ok=True)
-                self._file_of(added.lastrowid).write_bytes(message)
-                self._count_file_bytes(database)
-            return added.lastrowid
+            return self._insert(database, label, message, digest)
         return None
 
-    def _make_space(self, database: sqlite3.Connection, size: int) -> bool:
-        """Evicts the least recently used results, except those used since this run began.
+    def _insert(self, database: sqlite3.Connection, label: Label, message: bytes, digest: str | None) -> int | None:
+        is_large = len(message) >= _LARGE_BYTES
+        content = (digest or hashlib.sha256(message).hexdigest()).encode() if is_large else message
+        if not self._make_space(database, len(message) + len(label.keys)):
+            return None
+        checksum, file_bytes = _checksum(label, content), len(message) if is_large else None
+        added = database.execute(
+            "INSERT INTO results SELECT NULL, scope, ?, ?, ?, ?, ? FROM scopes WHERE scope = ?",
+            [json.dumps(label.conditions), label.keys, checksum, content, file_bytes, label.scope],
+        )
+        if added.rowcount <= 0:
+            return None
+        # Write a large result's file before its row is committed, so that no row refers to a partly written file.
+        if is_large:
+            (self._directory / LARGE_DIRECTORY).mkdir(mode=0o700, exist_ok=True)
+            self._file_of(added.lastrowid).write_bytes(message)
+            self._count_file_bytes(database)
+        self.kept_calls += sum(key != NO_KEY for key in label.key_list())
+        return added.lastrowid
 
-        Returns whether `size` fits.
-        """
+    @property
+    def inbox(self) -> str | None:
+        """The start of the paths of this run's records. SQLite cannot be used across a fork, so these are files."""
+        return None if self._is_closed or self._is_full else str(self._directory / INBOX_DIRECTORY / self._run_id)
+
+    def collect(self) -> list[tuple[str, str, float]]:
+        """Stores the records of this run's processes. Returns the problems that they have left in place of results."""
+        with self._reporting_errors():
+            if self._database and (paths := [*(self._directory / INBOX_DIRECTORY).glob(f"{self._run_id}-*[0-9]")]):
+                return self._store_records(self._open_database, paths)
+        return []
+
+    def _store_records(self, database: sqlite3.Connection, paths: Sequence[Path]) -> list[tuple[str, str, float]]:
+        problems = []
+        with database:
+            for path in sorted(paths):
+                with contextlib.suppress(FileNotFoundError):  # Another run has stored it.
+                    if path.name.endswith(f"-{zlib.crc32(content := path.read_bytes())}"):
+                        *label, message, problem = pickle.loads(content)
+                        if problem:
+                            problems.append(problem)
+                        else:
+                            self._insert(database, Label(*label), message, None)
+        for path in paths:
+            path.unlink(missing_ok=True)
+        return problems
+
+    def _delete_superseded(self, database: sqlite3.Connection, scopes: Sequence[str]) -> None:
+        """Deletes the rows whose calls all have later results with the same conditions."""
+        superseded = []
+        for scope in scopes:
+            later: dict[tuple[str, ...], set[bytes]] = {}
+            for number, conditions, keys in _labels(database, scope):
+                superseded += [[number]] * later.setdefault(conditions, {NO_KEY}).issuperset(keys)
+                later[conditions].update(keys)
+        if superseded:
+            database.executemany("DELETE FROM results WHERE id = ?", superseded)
+            self._delete_unlisted_files(database)
+
+    def _make_space(self, database: sqlite3.Connection, size: int) -> bool:
+        """Evicts superseded results, then the least recently used that no live run has. Returns whether `size` fits."""
         oldest = "SELECT scope FROM scopes WHERE used_at < ? ORDER BY used_at LIMIT 1"
+        if not self._is_full and self._used_bytes(database) + size > self._max_bytes:
+            self._delete_superseded(database, [scope for (scope,) in database.execute("SELECT scope FROM scopes")])
         while not self._is_full and self._used_bytes(database) + size > self._max_bytes:
-            if database.execute(f"DELETE FROM scopes WHERE scope = ({oldest})", [self._opened_at]).rowcount:
+            began = min(self._live_runs(database).values())
+            if database.execute(f"DELETE FROM scopes WHERE scope = ({oldest})", [began]).rowcount:
                 self._delete_unlisted_files(database)
             else:
                 self._is_full = True
@@ -270,35 +323,27 @@ class Store:
                 path.unlink()
         self._count_file_bytes(database)
 
-    def index(self, scope: str, conditions: Sequence[str]) -> dict[bytes, tuple[int, int]]:
-        """Lists the stored results for one hash of code and settings, as `{call key: (row id, position in the row)}`.
-
-        Only results that were obtained under all trust `conditions` count. If a call has several, the latest wins.
-        """
-        found: dict[bytes, tuple[int, int]] = {}
+    def index(self, scope: str) -> Index:
+        found: Index = {}
         with self._reporting_errors():
-            query = "SELECT id, conditions, keys FROM results WHERE scope = ? ORDER BY id"
-            for number, met, keys in self._open_database.execute(query, [scope]):
-                if not conditions or set(conditions) <= set(json.loads(met)):
-                    positions = enumerate(Label(scope, (), keys).key_list())
-                    found.update({key: (number, position) for position, key in positions})
+            for number, conditions, keys in _labels(self._open_database, scope):
+                for position, key in enumerate(keys):
+                    found.setdefault(key, []).append((number, position, conditions))
+        found.pop(NO_KEY, None)
         return found
 
     def message(self, number: int) -> tuple[Label, bytes] | None:
-        """Reads a stored result and its label. Returns None if it was evicted, or a power failure damaged its file."""
-        with self._reporting_errors():
+        """Reads a stored result and its label. Returns None if it was evicted, or is damaged and therefore deleted."""
+        with self._reporting_errors(), self._open_database as database:
             query = "SELECT scope, conditions, keys, checksum, message, file_bytes FROM results WHERE id = ?"
-            for scope, conditions, keys, checksum, content, file_bytes in self._open_database.execute(
-                query, [number]
-            ).fetchall():
-                label = Label(scope, json.loads(conditions), keys)
-                if checksum != _checksum(label, content):
-                    raise OSError("it is damaged")
-                if file_bytes is None:
-                    return label, content
-                with contextlib.suppress(FileNotFoundError):
-                    message = self._file_of(number).read_bytes()
-                    return (label, message) if hashlib.sha256(message).hexdigest().encode() == content else None
+            for scope, conditions, keys, checksum, content, file_bytes in database.execute(query, [number]).fetchall():
+                with contextlib.suppress(FileNotFoundError, TypeError):
+                    label = Label(scope, json.loads(conditions), keys)
+                    message = content if file_bytes is None else self._file_of(number).read_bytes()
+                    is_whole = file_bytes is None or hashlib.sha256(message).hexdigest().encode() == content
+                    if is_whole and checksum == _checksum(label, content):
+                        return label, message
+                database.execute("DELETE FROM results WHERE id = ?", [number])
         return None
 
     # Recording the jobs that are open on the server, so that a later run can take them over
@@ -307,7 +352,6 @@ class Store:
         """Records which calls each item of a job computes, so that a later run can use it if this one is killed."""
         items = json.dumps([it and (it.scope, it.conditions, it.keys.hex()) for it in labels])
         with self._reporting_errors(), self._open_database as database:
-            self._run_lock = self._run_lock or _lock_file(self._run_lock_file(self._run_id))
             values = [job, self._run_id, server, program, items, time.time()]
             database.execute("INSERT OR REPLACE INTO jobs VALUES (?, ?, ?, ?, ?, ?)", values)
             self._delete_removed_jobs(database)
@@ -328,26 +372,40 @@ class Store:
 
         Each job id maps to a list that identifies the calls in each of the job's items.
         """
-        with self._reporting_errors():
+        with self._reporting_errors(), self._open_database as database:
             query = "SELECT job, run, items FROM jobs WHERE server = ? AND program = ?"
-            rows = self._open_database.execute(query, [server, program]).fetchall()
-            ended = {run for run in {run for _, run, _ in rows} if self._remove_if_ended(run)}
-            return {job: [*map(_label_of, json.loads(items))] for job, run, items in rows if run in ended}
+            rows = database.execute(query, [server, program]).fetchall()
+            live = self._live_runs(database)
+            return {job: [*map(_label_of, json.loads(items))] for job, run, items in rows if run not in live}
         return {}
 
     def _run_lock_file(self, run: str) -> Path:
         return self._directory / f"{run}.run"
 
-    def _remove_if_ended(self, run: str) -> bool:
-        """Returns whether a run's process has ended, which its unlocked lock file shows. If so, deletes that file."""
+    def _live_runs(self, database: sqlite3.Connection) -> dict[str, float]:
+        """Returns the start time of each run that still locks its file, and deletes the files of the others."""
         import sqlite3
 
-        try:
-            _lock_file(self._run_lock_file(run)).close()
-        except sqlite3.OperationalError:
-            return False
-        self._run_lock_file(run).unlink(missing_ok=True)
-        return True
+        if not database.in_transaction:
+            database.execute("BEGIN IMMEDIATE")
+        live = {}
+        for path in self._directory.glob("*.run"):
+            with contextlib.suppress(OSError):
+                try:
+                    _lock_file(path).close()
+                    path.unlink()
+                except sqlite3.OperationalError:
+                    live[path.stem] = path.stat().st_mtime
+        return live | {self._run_id: self._opened_at}
+
+
+def _labels(database: sqlite3.Connection, scope: str) -> Iterator[tuple[int, tuple[str, ...], list[bytes]]]:
+    """Yields the id, conditions and keys of a scope's readable rows, the latest first."""
+    parse = functools.cache(lambda text: tuple(json.loads(text)))
+    query = "SELECT id, CAST(conditions AS BLOB), keys FROM results WHERE scope = ? ORDER BY id DESC"
+    for number, conditions, keys in database.execute(query, [scope]):
+        with contextlib.suppress(TypeError, ValueError):
+            yield number, parse(conditions), Label(scope, (), keys).key_list()
 
 
 def _lock_file(path: Path) -> sqlite3.Connection:

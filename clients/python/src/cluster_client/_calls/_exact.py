@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Protocol
+from typing import Any
 
 from .._adapters import UNPICKLING
 from .._codec import _registry
@@ -18,11 +18,11 @@ from .._pickling._program import Packed, packed_all
 from .._pickling._statements import Statements
 from .._results._globals import lookups_of
 from .._results._outcomes import SentCode
-from .._results._reading import ExactReader, Reporting, TentativeReader
+from .._results._reading import ExactReader, Listener, Reporting, TentativeReader
 from .._results._unpickling import ResultIsPickle, pickles_results
 from .._support._forking import no_fork
 from .._support._notices import KINDS, Notices, Origin
-from .._support._task import Outcome, Part
+from .._support._task import Part
 from .._transport._groups import group_of
 from ._futures import Submitted, Task
 from ._packing import ExactPacker, Packer
@@ -86,25 +86,6 @@ class PoolState:
     refusal: CannotTravel | None = None
 
 
-class KeptCall(Protocol):
-    """One task's entry in the store on disk that saves results, so that a later run with `resume=` can reuse them."""
-
-    def stored(self, reader: ExactReader) -> Outcome | None:
-        """Returns the result that an earlier run saved for this call, or None.
-
-        It also prints the call's saved output and writes its files, so call it only once.
-        """
-
-    def watch(self, reader: ExactReader) -> None:
-        """Arranges for a device's result to be saved for later runs, once `reader` has decoded and accepted it."""
-
-    def keep_local(self, values: Sequence[Any]) -> None:
-        """Saves values from a local process for later runs.
-
-        Call this only after a comparison has shown that devices compute the same values.
-        """
-
-
 class ExactTasks:
     """Creates the tasks of one `submit` or `map` of a `ClusterExecutor`.
 
@@ -117,11 +98,11 @@ class ExactTasks:
 
         It rejects a device's result that contains library objects whose methods would be disabled here for safety.
         """
-        self.sending, self._pool, self._is_strict = sending, pool, is_strict or pool.is_hybrid
+        self.sending, self.pool, self._is_strict = sending, pool, is_strict or pool.is_hybrid
         self._options = options = sending.options
-        self._state, self._origin = Snapshot(options.variables, pool.generation), Origin.here()
+        self.state, self._origin = Snapshot(options.variables, pool.generation), Origin.here()
         has_data, has_group = bool(options.files), group_of(options.fields) is not None
-        self._files = Submission(pool.sharing, sending.uploads, pool.warned.notices, has_data, has_group)
+        self.files = Submission(pool.sharing, sending.uploads, pool.warned.notices, has_data, has_group)
         self.directory = working_directory()
         self._refuses_pickles = pool.is_replaced and not options.unpickles
         #: Whether the function must run locally because it pickles its results, which is unsafe to accept from devices.
@@ -136,19 +117,19 @@ class ExactTasks:
 
         It must not hold a snapshot of files, which may change, nor large serialized code.
         """
-        has_files = self._pool.sharing.is_used or bool(self._options.files)
+        has_files = self.pool.sharing.is_used or bool(self._options.files)
         return not has_files and self._latest is not None and len(self._latest[0].payload) <= _MAX_REUSED_BYTES
 
     def is_current(self) -> bool:
         """Whether the working directory and the process's settings are unchanged since this object was created."""
-        return self.directory == working_directory() and self._state.is_current()
+        return self.directory == working_directory() and self.state.is_current()
 
     def packer(self, function: Callable[..., Any]) -> Packer:
         self._is_local = self._refuses_pickles and pickles_results([function])
-        return ExactPacker(function, self.sending.uploads, self._pack, has_share=bool(self._pool.sharing.roots))
+        return ExactPacker(function, self.sending.uploads, self._pack, has_share=bool(self.pool.sharing.roots))
 
     def _pack(self, definitions: Sequence[object]) -> Packed:
-        frozen, key = self._pool.frozen, tuple(map(id, definitions))
+        frozen, key = self.pool.frozen, tuple(map(id, definitions))
         if frozen is None:
             return self._pack_now(definitions)
         if (known := frozen.get(key)) is None:
@@ -182,7 +163,7 @@ class ExactTasks:
             self.sending.finder.check(self._options.packages, code.needs)
 
     def shared_bytes(self, call: Part) -> int:
-        return self._files.shared_bytes(call)
+        return self.files.shared_bytes(call)
 
     def task(
         self,
@@ -195,17 +176,17 @@ class ExactTasks:
     ) -> Task:
         if not self._is_local and (self._latest is None or self._latest[0] is not definitions):
             self._warn_of_differences(definitions)
-        reader, files = self._reader(name, definitions, parts)
+        reader = self.reader(name, definitions, parts)
         try:
-            task = Task(self._request(name, definitions, parts, files, stream), reader, submitted, single)
+            task = Task(self._request(name, definitions, parts, reader.files, stream), reader, submitted, single)
         except ClusterError as error:
             task = Task(Request(self.sending, name, definitions, parts), reader, submitted)
             task.fail(error)
-        if self._pool.sharing.is_used:
-            task.add_done_callback(files.release)
+        if self.pool.sharing.is_used:
+            task.add_done_callback(reader.files.release)
         return task
 
-    def attempt(self, name: str, definitions: Packed, parts: Sequence[Part], kept: KeptCall | None = None) -> Task:
+    def attempt(self, name: str, definitions: Packed, parts: Sequence[Part], listener: Listener | None) -> Task:
         """Creates a task that tries calls on a device in hybrid mode, where a local process may run them too.
 
         Its result is a `TentativeResult`, which can still be discarded. Raises `CannotTravel` if the calls must stay
@@ -216,41 +197,12 @@ class ExactTasks:
         for problem in self._unsent_settings(definitions):
             raise CannotTravel(problem)
         self._warn_of_differences(definitions)
-        reader, files = self._reader(name, definitions, parts)
-        request = self._request(name, definitions, parts, files)._replace(sending=self.sending.unsplit)
-        if kept:
-            kept.watch(reader)
+        reader = self.reader(name, definitions, parts)
+        request = self._request(name, definitions, parts, reader.files)._replace(sending=self.sending.tentative)
+        reader.listener = listener
         return Task(request, TentativeReader(reader), Submitted())
 
-    def kept_call(
-        self,
-        name: str,  # noqa: ARG002
-        definitions: Packed,  # noqa: ARG002
-        parts: Sequence[Part],  # noqa: ARG002
-        weight: int,  # noqa: ARG002
-        earlier: KeptCall | None,  # noqa: ARG002
-    ) -> KeptCall | None:
-        """Returns the entry in which the task's result is saved for `resume=`, or None if results are not saved.
-
-        `earlier` is the entry from the last time that the task was serialized, and is reused if it still matches.
-        """
-        return None
-
-    def stored(self, name: str, definitions: Packed, parts: Sequence[Part], kept: KeptCall) -> Outcome | None:
-        return kept.stored(self._reader(name, definitions, parts)[0])
-
-    def _keep_result(self, task: Task, kept: KeptCall) -> None:
-        """Arranges for the task's result to be saved in the entry `kept`, so that a later run can reuse it."""
-        assert isinstance(task.reader, ExactReader)
-        kept.watch(task.reader)
-
-    def unsendable(
-        self,
-        arguments: tuple[Any, ...],  # noqa: ARG002
-        named: Mapping[str, Any],  # noqa: ARG002
-        error: CannotTravel,  # noqa: ARG002
-        submitted: Submitted | None,  # noqa: ARG002
-    ) -> Task | None:
+    def unsendable(self, *_: Any, **__: Any) -> Task | None:
         return None
 
     def _request(
@@ -264,14 +216,14 @@ class ExactTasks:
         attachment, limit = files.attachment(), self.sending.task_limit
         session, may_run_again = (
             limit.next_session() if limit else None,
-            bool(limit or self._pool.sharing.roots or self._refuses_pickles),
+            bool(limit or self.pool.sharing.roots or self._refuses_pickles),
         )
         return Request(
             self.sending,
             name,
             definitions,
             parts,
-            self._state,
+            self.state,
             session,
             attachment,
             may_run_again,
@@ -279,31 +231,31 @@ class ExactTasks:
             stream,
         )
 
-    def _reader(self, name: str, definitions: Packed, parts: Sequence[Part]) -> tuple[ExactReader, ItemFiles]:
+    def reader(self, name: str, definitions: Packed, parts: Sequence[Part]) -> ExactReader:
         latest = self._latest
         if latest is None or latest[0] is not definitions:
             latest = self._latest = definitions, self._sent_code(name, definitions), self._reporting(name, definitions)
         _, code, reporting = latest
-        files = ItemFiles(self._files, reporting.origin, parts, code.source_paths.values())
+        files = ItemFiles(self.files, reporting.origin, parts, code.source_paths.values())
         checks: dict[str, Callable[[object], None]] = {"imports": Requests(self.sending.finder, self._options.packages)}
         checks |= files.checks
         if self.sending.task_limit:
             checks["spent"] = self.sending.task_limit.reader()
-        return ExactReader(code, len(parts) - 1, reporting, files, checks), files
+        return ExactReader(code, len(parts) - 1, reporting, files, checks)
 
     def _sent_code(self, name: str, definitions: Packed) -> SentCode:
         codes = [code for code in (definitions, self._options.initializer) if code]
         references = [reference for code in codes for reference in code.references]
         # In results, library objects of unapproved classes have their methods disabled, except the ordinary methods of
         # these packages. Hybrid mode names none, because it can run the call locally to get the real object.
-        packages = frozenset() if self._pool.is_hybrid else _packages_of(codes)
+        packages = frozenset() if self.pool.is_hybrid else _packages_of(codes)
         policy = _registry.Policy(self._options.result_types, packages, self._is_strict, references)
         source_paths = {file: path for code in reversed(codes) for file, path in code.source_paths.items()}
         classes = [kind for code in codes for kind in code.classes]
         return SentCode(name, source_paths, classes, policy, self._options.unpickles, self._refuses_pickles)
 
     def _reporting(self, name: str, definitions: Packed) -> Reporting:
-        initializer, environment, warned = self._options.initializer, self._state.environment, self._pool.warned
+        initializer, environment, warned = self._options.initializer, self.state.environment, self.pool.warned
         kinds = {
             **KINDS,
             **import_kinds(self.sending.finder, self._options.packages),
@@ -313,23 +265,23 @@ class ExactTasks:
         }
         withheld = {**initializer.withheld, **definitions.withheld} if initializer else definitions.withheld
         origin = self._origin._replace(name=name)
-        return Reporting(origin, warned.notices, kinds, withheld, self._state.logs, warned.registry)
+        return Reporting(origin, warned.notices, kinds, withheld, self.state.logs, warned.registry)
 
     def _warn_of_differences(self, definitions: Packed) -> None:
-        warned = self._pool.warned
+        warned = self.pool.warned
         for problem in self._unsent_settings(definitions):
             warned.warn_once(problem)
         if "logging" in definitions.needs.imports and not self._options.is_captured:
             warned.warn_once(_CHECKED_LOGS)
         if self.sending.task_limit and not self._options.is_captured:
             warned.warn_once(_CHECKED_LIMIT)
-        if not self._pool.is_compared and (text := warned.statements.warning(definitions, self._options.initializer)):
+        if not self.pool.is_compared and (text := warned.statements.warning(definitions, self._options.initializer)):
             warned.warn_once(text)
 
     def _unsent_settings(self, definitions: Packed) -> list[str]:
         """Returns a message for each library setting that cannot be sent to devices, if the code uses the library."""
         packages = {module.partition(".")[0] for module in definitions.needs.imports}
-        return [problem for package, problem in self._state.problems if package in packages]
+        return [problem for package, problem in self.state.problems if package in packages]
 
 
 def working_directory() -> str:

@@ -33,6 +33,12 @@ class CallFuture(Future[Any]):
         self._wait(timeout)
         return super().exception(0)
 
+    def _get_snapshot(self) -> Any:
+        """From Python 3.15, asyncio reads a future through this method."""
+        if self.on_read and self.done():
+            self.on_read()
+        return super()._get_snapshot()  # type: ignore[misc, unused-ignore]
+
     def _wait(self, timeout: float | None) -> None:
         wait_for(self._condition, self.done, timeout)
         if (explain := self.explain_timeout) and not self.done() and (text := explain()):
@@ -48,16 +54,6 @@ class Submitted(NamedTuple):
     finish: Callable[[Any], Any] | None = None
     #: How many calls the task counts as in progress reports. It is 1, unless the submitted call runs a joblib batch.
     calls: int = 1
-
-
-class EarlierAttempt(NamedTuple):
-    """Work that a killed run of the program left on the server, and that covers all calls of a new task."""
-
-    #: A future that completes when the server jobs of the killed run have finished all their work on this task.
-    ended: Future[Any]
-    #: Returns the killed run's successful results by the position of the call in the task. It also prints those calls'
-    #: output and writes their files.
-    outcomes: Callable[[], dict[int, Outcome]]
 
 
 class Task(CallFuture):
@@ -95,15 +91,6 @@ class Task(CallFuture):
         self.opens_job = False
         #: The counter of the program's calls, which must be told when this task ends. None once it has been told.
         self.script: Script | None = None
-        #: The results saved by an earlier run for some calls of this chunk, by position. Those calls are not sent, and
-        #: `complete` merges these results with the new ones.
-        self.reused: dict[int, Outcome] = {}
-        #: Whether an earlier run of the program has computed the results of all calls, so that
-        #: nothing needs to be sent.
-        self.is_stored = False
-        #: Work on the same calls that a killed run of the program left on the server. The task waits for it, and sends
-        #: only the calls that did not succeed there.
-        self.earlier: EarlierAttempt | None = None
         self._is_started = False
 
     def start(self) -> bool:
@@ -116,9 +103,6 @@ class Task(CallFuture):
 
     def complete(self, outcomes: list[Outcome]) -> None:
         """Completes the future from the `(value, exception)` pair of each call. Does nothing if it is already done."""
-        if self.reused:
-            reused, computed, self.reused = self.reused, iter(outcomes), {}
-            outcomes = [reused.get(position) or next(computed) for position in range(len(reused) + len(outcomes))]
         result: Any = outcomes
         errors = [(error, 1) for _, error in outcomes if error is not None]
         if self.submitted:

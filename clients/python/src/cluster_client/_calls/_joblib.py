@@ -22,13 +22,13 @@ def joblib_batch(items: Sequence[Any], nesting_level: int) -> tuple[Callable[...
 
     The callable is named after the first task's function, for messages and job lists.
     """
-    calls = [(_portable(function), arguments, named) for function, arguments, named in items]
+    calls = [(portable(function), arguments, named) for function, arguments, named in items]
     batch = partial(run_batch, nesting_level)
     batch.__qualname__ = name_of(calls[0][0]).removesuffix("()")  # type: ignore[attr-defined]
     return batch, calls
 
 
-def _portable(function: Any) -> Any:
+def portable(function: Any) -> Any:
     """Drops the warning filters of other packages, which scikit-learn attaches to each task, and devices may lack."""
     filters = getattr(function, "warning_filters", None)
     if not isinstance(filters, list):

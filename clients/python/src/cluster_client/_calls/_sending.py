@@ -89,14 +89,15 @@ class Sending:
         #: Whether to keep the tasks from the browser that `cluster up` starts on the server's machine.
         #: Hybrid mode sets this.
         self.needs_other_machine = False
+        self.watches_state = False
         self.journal: JobJournal | None = None
         self._fixed = {name: uploads.blob(it) for name, it in options.files.items() if not isinstance(it, str | Path)}
 
     @cached_property
-    def unsplit(self) -> Sending:
-        """A copy of this object with `may_split` off, so that devices run all calls of a chunk, even slow ones."""
+    def tentative(self) -> Sending:
+        """A copy for the attempts of a hybrid run, in which devices run whole chunks and report leftover state."""
         twin = copy.copy(self)
-        twin.may_split = False
+        twin.may_split, twin.watches_state = False, True
         return twin
 
     def files(self) -> dict[str, Blob]:

@@ -1,15 +1,29 @@
-"""The entry point for batches of joblib's tasks."""
+"""The entry points for a batch: several calls that travel as one, such as joblib's tasks or a pool's chunk."""
 
 from __future__ import annotations
 
+import contextlib
+import os
 import sys
 from collections.abc import Sequence
+from functools import partial
+from pathlib import Path
 from typing import Any
 
-from ._remote import call_each
+from .. import _current
+from ._concern import Concern, Item
+from ._files import DEVICE_TEMPORARY
+from ._state import Call, Monitor, shared_among
+
+#: The monitor of the running item, in a hybrid run.
+monitor: Monitor | None = None
 
 
-def run_batch(nesting_level: int, calls: Sequence[Any]) -> list[Any]:
+def is_batch(function: object) -> bool:
+    return type(function) is partial and function.func in (run_batch, call_each)
+
+
+def run_batch(nesting_level: int, calls: Sequence[Call]) -> list[Any]:
     """Runs tasks so that a `Parallel` within them knows that it is nested. Tasks without one need no joblib."""
     joblib = sys.modules.get("joblib")
     if joblib is None:
@@ -18,3 +32,37 @@ def run_batch(nesting_level: int, calls: Sequence[Any]) -> list[Any]:
     backend = joblib.parallel.ThreadingBackend if nesting_level == 1 else joblib.parallel.SequentialBackend
     with joblib.parallel_config(backend=backend(nesting_level=nesting_level)):
         return call_each(calls)
+
+
+def call_each(calls: Sequence[Call], others: Sequence[Call] = ()) -> list[Any]:
+    """Runs a batch. `others` are calls of the same chunk, which only show which objects are shared."""
+    if monitor:
+        monitor.begin(calls, shared_among(calls, others))
+    # Several calls would read each other's checkpoints, so they get none.
+    with _current.running(None) if len(calls) > 1 else contextlib.nullcontext():
+        return [(monitor or Monitor()).call(position, call) for position, call in enumerate(calls)]
+
+
+class Leftovers(Concern):
+    """Reports, in the section `state`, a variable that a hybrid run's item has changed or a temporary file it left."""
+
+    def begin_item(self, item: Item) -> None:
+        global monitor
+        monitor = Monitor() if item.args.get("watchesState") else None
+        self._files = _temporary_files() if monitor else set()
+
+    def end_item(self, item: Item) -> None:
+        global monitor
+        ended, monitor = monitor, None
+        if ended is None:
+            return
+        for path in (left := _temporary_files() - self._files):
+            path.unlink()
+        if change := "the temporary directory" if left else ended.change():
+            item.sections["state"] = change
+            item.drops_definitions = item.drops_initializer = True
+
+
+def _temporary_files() -> set[Path]:
+    walk = os.walk(DEVICE_TEMPORARY) if str(sys.platform) == "emscripten" else ()
+    return {Path(directory, name) for directory, _, names in walk for name in names}

@@ -9,11 +9,11 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Any
 
-_waiting: dict[str, list[Callable[[Any], None]]] = {}
+_waiting: dict[str, list[Callable[[Any], object]]] = {}
 _contexts: dict[str, Callable[[], contextlib.AbstractContextManager[None]]] = {}
 
 
-def when_imported(name: str, callback: Callable[[Any], None]) -> None:
+def when_imported(name: str, callback: Callable[[Any], object]) -> None:
     """Calls `callback` with a module: now if it is imported, else right after its code has run."""
     if module := sys.modules.get(name):
         callback(module)

@@ -79,7 +79,7 @@ def _plain(value: object) -> object:
 
 
 class Logs(Concern):
-    """Collects records for the section `logs`, each as the JSON that `_state/_logs.py` reads."""
+    """Collects records for the section `logs`, each as the JSON that `_results/_logs.py` reads."""
 
     def __init__(self) -> None:
         self._records: list[str] = []

@@ -23,7 +23,6 @@ import typing
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from .. import _current
 from . import _annotations, _exports, _lookups
 from ._filters import compile_quietly, parse_quietly
 
@@ -468,12 +467,6 @@ def dispatch(function: Any, cases: dict[type, Callable[..., Any]]) -> None:
     """Registers the cases of a `singledispatch` function. This is a second step, because they may call the function."""
     for kind, case in cases.items():
         function.register(kind, case)
-
-
-def call_each(calls: Sequence[tuple[Callable[..., Any], Sequence[Any], dict[str, Any]]]) -> list[Any]:
-    """Runs a batch of joblib's tasks. Several would read each other's checkpoints, so they get none."""
-    with _current.running(None) if len(calls) > 1 else contextlib.nullcontext():
-        return [function(*arguments, **named) for function, arguments, named in calls]
 
 
 def _show(file: str, line: int, text: str) -> None:

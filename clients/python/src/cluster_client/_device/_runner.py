@@ -28,7 +28,7 @@ from typing import Any
 from .. import _adapters, _current  # noqa: F401 (fills the registry)
 from .._codec._encoder import Encoder, dumps
 from .._codec._format import Unsupported
-from . import _facts, _lookups, _notices, _pickled, _random
+from . import _batches, _facts, _lookups, _notices, _pickled, _random
 from ._chunks import Chunk
 from ._concern import Concern, Item
 from ._environment import Environment
@@ -40,6 +40,7 @@ from ._output import Output
 from ._remote import Scope, is_own_namespace
 from ._sandbox import Sandbox
 from ._settings import Settings
+from ._state import Call, Monitor
 
 _DIRECTORY = "/data/cluster-client"
 _MAX_SCOPES = 8
@@ -57,6 +58,7 @@ class MissingGlobals(Concern):
 
 _output = Output()
 _CONCERNS: tuple[Concern, ...] = (
+    _batches.Leftovers(),
     _output,
     logs,
     Environment(),
@@ -149,7 +151,7 @@ def _scope(entry: Sequence[Any], initialized: Scope | None, generation: int = 0)
 
 def _traceback(error: BaseException) -> str:
     below = error.__traceback__
-    while below and below.tb_frame.f_globals is globals():
+    while below and (below.tb_frame.f_globals is globals() or isinstance(below.tb_frame.f_locals.get("self"), Monitor)):
         below = below.tb_next
     return "".join(traceback.format_exception(type(error), error, below)).rstrip()
 
@@ -244,7 +246,7 @@ def _run_calls(
             with _Call(notices[position]):
                 arguments, named = _unpickled(call)
                 with _running(job, classes):
-                    value = _unpickled(callee)(*arguments, **named)
+                    value = _invoke(position, (_unpickled(callee), arguments, named))
             stage = "result"
             if item.args.get("pickles"):
                 value = (_pickled.pickled if _runs_on_callers_machine else _pickled.packed)(value, classes, references)
@@ -263,6 +265,14 @@ def _run_calls(
         # A cache or flag among the caller's variables would hide the cause from the next item, on this device only.
         item.drops_definitions = True
     return encoder, values, failures
+
+
+def _invoke(position: int, call: Call) -> Any:
+    if (monitor := _batches.monitor) is None or _batches.is_batch(call[0]):
+        return call[0](*call[1], **call[2])
+    if monitor.watch is None:
+        monitor.begin([call], ())
+    return monitor.call(position, call)
 
 
 def _refusal(

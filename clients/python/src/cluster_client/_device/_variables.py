@@ -14,7 +14,7 @@ _MAX_MEMBERS = 5_000
 _MAX_LENGTH = 500
 # Attributes that Python itself adds to modules and classes.
 _INTERPRETER_ATTRIBUTES = frozenset(("__builtins__", "__warningregistry__", "__slotnames__"))
-_ATOMS = frozenset((int, float, str, bytes, bool, type(None)))
+ATOMS = frozenset((int, float, str, bytes, bool, type(None)))
 
 
 class Variables:
@@ -28,13 +28,13 @@ class Variables:
         remaining, seen = _MAX_MEMBERS, set()
         pending = [*map(vars, modules), *definitions]
         for value in pending:
-            if type(value) in _ATOMS or id(value) in seen:
+            if type(value) in ATOMS or id(value) in seen:
                 continue
             seen.add(id(value))
             if isinstance(value, list | dict | set | deque) and len(value) > min(remaining, _MAX_LENGTH):
                 self._lengths.append((value, len(value)))
             elif isinstance(value, list | dict | set | deque | CellType) or self._is_own_class(value):
-                members = _members(value)
+                members = members_of(value)
                 self._copies.append((value, members))
                 remaining -= len(members)
                 pending += members
@@ -58,13 +58,13 @@ class Variables:
         return (
             any(len(it) != length for it, length in self._lengths)
             or any(it.cache_info().currsize != size for it, size in self._caches)
-            or not all(_are_same(_members(it), members) for it, members in self._copies)
+            or not all(_are_same(members_of(it), members) for it, members in self._copies)
         )
 
     def restore(self) -> bool:
         """Undoes the changes, except for those of `lru_cache`. Returns False if some cannot be undone."""
         for value, members in self._copies:
-            if _are_same(_members(value), members):
+            if _are_same(members_of(value), members):
                 continue
             if isinstance(value, type) or (isinstance(value, CellType) and not members):
                 return False
@@ -82,7 +82,7 @@ class Variables:
         return all(len(it) == length for it, length in self._lengths)
 
 
-def _members(value: Any) -> Sequence[Any]:
+def members_of(value: Any) -> Sequence[Any]:
     """Returns the members of a container, cell or class. For a mapping, keys and values alternate."""
     if isinstance(value, CellType):
         with contextlib.suppress(ValueError):

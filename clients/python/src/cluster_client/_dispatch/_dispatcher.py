@@ -32,7 +32,6 @@ from . import _exit
 from ._accepted import AcceptedJob
 from ._batch import Batch
 from ._connection import Connection
-from ._stored import StoredTasks
 from ._streams import Follower, Streams
 from ._watcher import Watcher
 
@@ -71,7 +70,6 @@ class Dispatcher:
         self._releases = Releases(api.http)
         self._streams = Streams(api, self._lock, self._releases)
         self._watcher = Watcher(api, self._lock, self._jobs, shows_output=shows_output)
-        self._stored = StoredTasks()
         self._notes: set[str] = set()
         self.script = script
         #: A callback that runs a task in a local process instead of on a device. It is used if the task returns pickled
@@ -98,8 +96,6 @@ class Dispatcher:
     def enqueue(self, tasks: Iterable[Task]) -> None:
         """Queues tasks for sending. Unlike `submit`, it does not count them as new calls in the progress reports."""
         local: list[Task] = []
-        stored: list[Task] = []
-        held: list[Task] = []
         with self._lock:
             for task in tasks:
                 if task.done():
@@ -110,42 +106,10 @@ class Dispatcher:
                 self._open[task] = None
                 if task.sending.is_awaited:
                     self._awaited.add(task)
-                if task.is_stored:
-                    stored.append(task)
-                elif task.earlier:
-                    held.append(task)
-                else:
-                    (local if task.request and task.request.is_local else self._queue).append(task)
+                (local if task.request and task.request.is_local else self._queue).append(task)
             self._wake()
-        self._stored.complete_soon(stored)
-        for task in held:
-            assert task.earlier
-            task.earlier.ended.add_done_callback(partial(self._when_earlier_ended, task))
         for task in local:
             self._run_locally(task, None)
-
-    def _when_earlier_ended(self, task: Task, _: object) -> None:
-        self._stored.run_soon([partial(task.context.run, self._take_earlier, task)])
-
-    def _take_earlier(self, task: Task) -> None:
-        """Completes a task with the results of the job that a killed run of the program left on the server.
-
-        Calls that did not succeed in that job are submitted again.
-        """
-        earlier, request, task.earlier = task.earlier, task.request, None
-        if task.done() or earlier is None or request is None:
-            return
-        found = earlier.outcomes()
-        outcomes = [found.get(position, (None, Postponed())) for position in range(len(request.parts) - 1)]
-        task.is_stored = len(found) == len(outcomes)
-        if task.is_stored:
-            task.request = None
-            if task.start():
-                task.complete(outcomes)
-        elif not (found and self._split(task, outcomes)):
-            with self._lock:
-                self._queue.append(task)
-                self._wake()
 
     def wait_until_accepted(self, task: Task) -> None:
         """Waits until the server has accepted the task's job, or raises the error with which it was rejected."""

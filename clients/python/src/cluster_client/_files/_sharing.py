@@ -52,9 +52,6 @@ class Sharing:
             if not root.real.exists() and not any(root.real.is_relative_to(it.real) for it in self.outputs.roots):
                 raise FileNotFoundError(errno.ENOENT, "share= names a path that does not exist", str(root.given))
         self.is_used = bool(self.roots or self.outputs.roots)
-        #: Whether each `submit` or `map` rescans all files in `share=` for changes. Otherwise a recent scan is reused
-        #: if there are many files.
-        self.is_always_exact = False
         self.explainer = Explainer(self.outputs, [it.real for it in (*self.roots, *self.outputs.roots)])
         self.initial_names = named_in(initargs, has_share=bool(self.roots))
         #: The files that the initializer has turned out to need. Any item may be the first of an interpreter.
@@ -78,7 +75,6 @@ class Sharing:
         """The shared files, and whether all of them were examined just now."""
         with self._lock:
             begin, previous = time.monotonic(), self._snapshot
-            is_forced |= self.is_always_exact
             if previous and not is_forced and previous.count > _FEW_ENTRIES and begin < self._next_scan:
                 return previous, False
             snapshot = self._snapshot = Snapshot(self.roots, self._copies, previous)
@@ -143,16 +139,23 @@ class Submission:
         `names`.
         """
         sharing = self.sharing
-        if self._state is None:
+        if (state := self._state) is None:
             now = time.time_ns()
-            self._state = _State(*sharing.snapshot(), now)
-            if self._state.is_exact:
-                return self._state
-        snapshot = self._state.snapshot
-        keys = (key for it in names for key in (sharing.key_of(it, self.cwd), snapshot.by_name.get(it)) if key)
-        if sharing.roots and any(map(snapshot.is_outdated_at, keys)):
-            self._state = _State(*sharing.snapshot(is_forced=True), 0)
-        return self._state
+            state = self._state = _State(*sharing.snapshot(), now)
+            if state.is_exact:
+                return state
+        keys = (key for it in names for key in (sharing.key_of(it, self.cwd), state.snapshot.by_name.get(it)) if key)
+        if sharing.roots and any(map(state.snapshot.is_outdated_at, keys)):
+            state = self._state = _State(*sharing.snapshot(is_forced=True), 0)
+        return state
+
+    def renew(self, names: Sequence[str] | None = None) -> None:
+        """Takes note of changes to the shared files among `names`, or else to any, as a new submission would."""
+        if names is None:
+            self._state = None
+        elif self.sharing.roots:
+            with contextlib.suppress(ClusterError):  # Attaching the files reports it.
+                self.state(names)
 
     def files_among(self, names: Iterable[str], snapshot: Snapshot) -> list[str]:
         """Returns the shared files that these strings name, by path or by a unique base name."""
@@ -245,7 +248,7 @@ class ItemFiles:
         settings = settings | {"directories": list(dict.fromkeys((*settings["directories"], *sources)))}
         fields, blobs = self._attachments.packed(snapshot, self._submission.uploads)
         fields["manifest"] = {"$file": snapshot.manifest.hash}
-        fields["wantsSeen"] = not self._state.is_exact or bool(self._late)
+        fields["wantsSeen"] = snapshot.count > _FEW_ENTRIES or bool(self._late)
         text = json.dumps({**fields, "settings": settings}, separators=(",", ":"))
         if len(text) > _MAX_ITEM_BYTES:
             raise ClusterError(
@@ -295,12 +298,15 @@ class ItemFiles:
         self._late = self._state.snapshot.changed_after(submitted, snapshot)
         return True
 
-    def has_shared_files(self, digest: str | None) -> bool:
-        """Whether the snapshot of the `share=` files that this task sends to devices has the hash `digest`.
+    @property
+    def snapshot(self) -> Snapshot | None:
+        """The shared files that the device has got."""
+        return self._state.snapshot if self._state else None
 
-        Always true for None, which stands for a task that uses no shared files.
-        """
-        return digest is None or (self._state is not None and self._state.snapshot.digest == digest)
+    def has_changed(self, seen: object) -> bool:
+        """Whether a file in the section `seen` has changed since the last scan of all shared files."""
+        snapshot, is_exact, _ = self._submission.state(())
+        return not is_exact and any(snapshot.change_of(it) is not None for it in _report.read_seen(seen))
 
     def changes_existing_files(self, section: object, calls: int) -> bool:
         outputs = _report.read_report(section, calls).outputs.values()

@@ -5,12 +5,11 @@ The results that devices return for a function are accepted only after this comp
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from typing import Any
 
 from .._results._comparison import Field, differences
 from ._functions import Function
-from ._work import Sendable, Work
 
 #: The number of tasks that run both locally and on a device before devices are trusted with a new function. One is too
 #: few, as it may be a special case such as zero. Once the function has passed, each new pool compares only one.
@@ -24,10 +23,9 @@ _MAX_DEVICE_RERUNS = 100
 class Sample:
     """A task that runs both locally and on devices, to compare the results. The program gets only the local one."""
 
-    def __init__(self, work: Work) -> None:
-        self.work = work
-        #: The serialised task that is sent to devices. None until it has been serialised.
-        self.sendable: Sendable | None = None
+    def __init__(self) -> None:
+        #: Starts one more attempt. It is set once the task is packed.
+        self.run_again: Callable[[], None] | None = None
         #: A copy of the values that the local process has returned. None until the local run has succeeded.
         self.local: Sequence[Any] | None = None
         #: Whether this task is useless for comparing results, for example because it has failed locally or on a device.
@@ -108,23 +106,12 @@ class Check:
     def has_passed(self) -> bool:
         return not self._missing_passes
 
-    def covers_local_results(self) -> bool:
-        """Whether the function's local results may be stored for a later run to reuse.
-
-        That requires that devices have matched local results and have never failed at the function, which suggests that
-        it has no inputs besides those that are sent to devices.
-        """
-        return self.has_passed and not (self.function.is_banned or self.function.has_failed_on_device)
-
     @property
     def lacks_samples(self) -> bool:
         return len(self.samples) < self._missing_passes
 
     def conclude(self) -> None:
-        """Updates the number of matching results that are still needed, and discards the samples that are settled.
-
-        A sample is a task that runs both locally and on a device. It is settled once it has matched or is inconclusive.
-        """
+        """Counts the samples that have matched, and discards them and the inconclusive ones."""
         passed = sum(sample.has_passed and not sample.is_inconclusive for sample in self.samples)
         self.samples = [sample for sample in self.samples if not (sample.has_passed or sample.is_inconclusive)]
         self._missing_passes = max(self._missing_passes - passed, 0)

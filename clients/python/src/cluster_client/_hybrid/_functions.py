@@ -12,13 +12,15 @@ from typing import Any
 from .._pickling._program import Packed
 from .._results._comparison import Field
 
-#: A task that takes less than this on this machine is not worth a round trip to a device.
+#: A shorter task is *trivial*: it goes straight to a local process, and is neither timed nor observed.
 CHEAP_SECONDS = 0.02
+#: After a task that took this long, the first number of tasks are timed even if they seem trivial, since slow ones may
+#: hide among them. The second number applies after trivial tasks have fallen behind.
+SLOW_SECONDS, _TIMED_AFTER_SLOW, _TIMED_AFTER_DELAY = 0.1, 300, 50
 #: A function is no longer sent to devices after this many failures there in a row. Calls that also raise locally do not
 #: count.
 _MAX_FAILURES = 8
-#: Very short tasks go straight to the local pool and are not timed. If they fall this many seconds behind the pace that
-#: such tasks should keep, their function is timed again.
+#: If trivial tasks fall this many seconds behind their pace, their function is timed again.
 _BYPASS_SLACK_SECONDS = 0.25
 _MAX_WRAPPERS = 8
 #: The attributes in which decorators and other wrapper objects commonly store the function that they wrap.
@@ -76,11 +78,9 @@ class Function:
         #: Whether the function must stay on this machine for the rest of the run, as when devices compute other
         #: results.
         self.is_banned = False
-        #: Whether a device has ever failed at this function. If so, the function may depend on something that only this
-        #: machine has, so its local results are not stored for resuming.
-        self.has_failed_on_device = False
-        #: Whether looking up stored results for this function has failed, so that the resumed run stops trying.
-        self.lacks_stored_results = False
+        #: Whether a call has left state behind, so that the function must run as in a pool without devices.
+        self.has_state = False
+        self.timed_tasks_due = 0
         #: For each version of the code (`Sendable.code`) for which devices have matched the local results: the parts of
         #: its result that vary from run to run, and that later comparisons therefore ignore.
         self.compared: dict[Hashable, set[Field]] = {}
@@ -90,18 +90,20 @@ class Function:
     def stays_local(self) -> bool:
         return self.is_banned or self.failures >= _MAX_FAILURES
 
-    def is_cheap(self, calls: int) -> bool:
-        return self.local.mean is not None and self.local.mean * calls < CHEAP_SECONDS
+    def add_local(self, seconds: float, calls: int, *, is_rough: bool) -> None:
+        self.local.add(seconds / calls, is_rough=is_rough)
+        is_slow = seconds / calls >= SLOW_SECONDS and not is_rough
+        self.timed_tasks_due = _TIMED_AFTER_SLOW if is_slow else max(self.timed_tasks_due - 1, 0)
+
+    def is_trivial(self, calls: int) -> bool:
+        return not self.timed_tasks_due and (mean := self.local.mean) is not None and mean * calls < CHEAP_SECONDS
 
     def take_bypass(self, now: float, processes: int) -> bool:
-        """Whether one more very short task may go straight to the local pool without being timed.
-
-        Returns False, and discards the function's local timings, once such tasks follow each other too slowly.
-        """
+        """Whether one more trivial task may skip the queue. If they have fallen behind, the timings are discarded."""
         latest = now + _BYPASS_SLACK_SECONDS
         until = latest if self._bypass_until is None else self._bypass_until
         if now > until:
-            self._bypass_until = None
+            self._bypass_until, self.timed_tasks_due = None, _TIMED_AFTER_DELAY
             self.local.clear()
             return False
         self._bypass_until = min(until + CHEAP_SECONDS / processes, latest)

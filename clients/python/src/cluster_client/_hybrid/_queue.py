@@ -1,4 +1,4 @@
-"""A lane is one pool's queue of waiting tasks, shared by local processes and devices. Each task takes effect once.
+"""One pool's queue of waiting tasks, which is shared by local processes and devices. Each task takes effect once.
 
 A task leaves the queue exactly once, under the lock: to a local process, or because a device's result is accepted.
 Devices work on tasks that are still in the queue, so their attempts can always be dropped.
@@ -10,14 +10,13 @@ import threading
 from collections import Counter, OrderedDict
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future
-from dataclasses import dataclass
 from itertools import islice
 from typing import Any, Protocol
 
-from ._check import Check, Sample
+from .._results._reading import TentativeResult
 from ._forecast import Forecast
 from ._functions import Function
-from ._work import DeviceResult, Work
+from ._work import TRANSITIONS, Attempt, State, Work
 
 #: A pool's input is read ahead by at most this many tasks or bytes, so that devices have tasks to choose from. That is
 #: about as much as the pipe of a standard pool holds.
@@ -28,11 +27,14 @@ _SHORT_QUEUE_TASKS_PER_SLOT = 4
 
 
 class Host(Protocol):
-    """The services that a lane (one pool's task queue) needs from its hybrid run: a clock, devices and counters."""
+    """The services that a queue needs from its hybrid run: a clock, devices and counters."""
 
     @property
     def slots(self) -> int | None:
         """The number of tasks that devices can run at a time, or None until the server has been asked."""
+
+    def cancellation(self) -> BaseException | None:
+        """The error for all tasks, while the script is cancelled."""
 
     def now(self) -> float:
         """Reads a monotonic clock, in seconds."""
@@ -42,7 +44,7 @@ class Host(Protocol):
     def wake(self) -> None:
         """Wakes the thread that sends tasks to devices and reads their results."""
 
-    def abandon(self, attempts: Sequence[Future[DeviceResult]]) -> None: ...
+    def abandon(self, attempts: Sequence[Future[TentativeResult]]) -> None: ...
 
     def note(self, function: Function, kind: str, text: str) -> None:
         """Tells the user why a function runs on this machine, once for each kind of reason."""
@@ -56,41 +58,8 @@ class Host(Protocol):
 LOCAL, DEVICES = "local", "devices"
 
 
-@dataclass(eq=False)
-class Attempt:
-    """One run of a task on a device."""
-
-    work: Work
-    #: Set if the task also runs locally, and this device run serves only to compare the two results.
-    sample: Sample | None = None
-    #: These three are set once the task is serialised: the future of the device's result, the comparison with local
-    #: results that must pass before that result is accepted, and the CPU time that serialising took.
-    future: Future[DeviceResult] | None = None
-    check: Check | None = None
-    cpu_seconds: float = 0.0
-    #: The device's result, held back until the comparison with local results (`check`) has passed.
-    result: DeviceResult | None = None
-    #: The times at which a local process began to wait for this device's result, and at which it will give up.
-    wait: tuple[float, float] | None = None
-
-
-@dataclass(eq=False)
-class Entry:
-    """The bookkeeping for one unfinished task of a pool: its current run on a device, and any failures so far."""
-
-    attempt: Attempt | None = None
-    #: The reason why a device has failed at the task, if one has. The task then runs in a local process.
-    objection: str | None = None
-    #: The error with which the local pool failed to pickle the task, if it did. The task then runs on a device.
-    pickling_error: BaseException | None = None
-    sample: Sample | None = None
-
-
-class Lane:
-    """One pool's queue of waiting tasks, from which both local processes and devices are served.
-
-    Thread-safe: pools call the public methods, and `DeviceSide` works on the fields while it holds `lock`.
-    """
+class SharedQueue:
+    """Thread-safe: pools call the public methods, and `DeviceSide` works on the fields while it holds `lock`."""
 
     def __init__(
         self, host: Host, processes: int, wake_pool: Callable[[], None], has_ended: Callable[[], bool]
@@ -102,14 +71,17 @@ class Lane:
         self.host, self.wake_pool, self.has_ended = host, wake_pool, has_ended
         self.lock = threading.Lock()
         self.forecast: Forecast[Attempt] = Forecast(processes)
-        self.entries: dict[Work, Entry] = {}
-        self.queue: OrderedDict[Work, Entry] = OrderedDict()
-        #: The tasks that the local pool could not pickle, and that are waiting to be sent to a device instead.
+        #: All unfinished tasks, and those that are `QUEUED` or `OFFERED`.
+        self.works: dict[Work, None] = {}
+        self.waiting: OrderedDict[Work, None] = OrderedDict()
+        #: The waiting tasks that are followers of a local one. Nothing else may complete them.
+        self.reserved: set[Work] = set()
+        #: The `DEVICE_ONLY` tasks that have no attempt yet.
         self.for_devices: list[Work] = []
         #: A callback that makes joblib submit one more task than it would by itself. None for other pools.
         self.request_more: Callable[[], object] | None = None
-        #: Whether a task has been answered with an earlier run's stored result since joblib last configured this pool.
-        self.has_reused = False
+        #: Is told the number of trivial calls of a function that have skipped the queue.
+        self.on_bypassed: Callable[[Function, int], None] = lambda *_: None
         self._queued_bytes = self._ended_local_tasks = 0
         self._bypassed_calls = Counter[Function]()
         self._next_wake_at = -float("inf")
@@ -132,36 +104,71 @@ class Lane:
         """
         slots = self.host.slots or 0
         reads_ahead = is_eager or (slots and function.local.mean is not None)
-        is_large = self._queued_bytes >= _AHEAD_BYTES and len(self.queue) > self.processes
-        return is_large or len(self.queue) >= (
+        is_large = self._queued_bytes >= _AHEAD_BYTES and len(self.waiting) > self.processes
+        return is_large or len(self.waiting) - len(self.reserved) >= (
             self.capacity if reads_ahead else _SHORT_QUEUE_TASKS_PER_SLOT * (self.processes + slots)
         )
 
     def bypass(self, function: Function, calls: int) -> bool:
-        """Whether a task of `calls` calls is so short that it should skip this queue and go straight to a process."""
-        if self.queue or not function.is_cheap(calls) or not function.take_bypass(self.host.now(), self.processes):
+        """Whether a trivial task may skip this queue now."""
+        if self.waiting or self.host.cancellation() or not function.take_bypass(self.host.now(), self.processes):
             return False
         with self.lock:
             self._bypassed_calls[function] += calls
         return True
 
     def count_bypassed(self) -> None:
-        """Adds the very short calls that skipped this queue to the run's progress counts.
-
-        This is done in bulk, because reporting each call would take as long as running it.
-        """
+        """Counts trivial calls in bulk, because reporting each would take as long as running it."""
         with self.lock:
             bypassed, self._bypassed_calls = self._bypassed_calls, Counter()
         for function, calls in bypassed.items():
+            self.on_bypassed(function, calls)
             self.host.count_submitted(function, calls)
             self.host.count_ended(function, calls, LOCAL, None)
 
-    def add(self, work: Work) -> None:
-        """Queues a task. This starts nothing locally: the pool must then call `take` to fill its processes."""
-        self.host.count_submitted(work.function, work.calls)
+    def move(self, work: Work, state: State) -> list[Future[TentativeResult]]:
+        """Changes a task's state, under the lock. Returns the attempt that this makes useless, for `Host.abandon`."""
+        assert state in TRANSITIONS[work.state], (work.state, state)
+        before, work.state, now, attempt = work.state, state, self.host.now(), work.attempt
+        if state is State.QUEUED and before is not State.OFFERED:
+            self.works[work] = self.waiting[work] = None
+            self.waiting.move_to_end(work, last=before is State.NEW)
+            self._queued_bytes += work.size
+        elif state not in (State.QUEUED, State.OFFERED) and work in self.waiting:
+            del self.waiting[work]
+            self.reserved.discard(work)
+            self._queued_bytes -= work.size
+        if before is State.LOCAL:
+            self.forecast.local.remove(work, now)
+        if state is State.LOCAL:
+            self.forecast.local.add(work, now)
+            work.followers = [it for it in work.successors() if it in self.waiting and it not in self.reserved]
+            self.reserved.update(work.followers)
+        if state in (State.DONE, State.DEVICE_ONLY):
+            self.reserved.difference_update(work.followers)
+            work.followers = ()
+        if state in (State.DONE, State.DEVICE_ONLY, State.UNCERTAIN) and work.sample:
+            work.sample.is_inconclusive, work.sample = True, None
+        if state is State.DEVICE_ONLY:
+            self.for_devices.append(work)
+        if state is State.DONE:
+            del self.works[work]
+        if attempt is None or state in (State.OFFERED, State.ACCEPTING):
+            return []
+        work.attempt = None
+        self.forecast.remote.remove(attempt, now)
+        return [attempt.future] if attempt.future else []
+
+    def add(self, *works: Work) -> None:
+        """Queues tasks. This starts nothing locally: the pool must then call `take` to fill its processes."""
+        if error := self.host.cancellation():
+            for work in works:
+                work.fail(error)
+            return
+        self.host.count_submitted(works[0].function, sum(work.calls for work in works))
         with self.lock:
-            self.entries[work] = Entry()
-            self.enqueue(work)
+            for work in works:
+                self.move(work, State.QUEUED)
         self.host.wake()
 
     def take(self) -> Work | None:
@@ -186,12 +193,14 @@ class Lane:
         local, slots, deadlines = self.forecast.local, self.host.slots, []
         # Each local process normally gets a second task in advance, so that it never idles. Near the end of the queue
         # it gets none, because a device might finish that task sooner.
-        is_near_end = slots != 0 and len(self.queue) <= 2 * (local.capacity + (slots or 0)) + len(self.forecast.remote)
+        is_near_end = slots != 0 and len(self.waiting) <= 2 * (local.capacity + (slots or 0)) + len(
+            self.forecast.remote
+        )
         if len(local) >= local.capacity * (1 if is_near_end else 2):
             return None, None
         chosen = None
-        for work, entry in self.queue.items():
-            if (deadline := self._wait_deadline(entry.attempt, now) if entry.attempt else None) is None:
+        for work in (it for it in self.waiting if it not in self.reserved):
+            if (deadline := self._wait_deadline(work.attempt, now) if work.attempt else None) is None:
                 chosen = work
                 break
             deadlines.append(deadline)
@@ -210,90 +219,93 @@ class Lane:
             attempt.wait = None if until is None else (now, until)
         return attempt.wait[1] if attempt.wait and now < attempt.wait[1] else None
 
-    def _take_from_device(self, work: Work, now: float) -> list[Future[DeviceResult]]:
-        function, attempt = work.function, self.queue[work].attempt
-        self.dequeue(work)
-        self.forecast.local.add(work, now)
-        if attempt is None:
-            return []
-        function.saved_seconds -= now - attempt.wait[0] if attempt.wait else 0
-        # The device's run was cut short, so its time is only a lower bound. Record it only if it exceeds the median.
-        seconds, usual = self.forecast.remote.remove(attempt, now), function.remote.median()
-        if seconds is not None and usual is not None and seconds > usual * work.calls:
-            function.remote.add(seconds / work.calls)
-        self.entries[work].attempt = None
-        return [attempt.future] if attempt.future else []
+    def _take_from_device(self, work: Work, now: float) -> list[Future[TentativeResult]]:
+        if attempt := work.attempt:
+            function = work.function
+            function.saved_seconds -= now - attempt.wait[0] if attempt.wait else 0
+            # The attempt was cut short, so its time is only a lower bound. Record it only if it exceeds the median.
+            seconds, usual = self.forecast.remote.remove(attempt, now), function.remote.median()
+            if seconds is not None and usual is not None and seconds > usual * work.calls:
+                function.remote.add(seconds / work.calls)
+        return self.move(work, State.LOCAL)
 
-    def end_local(self, work: Work, values: Callable[[], Sequence[Any]], error: BaseException | None) -> bool:
+    def end_local(
+        self,
+        work: Work,
+        values: Callable[[], Sequence[Any]],
+        error: BaseException | None,
+        *,
+        with_followers: bool = False,
+    ) -> bool:
         """Records that a local process has finished a task. Returns whether the program still wants the result.
 
-        Call this before the program sees the result and can change it. `values` returns a copy of the result's values,
-        and is called only if they are to be compared with a device's.
+        Call this before the program can change the result. `values` returns a copy of it, for a comparison.
         """
         function = work.function
         with self.lock:
-            entry = self.entries.get(work)
-            if entry is None or work not in self.forecast.local:
+            if work.state not in (State.LOCAL, State.UNCERTAIN):
                 return False
-            del self.entries[work]
+            ended = [work, *(it for it in work.followers if with_followers and it in self.works)]
+            calls, sample, work.sample = sum(it.calls for it in ended), work.sample, None
             if (seconds := self.forecast.local.remove(work, self.host.now())) is not None:
                 # The time of a pool's first tasks includes the start of its processes.
-                function.local.add(seconds / work.calls, is_rough=self._ended_local_tasks < self.processes)
+                function.add_local(
+                    seconds, calls if error is None else work.calls, is_rough=self._ended_local_tasks < self.processes
+                )
                 self._ended_local_tasks += 1
                 function.total_local_seconds += seconds / self.processes
-            # The task has failed on a device, but it raises locally too, so do not count that failure against devices.
-            if entry.objection and error is not None:
+            attempts = [attempt for it in ended for attempt in self.move(it, State.DONE)]
+            if work.objection and error is not None:  # It raises here too, so the device was not at fault.
                 function.failures = max(function.failures - 1, 0)
-        if entry.objection and error is None:
-            self.host.note(function, "failure", entry.objection)
-        if sample := entry.sample:
+        self.host.abandon(attempts)
+        if work.objection and error is None:
+            self.host.note(function, "failure", work.objection)
+        if sample:
             try:
                 sample.local = values() if error is None else None
             except Exception as problem:
                 function.is_banned = True
                 self.host.note(function, "failure", f"Its result cannot be copied for a comparison: {problem!r}")
             sample.is_inconclusive |= sample.local is None
-        self.host.count_ended(function, work.calls, LOCAL, error)
+        self.host.count_ended(function, calls, LOCAL, error)
         self.host.wake()
         return True
 
-    def leave_to_devices(self, work: Work, error: BaseException) -> None:
-        """Hands devices a task that the local pool never started, because pickling it raised `error`."""
+    def keep_local(self, function: Function, change: str) -> None:
+        """Applies the rule for state, after a call has changed something here or on a device."""
+        function.is_banned = function.has_state = True
+        self.host.note(function, "failure", f"It changes {change}, and on a device that change would be lost")
+
+    def process_died(self) -> None:
+        """The pool replaces a process that has crashed, but does not tell which task it had."""
         with self.lock:
-            if entry := self.entries.get(work):
-                self.forecast.local.remove(work, self.host.now())
-                if entry.sample:
-                    entry.sample.is_inconclusive = True
-                self.entries[work] = Entry(pickling_error=error)
-                self.for_devices.append(work)
+            for work in self.forecast.local:
+                self.move(work, State.UNCERTAIN)
+
+    def leave_to_devices(self, work: Work, error: BaseException) -> None:
+        with self.lock:
+            if work in self.works:
+                work.pickling_error, work.objection = error, None
+                self.move(work, State.DEVICE_ONLY)
         self.host.wake()
 
-    def drop(self, *works: Work) -> None:
-        """Removes tasks that were cancelled or that the pool itself has failed, and cancels their runs on devices."""
-        dropped, attempts = [], []
+    def drop(self, *works: Work, only_waiting: bool = False) -> list[Work]:
+        """Removes tasks that were cancelled or have failed, and returns those that had not ended."""
         with self.lock:
-            now = self.host.now()
-            for work in works:
-                if (entry := self.entries.pop(work, None)) is None:
-                    continue
-                dropped.append(work)
-                self.dequeue(work)
-                self.forecast.local.remove(work, now)
-                if entry.sample:
-                    entry.sample.is_inconclusive = True
-                if entry.attempt:
-                    self.forecast.remote.remove(entry.attempt, now)
-                    attempts += [entry.attempt.future] if entry.attempt.future else []
+            among = self.waiting.keys() - self.reserved if only_waiting else self.works
+            dropped = [work for work in works if work in among]
+            attempts = [attempt for work in dropped for attempt in self.move(work, State.DONE)]
         self.host.abandon(attempts)
         for work in dropped:
+            work.discard()
             self.host.count_ended(work.function, work.calls, None, None)
+        return dropped
 
     def fail_all(self, error: BaseException) -> None:
         """Fails every unfinished task. Tasks in local processes keep running, and their results are discarded."""
         with self.lock:
-            works = list(self.entries)
-        self.drop(*works)
-        for work in works:
+            works = list(self.works)
+        for work in self.drop(*works):
             work.fail(error)
 
     def running(self) -> Counter[str]:
@@ -305,18 +317,6 @@ class Lane:
                 counts[work.function.name] += work.calls
         return counts
 
-    # The methods below must be called with `self.lock` held.
-
-    def enqueue(self, work: Work, *, is_first: bool = False) -> None:
-        self.queue[work] = self.entries[work]
-        self.queue.move_to_end(work, last=not is_first)
-        self._queued_bytes += work.size
-
-    def dequeue(self, work: Work) -> None:
-        if self.queue.pop(work, None):
-            self._queued_bytes -= work.size
-
     def unassigned(self) -> list[Work]:
-        """The tasks near the front of the queue that no device is working on or has failed at."""
-        front = islice(self.queue.items(), self.capacity)
-        return [work for work, entry in front if not (entry.attempt or entry.objection)]
+        """The tasks near the front that no device is working on or has failed at. The caller holds the lock."""
+        return [work for work in islice(self.waiting, self.capacity) if not (work.attempt or work.objection)]

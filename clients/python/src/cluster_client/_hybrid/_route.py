@@ -1,7 +1,7 @@
 """Runs the calls of a `ClusterExecutor(hybrid=True)` both on devices and in local processes, which loky provides.
 
-Each call is serialised once, in the format for devices, and a local process runs that same input. Only a call that
-cannot be serialised in this way is passed to loky as an ordinary function with its arguments.
+Each call is packed once, in the format for devices, and a local process runs that same input. Only a call that
+cannot be packed in this way is passed to loky as an ordinary function with its arguments.
 """
 
 from __future__ import annotations
@@ -18,22 +18,22 @@ from functools import cache, partial
 from types import ModuleType
 from typing import Any
 
-from .._calls._exact import ExactTasks, KeptCall, PoolState
+from .._calls._exact import ExactTasks, PoolState
 from .._calls._futures import Submitted, Task
 from .._calls._packing import Packer
 from .._calls._request import Request
 from .._calls._seeds import RandomStream
 from .._calls._sending import Sending
 from .._dispatch import _exit
-from .._dispatch._stored import StoredTasks
 from .._errors import CannotTravel, ClusterError
 from .._pickling._program import Packed, check_callable, name_of, packed_all
-from .._processes._pool import LazyPool, NativeRun
+from .._processes._pool import LocalPool
+from .._results._reading import Listener
 from .._support._task import Outcome, Part
 from .._support._waiting import wait_for
 from ._functions import identities_of
 from ._run import HybridRun
-from ._work import Sendable, Work
+from ._work import Sendable, State, Work
 
 
 @cache
@@ -59,8 +59,8 @@ class HybridTasks(ExactTasks):
         check_callable(function)
         self.function = function
         try:
-            if self._pool.refusal:
-                raise self._pool.refusal
+            if self.pool.refusal:
+                raise self.pool.refusal
             packer = super().packer(function)
             packer.definitions()
         except CannotTravel as error:
@@ -82,8 +82,8 @@ class HybridTasks(ExactTasks):
         submitted: Submitted | None = None,
         single: Callable[[int], Task] | None = None,  # noqa: ARG002
     ) -> Task:
-        request = Request(self.sending, name, definitions, parts, self._state)
-        task = _Task(request, self._reader(name, definitions, parts)[0], submitted)
+        request = Request(self.sending, name, definitions, parts, self.state)
+        task = _Task(request, self.reader(name, definitions, parts), submitted)
         task.factory = self
         return task
 
@@ -97,13 +97,9 @@ class HybridTasks(ExactTasks):
         task.unpacked = partial(self.function, *arguments, **named), error
         return task
 
-    def _keep_result(self, task: Task, kept: KeptCall) -> None:
-        assert isinstance(task, _Task)
-        task.kept = kept
-
-    def sendable(self, request: Request, kept: KeptCall | None) -> Sendable:
+    def sendable(self, request: Request, listener: Listener | None) -> Sendable:
         super().check(request.definitions)
-        new_attempt = partial(self.attempt, request.name, request.definitions, request.parts, kept)
+        new_attempt = partial(self.attempt, request.name, request.definitions, request.parts, listener)
         return Sendable(identities_of(request.definitions), None, new_attempt)
 
 
@@ -111,7 +107,7 @@ _NO_DEFINITIONS = cache(partial(packed_all, ()))
 
 
 class _RefusingPacker:
-    """Replaces the serialiser of calls for a function that cannot be sent to devices. `call` raises `CannotTravel`."""
+    """Replaces the packr of calls for a function that cannot be sent to devices. `call` raises `CannotTravel`."""
 
     def __init__(self, name: str, error: CannotTravel) -> None:
         self.name, self.callee, self._error = name, Part(""), error
@@ -125,8 +121,7 @@ class _RefusingPacker:
 
 class _Task(Task):
     factory: HybridTasks | None = None
-    kept: KeptCall | None = None
-    #: For a call that could not be serialised for devices: a callable that runs it locally, and the error.
+    #: For a call that could not be packed for devices: a callable that runs it locally, and the error.
     unpacked: tuple[Callable[[], Any], CannotTravel] | None = None
 
 
@@ -135,12 +130,9 @@ class _Work(Work):
         assert task.request and task.factory
         super().__init__(run.function(task.factory.function, task.name), task.calls)
         self._run, self.task, self.request, self.factory = run, task, task.request, task.factory
-        self.unpacked, self.kept = task.unpacked, task.kept
-        # The arguments were serialised at submission, and a local process runs that copy. So the program cannot change
-        # them afterwards, and the result can safely be stored under their hash.
-        self.wants_packing, self.is_packed_early = task.kept is not None, True
+        self.unpacked = task.unpacked
         # Drop the future's references to the input, so that a program that keeps the future does not keep that memory.
-        task.request = task.factory = task.unpacked = task.kept = None
+        task.request = task.factory = task.unpacked = None
 
     def is_cancelled(self) -> bool:
         return self.task.done()
@@ -152,7 +144,7 @@ class _Work(Work):
         if self.unpacked:
             raise self.unpacked[1]
         self._run.prepare(self.request.sending)
-        return self.factory.sendable(self.request, self.kept)
+        return self.factory.sendable(self.request, getattr(self.task.reader, "listener", None))
 
     def deliver(self, outcomes: list[Outcome]) -> None:
         self.task.complete(outcomes)
@@ -174,20 +166,17 @@ class HybridRoute:
     ) -> None:
         self._run = run
         self.processes: int = min(processes or loky().cpu_count(), max_in_flight or 1 << 30)
-        self._pool_for_packed_calls = LazyPool(self._new_executor)
-        self._pool_for_unpacked_calls = LazyPool(
+        self._pool_for_packed_calls = LocalPool(self._new_executor)
+        self._pool_for_unpacked_calls = LocalPool(
             partial(self._new_executor, initializer=initializer, initargs=initargs)
         )
         self._tasks_changed = threading.Condition()
-        #: Maps each unfinished task to its entry in the queue for processes and devices, or to None if the task is
-        #: answered with an earlier run's stored result.
-        self._unfinished_tasks: dict[Task, _Work | None] = {}
-        self._stored = StoredTasks()
+        self._unfinished_tasks: dict[Task, _Work] = {}
         self._awaited_task_count = 0
         self._feed_lock, self._has_ended, self._is_unused = threading.RLock(), False, False
         self._is_feeding = self._has_hooked_exit = False
         max_attempts = max_in_flight and max_in_flight - self.processes
-        self._lane = run.new_lane(self.processes, self._feed_local_processes, self._check_ended, max_attempts)
+        self._queue = run.new_queue(self.processes, self._feed_local_processes, self._check_ended, max_attempts)
         _exit.register(self)
 
     def close_with(self, executor: object) -> None:
@@ -211,14 +200,12 @@ class HybridRoute:
         _exit.check_running()
         self._run.connection.script.check_not_cancelled()
         for task in tasks:
-            work = _Work(self._run, task) if isinstance(task, _Task) else None
+            assert isinstance(task, _Task)
+            work = _Work(self._run, task)
             with self._tasks_changed:
                 self._unfinished_tasks[task] = work
                 self._awaited_task_count += task.sending.is_awaited
-            if work:
-                self._lane.add(work)
-            else:
-                self._stored.complete_soon([task])
+            self._queue.add(work)
             task.add_done_callback(partial(self._on_task_done, is_awaited=task.sending.is_awaited))
         self._feed_local_processes()
         # loky has registered its exit hook while starting the first call. Exit hooks run in reverse order, so one that
@@ -232,8 +219,8 @@ class HybridRoute:
         with self._tasks_changed:
             work = self._unfinished_tasks.pop(task)
         # Do not drop a task that is running locally, even if it was cancelled: it occupies its process until it ends.
-        if work and work not in self._lane.forecast.local:
-            self._lane.drop(work)
+        if work.state is not State.LOCAL:
+            self._queue.drop(work)
         with self._tasks_changed:
             self._awaited_task_count -= is_awaited
             self._tasks_changed.notify_all()
@@ -245,41 +232,26 @@ class HybridRoute:
                 return
             self._is_feeding = True
             try:
-                while work := self._lane.take():
+                while work := self._queue.take():
                     assert isinstance(work, _Work)
-                    self._start_locally(work)
+                    on_end = partial(self._on_local_end, work)
+                    if work.unpacked:
+                        self._pool_for_unpacked_calls.call(work.unpacked[0], on_end)
+                    else:
+                        self._pool_for_packed_calls.run(work.task, work.request, work.factory.directory, on_end)
             finally:
                 self._is_feeding = False
 
-    def _start_locally(self, work: _Work) -> None:
-        if not work.unpacked:
-            NativeRun(
-                self._pool_for_packed_calls,
-                work.task,
-                work.request,
-                work.factory.directory,
-                partial(self._on_local_end, work),
-            )
-            return
-        try:
-            self._pool_for_unpacked_calls.submit(work.unpacked[0]).add_done_callback(
-                partial(self._on_unpacked_end, work)
-            )
-        except Exception as error:
-            self._on_local_end(work, [], error)
-
-    def _on_unpacked_end(self, work: _Work, future: Future[Any]) -> None:
-        error: Any = CancelledError() if future.cancelled() else future.exception()
-        self._on_local_end(work, [(None, error) if error else (future.result(), None)], None)
-
-    def _on_local_end(self, work: _Work, outcomes: list[Outcome], error: BaseException | None) -> None:
+    def _on_local_end(
+        self, work: _Work, outcomes: list[Outcome], error: BaseException | None, change: str | None
+    ) -> None:
+        if change:
+            self._queue.keep_local(work.function, change)
         if work.task.done():
-            self._lane.drop(work)
+            self._queue.drop(work)
         raised = error or next((error for _, error in outcomes if error is not None), None)
         values = [value for value, _ in outcomes]
-        if raised is None and work.kept and work.is_verified and work.is_verified():
-            work.kept.keep_local(values)
-        is_wanted = self._lane.end_local(work, partial(copy.deepcopy, values), raised)
+        is_wanted = self._queue.end_local(work, partial(copy.deepcopy, values), raised)
         self._feed_local_processes()
         if is_wanted and error:
             work.fail(error)
@@ -298,7 +270,7 @@ class HybridRoute:
         for task in reversed(self._list_unfinished_tasks() if tasks is None else list(tasks)):
             if not task.cancel():
                 task.fail(CancelledError("The call was cancelled"))
-        if tasks is None and self._lane.forecast.local:
+        if tasks is None and self._queue.forecast.local:
             self._stop_processes(kill_workers=True)
 
     def _list_unfinished_tasks(self) -> list[Task]:

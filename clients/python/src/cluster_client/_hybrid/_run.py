@@ -21,15 +21,14 @@ from .._dispatch._connection import Connection
 from .._dispatch._dispatcher import Dispatcher
 from .._errors import ClusterError, advice
 from .._pickling._program import name_of
-from .._results._unread import summary_of
+from .._results._reading import TentativeResult
 from .._support._display import write_line
 from .._transport._groups import is_private
 from ._bar import RunBar
 from ._device_side import DeviceSide
 from ._fleet import Fleet
 from ._functions import Function, identity_of, innermost_function
-from ._queue import DEVICES, LOCAL, Lane
-from ._work import DeviceResult
+from ._queue import DEVICES, LOCAL, SharedQueue
 
 _log = logging.getLogger("cluster_client")
 
@@ -58,11 +57,9 @@ class HybridRun:
         self.fleet = Fleet(connection, fields, self._on_fleet_update)
         #: The progress bar for `replace_pools(progress=True)`. None for a `ClusterExecutor`, which draws its own bars.
         self.bar: RunBar | None = None
-        #: Whether results are written to a resume store, and whether those of earlier runs are read from it.
-        self.keeps_results = self.reuses_results = False
         self._is_private, self._owner_process_id = is_private(fields), os.getpid()
         self._lock = threading.RLock()
-        self._device_sides: dict[Lane, DeviceSide] = {}
+        self._device_sides: dict[SharedQueue, DeviceSide] = {}
         self._functions: dict[object, Function] = {}
         self._calls_by_side = Counter[str]()
         self._shown_note_keys: set[object] = set()
@@ -77,15 +74,15 @@ class HybridRun:
         connection.script.open(self)
         atexit.register(self.close)
 
-    def new_lane(
+    def new_queue(
         self, processes: int, wake_pool: Callable[[], None], has_ended: Callable[[], bool], max_attempts: int | None
-    ) -> Lane:
-        lane = Lane(self, processes, wake_pool, has_ended)
+    ) -> SharedQueue:
+        queue = SharedQueue(self, processes, wake_pool, has_ended)
         with self._lock:
-            self._device_sides[lane] = DeviceSide(
-                lane, self._send_attempts, compares=self._compares_results, max_attempts=max_attempts
+            self._device_sides[queue] = DeviceSide(
+                queue, self._send_attempts, compares=self._compares_results, max_attempts=max_attempts
             )
-        return lane
+        return queue
 
     def function(self, callee: object, name: str | None = None) -> Function:
         """Returns the timing and failure statistics of the callable `callee`, and creates them on first use.
@@ -99,10 +96,16 @@ class HybridRun:
             known = self._functions.setdefault(identity, Function(name or name_of(innermost_function(callee))))
         return known
 
-    def has_devices(self) -> bool:
-        """Whether devices are connected. Unlike `slots`, this waits for the server's first answer."""
+    def has_devices(self, queue: SharedQueue) -> bool:
+        """Whether devices serve this queue. Unlike `slots`, this waits for the server's first response."""
         self.fleet.wait_until_known()
-        return bool(self.slots)
+        return bool(self.slots) and queue in self._device_sides
+
+    def is_reachable(self) -> bool:
+        """Waits for the server's first response only in the run's first moment."""
+        self._start_threads()
+        self.fleet.wait_until_known((self._began_at or 0) + _CLOSING_SECONDS - self.now())
+        return self.fleet.is_reachable
 
     def prepare(self, sending: Sending) -> None:
         """Prepares tasks for sending: has the server confirm that it supports their device group and privacy options.
@@ -112,13 +115,20 @@ class HybridRun:
         self.connection.guard.check_with_server(sending.options.fields)
         sending.needs_other_machine = self.fleet.has_own_browser
 
-    # The methods that each pool's task queue calls, as declared by the protocol `Host` in `_lane.py`
+    # The methods that each pool's task queue calls, as declared by the protocol `Host` in `_queue.py`
 
     now = staticmethod(time.monotonic)
 
     @property
     def slots(self) -> int | None:
-        return 0 if self._is_closing else self.fleet.slots
+        return 0 if self._is_closing or self._has_closed.is_set() else self.fleet.slots
+
+    def cancellation(self) -> CancelledError | None:
+        try:
+            self.connection.script.check_not_cancelled()
+        except CancelledError as error:
+            return error
+        return None
 
     def call_later(self, seconds: float, callback: Callable[[], None]) -> None:
         timer = threading.Timer(seconds, callback)
@@ -134,7 +144,7 @@ class HybridRun:
         elif self.fleet.slots or self._is_idle:
             self._wants_step.set()
 
-    def abandon(self, attempts: Sequence[Future[DeviceResult]] | None = None) -> None:
+    def abandon(self, attempts: Sequence[Future[TentativeResult]] | None = None) -> None:
         """Cancels the given runs on devices.
 
         Without an argument, signals that the whole script was cancelled in the dashboard. The background thread is then
@@ -146,19 +156,7 @@ class HybridRun:
             self._dispatcher.abandon(cast("Sequence[Task]", attempts))
 
     def note(self, function: Function, kind: str, text: str) -> None:
-        self._show_note_once(
-            (function.name, kind),
-            f"calls of {function.name} run on this machine{self._not_kept_clause}. Reason: {text}",
-        )
-
-    def note_not_reused(self, function: Function, error: BaseException) -> None:
-        self._show_note_once(
-            (function.name, "reuse"), f"no results of {function.name} are reused. Reason: {summary_of(error)}"
-        )
-
-    @property
-    def _not_kept_clause(self) -> str:
-        return ", and their results are not kept" if self.reuses_results else ""
+        self._show_note_once((function.name, kind), f"calls of {function.name} run on this machine. Reason: {text}")
 
     def count_submitted(self, function: Function, calls: int) -> None:
         self.connection.script.submitted(function.name, calls, is_private=self._is_private)
@@ -175,9 +173,13 @@ class HybridRun:
             with self._lock:
                 self._calls_by_side[side] += calls
 
+    def count_bypassed(self) -> None:
+        for queue in self._queues():
+            queue.count_bypassed()
+
     def running(self) -> Counter[str]:
         """Counts the calls running locally or on devices, by function name, for progress reports to the server."""
-        return sum((lane.running() for lane in self._lanes()), Counter[str]())
+        return sum((queue.running() for queue in self._queues()), Counter[str]())
 
     # The background threads
 
@@ -187,75 +189,78 @@ class HybridRun:
                 return
             self._began_at = self.now()
         try:
-            threading.Thread(target=self._step_until_closed, name="cluster-hybrid", daemon=True).start()
+            threading.Thread(target=self._run, name="cluster-hybrid", daemon=True).start()
             threading.Thread(target=self.fleet.run, name="cluster-fleet", daemon=True).start()
         except RuntimeError:  # The interpreter is exiting.
             self.fleet.slots = 0
 
-    def _lanes(self) -> dict[Lane, DeviceSide]:
+    def _queues(self) -> dict[SharedQueue, DeviceSide]:
         with self._lock:
             return dict(self._device_sides)
+
+    def _run(self) -> None:
+        try:
+            self._step_until_closed()
+        finally:  # After an error too, so that the pools go on without devices.
+            try:
+                self._close_connection()
+            finally:
+                self._has_closed.set()
 
     def _step_until_closed(self) -> None:
         while not self._is_closing:
             self._wants_step.clear()
             # Set this before checking the pools. Otherwise `wake` could ignore a task that arrives during the check.
             self._is_idle = True
-            if self._step_lanes():
+            if self._step_queues():
                 self._is_idle = False
                 self.fleet.keep_polling()
                 time.sleep(_MIN_STEP_SECONDS)
             elif bar := self.bar:
                 bar.close()
             self._wants_step.wait(_IDLE_STEP_SECONDS if self._is_idle else _STEP_SECONDS)
-        try:
-            self._close_connection()
-        finally:
-            self._has_closed.set()
 
-    def _step_lanes(self) -> bool:
+    def _step_queues(self) -> bool:
         """Exchanges tasks and results with devices once for each pool. Returns whether any has unfinished tasks."""
         is_busy = False
-        for lane, side in self._lanes().items():
-            lane.count_bypassed()
+        for queue, side in self._queues().items():
+            queue.count_bypassed()
+            if cancellation := self.cancellation():
+                queue.fail_all(cancellation)
             try:
-                self.connection.script.check_not_cancelled()
-            except CancelledError as cancellation:
-                lane.fail_all(cancellation)
-            try:
-                if lane.has_ended():
-                    self._drop_tasks_and_close_lane(lane)
+                if queue.has_ended():
+                    self._drop_tasks_and_close_queue(queue)
                     continue
                 side.step()
             except Exception:  # A bug in the code that talks to devices must not stop the pool's local processes.
                 _log.exception("Devices no longer help this pool, because of an error in cluster_client")
-                self._close_device_side(lane)
+                self._close_device_side(queue)
             if not side.is_idle:
                 is_busy = True
-                lane.wake_pool()
+                queue.wake_pool()
         return is_busy
 
-    def _drop_tasks_and_close_lane(self, lane: Lane) -> None:
-        with lane.lock:
-            works = list(lane.entries)
-        lane.drop(*works)
-        self._close_device_side(lane)
+    def _drop_tasks_and_close_queue(self, queue: SharedQueue) -> None:
+        with queue.lock:
+            works = list(queue.works)
+        queue.drop(*works)
+        self._close_device_side(queue)
 
-    def _close_device_side(self, lane: Lane) -> None:
+    def _close_device_side(self, queue: SharedQueue) -> None:
         with self._lock:
-            side = self._device_sides.pop(lane, None)
-            lane.count_bypassed()
+            side = self._device_sides.pop(queue, None)
+            queue.count_bypassed()
         if side:
             side.close()
-            lane.wake_pool()
+            queue.wake_pool()
 
-    def _send_attempts(self, attempts: Sequence[Future[DeviceResult]]) -> None:
+    def _send_attempts(self, attempts: Sequence[Future[TentativeResult]]) -> None:
         self._has_sent = True
         self._dispatcher.enqueue(cast("Sequence[Task]", attempts))
 
     def _on_fleet_update(self, problem: str | None) -> None:
         if problem and not self._is_finished:
-            self._show_note_once("fleet", f"calls run on this machine only{self._not_kept_clause}. {problem}")
+            self._show_note_once("fleet", f"calls run on this machine only. {problem}")
         if self.fleet.is_reachable and self.now() >= (self._began_at or 0) + _REPORT_AFTER_SECONDS:
             self.connection.script.accepted()
         self._wants_step.set()
@@ -267,8 +272,7 @@ class HybridRun:
         with self._lock:
             if self._is_closing or self._owner_process_id != os.getpid():
                 return
-            for lane in self._device_sides:
-                lane.count_bypassed()
+            self.count_bypassed()
             self._is_closing = True
         atexit.unregister(self.close)
         self._wants_step.set()
@@ -295,8 +299,8 @@ class HybridRun:
             write_line(f"{total:,} call{'s' * (total > 1)}: {here:,} on this machine, {there:,} on {where}")
 
     def _close_connection(self) -> None:
-        for lane in self._lanes():
-            (self._drop_tasks_and_close_lane if lane.has_ended() else self._close_device_side)(lane)
+        for queue in self._queues():
+            (self._drop_tasks_and_close_queue if queue.has_ended() else self._close_device_side)(queue)
         self._dispatcher.abandon()
         self._dispatcher.clean_up()
         self.connection.script.close(self)

@@ -1,72 +1,95 @@
-"""The types that represent a process pool's tasks and their results, for sharing them between the pool and devices."""
+"""A task of a hybrid run, and the states that it passes through."""
 
 from __future__ import annotations
 
+import enum
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable, Sequence
 from concurrent.futures import Future
-from typing import Any, NamedTuple, Protocol
+from dataclasses import dataclass
+from typing import Any, NamedTuple
 
+from .._results._reading import TentativeResult
 from .._support._task import Outcome
+from ._check import Check, Sample
 from ._functions import Function
 
 
-class DeviceResult(Protocol):
-    """A device's decoded result, whose output has not been shown and whose files have not been written yet."""
+class State(enum.Enum):
+    NEW = enum.auto()
+    QUEUED = enum.auto()
+    #: A device works on the task, which stays in the queue, so that a local process can still take it.
+    OFFERED = enum.auto()
+    LOCAL = enum.auto()
+    #: It was local when a process died, so it may never end, and no longer counts as occupying a process.
+    UNCERTAIN = enum.auto()
+    #: The pool cannot pickle it, or its processes cannot unpickle it.
+    DEVICE_ONLY = enum.auto()
+    #: A device's output and files are being applied.
+    ACCEPTING = enum.auto()
+    DONE = enum.auto()
 
-    @property
-    def values(self) -> Sequence[Any]:
-        """The return value of each call in the task."""
 
-    @property
-    def objection(self) -> str | None:
-        """The reason to discard this device result and run the calls locally, as a sentence for the user, or None."""
-
-    @property
-    def cpu_seconds(self) -> float:
-        """The CPU time that this machine has spent on decoding the device's result."""
-
-    def accept(self) -> list[Outcome]:
-        """Applies a device's result: writes the calls' files, shows their output, and returns `(value, error)` pairs.
-
-        If applying it fails, the pairs carry that error.
-        """
+#: The states that may follow each state. Only `SharedQueue.move` changes a task's state.
+TRANSITIONS = {
+    State.NEW: {State.QUEUED},
+    State.QUEUED: {State.OFFERED, State.LOCAL, State.DONE},
+    State.OFFERED: {State.QUEUED, State.LOCAL, State.ACCEPTING, State.DONE},
+    State.LOCAL: {State.UNCERTAIN, State.DEVICE_ONLY, State.DONE},
+    State.UNCERTAIN: {State.DEVICE_ONLY, State.DONE},
+    State.DEVICE_ONLY: {State.ACCEPTING, State.DONE},
+    State.ACCEPTING: {State.QUEUED, State.DONE},
+    State.DONE: set(),
+}
 
 
 class Sendable(NamedTuple):
-    """A task that has been serialised and can be sent to devices."""
+    """A task that is packed for devices."""
 
-    #: Identifies the functions and classes that the task runs.
+    #: Identifies the task's functions and classes.
     code: Hashable
-    #: Identifies the global variables that are sent with the task, if those of local processes may differ. Devices are
-    #: checked against local results once for each combination of `code` and `variables`.
+    #: Identifies their globals, if those of local processes may differ. Each combination gets its own `Check`.
     variables: Hashable
-    #: Creates the future for one run of the task on a device, without submitting it. Every run has the same input.
-    new_attempt: Callable[[], Future[DeviceResult]]
-    #: Looks up the result that an earlier run has stored for this task. Set only for tasks of a program's own pool, and
-    #: only if their results can be stored for resuming.
-    stored: Callable[[], Outcome | None] | None = None
+    #: Creates the future of one attempt, without submitting it.
+    new_attempt: Callable[[], Future[TentativeResult]]
+
+
+@dataclass(eq=False)
+class Attempt:
+    """One run of a task on a device."""
+
+    work: Work
+    #: Set if the attempt only serves a comparison.
+    sample: Sample | None = None
+    #: These three are set once the task is packed, which has taken `cpu_seconds`.
+    future: Future[TentativeResult] | None = None
+    check: Check | None = None
+    cpu_seconds: float = 0.0
+    #: The result, which is held back until `check` has passed.
+    result: TentativeResult | None = None
+    #: The times at which a local process began to wait for the result, and at which it will give up.
+    wait: tuple[float, float] | None = None
 
 
 class Work(ABC):
-    """One task of a pool: a call, or a chunk of calls of one function. It runs whole, locally or on a device."""
+    """A task: one or more calls of a function, which run together, locally or on a device."""
+
+    state = State.NEW
+    attempt: Attempt | None = None
+    sample: Sample | None = None
+    #: Why a device has failed at the task, which then runs locally.
+    objection: str | None = None
+    #: Why the task is `DEVICE_ONLY`.
+    pickling_error: BaseException | None = None
+    #: The `successors` that were waiting when a local process took the task. They are reserved until it ends.
+    followers: Sequence[Work] = ()
 
     def __init__(self, function: Function, calls: int, size: int = 0) -> None:
-        """`calls` is the number of calls in the task, and `size` the memory that it holds in bytes, if known."""
+        """`size` is the memory that the task holds in bytes, if that is known."""
         self.function, self.calls, self.size = function, calls, size
-        #: Whether to serialise the task even if it runs locally. That identifies its inputs, which is needed to store
-        #: its result for resuming.
-        self.wants_packing = False
-        #: Whether the task was serialised before the local pool got it, and has had the same input whenever it was
-        #: serialised again. Only then is it known which input the local process has used.
-        self.is_packed_early = False
-        #: A callback that tells whether the task's local result may be stored for resuming, which requires that devices
-        #: have matched the function's local results. None until the input of the task's local run is known.
-        self.is_verified: Callable[[], bool] | None = None
 
     @abstractmethod
-    def is_cancelled(self) -> bool:
-        """Whether the task was cancelled, so that its result is no longer needed."""
+    def is_cancelled(self) -> bool: ...
 
     @abstractmethod
     def claim(self) -> bool:
@@ -74,14 +97,21 @@ class Work(ABC):
 
     @abstractmethod
     def pack(self) -> Sendable:
-        """Serialises the task for devices, or raises an error that says why they cannot run it. May use the network."""
+        """Packs the task, or raises an error that says why devices cannot run it. May use the network."""
 
     def check(self, values: Sequence[Any]) -> None:  # noqa: B027
         """Raises if a device's values do not have the form that the pool expects."""
 
+    def successors(self) -> Sequence[Work]:
+        """The tasks that must run next in the same process if this one turns out to leave state behind."""
+        return ()
+
+    def discard(self) -> None:  # noqa: B027
+        """Is called if the task ends without a result."""
+
     @abstractmethod
     def deliver(self, outcomes: list[Outcome]) -> None:
-        """Gives the program the task's outcomes: a `(value, error)` pair for each call."""
+        """Gives the program the outcomes that a device has computed."""
 
     @abstractmethod
     def fail(self, error: BaseException) -> None:

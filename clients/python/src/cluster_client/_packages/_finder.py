@@ -148,7 +148,9 @@ class Finder:
         It lists the versions of the required and the optional packages, and the hashes of the wheels to upload.
         """
         with self._lock:
-            found = self._exactly(_asked(wanted), needs)
+            possible, absent = copy.copy(needs), self.absent(wanted, needs)
+            possible.modules = {name: user for name, user in needs.modules.items() if name not in absent}
+            found = self._exactly(_asked(wanted), possible)
             if id(found) not in self._identities:
                 offered = found.for_devices.get("offered", ())
                 self._identities[id(found)] = [

@@ -70,7 +70,16 @@ def _is_own_when_imported(top: str, *_search_path: str) -> bool:
 @lru_cache(maxsize=4096)
 def is_own_path(file: str) -> bool:
     """Whether a file or directory is neither installed nor part of the standard library."""
+    # Examining a path takes a millisecond, so the many modules of a library share the verdict on their directory.
+    if not os.path.islink(file) and _is_library_directory(os.path.dirname(file)):  # noqa: PTH114, PTH120
+        return False
     return not _is_of_standard_library(Path(file).resolve()) and not _is_installed(file)
+
+
+@lru_cache(maxsize=1024)
+def _is_library_directory(directory: str) -> bool:
+    roots = (*_package_directories(), Path(os.__file__).parent)
+    return f"{os.path.realpath(directory)}{os.sep}".startswith(tuple(f"{root}{os.sep}" for root in roots))
 
 
 def _is_of_standard_library(path: Path) -> bool:

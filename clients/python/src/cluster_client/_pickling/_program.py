@@ -21,7 +21,6 @@ from .._errors import CannotTravel
 from . import _names, _shared
 from ._blame import blamed
 from ._definitions import FAILURES, is_exported, is_own_function
-from ._fingerprint import Fingerprint, fingerprint_of
 from ._libraries import Mode
 from ._modules import DEVICE_PARTS, PACKAGE, Needs
 from ._payload import Payload
@@ -99,8 +98,6 @@ class Packed(NamedTuple):
     withheld: Mapping[str, str] = {}
     #: The functions and classes that are sent to devices. A result can contain one of them by its index in this list.
     references: Sequence[object] = ()
-    #: A hash of the code that is stable across runs. Set only for a client that stores results for resuming.
-    fingerprint: Fingerprint | None = None
 
 
 # Cached results that needed a search for computed names, which pickles all of a script's code.
@@ -121,13 +118,10 @@ def packed(function: object, mode: Mode = Mode.EXECUTOR) -> Packed:
     return packed_all([function], mode)
 
 
-def packed_initializer(
-    initializer: Callable[..., object], arguments: Iterable[Any], *, has_fingerprint: bool = False
-) -> Packed:
+def packed_initializer(initializer: Callable[..., object], arguments: Iterable[Any]) -> Packed:
     """Packs an initializer with its arguments, which may hold locks."""
     with _shared.accepting_locks():
-        call = partial(initializer, *arguments)
-        return packed(call)._replace(fingerprint=fingerprint_of([call]) if has_fingerprint else None)
+        return packed(partial(initializer, *arguments))
 
 
 def packed_all(definitions: Sequence[object], mode: Mode = Mode.EXECUTOR, absent: Mapping[str, str] = {}) -> Packed:

@@ -10,6 +10,7 @@ import contextlib
 import importlib.metadata
 import inspect
 import itertools
+import json
 import linecache
 import re
 import sys
@@ -26,7 +27,7 @@ from .._errors import CannotTravel
 from . import _definitions, _effects, _libraries, _modules, _names, _source
 from ._program import Packed
 
-#: Settings that devices get anyway (see `_state`), and statements that only concern this machine.
+#: Settings that devices get anyway (see `Snapshot`), and statements that only concern this machine.
 _IRRELEVANT = re.compile(
     r"""(atexit|cluster_client|concurrent|contextlib|faulthandler|gc|logging|multiprocessing|signal|threading|warnings)\b
     | decimal\.(get|set|local)context | time\.tzset | locale\.setlocale | os\.(environb?|putenv|unsetenv)\b
@@ -72,6 +73,19 @@ class Statements:
         self._reported: set[tuple[str, str]] = set()
         #: The statements of modules that have run to their end, by the module's name.
         self._finished: dict[str, tuple[ModuleType, list[_Statement]]] = {}
+        self._affecting: tuple[object, list[_Statement]] = None, []
+
+    def affecting(self, codes: Sequence[Packed]) -> list[object]:
+        """Describes the statements that have run and affect some code, with the simple values that they name."""
+        frames, (known, found) = _own_frames(), self._affecting
+        if (key := ([it.key for it in codes], [(it.f_code, it.f_lineno) for it in frames])) != known:
+            found = list(self._executed(frames))
+            modules = [it.f_globals for it in frames] + [vars(module) for module, _ in self._finished.values()]
+            if found := [*found, *_in_called_functions({it.get("__file__"): it for it in modules}, codes)]:
+                sent = _Sent(codes)
+                found = [it for it in found if sent.is_affected(it) and not sent.repeats(it)]
+            self._affecting = key, found
+        return [(it.text, [*_values_in(it, frames)]) for it in {it.text: it for it in reversed(found)}.values()]
 
     def warning(self, definitions: Packed, initializer: Packed | None) -> str | None:
         """Returns the warning for statements that have run, affect `definitions`, and were not reported before."""
@@ -107,6 +121,39 @@ class Statements:
         for frame in frames:
             scanner = typed if frame.f_globals is typed.namespace else _Scanner(frame.f_globals)
             yield from scanner.of_frame(frame)
+
+
+def _in_called_functions(modules: Mapping[Any, dict[str, Any]], codes: Sequence[Packed]) -> Iterator[_Statement]:
+    """Yields the statements in functions and methods that may have run, and the calls that give them their values."""
+    nodes: list[tuple[str, ast.AST]] = []
+    for file in sorted(filter(None, modules)):
+        with contextlib.suppress(SyntaxError, ValueError):
+            nodes += [(file, it) for it in ast.walk(_source.parsed("".join(linecache.getlines(file))))]
+    calls: dict[object, list[tuple[str, ast.Call]]] = {}
+    for file, call in ((file, it) for file, it in nodes if isinstance(it, ast.Call)):
+        calls.setdefault(getattr(call.func, "attr", getattr(call.func, "id", None)), []).append((file, call))
+    sent = {getattr(definition.node, "name", None) for code in codes for definition, _ in code.code}
+    for file, owner in ((file, it) for file, it in nodes if isinstance(it, ast.Module | ast.ClassDef)):
+        for node in (it for it in owner.body if isinstance(it, ast.FunctionDef) and it.name not in sent):
+            sites = calls.get(getattr(owner, "name", "") if node.name.endswith("_init__") else node.name, ())
+            for found in _Scanner(modules[file])._of_function(node, modules[file], file, None, {}) if sites else ():
+                yield found
+                if not _names.variables_of(node).isdisjoint(re.findall(r"\w+", found.text)):
+                    yield from (found._replace(file=other, text=ast.unparse(call)) for other, call in sites)
+
+
+def _values_in(statement: _Statement, frames: Sequence[FrameType]) -> Iterator[object]:
+    modules = (vars(it) for it in sys.modules.copy().values() if type(it) is ModuleType)
+    variables = next((it for it in modules if it.get("__file__") == statement.file), vars(sys.modules["__main__"]))
+    for frame in (it for it in frames if it.f_code.co_filename == statement.file):
+        variables = {**variables, **frame.f_locals}
+    for dotted in re.findall(r"[A-Za-z_][\w.]*", statement.text):
+        first, *path = dotted.split(".")
+        value = variables.get(first)
+        for name in path:
+            value = inspect.getattr_static(value, name, None)
+        with contextlib.suppress(TypeError, ValueError):
+            yield json.dumps(value)
 
 
 def _is_own(module: str, file: str) -> bool:
@@ -431,7 +478,7 @@ class _Sent:
             )
             used = (it for it in self._used if it.startswith(f"{owner}."))
             return bool(is_indirect) or any(_is_bound(_resolved(it)) for it in used)
-        return top in self._packages or any(top in _dependencies(it) for it in self._installed)
+        return top in self._packages or any(top in dependencies(it) for it in self._installed)
 
     def repeats(self, statement: _Statement) -> bool:
         """Whether the sent code or the initializer makes the same setting."""
@@ -446,7 +493,7 @@ class _Sent:
 
 
 @lru_cache(maxsize=256)
-def _dependencies(package: str) -> set[str]:
+def dependencies(package: str) -> set[str]:
     """Returns a package's unconditional dependencies, such as mpmath for sympy."""
     try:
         requirements = importlib.metadata.requires(package) or ()

@@ -19,8 +19,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from .._codec._registry import Setting
-from .._device import _runner, _settings
+from .._device import _batches, _runner, _settings
 from .._device._concern import Item
+from .._device._state import Monitor
 
 _MAX_PAYLOADS = 4
 
@@ -40,9 +41,9 @@ def _prepare() -> None:
 
 
 def run_item(
-    text: str, files: Mapping[str, bytes], args: dict[str, Any], directory: str, *, shows_output: bool
-) -> bytes | None:
-    """Runs the calls of one task in this worker process, and returns their encoded result.
+    text: str, files: Mapping[str, bytes], args: dict[str, Any], directory: str, monitor: Monitor, *, shows_output: bool
+) -> tuple[bytes, str | None] | None:
+    """Runs the calls of one task and returns their encoded result, with a variable that they have changed.
 
     `text` is the JSON of the callable and the calls, and `files` has the contents of the files that it names. `args`
     resembles a job's arguments, but its "definitions" and "initializer" are `(hash, serialized code)` pairs. The code
@@ -67,7 +68,9 @@ def run_item(
         else:
             stack.enter_context(contextlib.redirect_stdout(io.StringIO()))
             stack.enter_context(contextlib.redirect_stderr(io.StringIO()))
-        return _runner.run_exact(Item(args, args["state"], {}), args["definitions"], callee, calls, None)
+        _batches.monitor = monitor
+        result = _runner.run_exact(Item(args, args["state"], {}), args["definitions"], callee, calls, None)
+    return result, monitor.change()
 
 
 def _revived(files: Mapping[str, bytes], value: dict[str, Any]) -> Any:

@@ -1,4 +1,4 @@
-"""Runs serialized calls in a pool of processes on this machine instead of on a device."""
+"""The client's own local workers, which run every local call that does not belong to a program's pool."""
 
 from __future__ import annotations
 
@@ -6,12 +6,11 @@ import sys
 import threading
 from collections.abc import Callable
 from concurrent.futures import CancelledError, Executor, Future
-from functools import partial
 from typing import Any
 
-from .._calls._exact import working_directory
 from .._calls._futures import Task
 from .._calls._request import Request
+from .._device._state import Monitor
 from .._pickling._program import Packed
 from .._results._reading import ExactReader
 from .._support._task import Outcome
@@ -20,17 +19,17 @@ from .._support._task import Outcome
 #: that it has no cached copy.
 _INLINE_PAYLOAD_BYTES = 256 << 10
 
-#: A callback that receives the outcomes of a task's calls, or else the error of the whole task.
-OnEnd = Callable[[list[Outcome], BaseException | None], None]
+#: Gets the outcomes of a task's calls or else the error of the whole task, and the variable that they have changed.
+OnEnd = Callable[[list[Outcome], BaseException | None, str | None], None]
 
 
-def _run_item(*args: Any, **kwargs: Any) -> bytes | None:
+def _run_item(*args: Any, **kwargs: Any) -> Any:
     from ._packed import run_item
 
     return run_item(*args, **kwargs)
 
 
-class LazyPool:
+class LocalPool:
     """A process pool that starts at its first use, and again after it has broken or was stopped. Thread-safe."""
 
     def __init__(self, new_executor: Callable[[], Executor]) -> None:
@@ -59,23 +58,48 @@ class LazyPool:
         if executor:
             executor.shutdown(**options)
 
+    def call(self, function: Callable[[], Any], on_end: OnEnd) -> None:
+        """Runs a call that could not be packed, and leaves the pickling to the executor."""
 
-class NativeRun:
-    """Runs one task of a `ClusterExecutor` in a local process of `pool`. Creating the object starts the run."""
+        def read(future: Future[Any]) -> None:
+            error: Any = CancelledError() if future.cancelled() else future.exception()
+            on_end([(None, error) if error else (future.result(), None)], None, None)
 
-    def __init__(self, pool: LazyPool, task: Task, request: Request, directory: str, on_end: OnEnd) -> None:
-        self._pool, self._task, self._request, self._directory, self._on_end = pool, task, request, directory, on_end
-        # Whether the worker process can print directly to the inherited stdout and stderr. It cannot if a notebook or a
-        # test has replaced `sys.stdout` or `sys.stderr`, and its output is then shown from its result.
-        self._shows_output = sys.stdout is sys.__stdout__ and sys.stderr is sys.__stderr__
-        self._submit(_INLINE_PAYLOAD_BYTES)
+        try:
+            self.submit(function).add_done_callback(read)
+        except Exception as error:
+            on_end([], error, None)
 
-    def _submit(self, max_payload_bytes: float) -> None:
+    def run(
+        self,
+        task: Task,
+        request: Request,
+        directory: str,
+        on_end: OnEnd,
+        max_payload_bytes: float = _INLINE_PAYLOAD_BYTES,
+    ) -> None:
+        """Runs a task from the same input that a device would get."""
+
         def entry(code: Packed | None) -> tuple[str, bytes | None] | None:
             return (code.key, code.payload if len(code.payload) <= max_payload_bytes else None) if code else None
 
-        request, options = self._request, self._request.sending.options
-        assert request.state
+        def read(future: Future[tuple[bytes, str | None] | None]) -> None:
+            try:
+                if task.done():
+                    raise CancelledError
+                if (result := future.result()) is None:
+                    self.run(task, request, directory, on_end, float("inf"))
+                    return
+                outcomes = reader.read_native(result[0], has_shown_output=shows_output)
+            except (Exception, CancelledError) as error:
+                on_end([], error, None)
+            else:
+                on_end(outcomes, None, result[1])
+
+        assert request.state and isinstance(task.reader, ExactReader)
+        reader, options, listener = task.reader, request.sending.options, task.reader.listener
+        # If a notebook or a test has replaced a stream, the process cannot print there, and returns its output instead.
+        shows_output = sys.stdout is sys.__stdout__ and sys.stderr is sys.__stderr__
         args = {
             "definitions": entry(request.definitions),
             "initializer": entry(options.initializer),
@@ -86,35 +110,9 @@ class NativeRun:
         text = f"[{','.join(part.text for part in request.parts)}]"
         files = {blob.hash: blob.read() for part in request.parts for blob in part.blobs}
         try:
-            future = self._pool.submit(_run_item, text, files, args, self._directory, shows_output=self._shows_output)
+            monitor = listener.monitor() if listener else Monitor()
+            future = self.submit(_run_item, text, files, args, directory, monitor, shows_output=shows_output)
         except Exception as error:
-            self._on_end([], error)
+            on_end([], error, None)
         else:
-            future.add_done_callback(lambda done: self._task.context.copy().run(self._read, done))
-
-    def _read(self, future: Future[bytes | None]) -> None:
-        assert isinstance(self._task.reader, ExactReader)
-        try:
-            if self._task.done():
-                raise CancelledError
-            if (message := future.result()) is None:
-                self._submit(float("inf"))
-                return
-            outcomes = self._task.reader.read_native(message, has_shown_output=self._shows_output)
-        except (Exception, CancelledError) as error:
-            self._on_end([], error)
-        else:
-            self._on_end(outcomes, None)
-
-
-def run_natively(pool: LazyPool, task: Task, request: Request) -> None:
-    """Runs a task in a local worker process, because it must not go to a device, and completes the task's future."""
-    if task.start():
-        NativeRun(pool, task, request, working_directory(), partial(_complete, task))
-
-
-def _complete(task: Task, outcomes: list[Outcome], error: BaseException | None) -> None:
-    if error is None:
-        task.complete(outcomes)
-    else:
-        task.fail(error)
+            future.add_done_callback(lambda done: task.context.copy().run(read, done))

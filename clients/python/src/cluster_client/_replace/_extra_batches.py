@@ -5,15 +5,15 @@ from __future__ import annotations
 import weakref
 from typing import Any
 
-from .._hybrid._queue import Lane
+from ._shared_pool import SharedPool
 
 
 class ExtraBatches:
     """Makes the joblib `Parallel` that uses `backend` submit extra batches. Refers to both objects only weakly."""
 
-    def __init__(self, backend: Any, lane: Lane) -> None:
+    def __init__(self, backend: Any, shared: SharedPool) -> None:
         self._parallel, self._backend = weakref.ref(backend.parallel), weakref.ref(backend)
-        self._lane, self._count, lane.has_reused = weakref.ref(lane), 0, False
+        self._shared, self._count = weakref.ref(shared), 0
         backend.batch_completed = self._batch_completed
 
     def dispatch(self) -> bool:
@@ -33,9 +33,8 @@ class ExtraBatches:
 
         The duration includes time in the queue, so it is scaled down to remove the wait that the extra batches cause.
         """
-        # While results of an earlier run are being reused, report nothing, so that joblib keeps its batch size. Results
-        # are stored per batch, so larger batches would not match them.
-        if (lane := self._lane()) and lane.has_reused:
+        # Stored results take no time, and would make the batches of the remaining calls far too large.
+        if (shared := self._shared()) and shared.has_reused:
             return
         backend: Any = self._backend()
         usual = 2 * getattr(self._parallel(), "_cached_effective_n_jobs", 1)

@@ -1,168 +1,253 @@
-"""Lets devices share the tasks of a real `multiprocessing.Pool`, or of a pool of the `multiprocess` package.
+"""Shares the tasks of a real `multiprocessing.Pool`, or of a pool of the `multiprocess` package.
 
 The pool's methods put their tasks into `_taskqueue`, and its result thread passes each result to `_cache[job]._set`.
-This module replaces that queue, so that tasks first wait in a `Lane`, a queue that devices are served from too. The
-pool keeps its processes, its threads, its result objects and its way of shutting down.
+This module replaces that queue. The pool keeps its processes, threads, result objects and way of shutting down.
 """
 
 from __future__ import annotations
 
 import itertools
-import sys
+import logging
 import threading
-import weakref
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
-from .._errors import CannotTravel
 from .._hybrid._functions import Function
-from .._hybrid._queue import Lane
-from .._hybrid._run import HybridRun
-from .._hybrid._work import Sendable
-from ._formats import TaskCalls, calls_in
-from ._tasks import PICKLING_ERRORS, Packing, PoolWork
+from .._processes._worker import Chunk
+from ._formats import calls_in
+from ._shared_pool import SharedPool
+from ._tasks import Division, Piece, PoolTask
+
+_log = logging.getLogger("cluster_client")
 
 #: A task as `multiprocessing.Pool` queues it: `(job, index, function, args, kwargs)`.
 _Task = tuple[int, int, Any, Any, Any]
-#: The private pool attributes that hybrid execution needs. A pool that lacks one runs its tasks locally.
-_REQUIRED_POOL_ATTRIBUTES = (
-    "_taskqueue",
-    "_cache",
-    "_outqueue",
-    "_task_handler",
-    "_result_handler",
-    "_processes",
-    "_map_async",
-)
+#: A pool that lacks one of these private attributes runs its tasks locally.
+_REQUIRED_ATTRIBUTES = ("_taskqueue", "_cache", "_outqueue", "_task_handler", "_result_handler", "_processes")
 _POLL_SECONDS = 0.25
-#: A map without `chunksize` is split into about `_MIN_CHUNKS` chunks, or into `_CHUNKS_PER_SLOT` for each local process
-#: and device slot if that is more.
-_MIN_CHUNKS, _CHUNKS_PER_SLOT = 256, 16
-#: Two limits on splitting a map finely: the shortest run time of a chunk, and the total bytes of the data that is
-#: pickled again for every chunk, such as the function.
-_MIN_CHUNK_SECONDS, _MAX_REPEATED_BYTES = 0.25, 32 << 20
+#: A map without `chunksize` is divided into about `_MIN_PIECES`, or `_PIECES_PER_SLOT` per process and device slot.
+_MIN_PIECES, _PIECES_PER_SLOT = 256, 16
+#: The shortest run time of a piece, and the most bytes that are pickled again for all pieces, such as the function.
+_MIN_PIECE_SECONDS, _MAX_REPEATED_BYTES = 0.15, 32 << 20
+#: The pool's pipe must not fill with tasks that only seem trivial. So one in every `_MARKER_STRIDE` for each process is
+#: followed to its end, and at most `_MAX_MARKERS` of those are unfinished.
+_MARKER_STRIDE, _MAX_MARKERS = 8, 3
 
 
-def attach_to_pool(pool: Any, run: HybridRun, packing: Packing, max_attempts: int | None) -> Lane | None:
-    """Makes a pool share its tasks with devices. Returns the shared queue, or None if the pool is unsupported."""
-    if not all(hasattr(pool, name) for name in _REQUIRED_POOL_ATTRIBUTES):
+def attach_to_pool(pool: Any, shared: SharedPool) -> SharedPool | None:
+    """Returns `shared`, or None if the pool is unsupported."""
+    if not all(hasattr(pool, name) for name in _REQUIRED_ATTRIBUTES):
         return None
-    pool._taskqueue = gate = _TaskQueueGate(pool, run, packing, max_attempts)
-    # Use a weak reference: a pool is terminated when its last reference goes, which a reference cycle would delay.
-    pool._map_async = _MapWithFinerChunks(weakref.ref(pool), gate)
-    return gate.lane
+    pool._taskqueue = _TaskQueueGate(pool, shared)
+    return shared
 
 
-class _PickledTask(tuple[Any, ...]):
-    """A task that was pickled in advance, to freeze its arguments. Unpickling it yields the original task."""
+class Processes:
+    """Replaces a pool's `Process`, to wrap the initializer, and to notice crashes, which the pool reports to nobody."""
 
-    content: bytes
-    loads: Callable[[bytes], Any]
+    def __init__(self, wrap: Callable[[Any, Any], tuple[Any, Any]]) -> None:
+        self._wrap, self._alive = wrap, list[Any]()
+        self._exits = self._unexpected_exits = 0
 
-    def __reduce__(self) -> tuple[Any, ...]:
-        return self.loads, (self.content,)
+    def __call__(self, context: Any, target: Any, args: tuple[Any, ...]) -> Any:
+        process = context.Process(target=target, args=(*args[:2], *self._wrap(*args[2:4]), *args[4:]))
+        self._alive.append(process)
+        return process
+
+    def has_new_crash(self, expected_exits: int) -> bool:
+        ended = [it for it in self._alive if it._popen and it._popen.returncode is not None]
+        for process in ended:
+            self._alive.remove(process)
+        self._exits += len(ended)
+        before, self._unexpected_exits = self._unexpected_exits, self._exits - expected_exits
+        return self._unexpected_exits > max(before, 0) or any(it._popen.returncode for it in ended)
+
+
+class _Job(partial[None]):
+    _set = partial.__call__
 
 
 class _TaskQueueGate:
-    """Replaces a `multiprocessing.Pool`'s `_taskqueue`, to divert tasks to a queue that is shared with devices.
+    """Replaces a pool's `_taskqueue`. A thread starts the submitted tasks, and trivial ones go straight to the pool."""
 
-    A background thread reads the submitted tasks into that queue. Very short tasks go straight to the pool instead.
-    """
-
-    def __init__(self, pool: Any, run: HybridRun, packing: Packing, max_attempts: int | None) -> None:
-        self.run, self.packing = run, packing
-        self.cache, self.results, self.task_thread = pool._cache, pool._outqueue, pool._task_handler
+    def __init__(self, pool: Any, shared: SharedPool) -> None:
+        self._shared, self._processes, self._max_tasks = shared, vars(pool).get("Process"), pool._maxtasksperchild
+        self._jobs, self._results, self._task_thread = pool._cache, pool._outqueue, pool._task_handler
         self._tasks, self._result_thread = pool._taskqueue, pool._result_handler
-        # Find the pickler that this pool uses. There is none for subclasses that may pickle in their own way, such as
-        # joblib's, which maps arrays to files.
-        reduction = sys.modules.get(f"{type(pool).__module__.removesuffix('.pool')}.reduction")
-        self.pickler: Any = getattr(reduction, "ForkingPickler", None)
-        self.lane = run.new_lane(pool._processes, self.feed, self.has_ended, max_attempts)
-        #: One iterator of tasks for each call of `map`, `imap` and the like that has not been read to its end yet.
+        #: The calls of `map`, `imap` and the like that have not been read to their end.
         self._inputs: deque[_TaskInput] = deque()
-        self._feed_lock, self._has_input, self._may_read = threading.RLock(), threading.Event(), threading.Event()
-        #: The predicate that the thread reading submitted tasks is blocked on, such as "the queue has space", if any.
-        self._read_condition: Callable[[], bool] | None = None
-        #: Negative keys for this class's own entries in the pool's result cache, where the pool's jobs count from zero.
-        self.keys = itertools.count(-1, -1)
+        self._feed_lock, self._may_read = threading.RLock(), threading.Event()
+        self._read_condition: Callable[[], object] = bool
+        #: The keys of our own entries among the pool's jobs, which count from zero.
+        self._keys = itertools.count(-1, -1)
+        self._markers = threading.Semaphore(_MAX_MARKERS)
+        self._is_marker = itertools.cycle([False] * (_MARKER_STRIDE * pool._processes - 1) + [True])
+        self._ended_tasks = 0
+        with self._feed_lock:
+            shared.open(pool._processes, self._feed, self.has_ended)
         threading.Thread(target=self._read_inputs, name="cluster-pool-input", daemon=True).start()
 
     def has_ended(self) -> bool:
-        return self.task_thread._state != "RUN" or not self._result_thread.is_alive()
+        return self._task_thread._state != "RUN" or not self._result_thread.is_alive()
 
     def put(self, sequence: tuple[Iterable[_Task], Callable[[int], None] | None]) -> None:
-        self._tasks.put((self._cheap_tasks(_TaskInput(*sequence)), None))
+        self._tasks.put((self._trivial_tasks(_TaskInput(*sequence)), None))
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._tasks, name)  # Some programs read `qsize`.
 
-    def feed(self) -> None:
-        """Moves tasks from the queue shared with devices to the pool's own queue, as its processes need them."""
+    # Results
+
+    def _expect(self, receive: Callable[..., None], *args: Any) -> int:
+        """Poses as a job of the pool. A task with the returned key as its job and index has `receive` called."""
+        self._jobs[key := next(self._keys)] = _Job(receive, *args)
+        return key
+
+    def _end_piece(self, piece: Piece, key: int, outcome: tuple[bool, Any]) -> None:
+        self._ended_tasks += 1
+        del self._jobs[key]
+        piece.end_local(outcome[1], None if outcome[0] else outcome[1])
+        self._feed()
+
+    def _end_marker(self, job: int, index: int, key: int, outcome: tuple[bool, Any]) -> None:
+        self._markers.release()
+        self._set_result(job, index, outcome, key)
+
+    def _set_result(self, job: int, index: int, outcome: tuple[bool, Any], key: int, _: object = None) -> None:
+        del self._jobs[key]
+        if (result := self._jobs.get(job)) is not None:
+            result._set(index, outcome)
+
+    def complete(self, job: int, index: int, outcome: tuple[bool, Any]) -> None:
+        """Gives the pool a task's outcome in its result thread, where the program's callbacks run one at a time."""
+        if not self.has_ended():
+            key = self._expect(self._set_result, job, index, outcome)
+            if threading.current_thread() is self._result_thread:
+                self._feed()  # The callback may be slow.
+                self._set_result(job, index, outcome, key)
+            else:
+                self._results.put((key, key, None))
+
+    # Tasks
+
+    def _feed(self) -> None:
+        """Moves pieces from the shared queue to the pool's own, as its processes need them."""
         with self._feed_lock:
-            while work := self.lane.take():
-                assert isinstance(work, _Work)
-                self.cache[work.key] = work
-                self._tasks.put(([work.local_task], None))
-        if (is_ready := self._read_condition) and is_ready():
+            if self._processes and self._processes.has_new_crash(
+                self._ended_tasks // self._max_tasks if self._max_tasks else 0
+            ):
+                self._shared.queue.process_died()
+                self._markers.release()
+            while isinstance(piece := self._shared.queue.take(), Piece):
+                key = self._expect(self._end_piece, piece)
+                self._tasks.put(([(key, key, *piece.local_call())], None))
+        if self._read_condition():
             self._may_read.set()
 
-    def _cheap_tasks(self, tasks: _TaskInput, is_returned: threading.Event | None = None) -> Iterator[_Task]:
-        """Yields the leading tasks that are too short to send to devices. The pool's task handler thread iterates this.
+    def _trivial_tasks(self, tasks: _TaskInput, is_returned: threading.Event | None = None) -> Iterator[_Task]:
+        """Yields the leading trivial tasks to the pool's task thread, and leaves the rest to `_read_inputs`.
 
-        The remaining tasks are left to the `_read_inputs` thread. If that thread has itself passed `tasks` here, it
-        waits for the event `is_returned` before it reads on.
+        If that thread has itself passed `tasks` here, it waits for `is_returned`.
         """
-        # The program's iterable may block until earlier results arrive. So read it in the pool's task handler thread
-        # only if no earlier task still needs that thread to reach a process.
-        if is_returned or not (self._inputs or self.lane.queue):
-            for task in tasks:
-                calls = calls_in(*task[2:])
-                if not self.lane.bypass(self.run.function(calls.function), len(calls.items)):
-                    tasks.put_back(task)
-                    break
-                yield task
+        # The program's iterable may block until earlier results arrive. So read it in this thread only if no earlier
+        # task still needs the thread to reach a process.
+        for task in tasks if is_returned or not (self._inputs or self._shared.queue.waiting) else ():
+            chunk = calls_in(*task[2:]).chunk
+            if not self._shared.bypass(self._shared.run.function(chunk.function), len(chunk.items)):
+                tasks.put_back(task)
+                break
+            self._ended_tasks += 1
+            # After a timeout, earlier tasks are slow, and `bypass` notices the delay.
+            if next(self._is_marker) and self._markers.acquire(timeout=2 * _POLL_SECONDS):
+                task = (key := self._expect(self._end_marker, *task[:2])), key, *task[2:]
+            yield task
         if is_returned:
             is_returned.set()
         elif not tasks.has_ended:
             self._inputs.append(tasks)
-            self._has_input.set()
+        if self._inputs:
+            self._may_read.set()
 
     def _read_inputs(self) -> None:
-        while not self.has_ended():
-            self._has_input.wait(_POLL_SECONDS)
-            self._has_input.clear()
-            while self._inputs:
-                self._read_into_lane(self._inputs[0])
-                self._inputs.popleft()
+        while self._wait_until(lambda: self._inputs):
+            self._read(self._inputs[0])
+            self._inputs.popleft()
 
-    def _read_into_lane(self, tasks: _TaskInput) -> None:
+    def _read(self, tasks: _TaskInput) -> None:
+        shared, division, was_refused = self._shared, None, False
         for task in tasks:
-            if self.has_ended():
-                return
-            calls = calls_in(*task[2:])
-            function = self.run.function(calls.function)
-            if function.is_cheap(len(calls.items)):
+            try:
+                calls = calls_in(*task[2:])
+                function = shared.run.function(calls.chunk.function)
+                if was_refused := not was_refused and shared.is_trivial(function, len(calls.chunk.items)):
+                    self._wait_until(lambda: not shared.queue.waiting)
+                    tasks.put_back(task)
+                    self._tasks.put((self._trivial_tasks(tasks, is_returned := threading.Event()), None))
+                    is_ready = is_returned.is_set
+                else:
+                    division = division or self._division(self._jobs.get(task[0]), function, calls.chunk)
+                    PoolTask(shared, _Owner(self, *task[:2]), calls, division).start(is_volatile=tasks.is_volatile)
+                    is_ready = partial(self._has_space, function, tasks)
+            except Exception:
+                _log.exception("Tasks run on this machine and are not kept, because of an error in cluster_client")
                 tasks.put_back(task)
-                self._wait_until(lambda: not self.lane.queue)
-                self._tasks.put((self._cheap_tasks(tasks, is_returned := threading.Event()), None))
-                while not (is_returned.wait(_POLL_SECONDS) or self.has_ended()):
-                    pass
-            else:
-                _Work(self, task, calls, is_volatile=tasks.is_volatile).start()
-                self.feed()
-                self._wait_until(partial(self._has_space, function, tasks))
+                self._tasks.put((tasks, None))
+                return
+            if not self._wait_until(is_ready):
+                return
 
     def _has_space(self, function: Function, tasks: _TaskInput) -> bool:
-        return not self.lane.is_full(function, is_eager=tasks.is_single)
+        return not self._shared.queue.is_full(function, is_eager=tasks.is_single)
 
-    def _wait_until(self, is_ready: Callable[[], bool]) -> None:
+    def _wait_until(self, is_ready: Callable[[], object]) -> bool:
+        """Keeps the processes busy meanwhile. Returns False if the pool has ended."""
         self._read_condition = is_ready
-        while not (is_ready() or self.has_ended()):
-            self._may_read.wait(_POLL_SECONDS)
+        while not self.has_ended():
             self._may_read.clear()
-        self._read_condition = None
+            self._feed()
+            if is_ready():
+                return True
+            self._may_read.wait(_POLL_SECONDS)
+        return False
+
+    def _division(self, result: Any, function: Function, chunk: Chunk) -> Division | None:
+        """Divides a map that has the default chunks, unless `maxtasksperchild` counts those."""
+        processes, run = self._shared.queue.processes, self._shared.run
+        count = len(result._value) if hasattr(result, "_chunksize") and type(result._value) is list else 0
+        if self._max_tasks or not 1 < len(chunk.items) == -(-count // (4 * processes)):
+            return None
+        try:
+            # The items often share a large object, which is pickled for each piece like the function.
+            least = -(-count * len(self._shared.pickler.dumps((chunk.function, chunk.items[0]))) // _MAX_REPEATED_BYTES)
+        except Exception:
+            return None
+
+        def size() -> int:
+            even = -(-count // max(_MIN_PIECES, _PIECES_PER_SLOT * (processes + (run.slots or 0))))
+            return (
+                count
+                if function.stays_local
+                else max(least, even, int(_MIN_PIECE_SECONDS / (function.local.mean or 1)))
+            )
+
+        return Division(size)
+
+
+class _Owner(NamedTuple):
+    gate: _TaskQueueGate
+    job: int
+    position: int
+
+    def is_cancelled(self) -> bool:
+        return self.gate.has_ended()
+
+    def claim(self) -> bool:
+        return not self.gate.has_ended()
+
+    def complete(self, value: Any, error: BaseException | None) -> None:
+        self.gate.complete(self.job, self.position, (True, value) if error is None else (False, error))
 
 
 class _TaskInput:
@@ -195,113 +280,3 @@ class _TaskInput:
 
     def put_back(self, task: _Task) -> None:
         self._put_back_tasks.append(task)
-
-
-class _Work(PoolWork):
-    """One task of a `multiprocessing.Pool`.
-
-    While it runs locally, it poses as a result object in the pool's `_cache`, so the pool passes its outcome to `_set`.
-    """
-
-    def __init__(self, gate: _TaskQueueGate, task: _Task, calls: TaskCalls, *, is_volatile: bool) -> None:
-        self._gate, self._job, self._index, self.key = gate, task[0], task[1], next(gate.keys)
-        self.local_task: tuple[Any, ...] = (self.key, 0, *task[2:])
-        content = self._pickled() if is_volatile else None
-        if content is not None:
-            self.local_task = frozen = _PickledTask(self.local_task)
-            frozen.content, frozen.loads = content, gate.pickler.loads
-        super().__init__(gate.lane, gate.packing, gate.run.function(calls.function), calls, len(content or b""))
-
-    def _pickled(self) -> bytes | None:
-        try:
-            return bytes(self._gate.pickler.dumps(tuple(self.local_task)))
-        except Exception:  # The pool will fail to pickle this task too, and the error is handled then.
-            return None
-
-    def is_cancelled(self) -> bool:
-        return self._gate.has_ended()
-
-    def claim(self) -> bool:
-        return not self.is_cancelled()
-
-    def pack(self) -> Sendable:
-        sendable = super().pack()
-        if isinstance(self.local_task, _PickledTask) and self._pickled() != self.local_task.content:
-            raise CannotTravel("Its arguments have changed since it was submitted: pass a copy")
-        return sendable
-
-    def _set(self, _: int, outcome: tuple[bool, Any]) -> None:
-        gate, (is_success, result) = self._gate, outcome
-        del gate.cache[self.key]
-        is_unpicklable = threading.current_thread() is gate.task_thread and isinstance(result, PICKLING_ERRORS)
-        if is_unpicklable and gate.run.has_devices():
-            self.lane.leave_to_devices(self, result)
-            is_wanted = False
-        else:
-            is_wanted = self.end_local(result, None if is_success else result)
-        gate.feed()
-        if is_wanted:
-            self._set_pool_result(outcome)
-
-    def _set_pool_result(self, outcome: tuple[bool, Any]) -> None:
-        if (result := self._gate.cache.get(self._job)) is not None:
-            result._set(self._index, outcome)
-
-    def succeed(self, result: Any) -> None:
-        _ResultThreadCall(self._gate, lambda: self._set_pool_result((True, result)))
-
-    def fail(self, error: BaseException) -> None:
-        _ResultThreadCall(self._gate, lambda: self._set_pool_result((False, error)))
-
-
-class _ResultThreadCall:
-    """Runs a function in the pool's result thread, where the program's callbacks run one at a time."""
-
-    def __init__(self, gate: _TaskQueueGate, deliver: Callable[[], None]) -> None:
-        self._cache, self._key, self._deliver = gate.cache, next(gate.keys), deliver
-        if not gate.has_ended():
-            self._cache[self._key] = self
-            gate.results.put((self._key, 0, None))
-
-    def _set(self, *_: object) -> None:
-        del self._cache[self._key]
-        self._deliver()
-
-
-class _MapWithFinerChunks:
-    """Replaces a pool's `_map_async` to split maps into smaller chunks.
-
-    The default of four chunks per local process would leave too few for devices.
-    """
-
-    def __init__(self, pool: weakref.ref[Any], gate: _TaskQueueGate) -> None:
-        self._pool, self._gate = pool, gate
-
-    def __call__(
-        self, func: Any, iterable: Any, mapper: Any, chunksize: int | None = None, *rest: Any, **named: Any
-    ) -> Any:
-        pool: Any = self._pool()
-        # Keep the default chunks if `maxtasksperchild` is set: it counts chunks, so smaller ones would restart the
-        # processes more often.
-        if chunksize is None and pool._maxtasksperchild is None:
-            iterable = iterable if hasattr(iterable, "__len__") else list(iterable)
-            chunksize = self._chunksize(func, iterable)
-        return type(pool)._map_async(pool, func, iterable, mapper, chunksize, *rest, **named)
-
-    def _chunksize(self, func: Any, items: Any) -> int | None:
-        """Returns a chunk size small enough to share the map with devices, or None to keep the pool's default."""
-        run, processes, count = self._gate.run, self._gate.lane.processes, len(items)
-        function, standard = run.function(calls_in(func, ((),), {}).function), -(-count // (4 * processes))
-        size = -(-count // max(_MIN_CHUNKS, _CHUNKS_PER_SLOT * (processes + (run.slots or 0))))
-        if function.local.mean:
-            size = max(size, int(_MIN_CHUNK_SECONDS / function.local.mean))
-        if size >= standard or function.stays_local:
-            return None
-        try:
-            # Estimate the bytes that every chunk repeats as the function plus one item, because the items often share a
-            # large object that is pickled once per chunk.
-            repeated = len(self._gate.pickler.dumps((func, items[0] if isinstance(items, list | tuple) else None)))
-        except Exception:
-            return None
-        size = max(size, -(-count * repeated // _MAX_REPEATED_BYTES))
-        return size if size < standard else None

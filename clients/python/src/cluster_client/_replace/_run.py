@@ -9,6 +9,8 @@ import os
 import pkgutil
 import re
 import runpy
+import shlex
+import subprocess
 import sys
 import sysconfig
 import types
@@ -23,6 +25,7 @@ from .._errors import ClusterError
 from .._pickling._loaded import remember
 from .._support._display import write_line
 from . import _block
+from ._replacement import Replacement
 
 _MANY, _NUMBER, _SWITCH = {"action": "append"}, {"type": int, "metavar": "N"}, {"action": "store_true"}
 _YES_OR_NO = {"action": argparse.BooleanOptionalAction}
@@ -101,6 +104,8 @@ def run(given: argparse.Namespace) -> int:
     has_cwd = not getattr(sys.flags, "safe_path", sys.flags.isolated)
     if not given.is_module:
         sys.path[:has_cwd] = [str(path.resolve().parent)] * has_cwd if is_file else [str(path)]
+    if (home := str(Path(__file__).parents[2])) not in sys.path:  # The processes of the script's pools import us too.
+        sys.path.append(home)
     # Register the script as `__mp_main__` too. Child processes that `multiprocessing` starts with `spawn` or
     # `forkserver` use that name for it, so their pickled results refer to the script's classes by it.
     main = sys.modules["__main__"] = sys.modules["__mp_main__"] = types.ModuleType("__main__")
@@ -120,11 +125,12 @@ def run(given: argparse.Namespace) -> int:
             exec(compile(path.read_bytes(), path, "exec", dont_inherit=True), vars(main))
         else:  # Unlike the public functions, this leaves the module in place for calls that end at exit.
             vars(runpy)["_run_module_as_main"](name if given.is_module else "__main__", given.is_module)
-    except KeyboardInterrupt:
-        _note_kept_results(replacement)
+    except (KeyboardInterrupt, SystemExit) as end:
+        if getattr(end, "code", 1) not in (0, None):
+            _note_kept_results(replacement, given)
         raise
     except Exception as error:
-        _note_kept_results(replacement)
+        _note_kept_results(replacement, given)
         below = error.__traceback__ and error.__traceback__.tb_next
         sys.last_value = BaseException.with_traceback(error, below)
         sys.excepthook(type(error), error, below)
@@ -135,13 +141,26 @@ def run(given: argparse.Namespace) -> int:
     return 0
 
 
-def _note_kept_results(replacement: _block.Replacement) -> None:
-    if (keeper := replacement.executor._keeper) and (count := keeper.kept_calls):
+def _note_kept_results(replacement: Replacement, given: argparse.Namespace) -> None:
+    if (cache := replacement.executor._cache) is None or replacement.process != os.getpid():
+        return
+    cache.store.collect()
+    flags = ["--resume"]
+    for name, value in ((name, it) for name, it in vars(given).items() if name in _OPTIONS and name != "resume"):
+        if isinstance(value, bool):
+            flags.append(_flag(name if value else f"no_{name}"))
+        elif value is not None:
+            values = ["KEY"] if name == "key" else value if isinstance(value, list) else [value]
+            flags += [word for it in values for word in (_flag(name), str(it))]
+    join = subprocess.list2cmdline if os.name == "nt" else shlex.join
+    command = [sys.orig_argv[0], "-m", "cluster_client", "run", *flags, *["-m"] * given.is_module, *given.program]
+    if count := cache.store.kept_calls:
         results = "1 result is" if count == 1 else f"{count:,} results are"
-        write_line(f"note: {results} kept. Run the script again with `run --resume` to compute only what is missing")
+        advice = f"Run the script again with `run {join(flags)}` to compute only what is missing"
+        write_line(f"note: {results} kept. {advice}:\n  {join(command)}")
 
 
-def _note_unused(replacement: _block.Replacement, name: str, process: int) -> None:
+def _note_unused(replacement: Replacement, name: str, process: int) -> None:
     if process == os.getpid() and not (replacement.has_pools or replacement.executor._submissions):
         pools = "multiprocessing.Pool, ProcessPoolExecutor or joblib.Parallel with several processes"
         sys.stderr.write(f"note: no pool was replaced, because the main process of {name} opened no {pools}\n")

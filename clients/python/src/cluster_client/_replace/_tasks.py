@@ -1,139 +1,222 @@
-"""Serialises the tasks of a program's own process pool, such as `multiprocessing.Pool`, so devices can run them."""
+"""The path of a task of a program's own pool: through the cache, and then in pieces through the shared queue."""
 
 from __future__ import annotations
 
-import contextvars
+import contextlib
 import copy
 import pickle
-from abc import abstractmethod
+import threading
 from collections.abc import Callable, Sequence
 from functools import cached_property, partial
-from typing import Any
+from itertools import chain, takewhile
+from typing import Any, Protocol
 
-from .._calls._exact import ExactTasks, KeptCall
-from .._calls._joblib import check_scikit_learn
-from .._errors import CannotTravel
-from .._hybrid._functions import Function, identities_of
-from .._hybrid._queue import Lane
-from .._hybrid._run import HybridRun
+from .._cache._entry import Entry
+from .._calls._joblib import joblib_batch
+from .._device._batches import call_each
+from .._device._state import SAMPLE, Monitor, shared_among
+from .._errors import CannotTravel, ClusterError
+from .._hybrid._functions import SLOW_SECONDS
 from .._hybrid._work import Sendable, Work
-from .._support._forking import no_fork
+from .._pickling._program import name_of
+from .._processes import _worker
 from .._support._task import Outcome
-from .._transport._restrictions import changes as restriction_changes
-from ._formats import ItemFormat, TaskCalls
+from ._formats import TaskCalls, joblib_task
+from ._shared_pool import SharedPool, readable_calls
 
-#: The exceptions with which `pickle` rejects a task, such as a lambda.
-PICKLING_ERRORS = (pickle.PicklingError, AttributeError, TypeError)
+_PICKLING_ERRORS = (pickle.PicklingError, AttributeError, TypeError)
+#: In a larger chunk, calls get their keys only when they start, by when they may have proved too short for that.
+_MAX_EAGER_CALLS = 2_000
 
 
-class Packing:
-    """Serialises one process pool's tasks for devices, with that pool's settings. This happens only on demand."""
+class Owner(Protocol):
+    """The pool's side of a task."""
 
-    def __init__(self, run: HybridRun, prepare: Callable[[], Callable[[], ExactTasks]]) -> None:
-        """`prepare` is called once, before the first task is serialised.
+    def is_cancelled(self) -> bool: ...
 
-        It serialises the pool's initializer, and returns a function that creates an `ExactTasks` for each task.
-        """
-        self.run, self._prepare = run, prepare
-        # A pool's forked processes inherit context variables, such as decimal's precision, from the thread that opens
-        # the pool. Capture them now, so that devices get the same values.
-        self._context = contextvars.copy_context()
-        self._restriction_changes = restriction_changes()
+    def claim(self) -> bool:
+        """See `Work.claim`."""
 
-    @property
-    def is_outdated(self) -> bool:
-        """Whether a `replace_pools` block has added a device group or privacy restriction since the pool was opened.
+    def complete(self, value: Any, error: BaseException | None) -> None: ...
 
-        The pool's settings lack that restriction, so its tasks must no longer be sent to devices.
-        """
-        return self._restriction_changes != restriction_changes()
+
+class Division:
+    """How the chunks of one map are divided, because the pool's own would be too few for devices."""
+
+    def __init__(self, size: Callable[[], int]) -> None:
+        self.size = size
+        #: Whether a piece has run without leaving state, so that the others need not follow it in its process.
+        self.is_stateless = False
+
+
+class PoolTask:
+    """A task as the pool has made it. Its calls without a stored result run as one or more `Piece`s."""
+
+    def __init__(self, pool: SharedPool, owner: Owner, calls: TaskCalls, division: Division | None = None) -> None:
+        self.pool, self.owner, self.calls, self.division = pool, owner, calls, division
+        self.function, self.lock = pool.run.function(calls.chunk.function), threading.RLock()
+        #: The pieces that have not ended, in order.
+        self.open: list[Piece] = []
+        self._values: list[Any] = [None] * len(calls.chunk.items)
+        self._errors: dict[int, BaseException] = {}
+
+    def start(self, *, is_volatile: bool = False) -> None:
+        """With `is_volatile`, the program may change the arguments from now on, so they are pickled at once."""
+        pool, function, count = self.pool, self.function, len(self._values)
+        size = self.division.size() if self.division and not function.has_state else count
+        # joblib's batches differ from run to run, and a device's files and output can only be reused for a whole task.
+        if (
+            self.calls.joblib
+            and pool.run.slots
+            and not function.stays_local
+            and 2 * (function.local.mean or 0) > SLOW_SECONDS
+        ):
+            size = 1
+        is_lazy = count > max(size, _MAX_EAGER_CALLS) and not pool.resumes
+        entry = None if is_lazy or self.owner.is_cancelled() else pool.entry(function, self.calls.chunk)
+        found = entry.stored() if entry else {}
+        for position, value in found.items():
+            self._values[position] = value
+        missing, pool.has_reused = [n for n in range(count) if n not in found] if found else range(count), bool(found)
+        self.open = [Piece(self, missing[n : n + size], entry, is_lazy=is_lazy) for n in range(0, len(missing), size)]
+        for piece in self.open if is_volatile and pool.pickler else ():
+            piece.freeze()
+        if self.open:
+            pool.queue.add(*self.open)
+        elif self.owner.claim():
+            self._complete()
+
+    def end(self, pieces: Sequence[Piece], values: Sequence[Any], error: BaseException | None) -> None:
+        """Records the outcome of pieces that have run together. As in a whole chunk, an error skips the later calls."""
+        skipped = self.pool.queue.drop(*pieces[0].later(), only_waiting=True) if error is not None else ()
+        with self.lock:
+            if pieces[0] not in self.open:
+                return
+            if error is not None:
+                self._errors[pieces[0].positions[0]] = error
+            for position, value in zip(chain.from_iterable(piece.positions for piece in pieces), values):
+                self._values[position] = value
+            self.open = [it for it in self.open if it not in pieces and it not in skipped]
+            if self.open:
+                return
+        self._complete()
+
+    def _complete(self) -> None:
+        error = self._errors[min(self._errors)] if self._errors else None
+        self.owner.complete(self._values[0] if self.calls.is_single else self._values, error)
+
+
+class Piece(Work):
+    """Some calls of a `PoolTask`."""
+
+    followers: Sequence[Piece]
+    _sealed: _worker.Sealed | None = None
+
+    def __init__(self, task: PoolTask, positions: Sequence[int], entry: Entry | None, *, is_lazy: bool) -> None:
+        super().__init__(task.function, len(positions))
+        self._task, self._pool, self.positions, self._is_lazy = task, task.pool, positions, is_lazy
+        self._chunk, self._entry = task.calls.chunk.select(positions), entry and entry.select(positions)
+
+    def entry(self) -> Entry | None:
+        with self._task.lock:
+            if self._is_lazy:
+                self._is_lazy, self._entry = False, self._pool.entry(self.function, self._chunk)
+            return self._entry
+
+    def freeze(self) -> None:
+        self._sealed = _worker.Sealed(self._chunk, self._pool.pickler)
+        with contextlib.suppress(Exception):  # The pool will fail too, and the error is handled then.
+            self._sealed.content = self._sealed.pickled()
+            self.size = len(self._sealed.content)
+
+    def later(self) -> list[Piece]:
+        return [it for it in self._task.open if it.positions[0] > self.positions[0]]
+
+    def successors(self) -> list[Piece]:
+        division = self._task.division
+        return self.later() if self.function.has_state or (division and not division.is_stateless) else []
+
+    def is_cancelled(self) -> bool:
+        return self._task.owner.is_cancelled()
+
+    def claim(self) -> bool:
+        return self._task.owner.claim()
+
+    def discard(self) -> None:
+        if self._entry:
+            self._entry.release()
+
+    def fail(self, error: BaseException) -> None:
+        self._task.end([self], (), error)
+
+    # On a device
+
+    def _shared(self) -> list[object]:
+        """The objects that these calls share with those around them in the pool's chunk."""
+        whole, first = self._task.calls.chunk, self.positions[0]
+        nearby = range(max(first - SAMPLE // 2, 0), min(first + SAMPLE // 2, len(whole.items)))
+        return shared_among(
+            self._chunk.calls(SAMPLE), whole.select([n for n in nearby if n not in self.positions]).calls()
+        )
 
     @cached_property
-    def _new_tasks(self) -> Callable[[], ExactTasks]:
-        return self._prepare()
-
-    def pack(self, calls: TaskCalls, earlier: KeptCall | None) -> tuple[Sendable, KeptCall | None]:
-        """Serialises a task for devices, and returns it with the resume store's entry for its result, if it has one.
-
-        `earlier` is the entry that the previous call returned for this task. It is reused if the inputs are unchanged.
-        """
-        if self.is_outdated:
-            raise CannotTravel("Its pool was opened before a block that restricts the devices: open the pool inside it")
-        return self._context.copy().run(self._pack, calls, earlier)
-
-    def _pack(self, calls: TaskCalls, earlier: KeptCall | None) -> tuple[Sendable, KeptCall | None]:
-        with no_fork():
-            tasks = self._new_tasks()
-            function, args, kwargs = calls.for_devices()
-            packer = tasks.packer(function)
-            parts = packer.callee, packer.call(args, kwargs)
-        self.run.prepare(tasks.sending)
-        definitions = packer.definitions()
-        tasks.check(definitions)
-        if calls.item_format is ItemFormat.JOBLIB:
-            check_scikit_learn(tasks.sending, packer.definitions)
-        kept = tasks.kept_call(packer.name, definitions, parts, len(calls.items), earlier)
-        new_attempt = partial(tasks.attempt, packer.name, definitions, parts, kept)
-        stored = partial(tasks.stored, packer.name, definitions, parts, kept) if kept else None
-        return Sendable(identities_of(definitions), definitions.key, new_attempt, stored), kept
-
-
-class PoolWork(Work):
-    """A task of a program's own process pool that devices may run too. Each type of pool has a subclass."""
-
-    def __init__(self, lane: Lane, packing: Packing, function: Function, calls: TaskCalls, size: int = 0) -> None:
-        super().__init__(function, len(calls.items), size)
-        self.lane, self._packing, self._calls = lane, packing, calls
-        self._store_entry: KeptCall | None = None
-        self.wants_packing = packing.run.keeps_results
+    def _is_batch(self) -> bool:
+        """Whether a device returns a list. A call that goes by itself gives clearer messages."""
+        return bool(self.calls > 1 or self._task.calls.joblib or self._shared())
 
     def pack(self) -> Sendable:
-        sendable, kept = self._packing.pack(self._calls, self._store_entry)
-        if kept is not self._store_entry:
-            self.is_verified, self._store_entry = None, kept
-            self.is_packed_early = self not in self.lane.forecast.local
+        calls, is_joblib = readable_calls(self._chunk), bool(self._task.calls.joblib)
+        call = calls[0]
+        if is_joblib:
+            batch, portable = joblib_batch(calls, nesting_level=1)
+            call = batch, (portable,), {}
+        elif self._is_batch:
+            batch = partial(call_each)
+            batch.__qualname__ = name_of(call[0]).removesuffix("()")  # type: ignore[attr-defined]
+            call = batch, (calls, [(None, self._shared(), {})]), {}
+        if entry := self.entry():
+            entry.is_batch = self._is_batch
+        sendable = self._pool.pack(call, entry, is_joblib=is_joblib)
+        if self._sealed and self._sealed.content and self._sealed.pickled() != self._sealed.content:
+            raise CannotTravel("Its arguments have changed since it was submitted: pass a copy")
         return sendable
 
-    def start(self) -> None:
-        """Delivers the result that an earlier run has stored, or else queues the task for processes and devices."""
-        if (outcome := self._stored_outcome()) is None:
-            self.lane.add(self)
-        elif self.claim():
-            self.lane.has_reused = True
-            self.deliver([outcome])
-
-    def _stored_outcome(self) -> Outcome | None:
-        if not self._packing.run.reuses_results or self.function.lacks_stored_results:
-            return None
-        try:
-            stored = self.pack().stored
-            if outcome := stored() if stored else None:
-                self.check([outcome[0]])
-        except Exception as error:
-            self.function.lacks_stored_results = True
-            self._packing.run.note_not_reused(self.function, error)
-            return None
-        return outcome
-
     def check(self, values: Sequence[Any]) -> None:
-        self._calls.result_of(values[0])
+        if self._is_batch and (type(values[0]) is not list or len(values[0]) != self.calls):
+            raise ClusterError("A device returned a malformed result")
 
     def deliver(self, outcomes: list[Outcome]) -> None:
         value, error = outcomes[0]
-        if error is None:
-            self.succeed(self._calls.result_of(value))
-        else:
-            self.fail(error)
+        self._task.end([self], value if self._is_batch and error is None else [value], error)
 
-    @abstractmethod
-    def succeed(self, result: Any) -> None:
-        """Gives the program the result that a device has computed."""
+    # In a local process
 
-    def end_local(self, result: Any, error: BaseException | None) -> bool:
-        """Records the end of the task in a local process. Returns whether the program still wants the result."""
-        if error is None and self._store_entry and self.is_verified and self.is_verified():
-            self._store_entry.keep_local([self._calls.value_of(result)])
-        return self.lane.end_local(self, partial(self._copied_values, result), error)
+    def local_call(self) -> tuple[Any, tuple[Any, ...], dict[str, Any]]:
+        """Returns the call that a process of the pool makes for this piece and its followers."""
+        pieces, pickler, joblib = (self, *self.followers), self._pool.pickler, self._task.calls.joblib
+        chunk: Any = self._chunk._replace(items=[*chain.from_iterable(piece._chunk.items for piece in pieces)])
+        needed = len(chunk.items) if self.function.has_state else self.calls
+        entries = [*takewhile(bool, (self.entry(), *(it._entry for it in self.followers)))]
+        if pickler:
+            chunk = self._sealed = self._sealed or _worker.Sealed(chunk, pickler)
+        args = chunk, Entry.joined(entries).monitor() if entries else Monitor(), needed
+        return (joblib_task(joblib, _worker.run, args), (), {}) if joblib else (_worker.run, args, {})
 
-    def _copied_values(self, result: Any) -> Sequence[Any]:
-        return [copy.deepcopy(self._calls.value_of(result))]
+    def end_local(self, report: Any, error: BaseException | None) -> None:
+        """Gets the outcome of `local_call`. joblib returns a list, or in some backends an exception."""
+        if self._task.calls.joblib and error is None:
+            report, error = (None, report) if isinstance(report, BaseException) else (report[0], None)
+        values, change, load_error = report if error is None else _worker.Report([])
+        is_unpicklable = isinstance(error, _PICKLING_ERRORS) and self._sealed and error is self._sealed.error
+        error, queue = load_error or error, self._pool.queue
+        if error is not None and (load_error or is_unpicklable) and self._pool.run.has_devices(queue):
+            queue.leave_to_devices(self, error)
+            return
+        if change:
+            queue.keep_local(self.function, change)
+        elif error is None and self._task.division:
+            self._task.division.is_stateless = True
+        pieces = (self, *self.followers) if len(values) != self.calls else (self,)
+        copied = partial(copy.deepcopy, [values[: self.calls]] if self._is_batch else values[:1])
+        if queue.end_local(self, copied, error, with_followers=len(pieces) > 1):
+            self._task.end(pieces, values, error)

@@ -5,12 +5,13 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Mapping, Sequence, Set
 from itertools import chain
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 from .._device._files import DEVICE_TEMPORARY
 from .._device._filters import is_overflow
 from .._device._output import MAX_OUTPUT_BYTES
-from .._errors import CannotTravel, mention_hybrid
+from .._device._state import Monitor
+from .._errors import CannotTravel, ClusterError, mention_hybrid
 from .._files._sharing import ItemFiles
 from .._support._display import show
 from .._support._forking import no_fork
@@ -44,6 +45,16 @@ class Reporting(NamedTuple):
     shown: dict[Any, Any]
 
 
+class Listener(Protocol):
+    """Follows a task's calls wherever they run, on behalf of the layer that has submitted it."""
+
+    def monitor(self) -> Monitor:
+        """Returns the picklable object that makes the calls in a local process."""
+
+    def on_device_result(self, reader: ExactReader, line: Line, outcomes: Sequence[Outcome]) -> None:
+        """Gets a device's result, after its output was shown and its files were written."""
+
+
 class ExactReader:
     """Decodes the result of one `ClusterExecutor` task, shows its output, warnings and logs, and writes its files."""
 
@@ -59,14 +70,8 @@ class ExactReader:
 
         Each function inspects its part before the result is used, and may raise `RunAgain` to resubmit the task.
         """
-        self._code, self._calls, self._reporting, self.files, self._checks = code, calls, reporting, files, checks
-        self.name = code.name
-        #: A callback that gets a device's raw result and the decoded outcome of each call, after the calls' output was
-        #: shown and their files were written. It is used to save results for `resume=`.
-        self.on_read: Callable[[Line, Sequence[Outcome]], None] | None = None
-        #: A callback for hybrid mode. It runs when a device's result shows that the function has side effects (printed
-        #: output, log records or files), even if that result is then discarded.
-        self.on_effects: Callable[[], None] | None = None
+        self.code, self._calls, self._reporting, self.files, self._checks = code, calls, reporting, files, checks
+        self.listener: Listener | None = None
 
     def read(self, line: Line) -> list[Outcome]:
         message = self.decode(line)
@@ -77,50 +82,52 @@ class ExactReader:
         for _, error in message.outcomes:
             if error is not None and _is_fault_of_device(error):
                 mention_hybrid(error)
-        if self.on_read:
-            self.on_read(line, message.outcomes)
+        if listener := self.listener:
+            listener.on_device_result(self, line, message.outcomes)
         return message.outcomes
 
-    def read_stored(self, content: bytes, calls: int, wanted: Set[int]) -> dict[int, Outcome]:
-        """Decodes the result of a chunk that an earlier run saved, and replays its output and files.
+    def read_again(
+        self, content: bytes, calls: int, wanted: Set[int], *, is_batch: bool, is_strict: bool
+    ) -> dict[int, Any]:
+        """Decodes a device's result from an earlier run, replays its effects, and returns its values by position.
 
-        `calls` is the number of calls in that chunk. Returns the reusable outcomes among the positions in `wanted`.
+        Raises `ClusterError`, with the reason, if the calls at the positions `wanted` must run again. With `is_strict`,
+        any objection is such a reason.
         """
-        try:
-            message = decoded({"value": content}, calls, self._code)
-            outcomes, sections = message.outcomes, message.sections
-            started = {n for n, (_, error) in enumerate(outcomes) if not isinstance(error, Postponed)}
-            usable = {n for n in wanted if outcomes[n][1] is None}
-            # Output, log records and files belong to the whole chunk, so a chunk with any is reused whole or not at
-            # all.
-            if (
-                not usable
-                or not sections.keys() <= _FINAL_SECTIONS
-                or (_has_effects(message) and usable != started)
-                or ("files" in sections and self.files.changes_existing_files(sections["files"], calls))
-                or (self._code.refuses_pickles and holds_pickle(value for value, _ in outcomes))
-            ):
-                return {}
-            self.write_files(message)
-            self.show(message)
-        except Exception:
-            # Treat a saved result that cannot be replayed as missing. Its calls then run again, and raise the error
-            # themselves if it was not caused by the saved copy.
+        self._calls = 1 if is_batch else calls
+        message = decoded({"value": content}, self._calls, self.code)
+        outcomes, sections = message.outcomes, message.sections
+        if not sections.keys() <= _FINAL_SECTIONS or all(outcomes[0 if is_batch else n][1] for n in wanted):
             return {}
-        return {n: outcomes[n] for n in usable if outcomes[n][1] is None}
+        started = {n for n in range(calls) if is_batch or not isinstance(outcomes[n][1], Postponed)}
+        if _has_effects(message) and any(n not in wanted or outcomes[0 if is_batch else n][1] for n in started):
+            raise ClusterError("a chunk with output or files now has other calls")
+        if "files" in sections and self.files.changes_existing_files(sections["files"], self._calls):
+            raise ClusterError(f"{self.code.name} changes existing files")
+        if "seen" in sections and self.files.has_changed(sections["seen"]):
+            raise ClusterError("a shared file has changed")
+        if is_strict and (objection := self.objection(message._replace(outcomes=[]))):
+            raise ClusterError(objection)
+        is_malformed = is_batch and (type(outcomes[0][0]) is not list or len(outcomes[0][0]) != calls)
+        if is_malformed or (self.code.refuses_pickles and holds_pickle(value for value, _ in outcomes)):
+            return {}
+        self.write_files(message)
+        self.show(message)
+        values = {n: value for n, (value, error) in enumerate(outcomes) if error is None}
+        return dict(enumerate(values.get(0, ()))) if is_batch else values
 
     def read_native(self, content: bytes, *, has_shown_output: bool) -> list[Outcome]:
         """Decodes the result from a local worker process, which is trusted to return pickles, and shows its output."""
-        message = decoded({"value": content}, self._calls, self._code._replace(unpickles=True))
+        message = decoded({"value": content}, self._calls, self.code._replace(unpickles=True))
         self.show(message._replace(output=[]) if has_shown_output else message)
         return message.outcomes
 
     def decode(self, line: Line) -> Message:
         """Decodes a device's result without showing its output, issuing its warnings or writing its files."""
         with self.files.explaining_size():
-            message = decoded(line, self._calls, self._code, self._checks)
-        if self._code.refuses_pickles and holds_pickle(value for value, _ in message.outcomes):
-            raise ResultIsPickle(self._code.name)
+            message = decoded(line, self._calls, self.code, self._checks)
+        if self.code.refuses_pickles and holds_pickle(value for value, _ in message.outcomes):
+            raise ResultIsPickle(self.code.name)
         return message
 
     def objection(self, message: Message) -> str | None:
@@ -128,7 +135,7 @@ class ExactReader:
 
         Examples are an exception, an integer overflow and a missing file. Returns None if there is no such reason.
         """
-        name, reporting = self._code.name, self._reporting
+        name, reporting = self.code.name, self._reporting
         notices = explained(reporting.kinds, message.sections.get("notices"), reporting.withheld)
         files = self.files.differences(message.sections["files"], self._calls) if "files" in message.sections else ()
         sentences = (f"{name} {sentence}" for sentence in chain(notices, files))
@@ -144,8 +151,8 @@ class ExactReader:
         """
         origin, notices, kinds, withheld, logs, registry = self._reporting
         show(message.output, shown)
-        issue_warnings(message.warnings, self._code.source_paths, registry)
-        if logger := logs.handle(message.sections.get("logs"), self._code.source_paths):
+        issue_warnings(message.warnings, self.code.source_paths, registry)
+        if logger := logs.handle(message.sections.get("logs"), self.code.source_paths):
             notices.warn(origin, "level", f"logged to {logger!r} below its level here. Lower that to see it")
         notices.read(origin, kinds, message.sections.get("notices"), message.outcomes, withheld)
 
@@ -176,9 +183,9 @@ class TentativeResult:
     def __init__(self, reader: ExactReader, line: Line) -> None:
         began = time.thread_time()
         self._reader, self._message = reader, reader.decode(line)
-        self._line = line if reader.on_read else {}
-        if reader.on_effects and _has_effects(self._message):
-            reader.on_effects()
+        self._line = line if reader.listener else {}
+        change = self._message.sections.get("state")
+        self.change = change[:200] if type(change) is str else None
         self.values = [value for value, _ in self._message.outcomes]
         self.objection = reader.objection(self._message)
         if not self.objection and f"{DEVICE_TEMPORARY}/".encode() in line["value"]:
@@ -192,8 +199,8 @@ class TentativeResult:
             self._reader.write_files(self._message)
             if self.objection or all(error is None for _, error in self._message.outcomes):
                 self._reader.show(self._message)
-        if self._reader.on_read and not self.objection:
-            self._reader.on_read(self._line, self._message.outcomes)
+        if self._reader.listener and not (self.objection or self.change):
+            self._reader.listener.on_device_result(self._reader, self._line, self._message.outcomes)
         return self._message.outcomes
 
 

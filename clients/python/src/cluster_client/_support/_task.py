@@ -45,6 +45,8 @@ class Part(NamedTuple):
     blobs: Sequence[Blob] = ()
     #: The strings among its values, any of which may be a path.
     paths: Sequence[str] = ()
+    #: Data that a packer passes to its task factory. It is not sent.
+    tag: Any = None
 
 
 class RunAgain(BaseException):

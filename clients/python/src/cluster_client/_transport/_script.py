@@ -91,10 +91,10 @@ class Script:
         self._is_urgent.set()
 
     def check_not_cancelled(self) -> None:
+        if (cancelled_at := self._cancelled_at) is None:
+            return
         with self._lock:
-            if self._cancelled_at is None:
-                return
-            if self._is_file or time.monotonic() < self._cancelled_at + _INTERACTIVE_SECONDS:
+            if self._is_file or time.monotonic() < cancelled_at + _INTERACTIVE_SECONDS:
                 raise CancelledError("The script was cancelled in the dashboard or with `cluster cancel`")
             self._counts, self._client_id, self._cancelled_at = Counts(), uuid.uuid4().hex, None
 

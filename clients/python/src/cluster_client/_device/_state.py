@@ -1,0 +1,269 @@
+"""Detects the state that calls leave behind: changes to their globals, or to objects that several calls share.
+
+Devices and local processes use the same rule. `docs/HYBRID.md` lists the changes that it cannot see.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import enum
+import functools
+import io
+import operator
+import os
+import sys
+import zlib
+from collections import Counter, deque
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import chain, islice
+from types import BuiltinFunctionType, CellType, CodeType, FunctionType, MemberDescriptorType, MethodType, ModuleType
+from typing import Any
+
+from ._variables import ATOMS, members_of
+
+#: A function, with its positional and its named arguments.
+Call = tuple[Any, Any, Mapping[str, Any]]
+SHARED = "an object that its calls share"
+#: The number of calls, or of a large container's members, that stand for the others.
+SAMPLE = 16
+# Bounds on the work for each task: the objects visited, the members copied, and the bytes of arrays checksummed.
+_MAX_OBJECTS, _MAX_MEMBERS, _MAX_BYTES = 500, 10_000, 1 << 20
+_CONTAINERS = (list, tuple, dict, set, frozenset, deque)
+_CODE = (FunctionType, type, ModuleType)
+
+
+class Watch:
+    """A snapshot of the globals that the code of some calls can reach, and of the objects in `shared`."""
+
+    def __init__(self, calls: Sequence[Call], shared: Sequence[object]) -> None:
+        #: Each probe has the name of a variable, a function that reads a part of its state, and the first reading.
+        self.probes: list[tuple[str, Callable[[], Sequence[Any]], Sequence[Any]]] = []
+        #: The caches of `functools`, which are no state.
+        self.caches: list[Any] = []
+        #: The strings among the constants and globals of the code.
+        self.strings: list[str] = []
+        self._members, self._bytes = _MAX_MEMBERS, _MAX_BYTES
+        code = [it for call in calls[:SAMPLE] for part in _within(call) for it in (part, type(part)) if _is(it, _CODE)]
+        self._pending = {id(it): (f"`{it.__name__}`", it) for it in code} | {id(it): (SHARED, it) for it in shared}
+        visited: set[int] = set()
+        while self._pending and len(visited) < _MAX_OBJECTS:
+            name, value = self._pending.pop(key := next(iter(self._pending)))
+            if key not in visited:
+                visited.add(key)
+                with contextlib.suppress(Exception):  # Any object may refuse to be examined.
+                    self._visit(name, value)
+
+    def changes(self) -> list[str]:
+        """Names the variables that have changed."""
+        return list(dict.fromkeys(name for name, read, before in self.probes if not _is_same(read, before)))
+
+    def _probe(self, name: str, read: Callable[[], Sequence[Any]]) -> None:
+        self.probes.append((name, read, before := read()))
+        self._follow(name, before)
+
+    def _follow(self, name: str, values: Sequence[Any]) -> None:
+        if not ATOMS.issuperset(map(type, values)):
+            for value in islice((it for it in values if type(it) not in ATOMS), _MAX_OBJECTS // 5):
+                self._pending.setdefault(id(value), (name, value))
+
+    def _visit(self, name: str, value: Any) -> None:
+        kind = type(value)
+        if kind is FunctionType and is_own(value.__globals__):
+            self._visit_code(value.__code__, value.__globals__)
+            self._follow(name, [vars(value), value.__defaults__, value.__kwdefaults__, value.__closure__])
+        elif _is(value, type):
+            if _is_own_class(value) and not issubclass(value, enum.Enum):
+                self._probe(f"`{value.__name__}`", lambda: members_of(_class_attributes(value)))
+                self._follow(name, value.__bases__)
+        elif kind is CellType:
+            self._probe(name, lambda: members_of(value))
+        elif _is(value, _CONTAINERS):
+            is_copied = len(value) <= self._members
+            self._members -= len(value) * is_copied
+            self._probe(name, (lambda: members_of(value)) if is_copied else (lambda: [len(value), *_parts(value)]))
+        elif read := self._content_reader(value):
+            self._probe(name, lambda: [read()])
+        elif not (_is_own_class(kind) or _is(value, _CODE[1:]) or kind.__module__ == "logging"):
+            self.caches += [value] * (kind is type(_names_in))
+            if wrapped := _wrapped(value):
+                self._follow(name, wrapped)
+            elif kind.__name__.endswith("Namespace"):
+                self._follow(name, [vars(value)])
+            else:  # The private attributes of a library's object are often caches, so only generators count there.
+                public = functools.partial(_public_attributes, value)
+                self.probes.append((name, public, public()))
+                self._follow(name, [it for it in _within(value) if _generator_reader(it)])
+        if _is_own_class(kind) and not _is(value, type):
+            self._probe(name, lambda: [kind, *members_of(_attributes(value))])
+
+    def _visit_code(self, code: CodeType, namespace: dict[str, Any]) -> None:
+        names, strings = _names_in(code)
+        self.strings += strings
+        spaces = [namespace]
+        for space in spaces:  # It grows by the program's modules that the code names.
+            for name in names & space.keys():
+                self._probe(f"`{name}`", functools.partial(_variable, space, name))
+                self.strings += [space[name]] * (type(space[name]) is str)
+            for name in names - space.keys():
+                self.probes.append((f"`{name}`", functools.partial(_variable, space, name), [None]))
+            modules = (space.get(name, sys.modules.get(name)) for name in names)
+            for other in (vars(it) for it in modules if _is(it, ModuleType) and is_own(vars(it))):
+                spaces += [other] * all(other is not it for it in spaces)
+
+    def _content_reader(self, value: Any) -> Callable[[], object] | None:
+        """Returns a function that summarises the state of a generator, array, frame, file or iterator."""
+        kind, numpy = type(value), sys.modules.get("numpy")
+        if numpy and _is(value, numpy.ndarray):
+            step = 1 if value.nbytes <= self._bytes else value.size // 1000 + 1
+            self._bytes -= value.nbytes * (step == 1)
+            return lambda: value.flags.writeable and zlib.crc32((value.flat[::step] if step > 1 else value).tobytes())
+        if kind.__name__ in ("bytearray", "array"):
+            return lambda: zlib.crc32(value[:_MAX_BYTES], len(value))
+        if kind.__module__.startswith("pandas") and hasattr(kind, "iloc"):
+            return lambda: repr(value.shape)
+        if _is(value, io.IOBase) and value not in (sys.stdout, sys.stderr):
+            return lambda: value.tell()
+        if hasattr(kind, "gi_frame"):
+            return lambda: repr([it for it in value.gi_frame.f_locals.values() if type(it) in ATOMS])
+        if hasattr(kind, "__next__") and kind.__module__ in ("builtins", "itertools"):
+            # An iterator that does not reveal its position is assumed to have advanced.
+            is_opaque = kind.__name__ != "count" and not hasattr(kind, "__length_hint__")
+            return object if is_opaque else lambda: f"{value!r} {operator.length_hint(value)}"
+        return _generator_reader(value)
+
+
+class Monitor:
+    """Makes the calls of one task, and finds out whether they leave state behind."""
+
+    watch: Watch | None = None
+
+    def begin(self, calls: Sequence[Call], shared: Sequence[object]) -> None:
+        self.watch = Watch(calls, shared)
+
+    def call(self, position: int, call: Call) -> Any:  # noqa: ARG002
+        return call[0](*call[1], **call[2])
+
+    def change(self) -> str | None:
+        """Names a variable that the calls so far have changed. It is called at least once, after the last call."""
+        return next(iter(self.watch.changes()), None) if self.watch else None
+
+
+def shared_among(calls: Sequence[Call], others: Sequence[Call] = ()) -> list[object]:
+    """Finds the objects of `calls` that a second one of them, or one of `others`, has too."""
+    if len(calls) + len(others) < 2:
+        return []
+    found = [{id(it): it for it in _within((*call[:2], *call[2].values()))} for call in (*calls[:SAMPLE], *others)]
+    counts = Counter(chain.from_iterable(found))
+    shared = {key: it for each in found[: len(found) - len(others)] for key, it in each.items() if counts[key] > 1}
+    return [it for it in shared.values() if not _is(it, (*_CODE, tuple, BuiltinFunctionType))]
+
+
+def is_own(namespace: Mapping[str, Any]) -> bool:
+    """Whether these are the globals of the program's own code, and not of Python or an installed package."""
+    top = str(namespace.get("__name__")).partition(".")[0]
+    return top == "__main__" or not _is_library(top, str(namespace.get("__file__")))
+
+
+@functools.lru_cache(maxsize=4096)
+def _is_library(package: str, file: str) -> bool:
+    if (
+        package in sys.stdlib_module_names
+        or package in ("cluster_client", "pyodide", "_pyodide")
+        or "-packages" in file
+    ):
+        return True
+    # `pip install --target` puts packages anywhere. On a device, the program's directories must not be listed.
+    root = file.rpartition(f"{os.sep}{package}{os.sep}")[0] if str(sys.platform) != "emscripten" else ""
+    with contextlib.suppress(OSError):
+        return any(name.endswith(".dist-info") for name in os.listdir(root))  # noqa: PTH208
+    return False
+
+
+def _is_own_class(kind: type) -> bool:
+    name = kind.__module__
+    return name != "builtins" and is_own(getattr(sys.modules.get(name), "__dict__", {"__name__": name}))
+
+
+def _is(value: object, kinds: Any) -> bool:
+    return issubclass(type(value), kinds)  # `isinstance` would run the code of a proxy.
+
+
+def _is_same(read: Callable[[], Sequence[Any]], before: Sequence[Any]) -> bool:
+    try:
+        now = read()
+    except Exception:
+        return False
+    equal = (one is other or (type(one) is type(other) in ATOMS and one == other) for one, other in zip(now, before))
+    return len(now) == len(before) and (all(map(operator.is_, now, before)) or all(equal))
+
+
+def _variable(namespace: Mapping[str, Any], name: str) -> list[Any]:
+    value = namespace.get(name)
+    return [None if _is(value, ModuleType) else value]  # An import is no state.
+
+
+def _generator_reader(value: Any) -> Callable[[], object] | None:
+    """Returns a function that reads the state of a random generator, unless that is a module's default one."""
+    random, legacy = sys.modules.get("random"), sys.modules.get("numpy.random.mtrand")
+    if random and _is(value, random.Random):
+        return lambda: value is random._inst or hash(value.getstate())
+    if legacy and _is(value, legacy.RandomState):
+        return lambda: value is legacy._rand or hash((value.get_state()[1].tobytes(), *value.get_state()[2:]))
+    if str(type(value).__module__).startswith("numpy.random") and not _is(value, type):
+        bits = getattr(value, "bit_generator", value)
+        if legacy and bits is not legacy._rand._bit_generator:
+            return lambda: repr((bits.state, getattr(bits, "seed_seq", None)))
+    return None
+
+
+@functools.lru_cache(maxsize=1024)
+def _names_in(code: CodeType) -> tuple[set[str], list[str]]:
+    names, strings = set(code.co_names), [it for it in code.co_consts if type(it) is str]
+    for inner_names, inner_strings in (_names_in(it) for it in code.co_consts if type(it) is CodeType):
+        names, strings = names | inner_names, strings + inner_strings
+    return names, strings
+
+
+def _class_attributes(kind: type) -> dict[str, Any]:
+    return {name: it for name, it in vars(kind).items() if not name.startswith("__") or type(it) is FunctionType}
+
+
+def _attributes(value: Any) -> dict[str, Any]:
+    """Returns an instance's attributes, except those that a descriptor such as `cached_property` has stored."""
+    kind, found = type(value), {}
+    with contextlib.suppress(Exception):
+        for name, member in object.__getattribute__(value, "__dict__").items():
+            if not hasattr(getattr(kind, name, None), "__get__"):
+                found[name] = member
+    for name in (name for base in kind.__mro__ for name in vars(base).get("__slots__", ())):
+        if type(getattr(kind, name, None)) is MemberDescriptorType:
+            with contextlib.suppress(AttributeError):
+                found[name] = object.__getattribute__(value, name)
+    return found
+
+
+def _public_attributes(value: object) -> list[Any]:
+    return [member for name, member in _attributes(value).items() if not name.startswith("_")]
+
+
+def _wrapped(value: Any) -> list[Any]:
+    if _is(value, functools.partial):
+        return [value.func, *value.args, *value.keywords.values()]
+    if _is(value, (MethodType, BuiltinFunctionType, classmethod, staticmethod, property)):
+        return [getattr(value, name, None) for name in ("__self__", "__func__", "fget", "fset")]
+    return [it for name, it in _attributes(value).items() if name == "__wrapped__"] if callable(value) else []
+
+
+def _parts(value: Any) -> Iterable[Any]:
+    if _is(value, _CONTAINERS):
+        return islice(dict.values(value) if _is(value, dict) else value, SAMPLE)
+    return () if _is(value, _CODE[1:]) else _wrapped(value) or _attributes(value).values()
+
+
+def _within(value: object) -> Iterator[Any]:
+    """Yields the first objects that a value contains, breadth first."""
+    pending = [value]
+    for member in islice(pending, 4 * SAMPLE):
+        with contextlib.suppress(Exception):
+            pending += [it for it in _parts(member) if type(it) not in ATOMS]
+        yield member

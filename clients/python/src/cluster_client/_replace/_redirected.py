@@ -1,0 +1,95 @@
+"""The classes that standard pools become in a block without `hybrid`, whose calls run on devices."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import Executor, ProcessPoolExecutor
+from dataclasses import replace
+from typing import Any
+
+from .._api._executor import ClusterExecutor
+from .._api._pool import Pool
+from .._calls._exact import Warned, working_directory
+from .._calls._futures import Task
+from .._calls._request import Request
+from .._errors import RanLocally
+from .._processes._pool import LocalPool
+from .._results._unpickling import ResultIsPickle
+from .._support._notices import Origin
+from ._replacement import active
+from ._shared_pool import generations
+
+
+class RedirectedExecutor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[misc, unused-ignore]
+    def __init__(
+        self,
+        max_workers: int | None = None,
+        mp_context: Any = None,
+        initializer: Callable[..., object] | None = None,
+        initargs: Iterable[Any] = (),
+        *,
+        max_tasks_per_child: int | None = None,
+    ) -> None:
+        if max_workers is not None and max_workers <= 0:
+            raise ValueError("max_workers must be greater than 0")
+        block = active[-1]
+        options: dict[str, Any] = block.options | (
+            {} if initializer is None else {"initializer": initializer, "initargs": initargs}
+        )
+        options |= {} if max_tasks_per_child is None else {"max_tasks_per_child": max_tasks_per_child}
+        # An initializer may have configured libraries, which the next pool must not inherit.
+        self._warm = [] if options.get("initializer") else block.warm
+        try:
+            session = self._warm.pop()
+        except IndexError:
+            session = block.executor._new_session()
+        super().__init__(**options | {"session": options.get("session", session)})
+        block.has_pools, first = True, block.executor
+        self._connection.finder, self._seeds = first._connection.finder, first._seeds
+        self._cache, self._reports_reuse = first._cache, False
+        sharing = self._pool_state.sharing
+        self._pool_state = replace(first._pool_state, sharing=sharing, generation=next(generations), frozen={})
+        self._local = LocalPool(functools.partial(_LocalExecutor, max_workers, mp_context))
+        self._dispatcher.run_locally = functools.partial(_run_locally, self._local, self._pool_state.warned)
+
+    def map(self, fn: Callable[..., Any], *iterables: Iterable[Any], **options: Any) -> Iterator[Any]:
+        if "submit" in vars(self):  # tqdm wraps it to count the calls of the standard `map`.
+            options.pop("chunksize", None)
+            return Executor.map(self, fn, *iterables, **options)
+        return super().map(fn, *iterables, **options)
+
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        super().shutdown(wait, cancel_futures=cancel_futures)
+        if wait:
+            self._local.shutdown(wait=True, cancel_futures=True)
+            self._warm.append(self._options.fields["session"])
+            self._warm = []
+
+    def terminate_workers(self) -> None:
+        self._route.abandon()
+        self.shutdown()
+
+    kill_workers = terminate_workers
+
+
+class _LocalExecutor(ProcessPoolExecutor):
+    """A `ProcessPoolExecutor` that runs locally: `replace_pools` redirects that class, but not its subclasses."""
+
+
+def _run_locally(pool: LocalPool, warned: Warned, task: Task, request: Request) -> None:
+    text = f"{task.name} runs on this machine instead of the cluster. {ResultIsPickle(task.name)}"
+    if text not in warned.texts:
+        warned.texts.add(text)
+        Origin.here().issue(RanLocally(text))
+    if task.start():
+        pool.run(
+            task,
+            request,
+            working_directory(),
+            lambda outcomes, error, _: task.fail(error) if error else task.complete(outcomes),
+        )
+
+
+class RedirectedPool(Pool):
+    _executor_class = RedirectedExecutor

@@ -1,0 +1,83 @@
+"""The rule that keeps calls with state on this machine, and out of the result cache."""
+
+import importlib.util
+
+import pytest
+
+from cluster_client._device._state import SHARED, Watch, shared_among
+
+PRELUDE = """
+import collections, dataclasses, functools, itertools, logging, pathlib, random, re, types
+
+@dataclasses.dataclass
+class Model:
+    part: object = None
+    made = []
+
+    @functools.cached_property
+    def table(self):
+        return [1]
+
+@dataclasses.dataclass(slots=True)
+class Slotted:
+    count: int = 0
+
+def counter():
+    count = 0
+    def advance():
+        nonlocal count
+        count += 1
+    return advance
+"""
+#: The value of the global `kept`, a statement, and whether that leaves state.
+CASES = [
+    ("0", "kept += 1", True),
+    ("0", "global fresh; fresh = 1", True),
+    ("{'rows': []}", "kept['rows'].append(1)", True),
+    ("list(range(100_000))", "kept.append(1)", True),
+    ("Model", "kept.made.append(1)", True),
+    ("Slotted()", "kept.count += 1", True),
+    ("types.SimpleNamespace(rows=[])", "kept.rows.append(1)", True),
+    ("counter()", "kept()", True),
+    ("lambda seen=[]: seen.append(1)", "kept()", True),
+    ("Model(random.Random())", "kept.part.gauss(0, 1)", True),
+    ("random.Random(1).random", "kept()", True),
+    ("itertools.count()", "next(kept)", True),
+    ("itertools.cycle('ab')", "next(kept)", True),
+    ("(n for n in range(9))", "next(kept)", True),
+    ("bytearray(9)", "kept[3] = 1", True),
+    ("np.zeros(9)", "kept[3] = 1", True),
+    ("np.random.default_rng()", "kept.normal()", True),
+    ("np.random.RandomState(1)", "kept.normal()", True),
+    ("np.random.SeedSequence(1)", "kept.spawn(1)", True),
+    ("np.random.normal", "kept()", False),
+    ("np.ones((900, 900)).T", "kept.sum()", False),
+    ("random.random", "kept()", False),
+    ("random.SystemRandom()", "kept.random()", False),
+    ("functools.cache(lambda n: n)", "kept(1)", False),
+    ("Model()", "kept.table", False),
+    ("[1]", "kept.append(2); kept.pop()", False),
+    ("logging.getLogger('model')", "kept.debug('text')", False),
+    ("pathlib.Path('a', 'b')", "str(kept), hash(kept), kept.parts", False),
+]
+if not importlib.util.find_spec("numpy"):
+    CASES = [it for it in CASES if "np." not in it[0]]
+
+
+@pytest.mark.parametrize(("value", "statement", "is_state"), CASES)
+def test_change_of_a_global_is_seen_through_a_helper(value, statement, is_state):
+    script, imports = {"__name__": "__main__"}, "import numpy as np" * ("np." in value)
+    exec(f"{PRELUDE}{imports}\nkept = {value}\ndef helper(): global kept; {statement}\ndef call(): helper()", script)
+    watch = Watch([(script["call"], (), {})], ())
+    script["call"]()
+    assert bool(watch.changes()) == is_state
+
+
+def test_only_an_argument_that_calls_share_is_watched():
+    common = []
+    calls = [(len, ({"own": [], "common": common},), {}) for _ in range(2)]
+    watch = Watch(calls, shared_among(calls))
+    calls[0][1][0]["own"].append(1)
+    assert watch.changes() == []
+    common.append(1)
+    assert watch.changes() == [SHARED]

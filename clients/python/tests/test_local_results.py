@@ -1,0 +1,170 @@
+"""A hybrid run keeps the results of its local processes, and reuses each unless something that it has used changes."""
+
+import re
+import sqlite3
+import subprocess
+import sys
+from contextlib import closing
+
+import pytest
+from test_hybrid import run
+
+#: Ways to read the input `name`. Each has its own files, whose paths are computed, and its own process.
+READERS = {
+    "open": "open(f'data/{name}.txt').read()",
+    "pathlib": "pathlib.Path('data', name + '.txt').read_text()",
+    "descriptor": "os.read(os.open(f'data/{name}.txt', os.O_RDONLY), 9)",
+    "absent": "pathlib.Path(f'data/{name}/2').exists()",
+    "listing": "sorted(listdir(f'data/{name}'))",
+    "glob": "len(list(pathlib.Path('data', name).glob('*')))",
+    "cache": "cached(name)",
+    "inherited": "cached(name)",
+    "initializer": "LOADED",
+    "variable": "os.getenv(name.upper())",
+    "unset": "'OPTIONAL' in os.environ",
+    "database": "sqlite3.connect(f'data/{name}.db').execute('PRAGMA user_version').fetchone()",
+    "program": "subprocess.check_output(['cat', f'data/{name}.txt'])",
+    "configuration": "calendar.firstweekday()",
+    "constructor": "csv.excel.delimiter",
+}
+DEFINITIONS = """
+import calendar, csv, functools, pathlib, sqlite3, subprocess
+from os import listdir
+
+class Study:
+    def __init__(self, mark):
+        csv.excel.delimiter = str(mark)
+
+@functools.cache
+def cached(name):
+    return open(f"data/{name}.txt").read()
+
+def load(name):
+    global LOADED
+    LOADED = name == "initializer" and open(f"data/{name}.txt").read()
+""" + "".join(f"\ndef by_{name}(name): return time.sleep(0.06) or {text}" for name, text in READERS.items())
+BODY = f"""
+    day = int(os.environ["VARIABLE"])
+    calendar.setfirstweekday(day)
+    Study(day)
+    for name in {[*READERS]}:
+        if name == "inherited":
+            cached(name)
+        with multiprocessing.get_context("fork").Pool(1, load, [name]) as pool:
+            print(name, pool.map(globals()["by_" + name], [name] * 2, 1), flush=True)
+"""
+
+
+@pytest.fixture
+def directory(state, tmp_path, monkeypatch):
+    state.workers = []
+    monkeypatch.setenv("CLUSTER_RESUME_DIR", str(tmp_path / "store"))
+    return tmp_path
+
+
+def resume(directory, body, definitions):
+    output, messages = run(directory, body, "--hybrid", "--resume", definitions=definitions)
+    return output, int(re.search(r"Reused (\d+) of", messages)[1]), messages
+
+
+def test_result_is_reused_until_an_input_that_its_process_has_read_changes(directory, monkeypatch):
+    def write_inputs(version):
+        monkeypatch.setenv("VARIABLE", version)
+        for name in READERS:
+            (directory / "data" / name / version).mkdir(parents=True, exist_ok=True)
+            (directory / "data" / f"{name}.txt").write_text(version)
+        with closing(sqlite3.connect(directory / "data/database.db")) as database:
+            database.execute(f"PRAGMA user_version = {version}")
+
+    write_inputs("1")
+    first, _, _ = resume(directory, BODY, DEFINITIONS)
+    second, reused, messages = resume(directory, BODY, DEFINITIONS)
+    assert (second, reused) == (first, 2 * len(READERS)), messages
+    assert re.search(r"Checked: code, arguments and \d+ files. Not checked: what `cat` read", messages)
+    write_inputs("2")
+    monkeypatch.setenv("OPTIONAL", "")
+    third, reused, _ = resume(directory, BODY, DEFINITIONS)
+    assert not set(first) & set(third) and reused == 0, third
+
+
+def test_only_calls_whose_own_files_have_changed_run_again_and_all_output_appears(directory):
+    definitions = """
+        import logging, pathlib, shutil, tempfile
+        logging.basicConfig(level="INFO", stream=sys.stdout, format="%(message)s")
+
+        def convert(number):
+            time.sleep(0.06)
+            os.makedirs("out", exist_ok=True)
+            with tempfile.TemporaryDirectory() as scratch:
+                shutil.move(shutil.copy2(f"{number}.in", scratch), f"out/{number}")
+            with open("table.csv", "a") as table:
+                print(number, file=table)
+            print("printed", number, flush=True)
+            logging.info("logged %d", number)
+    """
+    body = "with multiprocessing.Pool(1) as pool: pool.map(convert, range(6), 6)"
+    for number in range(6):
+        (directory / f"{number}.in").write_text("old")
+    first, _, _ = resume(directory, body, definitions)
+    (directory / "2.in").write_text("new")
+    (directory / "out/4").unlink()
+    second, reused, messages = resume(directory, body, definitions)
+    assert (sorted(second), len(second), reused) == (sorted(first), 12, 4), messages
+    assert [(directory / "out" / name).read_text() for name in "24"] == ["new", "old"]
+    assert (directory / "table.csv").read_text().split() == [*"01234524"]
+
+
+def test_call_that_sets_a_variable_runs_again_and_later_calls_depend_on_it(directory):
+    definitions = """
+        def scaled(number):
+            global FACTOR
+            time.sleep(0.06 if number > 0 else 1)
+            FACTOR = number if number < 0 else FACTOR
+            return number * FACTOR
+    """
+    body = "with multiprocessing.Pool(1) as pool: print(pool.map(scaled, [{}, 1, 2], 1))"
+    runs = [resume(directory, body.format(factor), definitions) for factor in (-1, -1, -2)]
+    assert [it[:2] for it in runs] == [(["[1, -1, -2]"], 0), (["[1, -1, -2]"], 2), (["[4, -2, -4]"], 0)]
+    assert "results of scaled() are not kept for resuming. Reason: It changes `FACTOR`" in runs[0][2]
+
+
+def test_call_with_shared_memory_is_never_skipped(directory):
+    definitions = """
+        def count(_):
+            time.sleep(0.06)
+            total.value += 1
+    """
+    body = """
+        total = multiprocessing.Value("i")
+        with multiprocessing.get_context("fork").Pool(1) as pool:
+            pool.map(count, range(2))
+        print(total.value)
+    """
+    for _ in range(2):
+        output, reused, messages = resume(directory, body, definitions)
+        assert (output, reused) == (["2"], 0) and "results of count() are not kept" in messages
+
+
+def test_local_process_imports_only_a_small_part_of_the_client():
+    code = "import sys, cluster_client._processes._worker, cluster_client._cache._recorder; print(*sys.modules)"
+    modules = subprocess.check_output([sys.executable, "-c", code], text=True).split()
+    assert not {"ssl", "sqlite3", "cluster_client._codec", "cluster_client._pickling"}.intersection(modules)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("options", ["", "backend='cluster', hybrid=True, resume=True"])
+def test_instances_that_joblib_returns_are_all_reused(directory, monkeypatch, options):
+    definitions = """
+        import dataclasses, joblib, cluster_client.joblib
+
+        @dataclasses.dataclass
+        class Point:
+            x: int
+
+        def locate(number):
+            return time.sleep(0.11) or Point(number)
+    """
+    body = f"with joblib.parallel_config({options}): print(joblib.Parallel(2)((locate, [n], {{}}) for n in range(16)))"
+    first, _, _ = resume(directory, body, definitions)
+    monkeypatch.setenv("OLDPWD", "/elsewhere")
+    assert resume(directory, body, definitions)[:2] == (first, 16)
