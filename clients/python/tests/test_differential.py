@@ -1,0 +1,126 @@
+"""Builds small scripts from parts, and compares plain Python with a hybrid run that is killed and resumed.
+
+DIFFERENTIAL_SEEDS sets the number of scripts.
+"""
+
+import contextlib
+import os
+import random
+import re
+import signal
+import subprocess
+import sys
+
+import pytest
+
+SEEDS, CALLS = int(os.environ.get("DIFFERENTIAL_SEEDS", 30)), 24
+SCRIPT = """
+import multiprocessing, os, pathlib, random, sys, time
+from concurrent.futures import ProcessPoolExecutor
+
+rows, generator = [], random.Random(1)
+
+class Model:
+    def __init__(self):
+        self.generator = random.Random(2)
+
+    def call(self, item):
+        number, common = item
+        time.sleep(0 if sys.flags.isolated else 0.1)
+        value = {state}
+        {effect}
+        if number == {failing}:
+            raise ValueError(number)
+        os.write(2, b"finished\\n")
+        return number, value
+
+def outcome(get):
+    try:
+        return get()
+    except ValueError as error:
+        return repr(error)
+
+if __name__ == "__main__":
+    context, call, common = multiprocessing.get_context("{method}"), Model().call, []
+    items, processes, chunk = [(number, common) for number in range({calls})], {processes}, {chunk}
+    {pool}
+        print(outcome(lambda: {use}))
+"""
+POOL, EXECUTOR = "with context.Pool(processes) as pool:", "with ProcessPoolExecutor(processes, context) as pool:"
+POOLS = [
+    (POOL, "pool.map(call, items, chunk)"),
+    (POOL, "pool.starmap(call, zip(items), chunk)"),
+    (POOL, "list(pool.imap(call, items, chunk or 1))"),
+    (POOL, "[outcome(it.get) for it in [pool.apply_async(call, [item]) for item in items]]"),
+    (POOL.replace("processes", "processes, maxtasksperchild=3"), "pool.map(call, items, chunk)"),
+    (EXECUTOR, "list(pool.map(call, items, chunksize=chunk or 1))"),
+    (EXECUTOR, "[outcome(it.result) for it in [pool.submit(call, item) for item in items]]"),
+    ("with __import__('joblib').Parallel(2, batch_size=1) as pool:", "pool((call, [it], {}) for it in items)"),
+]
+NO_STATE, OF_CHUNK = "number**2", ["self.generator.random()", "common.append(1) or len(common)"]
+OF_PROCESS = ["generator.random()", "rows.append(1) or len(rows)"]
+EFFECTS = [
+    "pass",
+    "print(f'call {number}\\n', end='', flush=True)",
+    "value = value, pathlib.Path('in', 'scale').read_text()",
+    "pathlib.Path('out', str(number)).write_text(str(value))",
+]
+
+
+def parts_of(seed):
+    """Chooses only combinations whose outcome is deterministic in plain Python."""
+    draw, (pool, use) = random.Random(seed), POOLS[seed % len(POOLS)]
+    state = draw.choice([NO_STATE] * 4 + OF_CHUNK + OF_PROCESS * ("joblib" not in pool))
+    # A failure ends a map, and which other calls still run is then a matter of timing.
+    failures = [draw.randrange(CALLS)] if "outcome" in use else [CALLS - 1] * ("joblib" not in pool)
+    return {
+        "pool": pool,
+        "use": use,
+        "state": state,
+        "processes": 1 if state in OF_PROCESS else 2,
+        "method": draw.choice(["fork", "forkserver", "spawn"]),
+        "chunk": draw.choice([None, None, 1, 5]),
+        "effect": draw.choice(EFFECTS),
+        "failing": draw.choice([None, *failures]),
+        "has_device": draw.random() < 0.6,
+        "kill_after": draw.randrange(4, 16),
+    }
+
+
+@contextlib.contextmanager
+def started(directory, parts, *options):
+    for name in ("in", "out"):
+        (directory / name).mkdir(parents=True, exist_ok=True)
+    (directory / "in/scale").write_text("3")
+    (directory / "script.py").write_text(SCRIPT.format(calls=CALLS, **parts))
+    command, pipe = [sys.executable, *options, "script.py"], subprocess.PIPE
+    with subprocess.Popen(
+        command, cwd=directory, text=True, stdout=pipe, stderr=pipe, start_new_session=True
+    ) as script:
+        try:
+            yield script
+        finally:
+            if script.returncode is None:
+                os.killpg(script.pid, signal.SIGKILL)
+
+
+def outcome(directory, parts, *options):
+    with started(directory, parts, *options) as script:
+        output, messages = script.communicate(timeout=240)
+    assert script.returncode == 0, messages
+    return (sorted(output.splitlines()), {it.name: it.read_text() for it in (directory / "out").iterdir()}), messages
+
+
+@pytest.mark.parametrize("seed", [pytest.param(n, marks=[pytest.mark.full] * (n > 0)) for n in range(SEEDS)])
+def test_killed_and_resumed_hybrid_run_gives_what_plain_python_gives(state, tmp_path, monkeypatch, seed):
+    monkeypatch.setenv("CLUSTER_RESUME_DIR", str(tmp_path / "store"))
+    parts, hybrid = parts_of(seed), ("-m", "cluster_client", "run", "--hybrid")
+    state.workers *= parts["has_device"]
+    expected, _ = outcome(tmp_path / "plain", parts)
+    with started(tmp_path / "hybrid", parts, *hybrid) as script:
+        lines = (line for line in script.stderr if line == "finished\n")
+        finished = len([*zip(range(parts["kill_after"]), lines)])
+    actual, messages = outcome(tmp_path / "hybrid", parts, *hybrid, "--resume")
+    assert actual == expected, (parts, messages)
+    if parts["state"] == NO_STATE:  # Each process may have been killed between its last line and its return.
+        assert int(re.search(r"Reused (\d+) of", messages)[1]) >= finished - parts["processes"], (parts, messages)
