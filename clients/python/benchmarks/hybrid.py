@@ -30,7 +30,9 @@ PAIRS = 1 if IS_BRIEF else 3
 VANISH_AFTER_SECONDS = 10
 SCRIPTS = Path(__file__).with_name("hybrid_scripts.py")
 #: The workloads in `hybrid_scripts.py` that are timed with no device connected, to measure the overhead of `--hybrid`.
-OWN_MACHINE = ["tiny_calls"] if IS_BRIEF else ["tiny_calls", "counting", "resampling", "grid_search", "quick_try"]
+OWN_MACHINE = (
+    ["tiny_calls"] if IS_BRIEF else ["tiny_calls", "counting", "copying", "resampling", "grid_search", "quick_try"]
+)
 
 
 class Scenario(NamedTuple):

@@ -5,6 +5,7 @@ The first command-line argument names the function to run, and the others are it
 
 from __future__ import annotations
 
+import copy
 import importlib
 import json
 import math
@@ -24,6 +25,17 @@ def count_primes(block: int) -> int:
 def counting(processes: int | None = None, blocks: int = 100) -> object:
     with multiprocessing.Pool(processes) as pool:
         return sum(pool.map(count_primes, range(blocks)))
+
+
+def copy_population(size: int) -> int:
+    population = [{"genes": [number, str(number)]} for number in range(size)]
+    return sum(len(copy.deepcopy(population)) for _ in range(20))
+
+
+def copying() -> object:
+    """`deepcopy` calls `id` for each object, so it shows the cost of any audit hook in the pool's processes."""
+    with multiprocessing.Pool() as pool:
+        return sum(pool.map(copy_population, range(2_000, 2_060)))
 
 
 def median_of_resamples(seed: int, resamples: int = 300) -> float:
