@@ -212,6 +212,12 @@ impl IncomingResults<'_> {
                 }
             }
         }
+        // A failure that is retried commits nothing, but the job may now be blocked.
+        if stats.has_failures
+            && job.is_some_and(|it| it.pending_shards.in_flight() == 0 && it.has_work())
+        {
+            self.outbox.job_changed(job_id);
+        }
         self.note_taken(job_id, held_before - batch.held(), stats);
     }
 

@@ -323,6 +323,12 @@ fn a_runtime_that_does_not_start_fails_no_shard() {
     fleet.bench.report(session(0), |it| {
         it.features = FeatureSet::NONE.without_language(Language::Python)
     });
+    fleet.run(ROUND_MS, |_, _| Act::Throw);
+    let job = fleet.bench.job.unwrap();
+    assert!(
+        fleet.bench.effects.contains(&Effect::JobChanged { job }),
+        "followers learn why it waits"
+    );
     fleet.run(60_000, |_, _| Act::Throw);
     assert!(matches!(
         fleet.blocked(),
