@@ -1,3 +1,4 @@
 // expect: ^timeout
+// expect-oldest-firefox: waitAsync is not a function
 // limit-ms: 900
 const {buffer}=new WebAssembly.Memory({initial:1,maximum:1,shared:true});return Atomics.waitAsync(new Int32Array(buffer),0,0).value
