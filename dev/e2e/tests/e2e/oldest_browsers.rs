@@ -30,7 +30,7 @@ async fn computes(kind: BrowserKind, name: &str) -> Result<()> {
         .context("a known browser")?;
     assert_eq!(browser.major, oldest_versions()[name]);
     assert!(
-        page.text("#start-bar")
+        page.text("#consent")
             .await?
             .contains("no longer gets security updates")
     );
