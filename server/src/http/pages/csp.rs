@@ -82,8 +82,7 @@ pub(super) fn set(response: &mut HeaderMap, policy: HeaderValue, request: &Heade
 fn for_old_browser(policy: &str, browser: Browser) -> Option<String> {
     let with_eval = || policy.replace("'wasm-unsafe-eval'", "'unsafe-eval'");
     let adapted = match (browser.engine, browser.major) {
-        // Trusted Types apply to `eval`, and these versions treat compiling WebAssembly as that.
-        (Engine::Chromium, ..97) => with_eval().replace("require-trusted-types-for 'script'; ", ""),
+        (Engine::Chromium, ..97) => with_eval(),
         // Before 15.5, workers fall under `child-src`, which would also allow frames.
         (Engine::Safari, ..16) => with_eval()
             .replace("worker-src data:", "frame-src 'none'; child-src data:")
@@ -121,7 +120,7 @@ mod tests {
         }
         assert_eq!(
             adapted(page, "Chromium 90").unwrap(),
-            "script-src 'unsafe-eval'; worker-src 'self'"
+            "script-src 'unsafe-eval'; require-trusted-types-for 'script'; worker-src 'self'"
         );
         assert!(
             adapted(page, "Safari 15")
