@@ -117,6 +117,15 @@ impl CdpBrowser {
             let Some(records) = records else { continue };
             if event.method == "Target.attachedToTarget" {
                 if let Some(child) = event.params["sessionId"].as_str() {
+                    // The oldest Chromium keeps the sandbox in the page's process, and so reports its executors too.
+                    if as_text(&event.params["targetInfo"]["url"]).starts_with("data:") {
+                        self.connection.notify(
+                            Some(child),
+                            "Runtime.runIfWaitingForDebugger",
+                            json!({}),
+                        );
+                        continue;
+                    }
                     let kind = event.params["targetInfo"]["type"].as_str();
                     let kind = kind.unwrap_or_default();
                     lock(&records.inside).insert(kind.to_owned(), child.to_owned());

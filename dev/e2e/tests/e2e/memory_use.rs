@@ -57,5 +57,8 @@ async fn memory_of_runtime(page: &Page) -> Result<f64> {
             "function () { return this.reduce((sum, it) => sum + it.buffer.byteLength, 0) }",
     });
     let size = page.call_worker("Runtime.callFunctionOn", size).await?;
-    size["result"]["value"].as_f64().context("a size")
+    size["result"]["value"]
+        .as_f64()
+        .filter(|it| *it > 0.0)
+        .context("a size")
 }
