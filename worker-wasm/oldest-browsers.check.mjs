@@ -61,11 +61,13 @@ test('WebAssembly modules use only supported features', async () => {
 
 test('scripts use only supported syntax', () => {
   const target = Object.entries(desktop).map((it) => it.join(''));
-  const isNative = (code) => transformSync(code, { target }).code === transformSync(code).code;
+  // esbuild would rewrite every optional chain for Chromium 90, which mishandles only those that spread arguments.
+  const supported = { 'optional-chain': true };
+  const isNative = (code) => transformSync(code, { target, supported }).code === transformSync(code).code && !/\?\.[\w.]*\([^()]*\.{3}/.test(code);
   // The script of a language runtime is the body of an async function.
   const codeOf = (file) => (file.includes('/languages/') ? `async () => {${read(file)}}` : read(file));
   assert.deepEqual([...PAGE_SCRIPTS, ...EXECUTOR_SCRIPTS].filter((file) => !isNative(codeOf(file))), []);
-  assert.deepEqual(['class A { static { f(); } }', 'f(/(?<=a)b/)'].filter(isNative), []);
+  assert.deepEqual(['class A { static { f(); } }', 'f(/(?<=a)b/)', 'a?.f(...b, c)'].filter(isNative), []);
 });
 
 const COMMON_TYPES = ['Array', 'TypedArray', 'ArrayBuffer', 'String', 'Map', 'Set', 'Promise'];
