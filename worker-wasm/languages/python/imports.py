@@ -27,7 +27,7 @@ _NAME = re.compile(r'#.*|\bas\s+\w+|([\w.]+)')
 #: Names of the imported modules that came from the job's files.
 own_modules: set[str] = set()
 
-#: The errors of extension modules that the browser cannot compile, by path. The dynamic loader reports one only once, and
+#: The errors of extension modules that the browser cannot compile, by path. The loader reports one only once, and
 #: afterwards pretends that the library is empty.
 _compile_errors: dict[str, str] = {}
 
