@@ -321,3 +321,18 @@ def test_file_that_a_result_repeats_is_downloaded_once(state: server.State) -> N
     assert state.requests.count(f"GET /api/files/{digest}") == 1
     state.forged = {"value": [[[{"$file": digest, "json": True}] * 50], {}, []]}
     assert "a file is repeated" in str(Cluster().submit(square, 1).exception())
+
+
+def import_extension(cause: str) -> None:
+    raise ImportError("Importing the C extensions failed.") from ImportError(cause)
+
+
+@pytest.mark.parametrize("client", [Cluster, ClusterExecutor])
+def test_extension_that_the_browser_rejects_fails_the_item_so_that_it_is_retried(
+    state: server.State, client: type[Cluster | ClusterExecutor]
+) -> None:
+    with client() as pool:
+        own, rejected = (pool.submit(import_extension, it).exception() for it in ("no module", "CompileError: opcode"))
+    assert type(own) is type(rejected) is ImportError
+    # A call's own exception arrives inside a value.
+    assert ["error" in job.results[0] for job in state.jobs] == [False, True]
