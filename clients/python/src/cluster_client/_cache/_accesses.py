@@ -155,6 +155,8 @@ def _note_program(args: Any, *_: object, **__: object) -> None:
 
 
 def _note_variable(_: object, name: str | bytes) -> None:
+    if name in variables:
+        return
     name, caller = os.fsdecode(name), _caller()
     if caller.f_code not in _listers or (is_own(caller.f_globals) and not _OF_SESSION.match(name)):
         variables.add(name.upper() if os.name == "nt" else name)
