@@ -264,6 +264,24 @@ def test_cluster_works_with_run_in_executor(state: server.State) -> None:
     assert sum(len(job.items) for job in state.jobs) == 4
 
 
+AWAITS_AN_ERROR = """
+import asyncio, cluster_client
+async def main():
+    with cluster_client.ClusterExecutor() as pool:
+        call = asyncio.get_running_loop().run_in_executor(pool, int, "x")
+        print(*await asyncio.gather(call, return_exceptions=True))
+asyncio.run(main())
+"""
+
+
+@pytest.mark.interpreters
+@pytest.mark.parametrize("version", ["3.15"])
+def test_error_that_asyncio_has_read_is_not_reported_as_unread(state: server.State, python: str) -> None:
+    sources = Path(__file__).parents[1] / "src"
+    done = subprocess.run([python, "-c", AWAITS_AN_ERROR], cwd=sources, capture_output=True, text=True, check=True)
+    assert "invalid literal" in done.stdout and "invalid literal" not in done.stderr
+
+
 def test_call_options_override_the_clients_defaults(state: server.State) -> None:
     cluster = Cluster(redundancy="quorum", quorum=3, timeout_ms=5000)
     assert cluster.submit(square, 3).result() == 9
