@@ -235,8 +235,9 @@ impl Pages {
             _ => csp::of_plain_pages(&authority),
         };
         let mut response = match content {
-            "" => gzipped_if_accepted(headers, page),
-            // This page is not cached, so every request would compress it again.
+            // The sandbox's page contains its scripts. The other pages that a device loads are small.
+            "" if name == "sandbox.html" => gzipped_if_accepted(headers, page),
+            "" => cacheable(headers, page),
             _ => {
                 let html = String::from_utf8_lossy(&page.bytes).replace(CONTENT_MARK, content);
                 cacheable(headers, Bytes::from(html).into())

@@ -16,11 +16,14 @@ pub(super) fn gzipped_if_accepted(headers: &HeaderMap, file: File) -> Response {
 
 /// Responds with a file that is already compressed with `encoding`.
 pub(super) fn encoded(headers: &HeaderMap, file: File, encoding: &'static str) -> Response {
-    (
-        [(header::CONTENT_ENCODING, encoding)],
-        cacheable(headers, file),
-    )
-        .into_response()
+    let mut response = cacheable(headers, file);
+    // Some clients would try to decompress the missing body of a 304.
+    if response.status() == StatusCode::OK {
+        response
+            .headers_mut()
+            .insert(header::CONTENT_ENCODING, HeaderValue::from_static(encoding));
+    }
+    response
 }
 
 /// Responds with a file and its ETag, or with 304 if the client has it.
