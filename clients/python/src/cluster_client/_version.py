@@ -19,7 +19,11 @@ def _object_id(path: Any) -> bytes:
         entries = (it for it in path.iterdir() if not it.name.startswith((".", "__pycache__")))
         kind, content = b"tree", b""
         for it in sorted(entries, key=lambda it: it.name + "/" * it.is_dir()):
-            content += f"{40000 if it.is_dir() else 100644} {it.name}\0".encode() + _object_id(it)
+            if entry_id := _object_id(it):
+                content += f"{40000 if it.is_dir() else 100644} {it.name}\0".encode() + entry_id
+        if not content:
+            # Git omits empty directories, such as that of a removed package whose bytecode is left.
+            return b""
     else:
         kind, content = b"blob", path.read_bytes()
     return hashlib.sha1(b"%s %d\0%s" % (kind, len(content), content), usedforsecurity=False).digest()
