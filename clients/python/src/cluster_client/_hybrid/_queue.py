@@ -248,6 +248,7 @@ class SharedQueue:
             ended = [work, *(it for it in work.followers if with_followers and it in self.works)]
             calls, sample, work.sample = sum(it.calls for it in ended), work.sample, None
             if (seconds := self.forecast.local.remove(work, self.host.now())) is not None:
+                seconds = min(seconds, work.measured_seconds)
                 # The time of a pool's first tasks includes the start of its processes.
                 function.add_local(
                     seconds, calls if error is None else work.calls, is_rough=self._ended_local_tasks < self.processes

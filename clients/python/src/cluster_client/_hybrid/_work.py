@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import enum
+import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable, Sequence
 from concurrent.futures import Future
@@ -83,6 +84,8 @@ class Work(ABC):
     pickling_error: BaseException | None = None
     #: The `successors` that were waiting when a local process took the task. They are reserved until it ends.
     followers: Sequence[Work] = ()
+    #: The run time by the process's own clock, if it reports that. It excludes start-up and waits in pipes.
+    measured_seconds = math.inf
 
     def __init__(self, function: Function, calls: int, size: int = 0) -> None:
         """`size` is the memory that the task holds in bytes, if that is known."""

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+import time
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
@@ -34,6 +36,7 @@ class Report(NamedTuple):
     change: str | None = None
     #: The error with which the process failed to unpickle the task or its initializer. No call has run then.
     load_error: Exception | None = None
+    seconds: float = math.inf
 
 
 class Sealed:
@@ -84,6 +87,7 @@ def run(chunk: Chunk | Exception, monitor: Monitor, needed: int) -> Report:
         return Report([], None, chunk)
     first = chunk.calls(SAMPLE)
     monitor.begin(first, shared_among(first))
+    began = time.perf_counter()
     try:
         if type(monitor) is Monitor and chunk.form == "map":  # These may be millions of tiny calls.
             values = [chunk.function(item) for item in chunk.items[:needed]]
@@ -93,4 +97,4 @@ def run(chunk: Chunk | Exception, monitor: Monitor, needed: int) -> Report:
             values += [monitor.call(position, call) for position, call in enumerate(chunk.calls()[needed:], needed)]
     finally:
         change = monitor.change()
-    return Report(values, change)
+    return Report(values, change, None, time.perf_counter() - began)

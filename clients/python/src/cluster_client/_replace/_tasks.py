@@ -206,7 +206,7 @@ class Piece(Work):
         """Gets the outcome of `local_call`. joblib returns a list, or in some backends an exception."""
         if self._task.calls.joblib and error is None:
             report, error = (None, report) if isinstance(report, BaseException) else (report[0], None)
-        values, change, load_error = report if error is None else _worker.Report([])
+        values, change, load_error, self.measured_seconds = report if error is None else _worker.Report([])
         is_unpicklable = isinstance(error, _PICKLING_ERRORS) and self._sealed and error is self._sealed.error
         error, queue = load_error or error, self._pool.queue
         if error is not None and (load_error or is_unpicklable) and self._pool.run.has_devices(queue):
