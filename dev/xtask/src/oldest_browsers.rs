@@ -24,7 +24,7 @@ pub(crate) fn ensure_chromium() -> Result<()> {
     })?;
     let mut import = Command::new(venv_program(&directory, "python"));
     ensure_libraries(
-        import.arg("-cimport PySide6.QtWebEngineWidgets"),
+        import.args(["-c", "import PySide6.QtWebEngineWidgets"]),
         &["libegl1", "libopengl0", "libxkbfile1", "libxtst6"],
     )
 }
