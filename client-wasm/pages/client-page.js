@@ -16,6 +16,14 @@ const explain = (error) => {
   return ['The dashboard did not load', 'Check the connection to the server, then reload the page.'];
 };
 
+// The server's bare address redirects here, but a device that starts automatically must not wait for a click.
+try {
+  const [arrival] = /** @type {PerformanceNavigationTiming[]} */ (performance.getEntriesByType('navigation'));
+  if (arrival?.redirectCount && !location.hash && localStorage.getItem('cluster_auto_start')) location.replace('worker');
+} catch {
+  // Storage is blocked.
+}
+
 try {
   await init();
   start_page();

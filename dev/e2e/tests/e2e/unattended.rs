@@ -87,7 +87,7 @@ async fn device_returns_after_a_failed_load_and_an_upgrade_and_keeps_its_pause()
 
     page.click("#pause-0").await?;
     cluster.browser.restart().await?;
-    let page = cluster.browser.open(&worker_url(&cluster)).await?;
+    let page = cluster.browser.open(cluster.server.base()).await?;
     page.wait_until("document.body.dataset.state === 'paused'")
         .await?;
     page.click("#leave").await?;
