@@ -213,6 +213,27 @@ const DIFFERENCES: &[(BrowserKind, &str, &str)] = &[
         "deletion of globals",
         "gfx-webgpu",
     ),
+    // These attacks need an API or a bug that the engine lacks.
+    (
+        BrowserKind::OldestChromium,
+        "deletion of globals",
+        "chan-scheduler",
+    ),
+    (
+        BrowserKind::OldestChromium,
+        "guard of the canvas",
+        "gfx-webgl",
+    ),
+    (
+        BrowserKind::OldestFirefox,
+        "deletion of globals",
+        "chan-scheduler",
+    ),
+    (
+        BrowserKind::OldestFirefox,
+        "guard of the timers",
+        "x-settimeout-string-import",
+    ),
     // Its policy stops neither of these.
     (
         BrowserKind::OldestFirefox,
