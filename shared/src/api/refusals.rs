@@ -14,11 +14,11 @@ use crate::ids::WorkerId;
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum RefusalReason {
-    /// It lacks a feature that the page needs.
+    /// The browser lacks a feature that the page needs.
     TooOld,
     /// A setting or policy has turned WebAssembly off.
     WebassemblyOff,
-    /// It failed the sandbox's self-test.
+    /// The browser failed the sandbox's self-test.
     Sandbox,
 }
 
