@@ -37,6 +37,7 @@ from ._calls._seeds import seed_of
 from ._errors import CannotTravel, ClusterError, RanLocally
 from ._packages._missing import missing_module_note
 from ._pickling._program import Packed, name_of
+from ._processes._pool import LocalPool
 from ._transport._groups import restrictions_of
 from ._transport._restrictions import current as current_restrictions
 from ._transport._settings import account
@@ -94,7 +95,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         self._initialization: dict[str, Any] = {}
         self._futures: set[Future[Any]] = set()
         self._lock = threading.Lock()
-        self._local: ThreadPoolExecutor | None = None
+        self._local: LocalPool | None = None
 
     def configure(self, n_jobs: int | None = 1, parallel: Any = None, **options: Any) -> int:
         """Begins a `Parallel` call, or its `with` block."""
@@ -222,8 +223,8 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
             if self._local is None:
                 text = f"{name_of(batch.items[0][0])} runs on this machine instead of the cluster. {reason}"
                 warnings.warn(RanLocally(text), stacklevel=1)
-                # One thread, because the tasks were written for separate processes.
-                self._local = ThreadPoolExecutor(1, "cluster-joblib", **self._initialization)
+                # A thread takes tasks that cannot be pickled. There is one, as they were written for separate processes.
+                self._local = LocalPool(functools.partial(ThreadPoolExecutor, 1, "cluster-joblib", **self._initialization))
             return self._local.submit(batch)
 
 

@@ -171,6 +171,8 @@ class ClusterExecutor(BaseExecutor):
             raise
         self._hybrid_route = route
         route.close_with(self)
+        if self._cache:
+            self._cache.before_report = self._hybrid_run.count_bypassed
 
     @property
     def _max_workers(self) -> int:

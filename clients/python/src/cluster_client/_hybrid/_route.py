@@ -107,7 +107,7 @@ _NO_DEFINITIONS = cache(partial(packed_all, ()))
 
 
 class _RefusingPacker:
-    """Replaces the packr of calls for a function that cannot be sent to devices. `call` raises `CannotTravel`."""
+    """Replaces the packer of calls for a function that cannot be sent to devices. `call` raises `CannotTravel`."""
 
     def __init__(self, name: str, error: CannotTravel) -> None:
         self.name, self.callee, self._error = name, Part(""), error

@@ -30,7 +30,7 @@ def _run_item(*args: Any, **kwargs: Any) -> Any:
 
 
 class LocalPool:
-    """A process pool that starts at its first use, and again after it has broken or was stopped. Thread-safe."""
+    """An executor that starts at its first use, and again after it has broken or was stopped. Thread-safe."""
 
     def __init__(self, new_executor: Callable[[], Executor]) -> None:
         self._new_executor = new_executor

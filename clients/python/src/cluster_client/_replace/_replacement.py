@@ -27,11 +27,15 @@ class Replacement:
         if isinstance(options.get("resume"), str | os.PathLike) and options["resume"]:
             options = options | {"resume": Path(options["resume"]).expanduser().absolute()}
         self.options: dict[str, Any] = {"progress": False, **options, **paths}
+        # A hybrid block uses the program's own processes, so it must not need loky to count the cores.
+        sized = {"local_workers": 1} if options.get("hybrid") and options.get("local_workers") is None else {}
         #: Serves joblib, and rejects wrong options before the program starts.
-        self.executor = (_HybridBlock if options.get("hybrid") else ClusterExecutor)(**self.options)
+        self.executor = ClusterExecutor(**self.options | sized)
         self.executor._pool_state.is_replaced = True
         self.restriction = _restrictions.Restriction.of(self.executor.url, self.executor._options.fields)
         self.is_hybrid = self.executor._is_hybrid
+        if self.is_hybrid and self.options["progress"]:
+            self.executor._hybrid_run.bar = RunBar()
         self.process = os.getpid()
         #: The sessions of pools that have shut down. Many programs open a pool for each step.
         self.warm: list[str] = []
@@ -41,23 +45,6 @@ class Replacement:
         shared = SharedPool(self.executor, self.options, initializer, sends_globals=sends_globals)
         self.has_pools, shared.pickler = True, pickler
         return shared
-
-
-class _HybridBlock(ClusterExecutor):
-    """Holds the server connection and the options for `replace_pools(hybrid=True)`.
-
-    Calls go to the program's own pools, never to this executor, so it starts no local processes.
-    """
-
-    def _start_hybrid(self, *_: object) -> None:
-        self._hybrid_run.bar = RunBar() if self._progress else None
-        if self._cache:
-            self._cache.before_report = self._hybrid_run.count_bypassed
-
-    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:  # noqa: ARG002
-        self._hybrid_run.close()
-        if self._cache:
-            self._cache.report()
 
 
 active: list[Replacement] = []
