@@ -110,3 +110,16 @@ def test_timeout_of_a_wait_for_a_job_holds_during_an_outage(state):
     state.faults = [("GET /api/jobs", (503, {}))] * 100
     with pytest.raises(TimeoutError):
         Cluster().job("0").wait(0.1)
+
+
+def test_notes_of_a_job_are_logged_once(state, idle_pool, caplog):
+    future = idle_pool.submit(abs, 1)
+    notes = ["1 device with Firefox 115 cannot run this program", "Another note"]
+    state.set(status={"notes": notes[:1]})
+    until(lambda: caplog.messages)
+    state.set(status={"notes": [notes[0].replace("1 device", "2 devices"), notes[1]]})
+    until(lambda: len(caplog.messages) > 1)
+    with Cluster() as cluster:
+        job = cluster.job(future.job)
+        assert job.status == job.status == "running"
+    assert caplog.messages == notes + state.status["notes"]

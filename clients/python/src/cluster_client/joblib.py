@@ -223,8 +223,10 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
             if self._local is None:
                 text = f"{name_of(batch.items[0][0])} runs on this machine instead of the cluster. {reason}"
                 warnings.warn(RanLocally(text), stacklevel=1)
-                # A thread takes tasks that cannot be pickled. There is one, as they were written for separate processes.
-                self._local = LocalPool(functools.partial(ThreadPoolExecutor, 1, "cluster-joblib", **self._initialization))
+                # A thread takes tasks that cannot be pickled. Only one, as they were written for separate processes.
+                self._local = LocalPool(
+                    functools.partial(ThreadPoolExecutor, 1, "cluster-joblib", **self._initialization)
+                )
             return self._local.submit(batch)
 
 

@@ -6,7 +6,6 @@ A task is sent at once. Those that arrive while a request waits for `accepted` f
 from __future__ import annotations
 
 import contextlib
-import logging
 import sys
 import threading
 from collections import Counter, deque
@@ -18,7 +17,6 @@ from typing import Any
 from .._calls._futures import Task
 from .._calls._request import Request
 from .._calls._sending import Sending
-from .._codec._exceptions import printable
 from .._errors import ClusterError, JobFailed, Refused, Unreachable
 from .._results._unpickling import ResultIsPickle
 from .._support._task import Outcome, Postponed, RunAgain
@@ -34,8 +32,6 @@ from ._batch import Batch
 from ._connection import Connection
 from ._streams import Follower, Streams
 from ._watcher import Watcher
-
-_log = logging.getLogger("cluster_client")
 
 #: A thread without work ends after this long.
 _IDLE_SECONDS = 2.0
@@ -70,7 +66,7 @@ class Dispatcher:
         self._releases = Releases(api.http)
         self._streams = Streams(api, self._lock, self._releases)
         self._watcher = Watcher(api, self._lock, self._jobs, shows_output=shows_output)
-        self._notes: set[str] = set()
+        self.show_note = self._watcher.notes.show
         self.script = script
         #: A callback that runs a task in a local process instead of on a device. It is used if the task returns pickled
         #: data, which would be unsafe to unpickle if it came from a device.
@@ -173,12 +169,6 @@ class Dispatcher:
                 return None
         reason = reasons[0] if reasons else "being sent to the devices"
         return f"The call has not begun: it is {reason}. A timeout includes that time, so allow more for the first call"
-
-    def show_note(self, note: object) -> None:
-        """Logs the server's remark about a submission, once."""
-        if isinstance(note, str) and note not in self._notes and len(self._notes) < 16:
-            self._notes.add(note)
-            _log.warning("%s", printable(note))
 
     def _settled(self, task: Future[Any]) -> None:
         assert isinstance(task, Task)

@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import threading
 import time
 from collections.abc import Mapping, Sequence
 
 from .._transport._api import ApiClient
-from .._transport._reasons import PAUSED, Reporter, polled_reason
+from .._transport._reasons import PAUSED, Notes, Reporter, polled_status, reason_in
 from ._accepted import AcceptedJob
 
 _WATCH_SECONDS = 0.5
 # The most job logs that are read in each interval.
 _MAX_POLLS = 4
+#: Progress lines lack a job's notes, so the status of the oldest job is read once in this many intervals.
+_INTERVALS_PER_NOTES = 10
 
 
 class Watcher:
@@ -25,6 +28,7 @@ class Watcher:
         self._api, self._lock, self._jobs, self._shows_output = api, lock, jobs, shows_output
         self._is_running = False
         self._reporter = Reporter(api.http.url)
+        self.notes = Notes()
 
     def start(self) -> None:
         """Starts the thread, unless it is running. The caller holds the lock."""
@@ -34,7 +38,7 @@ class Watcher:
                 self._is_running = True
 
     def _watch(self) -> None:
-        while True:
+        for interval in itertools.count(1):
             time.sleep(_WATCH_SECONDS)
             with self._lock:
                 jobs = list(self._jobs.values())
@@ -44,6 +48,8 @@ class Watcher:
                     return
                 long = [it for it in jobs if it.has_long_call() and it.sending.options.is_captured]
             self._check_for_pause(jobs)
+            if interval % _INTERVALS_PER_NOTES == 0:
+                self.notes.show(*polled_status(self._api.http, jobs[0].id).get("notes", ()))
             self._report(jobs)
             for job in sorted(long, key=lambda it: it.polled)[:_MAX_POLLS] if self._shows_output else ():
                 job.polled = time.monotonic()
@@ -53,7 +59,7 @@ class Watcher:
     def _check_for_pause(self, jobs: Sequence[AcceptedJob]) -> None:
         """Asks the server whether an idle job is paused, for at most one job in each interval."""
         if job := min(filter(AcceptedJob.may_be_paused, jobs), key=lambda it: it.checked, default=None):
-            is_paused = polled_reason(self._api.http, job.id) == PAUSED
+            is_paused = reason_in(polled_status(self._api.http, job.id)) == PAUSED
             with self._lock:
                 if job.may_be_paused():
                     job.wait_for(PAUSED if is_paused else None)

@@ -28,7 +28,7 @@ class Replacement:
             options = options | {"resume": Path(options["resume"]).expanduser().absolute()}
         self.options: dict[str, Any] = {"progress": False, **options, **paths}
         # A hybrid block uses the program's own processes, so it must not need loky to count the cores.
-        sized = {"local_workers": 1} if options.get("hybrid") and options.get("local_workers") is None else {}
+        sized: Any = {"local_workers": 1} if options.get("hybrid") and options.get("local_workers") is None else {}
         #: Serves joblib, and rejects wrong options before the program starts.
         self.executor = ClusterExecutor(**self.options | sized)
         self.executor._pool_state.is_replaced = True

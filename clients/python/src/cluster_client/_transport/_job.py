@@ -14,7 +14,7 @@ from .._codec._exceptions import printable
 from .._errors import ClusterError, JobFailed, OutOfTime, Refused, Unreachable, out_of_time, reported
 from .._support._options import Checks
 from ._api import ApiClient
-from ._reasons import reporting
+from ._reasons import Notes, reporting
 from ._results import Restorer, follow
 
 _ENDED = ("done", "failed")
@@ -47,7 +47,7 @@ class Job:
     """A job on the server. It keeps running without this object, and `Cluster.job(id)` finds it again."""
 
     def __init__(self, api: ApiClient, job: str) -> None:
-        self._api = api
+        self._api, self._notes = api, Notes()
         # The job's id, as the CLI and the API show it.
         self.id = job
 
@@ -61,6 +61,7 @@ class Job:
 
     def _details(self, until: float | None) -> dict[str, Any]:
         response: dict[str, Any] = self._api.get(f"/api/jobs/{self.id}?result=none", until)
+        self._notes.show(*response.get("notes", ()))
         return response
 
     @property
@@ -98,7 +99,7 @@ class Job:
 
     def wait(self, timeout: float | None = None) -> None:
         """Returns when the job has ended, or raises TimeoutError."""
-        with reporting(self._api.http, self.id):
+        with reporting(self._api.http, self.id, self._notes):
             self._wait(None if timeout is None else time.monotonic() + timeout)
 
     def _wait(self, until: float | None) -> None:
@@ -119,7 +120,7 @@ class Job:
     def results(self, *, in_order: bool = True) -> Iterator[Result]:
         """Yields the outcome of each item or shard while the job runs: by index if `in_order`, else as they end."""
         is_python = self.details.get("task", {}).get("language") == "python"
-        with reporting(self._api.http, self.id):
+        with reporting(self._api.http, self.id, self._notes):
             for lines in follow(self._api, self.id, in_order=in_order):
                 yield from (self._result(line, is_python=is_python) for line in lines if "index" in line)
 
@@ -129,7 +130,7 @@ class Job:
         while follow and self.details["status"] not in _ENDED:
             backoff.extend()  # Some tunnels hold the stream back until it ends.
             if stream := self._api.stream(f"/api/jobs/{self.id}/logs?after={seq}&follow=1", backoff):
-                with closing(stream), reporting(self._api.http, self.id):
+                with closing(stream), reporting(self._api.http, self.id, self._notes):
                     for block in stream.blocks():
                         backoff = self._api.backoff()
                         for line in _log_lines(block):

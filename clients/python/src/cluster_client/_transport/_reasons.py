@@ -1,4 +1,4 @@
-"""Reports why a job waits: each new reason, and each one that returns."""
+"""Reports why a job waits: each new reason, and each one that returns. Also shows the job's notes."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ _log = logging.getLogger("cluster_client")
 
 _POLL_SECONDS = 3.0
 _REQUEST_SECONDS = 5.0
+_MAX_NOTES = 16
 PAUSED = "paused, until someone resumes its job"
 
 
@@ -33,12 +34,30 @@ def reason_in(status: Mapping[str, Any]) -> str | None:
     return f"waiting for {printable(reason)}" if reason else None
 
 
-def polled_reason(http: Http, job: str) -> str | None:
-    """Asks the server why a job waits. An outage gives None, because the request for the results reports it."""
+def polled_status(http: Http, job: str) -> Mapping[str, Any]:
+    """Fetches a job's status. It is empty during an outage, which the request for the results reports."""
     with contextlib.suppress(ClusterError, ValueError):
         response = http.request("GET", f"/api/jobs/{job}?result=none", seconds=_REQUEST_SECONDS)
-        return reason_in(json.loads(response.body)) if response.status == 200 else None
-    return None
+        return dict(json.loads(response.body)) if response.status == 200 else {}
+    return {}
+
+
+def _kind_of(text: str) -> str:
+    """Removes the counts from a message, because another number of devices or shards does not make it new."""
+    return re.sub(r"\d[\d,]* (device|shard)s?|\d+", r"\1", text)
+
+
+class Notes:
+    """Logs each of the server's remarks on submissions and jobs once."""
+
+    def __init__(self) -> None:
+        self._shown: set[str] = set()
+
+    def show(self, *notes: object) -> None:
+        for note in notes:
+            if isinstance(note, str) and _kind_of(note) not in self._shown and len(self._shown) < _MAX_NOTES:
+                self._shown.add(_kind_of(note))
+                _log.warning("%s", printable(note))
 
 
 class Reporter:
@@ -52,20 +71,21 @@ class Reporter:
         """`waits` has all reasons that hold now, each with the name of something that waits for it."""
         previous, self._current = self._current, set()
         for reason, name in waits.items():
-            kind = re.sub(r"\d+ (device)s?|\d+", r"\1", reason)  # Another number of devices is not a new reason.
+            kind = _kind_of(reason)
             if kind not in previous and kind not in self._current:
                 _log.warning("%s is %s (%s)", name, reason, self._url)
             self._current.add(kind)
 
 
 @contextlib.contextmanager
-def reporting(http: Http, job: str) -> Iterator[None]:
+def reporting(http: Http, job: str, notes: Notes) -> Iterator[None]:
     """Polls the status of a job while the caller waits for it."""
     is_over, reporter = threading.Event(), Reporter(http.url)
 
     def poll() -> None:
         while not is_over.wait(_POLL_SECONDS):
-            reason = polled_reason(http, job)
+            reason = reason_in(status := polled_status(http, job))
+            notes.show(*status.get("notes", ()))
             reporter.report({reason: f"The job {job}"} if reason else {})
 
     with contextlib.suppress(RuntimeError):  # The interpreter is exiting.
