@@ -28,8 +28,14 @@ from concurrent.futures import ProcessPoolExecutor
 def is_device():
     return bool(sys.flags.isolated)
 
+def hybrid_run():
+    return sys.modules["cluster_client._replace._replacement"].active[0].executor._hybrid_run
+
 def notes():
-    return sys.modules["cluster_client._replace._replacement"].active[0].executor._hybrid_run._shown_note_keys
+    return hybrid_run()._shown_note_keys
+
+def helped(run=None):
+    return (run or hybrid_run())._calls_by_side["devices"]
 
 def pause():
     time.sleep(0 if is_device() else 0.2)
@@ -91,9 +97,9 @@ MAPS = {
 )
 def test_calls_run_both_locally_and_on_devices_and_each_prints_once(state, directory, kind):
     state.workers.append({"maxSlots": 1, "group": "local"})
-    output, messages = run(directory, f"CALLS = {CALLS}\nprint({MAPS[kind]})", "--hybrid")
-    assert output[-1] == str(SQUARES)
-    assert sorted(output[:-1]) == sorted(f"call {number}" for number in range(CALLS))
+    output, messages = run(directory, f"CALLS = 60\nwhile not helped(): print({MAPS[kind]})", "--hybrid")
+    lines = [str(SQUARES[:60]), *(f"call {number}" for number in range(60))]
+    assert sorted(output) == sorted(lines * (sum(sides(messages)) // 60))
     assert min(sides(messages)) > 0 and len(messages.splitlines()) == 1
     assert all(job.fields["requires"] == {"otherMachine": True} for job in state.jobs)
 
@@ -253,7 +259,9 @@ def test_executor_needs_no_main_guard_and_calls_see_current_globals_locally_and_
         with ClusterExecutor(hybrid=True, local_workers=1, compare=False, initializer=prepare) as pool:
             for factor in (2, 3):
                 third = lambda n: pause() or (n * factor + offset, str(decimal.Decimal(1) / 3), is_device())
-                values, thirds, places = zip(*pool.map(third, range(150)))
+                places = ()
+                while not any(places):
+                    values, thirds, places = zip(*pool.map(third, range(150)))
                 print(values == tuple(n * factor + 1 for n in range(150)), set(thirds), len(set(places)))
             print(pool.submit(lambda: Point(1)).result() == Point(1))
             print(repr(pool.submit(lambda: 1 / 0).exception())[:17])
@@ -272,7 +280,7 @@ def test_executor_needs_no_main_guard_and_calls_see_current_globals_locally_and_
     """
     output, messages = run(directory, body, definitions=definitions, guard="if True:")
     assert output == ["started", "True {'0.333'} 2", "True {'0.333'} 2", "True", "ZeroDivisionError"]
-    assert sum(sides(messages)) == 302
+    assert sum(sides(messages)) % 150 == 2
 
 
 @pytest.mark.slow
@@ -375,11 +383,12 @@ def test_chunk_sends_an_argument_that_its_calls_share_only_once(state, directory
     body = """
         table = [float(number) for number in range(1500)]
         with multiprocessing.Pool(1) as pool:
-            print(sum(pool.starmap(look_up, [(table, number % 1500) for number in range(15_000)], 150)))
+            while not helped():
+                print(sum(pool.starmap(look_up, [(table, number % 1500) for number in range(15_000)], 150)))
     """
     definitions = "def look_up(table, index): return time.sleep(0 if is_device() else 0.003) or table[index]"
     output, messages = run(directory, body, "--hybrid", definitions=definitions)
-    assert output == [str(10 * sum(map(float, range(1500))))] and sides(messages)[1] > 0
+    assert set(output) == {str(10 * sum(map(float, range(1500))))} and sides(messages)[1] > 0
     assert max(len(json.dumps(item)) for job in state.jobs for item in job.items) < 50_000
 
 

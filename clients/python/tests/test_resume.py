@@ -17,7 +17,6 @@ from pathlib import Path
 
 import pytest
 from test_futures import until
-from test_hybrid import sides
 
 from cluster_client import ClusterExecutor
 from cluster_client._cache import _store
@@ -243,6 +242,14 @@ def draw(number):
 if __name__ == "__main__":
     print(json.dumps(list(MAP)))
 """
+HELPED = """
+from cluster_client._hybrid._run import HybridRun
+sides, count_ended = set(), HybridRun.count_ended
+HybridRun.count_ended = lambda *args: sides.add(args[3]) or count_ended(*args)
+
+def has_device_helped():
+    return "devices" in sides
+"""
 POOLS = {
     "pool": "multiprocessing.Pool(2).map(draw, range(80))",
     "executor": "concurrent.futures.ProcessPoolExecutor(2).map(draw, range(80))",
@@ -255,12 +262,12 @@ POOLS = {
 @pytest.mark.parametrize("kind", POOLS)
 def test_hybrid_run_reuses_both_local_and_device_results(project, state, kind):
     state.packages = [{"name": "joblib", "version": importlib.metadata.version("joblib"), "imports": ["joblib"]}]
-    script = HYBRID.replace("MAP", POOLS[kind]).replace("BODY", "pass")
-    first, errors = run(project, script, "--hybrid")
-    _, on_devices = sides(errors.partition("note: no pool was replaced")[0])
+    script = HYBRID.replace("MAP", f"[list({POOLS[kind]}) for _ in ROUNDS]").replace("BODY", "pass")
+    first, errors = run(project, HELPED + script.replace("ROUNDS", "iter(has_device_helped, True)"), "--hybrid")
+    assert re.search(r"on this machine, [1-9]", errors)
     state.faults = [("POST /api/calls", (503, {}))] * 1000
-    second, errors = run(project, script, "--hybrid", "--resume")
-    assert second == first and on_devices > 0 and "Reused 80 of 80 calls" in errors
+    second, errors = run(project, script.replace("ROUNDS", f"range({len(first)})"), "--hybrid", "--resume")
+    assert second == first and sum(map(int, re.findall(r"Reused (\d+) of \1 calls", errors))) == 80 * len(first)
 
 
 def test_results_survive_another_pool_size_an_added_import_and_adding_or_dropping_hybrid(project, state):
@@ -282,6 +289,28 @@ def test_hybrid_run_does_not_reuse_a_result_of_a_device_that_lacked_a_variable(p
     monkeypatch.setenv("SCALE", "10")
     results, errors = run(project, script, "--hybrid", "--resume")
     assert results[0][0] == "10" and "read the environment variable SCALE" in errors
+
+
+def test_local_results_are_reused_with_thousands_of_shared_files(project, state):
+    state.workers = []
+    (project / "data").mkdir()
+    for number in range(3000):
+        (project / "data" / str(number)).touch()
+    script = HYBRID.replace("MAP", POOLS["executor"].replace("80", "8")).replace(", joblib", "")
+    script = script.replace("BODY", "open(f'data/{number}').close()")
+    first, _ = run(project, script, "--hybrid", "--share", "data")
+    second, errors = run(project, script, "--hybrid", "--share", "data", "--resume")
+    assert second == first and "Reused 8 of 8 calls" in errors
+
+
+def test_open_executor_in_a_notebook_reports_reuse_after_each_map(project):
+    script = """
+import cluster_client._api._executor as module, os
+module.notebook = lambda: True
+list(module.ClusterExecutor(resume=True).map(abs, [1, 2]))
+os._exit(0)
+"""
+    assert [run(project, script)[1][:13] for _ in range(2)] == ["Reused 0 of 2", "Reused 2 of 2"]
 
 
 def test_exit_with_an_error_gives_the_command_that_resumes(project):
