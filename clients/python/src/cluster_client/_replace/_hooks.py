@@ -88,7 +88,11 @@ def _open_pool(block: Replacement, pool: Any, original: _Original) -> None:
     if block.is_hybrid:
         pickler = importlib.import_module("..reduction", type(pool).__module__).ForkingPickler
         pool.Process = Processes(functools.partial(_wrapped_initializer, block, pickler))
+        # The thread that replaces processes also waits on the pipe of results, which it does not read, so it spins
+        # while one is unread. With short calls, that takes most of this process's CPU time.
+        pool._get_sentinels = lambda: [pool._change_notifier._reader]
         _open_locally(block, original, "processes")
+        del pool._get_sentinels
         attach_to_pool(pool, block.share((pool._initializer, pool._initargs), pickler))
     elif type(pool) is multiprocessing.pool.Pool:
         _become(pool, RedirectedPool, *original.args, **original.keywords)

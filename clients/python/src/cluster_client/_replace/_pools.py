@@ -154,8 +154,7 @@ class _TaskQueueGate:
         # The program's iterable may block until earlier results arrive. So read it in this thread only if no earlier
         # task still needs the thread to reach a process.
         for task in tasks if is_returned or not (self._inputs or self._shared.queue.waiting) else ():
-            chunk = calls_in(*task[2:]).chunk
-            if not self._shared.bypass(self._shared.run.function(chunk.function), len(chunk.items)):
+            if not self._shared.bypass(*tasks.measure(task, self._shared.run.function)):
                 tasks.put_back(task)
                 break
             self._ended_tasks += 1
@@ -263,6 +262,16 @@ class _TaskInput:
         self.is_volatile = set_length is not None or self.is_single
         self.has_ended, self._read_task_count = False, 0
         self._put_back_tasks: list[_Task] = []
+        self._single_call: tuple[Function, int] | None = None
+
+    def measure(self, task: _Task, function_of: Callable[[object], Function]) -> tuple[Function, int]:
+        """Returns a task's function and number of calls. Without chunks, those are the same for the whole input."""
+        if self._single_call:
+            return self._single_call
+        calls = calls_in(*task[2:])
+        measured = function_of(calls.chunk.function), len(calls.chunk.items)
+        self._single_call = measured if calls.is_single else None
+        return measured
 
     def __iter__(self) -> _TaskInput:
         return self

@@ -94,8 +94,12 @@ class PoolTask:
                 return
             if error is not None:
                 self._errors[pieces[0].positions[0]] = error
-            for position, value in zip(chain.from_iterable(piece.positions for piece in pieces), values):
-                self._values[position] = value
+            positions = pieces[0].positions
+            if type(positions) is range and len(positions) == len(values):  # These may be millions of tiny calls.
+                self._values[positions.start : positions.stop] = values
+            else:
+                for position, value in zip(chain.from_iterable(piece.positions for piece in pieces), values):
+                    self._values[position] = value
             self.open = [it for it in self.open if it not in pieces and it not in skipped]
             if self.open:
                 return
