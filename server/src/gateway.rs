@@ -27,7 +27,6 @@ use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::extract::{Extension, State};
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
-use shared::browser::Browser;
 use shared::wire::{self, SUBPROTOCOL, ToServer};
 
 use crate::dispatch::Overloaded;
@@ -37,6 +36,7 @@ use crate::limits::sockets::READ_BYTES;
 use crate::limits::{Greeting, ReadBudget};
 use crate::net::address::AddressBlock;
 use crate::net::proxy::{Authority, Caller};
+use crate::net::user_agent::claimed_browser;
 pub(crate) use presence::Presence;
 pub(crate) use sockets::{Gateway, GatewayParts, GatewaySettings};
 
@@ -75,11 +75,6 @@ pub(crate) async fn open(
             socket_permit,
         ))
     }))
-}
-
-/// Returns the browser that a request's `User-Agent` names.
-pub(crate) fn claimed_browser(headers: &HeaderMap) -> Option<Browser> {
-    Browser::from_user_agent(headers.get(header::USER_AGENT)?.to_str().ok()?)
 }
 
 async fn socket_permit_for(

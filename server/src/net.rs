@@ -5,3 +5,4 @@ pub(crate) mod hsts;
 pub(crate) mod https_site;
 pub(crate) mod proxy;
 pub(crate) mod reach;
+pub(crate) mod user_agent;

@@ -16,9 +16,9 @@ use super::entry;
 use super::extract::worker_token;
 use crate::app::App;
 use crate::auth::invites::{Destination, is_invite, links};
-use crate::gateway::claimed_browser;
 use crate::http::problem::ApiError;
 use crate::net::proxy::Caller;
+use crate::net::user_agent::claimed_browser;
 use crate::settings::DAY_MS;
 
 /// The time for which a refusal is listed.

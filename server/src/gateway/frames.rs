@@ -18,12 +18,13 @@ use futures_util::StreamExt;
 use shared::wire::SUBPROTOCOL;
 
 use super::frame_stream::LENGTH_BYTES;
-use super::{Gateway, check_origin, claimed_browser, connection, socket_permit_for};
+use super::{Gateway, check_origin, connection, socket_permit_for};
 use crate::gateway::transport::Transport;
 use crate::http::problem::ApiError;
 use crate::limits::ReadBudget;
 use crate::net::address::AddressBlock;
 use crate::net::proxy::Caller;
+use crate::net::user_agent::claimed_browser;
 
 /// The header that names the worker's protocol, like the subprotocol of a WebSocket handshake.
 const PROTOCOL: &str = "x-worker-protocol";

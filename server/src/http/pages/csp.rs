@@ -8,6 +8,8 @@ use shared::browser::{Browser, Engine};
 
 use crate::net::proxy::Authority;
 
+use crate::net::user_agent::claimed_browser;
+
 /// Policy of the frame whose only content is an inline video.
 pub(super) const OF_SCREEN: HeaderValue = HeaderValue::from_static(
     "default-src 'none'; media-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'self'",
@@ -57,10 +59,7 @@ pub(super) fn of_sandbox(html: &str) -> HeaderValue {
 
 /// Adds `policy` to a response, in the terms that the requesting browser understands.
 pub(super) fn set(response: &mut HeaderMap, policy: HeaderValue, request: &HeaderMap) {
-    let user_agent = request
-        .get(header::USER_AGENT)
-        .and_then(|it| it.to_str().ok());
-    let browser = user_agent.and_then(Browser::from_user_agent);
+    let browser = claimed_browser(request);
     let adapted =
         browser.and_then(|it| for_old_browser(policy.to_str().ok()?, it)?.try_into().ok());
     if adapted.is_some() {
