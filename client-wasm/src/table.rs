@@ -79,6 +79,7 @@ fn summary(view: &DatasetView, name: &str) -> String {
         DataFormat::Csv => "a table",
         DataFormat::Xlsx => "a workbook",
         DataFormat::Parquet => "Parquet",
+        DataFormat::Grid => "a grid",
         DataFormat::Json => "a JSON array",
         DataFormat::Ndjson => "one JSON value per line",
         DataFormat::Lines | DataFormat::Auto => "lines of text",

@@ -16,7 +16,7 @@ pub enum DatasetError {
     Io(#[from] io::Error),
 
     #[error(
-        "Unknown option '{0}'; the options are format, types, header, delimiter, quote, comment, encoding and sheet."
+        "Unknown option '{0}'; the options are format, types, header, delimiter, quote, comment, ragged, list, encoding and sheet."
     )]
     UnknownOption(String),
     #[error("{option} cannot be '{value}'; it must be {allowed}.")]
@@ -50,6 +50,21 @@ pub enum DatasetError {
         /// The quoted text at the error, or "its end".
         near: String,
     },
+    #[error("The grid's parameter '{parameter}' {problem}.")]
+    Grid {
+        parameter: String,
+        problem: &'static str,
+    },
+    #[error(
+        "The grid has at least {count} items, which exceed the limit of {max} bytes; use fewer values, or count through them with units."
+    )]
+    GridTooLarge { count: u64, max: u64 },
+    #[error(
+        "The file is one object of more than {max} bytes, which is the limit of an item; set list={key} to read that list's elements."
+    )]
+    ListInside { key: String, max: usize },
+    #[error("The file has no list under the key '{key}'; {}.", found.as_ref().map_or("remove the option".into(), |it| format!("try list={it}")))]
+    NoList { key: String, found: Option<String> },
     /// A syntax error in the top-level JSON array, outside its items.
     #[error("Line {line}: {cause}.")]
     JsonList { line: u64, cause: &'static str },
@@ -64,8 +79,9 @@ pub enum DatasetError {
     AfterQuote { line: u64, near: String },
     #[error(
         "Line {line} has {}, not {columns} like the others: '{near}'; correct it, and put text that contains a \
-         separator or a line break in quotes.",
-        counted(*cells, "cell")
+         separator or a line break in quotes{}.",
+        counted(*cells, "cell"),
+        if cells < columns { ", or set ragged=fill if rows omit their last empty cells" } else { "" }
     )]
     Ragged {
         line: u64,
@@ -180,6 +196,8 @@ impl DatasetError {
         matches!(
             self,
             Self::ItemTooLarge { .. }
+                | Self::GridTooLarge { .. }
+                | Self::ListInside { .. }
                 | Self::WorkbookTooLarge { .. }
                 | Self::DecompressedTooLarge { .. }
                 | Self::ParquetTooLarge(_)

@@ -17,6 +17,9 @@ const LINES_ABOVE: usize = 4;
 pub(crate) enum Form {
     Table(Dialect),
     Lines,
+    Grid,
+    /// A JSON object with a list under this key.
+    JsonList(String),
     JsonLines,
     JsonValues(Layout),
 }
@@ -27,7 +30,8 @@ impl Form {
             Self::Table(_) => DataFormat::Csv,
             Self::Lines => DataFormat::Lines,
             Self::JsonLines => DataFormat::Ndjson,
-            Self::JsonValues(_) => DataFormat::Json,
+            Self::Grid => DataFormat::Grid,
+            Self::JsonValues(_) | Self::JsonList(_) => DataFormat::Json,
         }
     }
 }
@@ -55,7 +59,11 @@ pub(crate) fn of(file: &File, charset: &Charset, options: &Options) -> Result<Fo
         .flatten()
         .copied()
         .collect();
+    if let (Some(key), DataFormat::Auto | DataFormat::Json) = (&options.list, options.format) {
+        return Ok(Form::JsonList(key.clone()));
+    }
     Ok(match options.format {
+        DataFormat::Grid => Form::Grid,
         DataFormat::Csv => table(),
         DataFormat::Lines => Form::Lines,
         DataFormat::Ndjson => json(&uncommented, is_whole, false),
@@ -75,6 +83,7 @@ pub(crate) fn of(file: &File, charset: &Charset, options: &Options) -> Result<Fo
 
 fn has_table_options(options: &Options) -> bool {
     options.delimiter.is_some()
+        || options.has_short_rows
         || options.quoting != Quoting::Auto
         || !options.types.is_empty()
         || options.header != Header::Auto

@@ -30,6 +30,11 @@ pub trait Sink {
         tempfile::tempfile()
     }
 
+    /// Called before `count` items with at most `bytes` in total are generated, so that a quota can refuse them at once.
+    fn announce(&mut self, _count: u64, _bytes: u64) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Called before the temporary file grows by `bytes`, so that a quota can apply to it.
     fn reserve(&mut self, _bytes: u64) -> io::Result<()> {
         Ok(())
@@ -67,6 +72,11 @@ impl<'s> Items<'s> {
 
     pub(crate) fn count(&self) -> u64 {
         self.count
+    }
+
+    /// See [`Sink::announce`].
+    pub(crate) fn announce(&mut self, count: u64, bytes: u64) -> io::Result<()> {
+        self.sink.announce(count, bytes)
     }
 
     /// Passes one JSON item to the sink. `line` is where it starts in the file.

@@ -19,6 +19,8 @@ use crate::text::Text;
 pub(crate) enum Layout {
     /// Elements of one array.
     Array,
+    /// Elements of an array inside an object, whose remaining text is not read.
+    Inner,
     /// Concatenated multi-line values, as `jq` writes them.
     Sequence,
 }
@@ -26,7 +28,7 @@ pub(crate) enum Layout {
 impl Layout {
     pub(crate) fn format(self) -> DataFormat {
         match self {
-            Self::Array => DataFormat::Json,
+            Self::Array | Self::Inner => DataFormat::Json,
             Self::Sequence => DataFormat::Ndjson,
         }
     }
@@ -106,19 +108,18 @@ fn check(json: &[u8], line: u64) -> Result<(), DatasetError> {
     })
 }
 
-/// Reads an array or sequence: each value becomes an item, without the whitespace between its tokens.
+/// Reads an array or sequence: each value becomes an item, without the whitespace between its tokens. The text
+/// starts on `line`.
 pub(crate) fn read_values(
-    file: &File,
-    charset: &Charset,
+    (mut text, line): (Text<'_>, u64),
     layout: Layout,
     items: &mut Items<'_>,
 ) -> Result<(), DatasetError> {
-    let mut text = Text::open(file, charset)?;
     let mut values = Values {
         layout,
         item: Vec::new(),
-        begins: 1,
-        line: 1,
+        begins: line,
+        line,
         depth: 0,
         state: State::Before,
         has_gap: false,
@@ -191,6 +192,7 @@ impl Values {
                     self.item.push(byte);
                     self.state = State::InString;
                 }
+                State::After if self.layout == Layout::Inner => break,
                 State::Before | State::Between | State::After => self.token(byte, items)?,
             }
             text = rest;
@@ -207,7 +209,7 @@ impl Values {
         }
         if self.state == State::Before {
             self.state = State::Between;
-            if self.layout == Layout::Array {
+            if self.layout != Layout::Sequence {
                 return match byte {
                     b'[' => Ok(()),
                     _ => self.reject(
@@ -219,7 +221,7 @@ impl Values {
         if self.state == State::After {
             return self.reject("there is text after the end of the list");
         }
-        if self.depth == 0 && self.layout == Layout::Array && matches!(byte, b',' | b']') {
+        if self.depth == 0 && self.layout != Layout::Sequence && matches!(byte, b',' | b']') {
             if self.item.is_empty() && (byte == b',' || self.needs_item) {
                 return self.reject("an item is missing next to a comma");
             }
@@ -266,8 +268,8 @@ impl Values {
 
     fn end(mut self, items: &mut Items<'_>) -> Result<(), DatasetError> {
         match (self.layout, self.state) {
-            (Layout::Array, State::After) => Ok(()),
-            (Layout::Array, _) => {
+            (Layout::Array | Layout::Inner, State::After) => Ok(()),
+            (Layout::Array | Layout::Inner, _) => {
                 self.reject("the file ends before its list does; it may have been cut off")
             }
             (Layout::Sequence, _) if self.item.is_empty() => Ok(()),

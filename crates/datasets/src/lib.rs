@@ -8,8 +8,10 @@ mod compression;
 mod encoding;
 mod error;
 mod format;
+mod grid;
 mod items;
 mod json;
+mod json_lists;
 mod lines;
 mod options;
 mod parquet;
@@ -23,11 +25,13 @@ use std::fs::File;
 use shared::api::{DataFormat, DatasetSummary};
 
 pub use error::DatasetError;
+pub use grid::{number_as_text, typed_value};
 pub use items::Sink;
 pub use options::{Header, Options, Quoting};
 
 use encoding::Content;
 use items::Items;
+use text::Text;
 
 /// Passes each item of `file` to `sink`. Reads the file from its start, up to three times. Memory use does not grow
 /// with the size of a text file, and is bounded for XLSX and Parquet.
@@ -54,21 +58,44 @@ pub fn read(
     };
     let form = format::of(file, &charset, options)?;
     options.check(form.format())?;
+    let with_advice = |error| json_lists::advise(error, file, &charset);
     let mut summary = match form {
+        format::Form::Grid => grid::read(
+            Text::open(file, &charset)?,
+            options.max_decompressed_bytes,
+            items,
+        )?,
+        format::Form::JsonList(key) => {
+            let (text, line) = json_lists::open(file, &charset, &key)?;
+            json::read_values((text, line), json::Layout::Inner, &mut items)?;
+            items.finish(DataFormat::Json)?
+        }
         format::Form::Table(dialect) => table::read_text(file, &charset, dialect, options, items)?,
         format::Form::Lines => {
             lines::read(file, &charset, options.comment, &mut items)?;
-            items.finish(DataFormat::Lines)?
+            let mut summary = items.finish(DataFormat::Lines)?;
+            let is_number = |json: &str| typed_value(json.trim_matches(['"', ' '])).is_number();
+            if summary.sample.iter().all(|it| is_number(it.get())) {
+                summary.notes.push("The lines look like numbers, but arrive as text; format=ndjson makes them numbers".into());
+            }
+            summary
         }
         format::Form::JsonLines => {
-            json::read_lines(file, &charset, options.comment, &mut items)?;
+            json::read_lines(file, &charset, options.comment, &mut items).map_err(with_advice)?;
             items.finish(DataFormat::Ndjson)?
         }
         format::Form::JsonValues(layout) => {
-            json::read_values(file, &charset, layout, &mut items)?;
+            json::read_values((Text::open(file, &charset)?, 1), layout, &mut items)
+                .map_err(with_advice)?;
             items.finish(layout.format())?
         }
     };
+    if (summary.items, summary.format) == (1, DataFormat::Ndjson)
+        && options.format != DataFormat::Ndjson
+        && let Some(key) = json_lists::longest(file, &charset)
+    {
+        summary.notes.push(format!("The file is one object, and so one item; list={key} makes that list's elements the items"));
+    }
     if charset.is_guess {
         summary.notes.push(format!(
             "The text was read as {}; if characters look wrong, set encoding=NAME or save the file as UTF-8",

@@ -24,9 +24,13 @@ pub struct Options {
     pub quoting: Quoting,
     /// The ASCII character that starts comment lines, which are skipped.
     pub comment: Option<u8>,
+    /// Whether rows may omit trailing empty cells (`ragged=fill`). Otherwise such a row may have been cut off.
+    pub has_short_rows: bool,
+    /// The key of the list in a JSON object whose elements are the items, with dots between nested keys.
+    pub list: Option<String>,
     /// Size limit of one item.
     pub max_item_bytes: usize,
-    /// Size limit of a compressed file, or of the pages of a Parquet file, after decompression.
+    /// Size limit of a compressed file or of the pages of a Parquet file after decompression, and of a grid's items.
     pub max_decompressed_bytes: u64,
 }
 
@@ -65,6 +69,8 @@ impl Default for Options {
             encoding: None,
             quoting: Quoting::Auto,
             comment: None,
+            has_short_rows: false,
+            list: None,
             max_item_bytes: 1024 * 1024,
             max_decompressed_bytes: 8 << 30,
         }
@@ -91,6 +97,11 @@ impl Options {
                 "encoding" => options.encoding = Some(encoding(value)?),
                 "quote" => options.quoting = quoting(value)?,
                 "comment" => options.comment = Some(comment(value)?),
+                "ragged" if matches!(value, "fill" | "reject") => {
+                    options.has_short_rows = value == "fill"
+                }
+                "ragged" => return Err(invalid_value("ragged", value, "fill or reject")),
+                "list" => options.list = Some(value.to_owned()),
                 _ => return Err(DatasetError::UnknownOption(name.to_owned())),
             }
         }
@@ -105,13 +116,15 @@ impl Options {
 
     /// Rejects options that would have no effect on a file of the `found` format.
     pub(crate) fn check(&self, found: DataFormat) -> Result<(), DatasetError> {
-        use DataFormat::{Auto, Csv, Json, Lines, Ndjson, Parquet, Xlsx};
+        use DataFormat::{Auto, Csv, Grid, Json, Lines, Ndjson, Parquet, Xlsx};
         let is_binary = |format| matches!(format, Xlsx | Parquet);
         let requested = self.format;
         if requested != Auto && requested != found && (is_binary(requested) || is_binary(found)) {
             return Err(DatasetError::WrongFormat { requested, found });
         }
-        let rules: [(_, _, &[DataFormat]); 7] = [
+        let rules: [(_, _, &[DataFormat]); 9] = [
+            ("ragged", self.has_short_rows, &[Csv, Xlsx]),
+            ("list", self.list.is_some(), &[Json]),
             ("types", !self.types.is_empty(), &[Csv, Xlsx]),
             ("header", self.header != Header::Auto, &[Csv, Xlsx]),
             ("delimiter", self.delimiter.is_some(), &[Csv]),
@@ -120,7 +133,7 @@ impl Options {
             (
                 "encoding",
                 self.encoding.is_some(),
-                &[Csv, Json, Ndjson, Lines],
+                &[Csv, Json, Ndjson, Lines, Grid],
             ),
             ("comment", self.comment.is_some(), &[Csv, Ndjson, Lines]),
         ];
@@ -278,7 +291,7 @@ mod tests {
             (
                 "fromat",
                 "csv",
-                "format, types, header, delimiter, quote, comment, encoding and sheet",
+                "format, types, header, delimiter, quote, comment, ragged, list, encoding and sheet",
             ),
             ("format", "excel", "one of: auto, ndjson"),
             ("types", "zip:int", "one of: text, number"),

@@ -62,6 +62,7 @@ pub(crate) fn read_text(
         charset,
         dialect,
         max_bytes: items.max_bytes(),
+        has_short_rows: options.has_short_rows,
         joined: None,
     };
     let mut summary = read(&mut table, options, items, DataFormat::Csv)?;

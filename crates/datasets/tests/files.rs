@@ -863,3 +863,95 @@ fn damaged_parquet_gives_valid_json_or_an_error() {
         }
     }
 }
+
+const GRID: &[(&str, &str)] = &[("format", "grid")];
+
+#[test]
+fn grid_counts_in_exact_decimals_and_varies_its_last_parameter_fastest() {
+    for (values, expected) in [
+        ("0..0.3..0.1", "0 0.1 0.2 0.3"),
+        ("0.05..-0.1..-5e-2", "0.05 0 -0.05 -0.1"),
+        ("1..3.5", "1 2 3"),
+        ("1e3..2e3..1e3", "1000 2000"),
+        ("7..7", "7"),
+        ("a, 1.5,true,007,../b", r#""a" 1.5 true "007" "../b""#),
+        (r#"["a,b","1",[2]]"#, r#""a,b" "1" [2]"#),
+    ] {
+        let expected = expected.split(' ').map(|it| format!(r#"{{"x":{it}}}"#));
+        assert_eq!(
+            read(format!("x={values}"), GRID).unwrap().0,
+            Vec::from_iter(expected)
+        );
+    }
+    assert_eq!(
+        read("\u{feff}b = 9..10\r\n\r\na=1,2\r\n", GRID)
+            .unwrap()
+            .0
+            .concat(),
+        r#"{"b":9,"a":1}{"b":9,"a":2}{"b":10,"a":1}{"b":10,"a":2}"#
+    );
+}
+
+#[test]
+fn invalid_grid_is_refused_before_any_item_is_generated() {
+    for (grid, expected) in [
+        ("x=0..1..0", "a step of zero"),
+        ("x=2..1", "an empty range"),
+        ("x=1\nx=2", "repeats a name"),
+        ("x=", "an empty value"),
+        ("x=[]", "no values"),
+        ("x", "NAME=VALUES"),
+        ("x=0...5", "no valid range"),
+        ("x=0..1..0,5", "no valid range"),
+        ("x=0..1e99", "more digits"),
+        ("x=1..1e15\ny=1..1e15", "exceed the limit"),
+    ] {
+        let error = read(grid, GRID).unwrap_err().to_string();
+        assert!(error.contains(expected), "{grid}: {error}");
+    }
+}
+
+#[test]
+fn placeholders_are_missing_values_among_numbers_but_not_among_text() {
+    let file = "country,wing\nNA,39.1\nDE,NA\nFR,#N/A\nIT,NULL\n";
+    let found = items(file);
+    assert_eq!(found[0], r#"{"country":"NA","wing":39.1}"#);
+    assert!(found[1..].iter().all(|it| it.ends_with(":null}")));
+    assert!(diagnostics(file, &[]).contains("types=wing:text"));
+    assert!(read(file, &[("types", "wing:text")]).unwrap().0[1].ends_with(r#""NA"}"#));
+    assert_eq!(items("1.5,NA\nNA,2\n3,4\n").len(), 3, "there is no header");
+}
+
+#[test]
+fn short_rows_are_read_with_the_option_that_the_message_names() {
+    for file in ["a,b,c\nA,1,x\nB,2\nC,3,y\n", "a;b;c\nA;1\nB;2\nC;3\n"] {
+        assert!(diagnostics(file, &[]).contains("ragged=fill"), "{file}");
+        let (found, _) = read(file, &[("ragged", "fill")]).unwrap();
+        assert_eq!(found[1], r#"{"a":"B","b":2,"c":null}"#);
+    }
+}
+
+#[test]
+fn list_inside_an_object_is_read_with_the_option_that_the_message_names() {
+    for (count, gap) in [(3, ""), (3, "\n"), (70_000, ""), (70_000, "\n")] {
+        let rows = vec![r#"{"rows":["]\""]}"#; count].join(",");
+        let file =
+            format!(r#"{{{gap}"box":[1],"say":"a:[",{gap}"data":{{"rows":[{rows}]}},"end":1}}"#);
+        assert!(diagnostics(&file, &[]).contains("list=data.rows"));
+        assert!(diagnostics(&file, &[("list", "rows")]).contains("try list=data.rows"));
+        assert_eq!(
+            read(&file, &[("list", "data.rows")]).unwrap().0.join(","),
+            rows
+        );
+    }
+    for file in [r#"{"a":[1,2"#, "{\"a\":[1]}\n{\"a\":[2]}"] {
+        assert!(read(file, &[("list", "a")]).is_err(), "{file}");
+    }
+}
+
+#[test]
+fn numbers_that_arrive_as_text_get_a_note() {
+    assert!(diagnostics("1\n2.5\n", &[]).contains("format=ndjson"));
+    assert!(diagnostics("x=1,.5", GRID).contains(".5 of x arrives as text"));
+    assert_eq!(diagnostics("1\ntwo\n", &[]), "");
+}

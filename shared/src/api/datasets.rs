@@ -38,6 +38,8 @@ pub enum DataFormat {
     Lines,
     /// Apache Parquet; each row is an item.
     Parquet,
+    /// One `NAME=VALUES` per line; each combination of values is an item.
+    Grid,
 }
 
 /// The type of a column.
@@ -57,14 +59,15 @@ pub enum ColumnType {
 
 names!(
     DataFormat,
-    "auto, ndjson, json, csv, xlsx, lines, parquet",
+    "auto, ndjson, json, csv, xlsx, lines, parquet, grid",
     Auto = "auto",
     Ndjson = "ndjson",
     Json = "json",
     Csv = "csv",
     Xlsx = "xlsx",
     Lines = "lines",
-    Parquet = "parquet"
+    Parquet = "parquet",
+    Grid = "grid"
 );
 names!(
     ColumnType,

@@ -19,6 +19,13 @@ const TEXT_SAMPLE_CELLS: u64 = 1000;
 const MISSING: [&[u8]; 8] = [
     b"na", b"n/a", b"#n/a", b"nan", b"null", b"none", b"nil", b"-",
 ];
+/// The placeholders that also become null among inferred numbers, dates or booleans. Among text, `NA` may be Namibia.
+const CLEARLY_MISSING: [&[u8]; 4] = [b"na", b"n/a", b"#n/a", b"null"];
+
+pub(super) fn is_clearly_missing(text: &[u8]) -> bool {
+    text.first().is_some_and(|it| !it.is_ascii_digit()) && is_one_of(text, &CLEARLY_MISSING)
+}
+
 /// Accepted spellings in columns whose requested type is boolean.
 const TRUE_WORDS: [&[u8]; 5] = [b"true", b"t", b"yes", b"y", b"1"];
 const FALSE_WORDS: [&[u8]; 5] = [b"false", b"f", b"no", b"n", b"0"];
@@ -101,6 +108,10 @@ impl Inference {
         }
         self.seen += 1;
         let cell = match self.requested {
+            None if is_clearly_missing(text) => {
+                self.missing += 1;
+                return Ok(());
+            }
             None => classify(text, kind),
             Some(_) if is_one_of(text, &MISSING) => {
                 self.missing += 1;
@@ -222,15 +233,16 @@ impl Inference {
                 "Column '{name}' stays text, because the workbook stores it as text; types={name}:{kind} changes that"
             ));
         } else if let Some(first_text_cell) = &self.first_text_cell
-            && 2 * self.typed > self.seen
+            && 2 * self.typed > self.seen - self.missing
             && !first_text_cell
                 .text
                 .bytes()
                 .all(|byte| byte.is_ascii_digit())
         {
             notes.push(format!(
-                "Column '{name}' is text, because line {} has '{}', where most cells are numbers or dates",
-                first_text_cell.line, first_text_cell.text
+                "Column '{name}' is text, because line {} has '{}', where most cells are numbers or dates{}",
+                first_text_cell.line, first_text_cell.text,
+                match is_one_of(first_text_cell.text.as_bytes(), &MISSING) { true => format!("; types={name}:number reads such cells as missing numbers"), false => String::new(), }
             ));
         } else if let Some(unit) = &self.unit
             && unit.cells == self.seen
@@ -241,16 +253,23 @@ impl Inference {
                 unit.example
             ));
         }
-        if self.missing > 0 {
+        let has_missing =
+            self.missing > 0 && (self.requested.is_some() || !matches!(form, Form::Text));
+        if has_missing {
+            let advice = self
+                .requested
+                .map_or(format!("; types={name}:text keeps the text"), |_| {
+                    String::new()
+                });
             notes.push(format!(
-                "Column '{name}' has {} without a value, such as 'n/a', which became null",
+                "Column '{name}' has {} without a value, such as 'n/a', which became null{advice}",
                 counted(usize::try_from(self.missing).unwrap_or(usize::MAX), "cell")
             ));
         }
         Ok(Column {
             name: self.name,
             form,
-            has_missing: self.missing > 0,
+            has_missing,
         })
     }
 

@@ -72,8 +72,14 @@ fn hint(start: &[u8]) -> Option<(u8, usize)> {
 }
 
 fn likeliest(start: &[u8], is_whole: bool, options: &Options) -> Option<u8> {
-    let fits =
-        DELIMITERS.map(|delimiter| Fit::of(start, is_whole, Dialect::new(delimiter, options)));
+    let fits = DELIMITERS.map(|delimiter| {
+        Fit::of(
+            start,
+            is_whole,
+            Dialect::new(delimiter, options),
+            options.has_short_rows,
+        )
+    });
     let fits = fits.into_iter().filter(Fit::is_table);
     let best = fits.reduce(|best, next| if next.is_better(&best) { next } else { best });
     best.map(|fit| fit.delimiter)
@@ -83,14 +89,14 @@ fn likeliest(start: &[u8], is_whole: bool, options: &Options) -> Option<u8> {
 struct Fit {
     delimiter: u8,
     rows: usize,
-    /// Number of rows with the most common cell count above one.
+    /// Number of rows with the most common cell count above one, or with any such count if rows may be short.
     alike: usize,
     /// Whether the sample parsed without quoting errors.
     is_sound: bool,
 }
 
 impl Fit {
-    fn of(mut text: &[u8], is_whole: bool, dialect: Dialect) -> Self {
+    fn of(mut text: &[u8], is_whole: bool, dialect: Dialect, has_short_rows: bool) -> Self {
         let (delimiter, splitter) = (dialect.delimiter, dialect.splitter());
         let mut cells = Vec::new();
         let mut widths = Vec::new();
@@ -114,7 +120,10 @@ impl Fit {
         Self {
             delimiter,
             rows,
-            alike: most_common(widths).map_or(0, |(_, alike)| alike),
+            alike: match has_short_rows {
+                true => widths.len(),
+                false => most_common(widths).map_or(0, |(_, alike)| alike),
+            },
             is_sound,
         }
     }

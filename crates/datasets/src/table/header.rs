@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::classify::classify;
+use super::column::is_clearly_missing;
 use super::dialect::most_common;
 use super::row::{Cell, Kind, Row};
 use crate::error::{DatasetError, counted};
@@ -109,7 +110,11 @@ pub(super) fn find(
                 let verb = if row.line == 2 { "was" } else { "were" };
                 let lines = usize::try_from(row.line - 1).unwrap_or(usize::MAX);
                 let lines = counted(lines, "line");
-                notes.push(format!("{lines} above the header {verb} left out"));
+                let advice = match above.cells.len() > width {
+                    true => "; set ragged=fill if rows omit their last empty cells",
+                    false => "",
+                };
+                notes.push(format!("{lines} above the header {verb} left out{advice}"));
                 if head.is_short_header(above) && head.has_values(first) {
                     return Err(DatasetError::ShortHeader {
                         line: above.line,
@@ -177,11 +182,13 @@ impl Head<'_> {
         let mut values = Vec::new();
         for column in 0..self.width {
             let below = self.rows[at + 1..].iter();
-            let below = below.filter(|row| row.is_filled(column));
+            let below =
+                below.filter(|row| row.is_filled(column) && !is_clearly_missing(row.text(column)));
             let below = below
                 .map(|row| row.readings(column))
                 .reduce(|one, other| one & other);
             match (row.readings(column), below) {
+                _ if row.is_filled(column) && is_clearly_missing(row.text(column)) => {}
                 // Text or an empty cell above typed values indicates a header.
                 (0, Some(readings)) if readings != 0 => return false,
                 (0, _) => {}

@@ -14,6 +14,7 @@ pub(super) struct TextTable<'f> {
     pub(super) file: &'f File,
     pub(super) charset: &'f Charset,
     pub(super) dialect: Dialect,
+    pub(super) has_short_rows: bool,
     /// Size limit of one row.
     pub(super) max_bytes: usize,
     /// The first and last line of the first record that may have swallowed rows.
@@ -93,7 +94,7 @@ impl Source for TextTable<'_> {
     }
 
     fn has_short_rows(&self) -> bool {
-        false
+        self.has_short_rows
     }
 
     fn has_decimal_points(&self) -> bool {

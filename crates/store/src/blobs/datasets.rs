@@ -281,6 +281,11 @@ impl Sink for Reading {
         tempfile::tempfile_in(self.directory.path())
     }
 
+    fn announce(&mut self, count: u64, bytes: u64) -> io::Result<()> {
+        let framing = count * ItemsWriter::bytes_of(b"");
+        Ok(self.reservation.reach(self.bytes + bytes + framing)?)
+    }
+
     fn reserve(&mut self, bytes: u64) -> io::Result<()> {
         self.bytes += bytes;
         Ok(self.reservation.reach(self.bytes)?)
