@@ -275,7 +275,16 @@ async fn download(
         }
         Format::Xlsx => {
             let table = Table::open(source).await?;
-            let file = xlsx::write(table, app.storage.scratch_dir()?).await?;
+            let input = match data {
+                Some(data) => {
+                    app.storage
+                        .use_dataset(data.dataset, stored.owner.clone())
+                        .await?
+                }
+                None => None,
+            };
+            let input = input.map(|it| it.columns).unwrap_or_default();
+            let file = xlsx::write(table, &input, app.storage.scratch_dir()?).await?;
             let chunks = ReaderStream::new(tokio::fs::File::from_std(file));
             (
                 XLSX,

@@ -40,6 +40,8 @@ const ERROR: &str = "error";
 /// The results of a job as a table, which is read once from its first row to its last.
 pub(super) struct Table {
     pub(super) columns: Vec<String>,
+    /// The number of leading columns that come from the items.
+    item_columns: usize,
     positions: HashMap<String, usize>,
     rows: Rows,
 }
@@ -145,6 +147,7 @@ impl Table {
             of_results.add(RESULT);
         }
         rows.source.rewind();
+        let item_columns = of_items.names.len();
         let mut columns = of_items;
         for name in of_results.names {
             columns.add(&name);
@@ -154,6 +157,7 @@ impl Table {
         }
         Ok(Self {
             columns: columns.names,
+            item_columns,
             positions: columns.positions,
             rows,
         })

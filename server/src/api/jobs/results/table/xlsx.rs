@@ -1,9 +1,11 @@
-//! XLSX output, written to a temporary file. Strings stay strings, whatever they look like.
+//! XLSX output, written to a temporary file. Strings stay strings, except for the dates in the input's columns.
 
+use std::collections::HashSet;
 use std::fs::File;
 use std::io::{self, Seek, SeekFrom};
 
-use rust_xlsxwriter::{Workbook, XlsxError};
+use rust_xlsxwriter::{ExcelDateTime, Format, Workbook, XlsxError};
+use shared::api::{Column, ColumnType};
 use store::blobs::BlobError;
 use tempfile::TempDir;
 
@@ -18,9 +20,20 @@ const MAX_DIGITS: usize = 15;
 const PACKED_CELL_BYTES: u64 = 16;
 
 /// Writes the table as a workbook, using `directory` for temporary files. The returned file is rewound and already
-/// unlinked.
-pub(in super::super) async fn write(table: Table, directory: TempDir) -> Result<File, ApiError> {
-    let mut sheet = blocking(move || Sheet::begin(table, directory)).await?;
+/// unlinked. `input` has the dataset's column types, if it has any.
+pub(in super::super) async fn write(
+    table: Table,
+    input: &[Column],
+    directory: TempDir,
+) -> Result<File, ApiError> {
+    let texts: HashSet<_> = input
+        .iter()
+        .filter(|it| it.kind == ColumnType::Text)
+        .map(|it| &it.name)
+        .collect();
+    let names = table.columns.iter().take(table.item_columns);
+    let has_dates: Vec<bool> = names.map(|name| !texts.contains(name)).collect();
+    let mut sheet = blocking(move || Sheet::begin(table, has_dates, directory)).await?;
     while let Some(page) = sheet.table.next().await? {
         sheet = blocking(move || sheet.add(&page)).await?;
         let storage = &sheet.table.rows.source.export.app.storage;
@@ -31,6 +44,8 @@ pub(in super::super) async fn write(table: Table, directory: TempDir) -> Result<
 
 struct Sheet {
     table: Table,
+    /// For each column of the input, whether its strings may be dates.
+    has_dates: Vec<bool>,
     directory: TempDir,
     workbook: Workbook,
     /// Rows written so far, including the header.
@@ -40,7 +55,7 @@ struct Sheet {
 }
 
 impl Sheet {
-    fn begin(table: Table, directory: TempDir) -> Result<Self, ApiError> {
+    fn begin(table: Table, has_dates: Vec<bool>, directory: TempDir) -> Result<Self, ApiError> {
         let mut workbook = Workbook::new();
         workbook.set_tempdir(directory.path()).map_err(unwritten)?;
         let sheet = workbook
@@ -51,6 +66,7 @@ impl Sheet {
         }
         Ok(Self {
             table,
+            has_dates,
             directory,
             workbook,
             rows: 1,
@@ -60,6 +76,8 @@ impl Sheet {
 
     fn add(mut self, page: &Page) -> Result<Self, ApiError> {
         let sheet = self.workbook.worksheet_from_index(0).map_err(unwritten)?;
+        let [day, time] =
+            ["yyyy-mm-dd", "yyyy-mm-dd hh:mm:ss"].map(|it| Format::new().set_num_format(it));
         for cells in self.table.cells(page) {
             if self.rows == MAX_ROWS {
                 return Err(ApiError::BadRequest(format!(
@@ -75,7 +93,19 @@ impl Sheet {
                     Value::Number(value) => sheet.write_number(row, column, value),
                     Value::Text(text) => {
                         self.packed_bytes += text.len() as u64;
-                        sheet.write_string(row, column, text)
+                        let may_be_date = self.has_dates.get(usize::from(column)) == Some(&true);
+                        match may_be_date.then(|| date(&text)).flatten() {
+                            // A date that is wider than its column shows as ###.
+                            Some(date) => sheet.set_column_width(column, 20).and_then(|sheet| {
+                                sheet.write_datetime_with_format(
+                                    row,
+                                    column,
+                                    date,
+                                    if text.contains('T') { &time } else { &day },
+                                )
+                            }),
+                            None => sheet.write_string(row, column, text),
+                        }
                     }
                 };
                 self.packed_bytes += PACKED_CELL_BYTES;
@@ -139,6 +169,16 @@ fn value(cell: &Cell<'_>) -> Value {
     }
 }
 
+/// Parses an ISO 8601 date that a workbook holds without loss: from 1900 on, to the millisecond, and without a zone.
+fn date(text: &str) -> Option<ExcelDateTime> {
+    const PATTERN: &[u8] = b"0000-00-00T00:00:00.000";
+    let fits =
+        |(byte, wanted): (u8, &u8)| byte == *wanted || (*wanted == b'0' && byte.is_ascii_digit());
+    let is_iso =
+        matches!(text.len(), 10 | 16 | 19 | 21..=23) && text.bytes().zip(PATTERN).all(fits);
+    is_iso.then(|| ExcelDateTime::parse_from_str(text).ok())?
+}
+
 fn is_long_integer(number: &str) -> bool {
     !number.contains(['.', 'e', 'E']) && number.trim_matches(['-', '0']).len() > MAX_DIGITS
 }
@@ -146,6 +186,21 @@ fn is_long_integer(number: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_dates_that_a_workbook_can_hold_are_converted() {
+        assert_eq!(date("2026-01-31").unwrap().to_excel(), 46053.0);
+        assert_eq!(date("2026-01-31T12:00:00").unwrap().to_excel(), 46053.5);
+        for text in [
+            "2026-02-30",
+            "1850-01-01",
+            "2026-01-31T12:00:00Z",
+            "2026-01",
+            "12:00:00",
+        ] {
+            assert!(date(text).is_none(), "{text}");
+        }
+    }
 
     #[test]
     fn numbers_stay_numeric_unless_precision_would_be_lost() {
