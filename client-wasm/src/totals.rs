@@ -22,7 +22,7 @@ impl Totals {
     /// Formats the aggregate; a collected list gives no rows. The estimate of pi is included only if `is_about_pi`.
     pub fn of(result: &ReducedResult, is_about_pi: bool) -> Self {
         let rows = match &result.aggregate {
-            AggregateView::Rows(_) => Vec::new(),
+            AggregateView::Rows(_) | AggregateView::Best(_) | AggregateView::Hit(_) => Vec::new(),
             AggregateView::Numbers(numbers) => {
                 let numbers = numbers.0.iter();
                 numbers

@@ -30,6 +30,7 @@ mod results;
 mod run;
 #[cfg(feature = "schema")]
 mod schema;
+mod selected;
 mod service;
 mod sessions;
 mod shards;
@@ -79,6 +80,7 @@ pub use reduced::{
 pub use refusals::{Refusal, RefusalReason};
 pub use results::{ItemError, ItemsResult, RESULT_FORMATS, ResultLine, ResultsEnd};
 pub use run::{KnownRow, PackageList, PackageView, RedundancyName, Requires, Reuse, RunRequest};
+pub use selected::Selected;
 pub use service::{
     AuthCheck, Connection, CustomJobLimits, Health, ProxiesTrusted, PublicConfig, WorkerEntry,
 };

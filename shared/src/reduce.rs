@@ -11,6 +11,7 @@
 //! keep this property, or a restart could change the result.
 
 mod aggregate;
+mod best;
 mod collect;
 mod count;
 mod dispatch;
@@ -20,6 +21,7 @@ mod error;
 mod exact_sum;
 mod extreme;
 mod fields;
+mod first;
 mod histogram;
 mod list;
 mod max;
@@ -29,6 +31,7 @@ mod number;
 mod reader;
 mod request;
 mod rule;
+mod selection;
 mod sum;
 #[cfg(test)]
 mod tests;
@@ -36,9 +39,11 @@ mod totals;
 mod wide;
 
 pub use aggregate::{Aggregate, AggregateField, Derived};
+pub use best::{Bottom, Top};
 pub use collect::Collect;
 pub use count::Count;
 pub use error::{ReduceError, ValueError};
+pub use first::First;
 pub use histogram::Histogram;
 pub use list::{Reducer, ReducerState, names};
 pub use max::Max;
@@ -47,4 +52,5 @@ pub use min::Min;
 pub use number::Number;
 pub use reader::check_value;
 pub use request::{Parameter, ReducerRequestError};
+pub use selection::Kept;
 pub use sum::Sum;

@@ -322,7 +322,7 @@ pub struct RemoteState {
     pub checked: Option<Checked>,
     /// The browsers that cannot run the job there.
     pub incompatible: Vec<Incompatibility>,
-    /// Shards that no node owns.
+    /// Shards that no node owns, without those after a search's hit.
     pub free: u64,
     /// Incomplete shards that other nodes own.
     pub open: u64,
@@ -482,6 +482,8 @@ pub struct Claim {
     pub leaves: bool,
     /// This delta's `is_paused` is a command from the owner, not just this node's last known value.
     pub is_switched: bool,
+    /// The lowest hit of a search that the node knows of. The store ends the job once no earlier shard is left.
+    pub hit: Option<u64>,
 }
 
 impl Claim {
@@ -500,9 +502,26 @@ pub enum JobEnd {
     Reduced,
     /// A failure, with the error text that clients see.
     Failed(String),
+    /// A failure because of `maxFailures`, with the error text. Unlike after other failures, the results are kept.
+    FailureLimit(String),
     Cancelled,
     /// Cancelled by the server, because no client waited for the job.
     Abandoned,
+}
+
+impl JobEnd {
+    /// Returns the end of a job whose `failed` shards have reached its limit. `detail` completes the sentence.
+    pub fn at_failure_limit(
+        policy: Policy,
+        failed: u64,
+        detail: impl FnOnce() -> String,
+    ) -> Option<Self> {
+        let limit = policy.max_failures.filter(|limit| failed >= *limit)?;
+        Some(Self::FailureLimit(format!(
+            "The failure limit of {limit} was reached{}",
+            detail()
+        )))
+    }
 }
 
 /// One worker's contribution to a job. A shard is credited to the worker whose result was folded.
@@ -546,7 +565,7 @@ impl From<&JobEnd> for Ending {
     fn from(end: &JobEnd) -> Self {
         match end {
             JobEnd::Single(_) | JobEnd::Reduced => Self::Done,
-            JobEnd::Failed(_) => Self::Failed,
+            JobEnd::Failed(_) | JobEnd::FailureLimit(_) => Self::Failed,
             JobEnd::Cancelled | JobEnd::Abandoned => Self::Cancelled,
         }
     }

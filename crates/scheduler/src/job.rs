@@ -8,6 +8,7 @@
 
 mod compatibility;
 mod delta;
+mod early_end;
 mod results;
 mod share;
 mod verifiers;
@@ -528,7 +529,7 @@ impl Job {
     /// Ends a job whose shards are all completed but whose end was not stored.
     pub(crate) fn end_if_complete(&mut self) {
         let is_whole = self.completed_count == self.plan.total_shards();
-        if is_whole && self.reducer.is_some() && !self.is_shared() {
+        if is_whole && !self.is_ending && self.reducer.is_some() && !self.is_shared() {
             self.end(JobEnd::Reduced);
         }
     }

@@ -8,6 +8,7 @@
 mod copies;
 mod restarts;
 mod retries;
+mod searches;
 mod second_opinions;
 mod suspects;
 mod tracked;
@@ -84,6 +85,10 @@ pub(crate) struct PendingShards {
     /// Tracked shards whose last holder is a speculative copy.
     copies: BTreeMap<u64, Takeover>,
     in_flight: u64,
+    /// The shard of a search's hit, or else `u64::MAX`.
+    last_needed: u64,
+    /// Number of granted shards after `last_needed` that will not run.
+    dropped: u64,
 }
 
 impl PendingShards {
@@ -106,6 +111,8 @@ impl PendingShards {
             blamed: BTreeSet::new(),
             copies: BTreeMap::new(),
             in_flight: 0,
+            last_needed: u64::MAX,
+            dropped: 0,
         }
     }
 
@@ -173,6 +180,7 @@ impl PendingShards {
             Some(last) => last.end = shards.end,
             None => self.fresh.push_back(shards),
         }
+        self.drop_later_fresh();
     }
 
     /// Sets the number of ungranted shards, after other nodes claimed or released some.
@@ -275,6 +283,13 @@ impl PendingShards {
 
     /// Completes the shard. Returns its other attempts, which are now redundant.
     pub(crate) fn complete(&mut self, shard: u64, by: Holder) -> Vec<Holder> {
+        let mut others = self.remove(shard);
+        others.retain(|other| *other != by);
+        others
+    }
+
+    /// Forgets a held or tracked shard, and returns the holders of a tracked one.
+    fn remove(&mut self, shard: u64) -> Vec<Holder> {
         self.unqueue(shard);
         let Some(entry) = self.tracked.remove(&shard) else {
             self.in_flight -= 1;
@@ -287,9 +302,7 @@ impl PendingShards {
         if !entry.holders.is_empty() {
             self.in_flight -= 1;
         }
-        let mut others = entry.holders;
-        others.retain(|other| *other != by);
-        others
+        entry.holders
     }
 
     /// Creates the entry of a shard that so far only `holder` was given.
@@ -406,7 +419,7 @@ impl PendingShards {
         let fresh: u64 = self.fresh.iter().map(|it| it.end - it.start).sum();
         assert_eq!(self.fresh_count, fresh);
         assert_eq!(
-            known + withheld + fresh,
+            known + withheld + fresh + self.dropped,
             granted,
             "every shard is somewhere"
         );

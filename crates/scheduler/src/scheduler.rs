@@ -22,6 +22,7 @@ mod queues;
 mod reports;
 mod results;
 mod runs;
+mod searches;
 mod shares;
 mod silence;
 mod suspects;
@@ -512,6 +513,7 @@ impl Scheduler {
         self.queues.usage.add_job(job.usage_key());
         self.model.add_job(job.environment);
         self.jobs.insert(id, job);
+        self.stop_after_hit(id);
     }
 }
 

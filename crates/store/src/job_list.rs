@@ -32,6 +32,7 @@ pub struct JobHeader {
     pub job: JobId,
     /// Empty if the job has no name.
     pub name: String,
+    pub owner: String,
     /// The client session that submitted the job, if the job runs function calls.
     pub session: Option<ClientSessionId>,
     /// Whether the client session that submitted the job has sent a progress report that the requesting API key may

@@ -126,6 +126,26 @@ pub struct Progress {
     pub is_paused: bool,
 }
 
+impl StoredJob {
+    pub(crate) fn hit(&self) -> Option<u64> {
+        self.spec
+            .reducer()?
+            .hit(self.progress.reducer_state.as_ref()?)
+    }
+
+    /// Returns the progress that clients see. For a finished search, it leaves out the shards after the hit, because
+    /// chance decides which of them ran.
+    pub fn shown_progress(&self) -> Progress {
+        let mut progress = self.progress.clone();
+        if let (Some(Outcome::Reduced), Some(hit)) = (&self.outcome, self.hit()) {
+            progress.completed = hit + 1;
+            progress.skipped = &progress.skipped & crate::ranges::between(0, hit);
+            progress.failed_shards = progress.skipped.len() as u64;
+        }
+        progress
+    }
+}
+
 /// How a job ended.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Outcome {

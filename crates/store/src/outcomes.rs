@@ -16,6 +16,8 @@ const CANCELLED_WITHOUT_ROWS: i16 = 4;
 pub(super) const REMOVED: i16 = 5;
 const CANCELLED: i16 = 6;
 const ABANDONED: i16 = 7;
+/// The job failed, but keeps its result rows.
+const FAILURE_LIMIT: i16 = 8;
 
 /// The column values for a job's end. All are `None` for an unfinished job.
 #[derive(Debug, Default)]
@@ -32,6 +34,7 @@ impl<'e> Written<'e> {
             Some(JobEnd::Single(result)) => (SINGLE, Some(encode_result(result)), None),
             Some(JobEnd::Reduced) => (REDUCED, None, None),
             Some(JobEnd::Failed(text)) => (FAILED, None, Some(text.as_str())),
+            Some(JobEnd::FailureLimit(text)) => (FAILURE_LIMIT, None, Some(text.as_str())),
             Some(JobEnd::Cancelled) => (CANCELLED, None, None),
             Some(JobEnd::Abandoned) => (ABANDONED, None, None),
         };
@@ -54,7 +57,7 @@ pub(super) fn read(
         None => return Ok(None),
         Some(SINGLE) => Outcome::Single(decode_result(result.ok_or_else(lacking)?)?),
         Some(REDUCED) => Outcome::Reduced,
-        Some(FAILED) => Outcome::Failed(error.ok_or_else(lacking)?),
+        Some(FAILED | FAILURE_LIMIT) => Outcome::Failed(error.ok_or_else(lacking)?),
         Some(CANCELLED | CANCELLED_WITHOUT_ROWS) => Outcome::Cancelled,
         Some(ABANDONED) => Outcome::Abandoned,
         Some(_) => return Err(corrupt("unknown outcome of a job")),
@@ -65,7 +68,7 @@ pub(super) fn read(
 pub(super) fn ending(outcome: i16) -> Result<Ending, Corrupt> {
     match outcome {
         SINGLE | REDUCED => Ok(Ending::Done),
-        FAILED => Ok(Ending::Failed),
+        FAILED | FAILURE_LIMIT => Ok(Ending::Failed),
         CANCELLED | CANCELLED_WITHOUT_ROWS | ABANDONED => Ok(Ending::Cancelled),
         _ => Err(corrupt("unknown outcome of a job")),
     }

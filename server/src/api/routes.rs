@@ -105,6 +105,7 @@ fn jobs_and_results() -> Vec<Route> {
                         "filter by status",
                     )
                     .query("q", text(), "filter by a substring of the name")
+                    .query("mine", one_of("0, 1"), "1 lists only this key's jobs")
                     .query(
                         "session",
                         text(),
@@ -373,10 +374,10 @@ fn data() -> Vec<Route> {
             )
             .post(
                 datasets::create,
-                Operation::submit("Creates a dataset from a table, JSON or lines of text")
+                Operation::submit("Creates a dataset from a table, JSON, lines of text or a grid")
                     .query(
                         "format",
-                        one_of("auto, ndjson, json, csv, xlsx, lines, parquet"),
+                        one_of("auto, ndjson, json, csv, xlsx, lines, parquet, grid"),
                         "input format",
                     )
                     .query(
@@ -387,6 +388,12 @@ fn data() -> Vec<Route> {
                     .query("header", text(), "'none', or the line number of the header")
                     .query("delimiter", text(), "'tab', or a character")
                     .query("sheet", text(), "the sheet of a workbook")
+                    .query(
+                        "ragged",
+                        one_of("reject, fill"),
+                        "whether rows may omit their last empty cells",
+                    )
+                    .query("list", text(), "the key of the list in a JSON object")
                     .query(
                         "encoding",
                         text(),

@@ -117,6 +117,27 @@ impl EffectRunner {
         outline
     }
 
+    /// Adds their items to newly selected results, before these are stored.
+    fn attach_items(&mut self, delta: &Delta) {
+        if let Some(state) = &delta.reducer_state
+            && let Some(job) = self.jobs.get_mut(delta.job)
+            && let Some(items) = &job.items
+            && let Some(max_bytes) = job.spec.reducer().and_then(|it| it.max_selected_bytes())
+        {
+            for kept in state.selected() {
+                kept.attach_item(|| {
+                    let mut text = Vec::new();
+                    let read = items.read_into(kept.shard()..kept.shard() + 1, &mut text);
+                    read.inspect_err(|error| tracing::error!(%error, "cannot read an item"))
+                        .ok()?;
+                    String::from_utf8(text)
+                        .ok()
+                        .filter(|it| it.len() <= max_bytes)
+                });
+            }
+        }
+    }
+
     fn open_items(&self, spec: &JobSpec) -> Option<Arc<Items>> {
         if let Some(items) = &spec.program()?.inline_items {
             return Some(Arc::new(Items::inline(items)));
@@ -142,6 +163,7 @@ impl EffectRunner {
             } => self.assign(session, nonce, jobs).await,
             Effect::Persist(delta) => {
                 self.note_end(&delta);
+                self.attach_items(&delta);
                 self.persist(delta);
             }
             Effect::Dispose { session, disposed } => {

@@ -44,7 +44,7 @@ pub(super) struct RunningJob {
     /// The signed description of the job.
     pub(super) task: Task,
     /// The job's input items, if it has any.
-    items: Option<Arc<Items>>,
+    pub(super) items: Option<Arc<Items>>,
     pub(super) created_at: UnixMillis,
     /// Time of the last stored change.
     updated_at: UnixMillis,

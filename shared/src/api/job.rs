@@ -195,6 +195,13 @@ pub struct JobState {
     /// Number of contributing workers, if known; only in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workers: Option<u64>,
+    /// Items or shards that failed for good, or 1 for a single run that threw; only in lists, and omitted if 0.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub failures: u64,
+}
+
+const fn is_zero(count: &u64) -> bool {
+    *count == 0
 }
 
 /// Response to `GET /api/jobs`: newest first, without results.
@@ -340,6 +347,9 @@ pub struct RunJsTask {
     /// False if speculative execution of stragglers is off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub speculation: Option<bool>,
+    /// The job fails once this many items or shards have failed for good.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_failures: Option<u64>,
     /// The program's language; only for `POST /api/jobs/run`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub language: Option<Language>,
@@ -436,6 +446,7 @@ impl RunJsTask {
             priority,
             on_shard_error,
             speculation,
+            max_failures,
         } = run.policy;
         let defaults = Policy::default();
         let (random, deterministic) = run.random.api_form();
@@ -458,6 +469,7 @@ impl RunJsTask {
             priority: (priority != defaults.priority).then(|| priority.weight()),
             on_shard_error: (on_shard_error != defaults.on_shard_error).then_some(on_shard_error),
             speculation: (speculation != defaults.speculation).then_some(speculation),
+            max_failures,
             language: None,
             name: None,
             items: None,
@@ -512,6 +524,7 @@ mod tests {
             created_at: None,
             updated_at: None,
             workers: None,
+            failures: 0,
         }
     }
 

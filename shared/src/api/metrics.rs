@@ -298,6 +298,9 @@ pub struct JobMetrics {
     /// The estimated time until the job is done, in milliseconds; omitted while that is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_left_ms: Option<u64>,
+    /// Whether the job is a single run that threw; omitted if false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub threw: bool,
     /// Shard progress; sharded jobs only.
     #[serde(flatten)]
     pub shards: Option<ShardProgress>,
@@ -427,6 +430,7 @@ mod tests {
             updated_at: NOW,
             waiting: None,
             time_left_ms: None,
+            threw: false,
             shards,
         }
     }

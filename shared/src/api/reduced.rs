@@ -9,7 +9,7 @@ use serde::ser::SerializeMap;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::value::RawValue;
 
-use super::JsNumber;
+use super::{JsNumber, Selected};
 use crate::reduce::{Aggregate, Derived, Parameter, Reducer, ReducerState};
 
 /// A reducer in normalised form, as in requests and responses.
@@ -133,13 +133,13 @@ impl<'de> Visitor<'de> for AnyParameter {
 }
 
 /// The reduced result of a sharded job (`docs/API.md`).
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ReducedResult {
     /// The reducer.
     pub reducer: ReducerView,
-    /// The reduced numbers, or the collected results.
+    /// The reduced numbers, or the collected or selected results.
     pub aggregate: AggregateView,
     /// Decimal strings of the numbers that an f64 cannot represent exactly.
     #[serde(default, skip_serializing_if = "AggregateObject::is_empty")]
@@ -157,6 +157,44 @@ pub struct ReducedResult {
     /// Total number of skipped shards.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub skipped_count: Option<u64>,
+}
+
+/// Hand-written, because only the reducer tells which form the aggregate has.
+impl<'de> Deserialize<'de> for ReducedResult {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Fields {
+            reducer: ReducerView,
+            aggregate: Box<RawValue>,
+            #[serde(default)]
+            aggregate_exact: AggregateObject<String>,
+            completed_shards: u64,
+            total_shards: u64,
+            derived: Option<DerivedRatios>,
+            #[serde(default)]
+            skipped_shards: Vec<u64>,
+            skipped_count: Option<u64>,
+        }
+        let fields = Fields::deserialize(deserializer)?;
+        let text = fields.aggregate.get();
+        let aggregate = match fields.reducer.name.as_str() {
+            "first" => serde_json::from_str(text).map(AggregateView::Hit),
+            "top" | "bottom" => serde_json::from_str(text).map(AggregateView::Best),
+            _ if text.starts_with('[') => serde_json::from_str(text).map(AggregateView::Rows),
+            _ => serde_json::from_str(text).map(AggregateView::Numbers),
+        };
+        Ok(Self {
+            aggregate: aggregate.map_err(D::Error::custom)?,
+            reducer: fields.reducer,
+            aggregate_exact: fields.aggregate_exact,
+            completed_shards: fields.completed_shards,
+            total_shards: fields.total_shards,
+            derived: fields.derived,
+            skipped_shards: fields.skipped_shards,
+            skipped_count: fields.skipped_count,
+        })
+    }
 }
 
 /// Maximum length of `skipped_shards`.
@@ -201,8 +239,13 @@ impl ReducedResult {
             let nearest = AggregateValue::Number(or_null(field.nearest));
             aggregate.0.push((field.name, nearest));
         }
+        let mut selected = state.selected().iter().map(Selected::from);
         let aggregate = if reducer.keeps_rows() {
             AggregateView::Rows(Vec::new())
+        } else if matches!(reducer, Reducer::First(_)) {
+            AggregateView::Hit(selected.next())
+        } else if reducer.selects() {
+            AggregateView::Best(selected.collect())
         } else {
             AggregateView::Numbers(aggregate)
         };
@@ -252,16 +295,28 @@ pub enum AggregateView {
     Numbers(AggregateObject<AggregateValue>),
     /// For `collect`: each shard's run envelope, verbatim and in shard order.
     Rows(Vec<Box<RawValue>>),
+    /// For `top` and `bottom`: the best result comes first.
+    Best(Vec<Selected>),
+    /// For `first`: null without a hit.
+    Hit(Option<Selected>),
 }
 
 impl AggregateView {
+    pub fn selected(&self) -> &[Selected] {
+        match self {
+            Self::Best(best) => best,
+            Self::Hit(hit) => hit.as_slice(),
+            Self::Numbers(_) | Self::Rows(_) => &[],
+        }
+    }
+
     pub fn number(&self, name: &str) -> Option<f64> {
         match self {
             Self::Numbers(numbers) => match numbers.get(name)? {
                 AggregateValue::Number(number) => Some(number.0),
                 AggregateValue::Counts(_) => None,
             },
-            Self::Rows(_) => None,
+            Self::Rows(_) | Self::Best(_) | Self::Hit(_) => None,
         }
     }
 }
@@ -310,32 +365,6 @@ impl<'de> Visitor<'de> for AnyAggregateValue {
 
     fn visit_seq<A: SeqAccess<'de>>(self, counts: A) -> Result<AggregateValue, A::Error> {
         Vec::deserialize(SeqAccessDeserializer::new(counts)).map(AggregateValue::Counts)
-    }
-}
-
-/// Hand-written, because `#[serde(untagged)]` buffers its input in a form from which `RawValue` cannot be read.
-impl<'de> Deserialize<'de> for AggregateView {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(AnyAggregate)
-    }
-}
-
-struct AnyAggregate;
-
-impl<'de> Visitor<'de> for AnyAggregate {
-    type Value = AggregateView;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("numbers by name or a list of results")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, numbers: A) -> Result<AggregateView, A::Error> {
-        let numbers = ObjectVisitor(PhantomData).visit_map(numbers);
-        numbers.map(AggregateView::Numbers)
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, rows: A) -> Result<AggregateView, A::Error> {
-        Vec::deserialize(SeqAccessDeserializer::new(rows)).map(AggregateView::Rows)
     }
 }
 
@@ -407,7 +436,7 @@ mod tests {
                 value: Some((*value).to_owned()),
                 details: None,
             };
-            reducer.fold(&mut state, &result).unwrap();
+            reducer.fold(&mut state, 0, &result).unwrap();
         }
         let folded = values.len() as u64;
         serde_json::to_string(&ReducedResult::new(reducer, &state, folded, 2)).unwrap()

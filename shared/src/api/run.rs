@@ -180,6 +180,9 @@ pub struct RunRequest {
     /// Whether stragglers get a second worker.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub speculation: Option<bool>,
+    /// The job fails once this many items or shards have failed for good.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_failures: Option<u64>,
     /// The share of results that other devices verify.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub redundancy: Option<RedundancyName>,

@@ -69,6 +69,9 @@ pub struct RunJsRequest<R = ReducerView> {
     /// Whether a shard that takes far longer than the others gets a second worker.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub speculation: Option<bool>,
+    /// The job fails once this many items or shards have failed for good.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_failures: Option<u64>,
     /// A description for the volunteers whose devices run the job, up to 200 characters.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub purpose: Option<JobPurpose>,
@@ -93,6 +96,7 @@ impl RunJsRequest {
             priority: None,
             on_shard_error: None,
             speculation: None,
+            max_failures: None,
             access: Access::default(),
             purpose: None,
         }

@@ -46,6 +46,8 @@ pub enum JobRequestError {
     OnShardError,
     #[error("speculation must be true or false.")]
     Speculation,
+    #[error("maxFailures must be an integer of at least 1.")]
+    MaxFailures,
     #[error("allowDowngrade must be true or false.")]
     AllowDowngrade,
     #[error("purpose {0}.")]

@@ -26,7 +26,7 @@ use crate::spec::program::{
 use crate::spec::redundancy::{CheckRule, KnownResult, Redundancy};
 
 /// Every field that a request may have.
-const FIELDS: [&str; 40] = [
+const FIELDS: [&str; 41] = [
     "allowDowngrade",
     "args",
     "argv",
@@ -41,6 +41,7 @@ const FIELDS: [&str; 40] = [
     "items",
     "knownResults",
     "language",
+    "maxFailures",
     "name",
     "okExit",
     "onShardError",

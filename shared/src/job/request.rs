@@ -110,6 +110,7 @@ pub(super) fn read_with(
         priority: parse_priority(fields)?,
         on_shard_error: choice(fields, "onShardError", JobRequestError::OnShardError)?,
         speculation: flag(fields, "speculation", JobRequestError::Speculation)?,
+        max_failures: parse_max_failures(fields)?,
         access: access::read(fields)?,
         purpose: given(fields, "purpose").map_or(Ok(None), JobPurpose::from_json)?,
     })
@@ -133,6 +134,7 @@ pub(super) fn with_defaults(
         priority,
         on_shard_error,
         speculation,
+        max_failures,
         access,
         purpose,
     } = parsed;
@@ -151,6 +153,7 @@ pub(super) fn with_defaults(
             priority: priority.unwrap_or(defaults.priority),
             on_shard_error: on_shard_error.unwrap_or(defaults.on_shard_error),
             speculation: speculation.unwrap_or(defaults.speculation),
+            max_failures,
         },
         access,
         purpose,
@@ -254,6 +257,19 @@ fn parse_priority(fields: &Fields) -> Result<Option<Priority>, JobRequestError> 
         .and_then(|weight| Priority::new(u8::try_from(weight).ok()?))
         .map(Some)
         .ok_or(JobRequestError::Priority)
+}
+
+fn parse_max_failures(fields: &Fields) -> Result<Option<u64>, JobRequestError> {
+    let Some(value) = given(fields, "maxFailures") else {
+        return Ok(None);
+    };
+    let count = value
+        .as_number()
+        .and_then(number::from_number)
+        .filter(|count| *count > 0);
+    count
+        .map(|count| Some(count.unsigned_abs()))
+        .ok_or(JobRequestError::MaxFailures)
 }
 
 pub(super) fn flag<E>(fields: &Fields, name: &str, otherwise: E) -> Result<Option<bool>, E> {

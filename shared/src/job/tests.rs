@@ -125,6 +125,7 @@ fn full_request() -> RunJsRequest {
         priority: Priority::new(7),
         on_shard_error: Some(OnShardError::Skip),
         speculation: Some(false),
+        max_failures: None,
     }
 }
 
@@ -159,6 +160,7 @@ fn every_request_field_is_serialised_and_parsed() {
                 priority: Priority::new(7).unwrap(),
                 on_shard_error: OnShardError::Skip,
                 speculation: false,
+                max_failures: None,
             },
         }
     );
@@ -366,15 +368,15 @@ fn invalid_reducers_are_rejected() {
     for (reducer, text) in [
         (
             json!({"type": "avg"}),
-            "reducer.type must be one of: sum, collect, min, max, mean, count, histogram.",
+            "reducer.type must be one of: sum, collect, min, max, mean, count, histogram, top, bottom, first.",
         ),
         (
             json!("sum"),
-            "reducer.type must be one of: sum, collect, min, max, mean, count, histogram.",
+            "reducer.type must be one of: sum, collect, min, max, mean, count, histogram, top, bottom, first.",
         ),
         (
             json!({"type": 1}),
-            "reducer.type must be one of: sum, collect, min, max, mean, count, histogram.",
+            "reducer.type must be one of: sum, collect, min, max, mean, count, histogram, top, bottom, first.",
         ),
         (
             json!({"fields": []}),
@@ -470,6 +472,7 @@ fn scheduling_policy_is_parsed_and_validated() {
         priority: Priority::new(7).unwrap(),
         on_shard_error: OnShardError::Skip,
         speculation: false,
+        max_failures: None,
     };
     assert_eq!(chosen.policy, expected);
     for priority in [json!(0), json!(101), json!(1.5), json!(-1), json!("7")] {

@@ -46,7 +46,12 @@ impl Reduce for Collect {
         Collected(0)
     }
 
-    fn fold(&self, rows: &mut Collected, result: &ShardResult) -> Result<(), ReduceError> {
+    fn fold(
+        &self,
+        rows: &mut Collected,
+        _shard: u64,
+        result: &ShardResult,
+    ) -> Result<(), ReduceError> {
         self.merge(rows, &Collected(result.row_bytes()))
     }
 

@@ -39,7 +39,12 @@ impl Reduce for Count {
         Counted(0)
     }
 
-    fn fold(&self, counted: &mut Counted, _result: &ShardResult) -> Result<(), ReduceError> {
+    fn fold(
+        &self,
+        counted: &mut Counted,
+        _shard: u64,
+        _result: &ShardResult,
+    ) -> Result<(), ReduceError> {
         self.merge(counted, &Counted(1))
     }
 

@@ -82,18 +82,19 @@ macro_rules! reducers {
                 }
             }
 
-            /// Folds one result into `state`; on an error the state is unchanged.
+            /// Folds the result of `shard` into `state`; on an error the state is unchanged.
             ///
             /// A number counts as what `JSON.parse` makes of it, so an integer beyond 2^53 as the
             /// nearest f64. O(n log n) in the properties of the return value; about 0.2 µs for two.
             pub fn fold(
                 &self,
                 state: &mut ReducerState,
+                shard: u64,
                 result: &ShardResult,
             ) -> Result<(), ReduceError> {
                 match self {
                     $(Self::$name(reducer) => {
-                        change(reducer, state, |state| fold(reducer, state, result))
+                        change(reducer, state, |state| fold(reducer, state, shard, result))
                     })*
                 }
             }
@@ -110,7 +111,8 @@ macro_rules! reducers {
                 }
             }
 
-            /// Computes the aggregate of one of this reducer's states. It is empty if the reducer keeps rows.
+            /// Computes the aggregate of one of this reducer's states. It is empty if the reducer keeps
+            /// rows or selects results.
             pub fn aggregate(&self, ReducerState(folded): &ReducerState) -> Aggregate {
                 match self {
                     $(Self::$name(reducer) => reducer.aggregate(state(reducer, folded)),)*

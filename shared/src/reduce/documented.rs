@@ -19,14 +19,14 @@ fn cells(row: &str) -> Vec<Vec<&str>> {
 /// Returns the aggregate of shards that returned `values`.
 fn aggregate(reducer: &Reducer, values: &[&str]) -> Value {
     let mut state = reducer.initial();
-    for value in values {
+    for (shard, value) in (0..).zip(values) {
         let result = ShardResult {
             status: ResultStatus::Returned,
             duration_us: 0,
             value: Some((*value).to_owned()),
             details: None,
         };
-        reducer.fold(&mut state, &result).unwrap();
+        reducer.fold(&mut state, shard, &result).unwrap();
     }
     let shards = values.len() as u64;
     let result = ReducedResult::new(reducer, &state, shards, shards);

@@ -28,6 +28,15 @@ pub enum ReduceError {
     StateTooLarge(&'static str),
     #[error("collect reducer exceeds {max_bytes} bytes of results (JOB_MAX_COLLECT_BYTES).")]
     TooMuchCollected { max_bytes: u64 },
+    #[error(
+        "{reducer} reducer keeps results of up to {max_bytes} bytes each, but shard {shard} returned {bytes}; return less, keep fewer results, or use collect."
+    )]
+    TooLargeToKeep {
+        reducer: &'static str,
+        shard: u64,
+        bytes: usize,
+        max_bytes: usize,
+    },
     /// A stored state that does not match the job's reducer.
     #[error("{0} reducer was given the state of another reducer.")]
     ForeignState(&'static str),

@@ -22,17 +22,19 @@ pub(super) fn read(
     beyond: &str,
 ) -> Result<Extreme, ReduceError> {
     let properties = Properties::of(result)?;
-    let notes = result.details.iter().flat_map(|details| &details.notes);
-    let mut changed = notes.flat_map(|note| note.split([',', ':', ';']));
     let is_none = properties.is_null(field)
-        && !changed.any(|change| {
-            let was = change.trim().strip_suffix(" to null");
-            was.is_some_and(|was| was == beyond || was.starts_with("NaN"))
-        });
+        && !nulled(result).any(|was| was == beyond || was.starts_with("NaN"));
     match is_none {
         true => Ok(neutral),
         false => properties.required(field, reducer),
     }
+}
+
+/// Returns the values that became `null`, such as `Infinity`, according to the device's notes.
+pub(super) fn nulled(result: &ShardResult) -> impl Iterator<Item = &str> {
+    let notes = result.details.iter().flat_map(|details| &details.notes);
+    let changes = notes.flat_map(|note| note.split([',', ':', ';']));
+    changes.filter_map(|change| change.trim().strip_suffix(" to null"))
 }
 
 /// Shows no value while the state is still `neutral`.

@@ -10,7 +10,7 @@ use super::error::ReduceError;
 use super::reader::{self, Properties};
 use super::request::{Parameter, ReducerRequest, ReducerRequestError};
 use super::totals::{Total, Totals};
-use crate::limits::MAX_REDUCER_KEYS;
+use crate::limits::{MAX_REDUCER_KEYS, MAX_REDUCER_STATE_BYTES};
 use crate::wire::ShardResult;
 
 /// The wildcard for every numeric property.
@@ -77,9 +77,9 @@ impl Fields {
 
     pub(super) fn max_state_bytes<T: Total>(&self) -> usize {
         if self.all {
-            usize::MAX
+            MAX_REDUCER_STATE_BYTES
         } else {
-            self.names.len() * T::MAX_ENCODED_BYTES
+            MAX_REDUCER_STATE_BYTES.min(self.names.len() * T::MAX_ENCODED_BYTES)
         }
     }
 

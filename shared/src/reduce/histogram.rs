@@ -132,7 +132,7 @@ impl Reduce for Histogram {
         bins.counts.len() == self.bins as usize
     }
 
-    fn fold(&self, bins: &mut Bins, result: &ShardResult) -> Result<(), ReduceError> {
+    fn fold(&self, bins: &mut Bins, _shard: u64, result: &ShardResult) -> Result<(), ReduceError> {
         let value = Properties::of(result)?.required(&self.field, Self::NAME)?;
         let count = self.counter(bins, value.get());
         *count = count.saturating_add(1);

@@ -4,19 +4,21 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::aggregate::Aggregate;
+use super::best::{Bottom, Top};
 use super::collect::{Collect, Collected};
 use super::count::{Count, Counted};
 use super::dispatch::reducers;
 use super::error::ReduceError;
 use super::extreme::Extreme;
+use super::first::First;
 use super::histogram::{Bins, Histogram};
 use super::max::Max;
 use super::mean::{Mean, Means};
 use super::min::Min;
 use super::request::{Parameter, ReducerRequest, ReducerRequestError};
 use super::rule::Reduce;
+use super::selection::{Kept, Selection};
 use super::sum::{Sum, Sums};
-use crate::limits::MAX_REDUCER_STATE_BYTES;
 use crate::outputs::RowCursor;
 use crate::wire::ShardResult;
 
@@ -29,6 +31,9 @@ reducers! {
     Mean keeps Means,
     Count keeps Counted,
     Histogram keeps Bins,
+    Top keeps Selection,
+    Bottom,
+    First,
 }
 
 /// The accumulated state of a reducer. Variant and field names are stored, so they must not change.
@@ -36,6 +41,13 @@ reducers! {
 /// The default is the state before the first result, for every reducer.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct ReducerState(Folded);
+
+impl ReducerState {
+    /// Returns the selected results, best first; none for a reducer that does not select.
+    pub fn selected(&self) -> &[Kept] {
+        Selection::of(&self.0).map_or(&[], Selection::results)
+    }
+}
 
 /// Conversion between one reducer's state type and its variant of `Folded`.
 trait StateVariant: Sized {
@@ -82,7 +94,45 @@ impl Reducer {
 
     /// Returns an upper bound on the encoded size of the parameters and a state.
     pub fn max_bytes(&self) -> usize {
-        self.own_bytes() + self.max_state_bytes().min(MAX_REDUCER_STATE_BYTES)
+        self.own_bytes() + self.max_state_bytes()
+    }
+
+    /// Returns whether the reducer selects whole results instead of computing numbers.
+    pub const fn selects(&self) -> bool {
+        self.max_selected_bytes().is_some()
+    }
+
+    /// Returns the size limit of each selected result, and of its item.
+    pub const fn max_selected_bytes(&self) -> Option<usize> {
+        match self {
+            Self::Top(Top { count, .. }) | Self::Bottom(Bottom { count, .. }) => {
+                Some(Selection::max_bytes_each(*count))
+            }
+            Self::First(_) => Some(Selection::max_bytes_each(1)),
+            Self::Sum(_)
+            | Self::Min(_)
+            | Self::Max(_)
+            | Self::Collect(_)
+            | Self::Mean(_)
+            | Self::Count(_)
+            | Self::Histogram(_) => None,
+        }
+    }
+
+    /// Returns the shard of a search's lowest hit so far. No later shard can change the aggregate.
+    pub fn hit(&self, state: &ReducerState) -> Option<u64> {
+        let lowest = state
+            .selected()
+            .first()
+            .filter(|_| matches!(self, Self::First(_)));
+        lowest.map(Kept::shard)
+    }
+
+    /// Returns whether this result would be a hit of a search.
+    pub fn is_hit(&self, result: &ShardResult) -> bool {
+        let mut state = self.initial();
+        matches!(self, Self::First(_))
+            && (self.fold(&mut state, 0, result).is_err() || self.hit(&state).is_some())
     }
 
     /// Returns the state before the first result.
@@ -113,11 +163,12 @@ fn change<R: Reduce<State: StateVariant>>(
 fn fold<R: Reduce>(
     reducer: &R,
     state: &mut R::State,
+    shard: u64,
     result: &ShardResult,
 ) -> Result<(), ReduceError> {
     let value = result.value.as_deref().filter(|_| !R::KEEPS_ROWS);
     let Some((value, mut cursor)) = value.zip(value.and_then(RowCursor::of)) else {
-        return reducer.fold(state, result);
+        return reducer.fold(state, shard, result);
     };
     let mut of_rows = reducer.neutral();
     while let Some(row) = cursor.next_row(value) {
@@ -126,7 +177,7 @@ fn fold<R: Reduce>(
             details: None,
             ..*result
         };
-        reducer.fold(&mut of_rows, &row)?;
+        reducer.fold(&mut of_rows, shard, &row)?;
     }
     reducer.merge(state, &of_rows)
 }

@@ -56,7 +56,12 @@ impl Reduce for Mean {
         self.0.fit(means)
     }
 
-    fn fold(&self, means: &mut Means, result: &ShardResult) -> Result<(), ReduceError> {
+    fn fold(
+        &self,
+        means: &mut Means,
+        _shard: u64,
+        result: &ShardResult,
+    ) -> Result<(), ReduceError> {
         self.0.fold(means, result, Self::NAME)
     }
 

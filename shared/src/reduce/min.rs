@@ -40,7 +40,12 @@ impl Reduce for Min {
         Number::MAX
     }
 
-    fn fold(&self, kept: &mut Extreme, result: &ShardResult) -> Result<(), ReduceError> {
+    fn fold(
+        &self,
+        kept: &mut Extreme,
+        _shard: u64,
+        result: &ShardResult,
+    ) -> Result<(), ReduceError> {
         let number = extreme::read(result, &self.field, Self::NAME, self.neutral(), "-Infinity")?;
         self.merge(kept, &number)
     }

@@ -104,7 +104,7 @@ pub(super) fn all_numbers(result: &ShardResult) -> Result<Vec<Found<'_>>, ValueE
 
 type ReadOwn = fn(&ShardResult) -> Number;
 
-const RETURN_VALUE: &str = "returnValue";
+pub(super) const RETURN_VALUE: &str = "returnValue";
 
 /// The numeric fields of every run envelope; `returnValue` may be one more.
 const OWN_NUMBERS: [(&str, ReadOwn); 3] = [

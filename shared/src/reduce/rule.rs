@@ -10,7 +10,7 @@ use crate::wire::ShardResult;
 /// The type itself is stored with its job and [`Self::State`] with every step of it, by field name: never
 /// rename a field, and give a new one `#[serde(default)]`.
 pub(super) trait Reduce: Sized {
-    /// The name used in requests, and of the reducer's source file.
+    /// The name used in requests.
     const NAME: &'static str;
     /// Whether each shard's result is stored beside the state.
     const KEEPS_ROWS: bool = false;
@@ -37,8 +37,13 @@ pub(super) trait Reduce: Sized {
         true
     }
 
-    /// Folds one result into `state`; on an error the state is unchanged.
-    fn fold(&self, state: &mut Self::State, result: &ShardResult) -> Result<(), ReduceError>;
+    /// Folds the result of `shard` into `state`; on an error the state is unchanged.
+    fn fold(
+        &self,
+        state: &mut Self::State,
+        shard: u64,
+        result: &ShardResult,
+    ) -> Result<(), ReduceError>;
 
     /// Folds all of `other` into `state`; on an error the state is unchanged.
     fn merge(&self, state: &mut Self::State, other: &Self::State) -> Result<(), ReduceError>;

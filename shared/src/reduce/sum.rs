@@ -52,7 +52,7 @@ impl Reduce for Sum {
         self.0.fit(sums)
     }
 
-    fn fold(&self, sums: &mut Sums, result: &ShardResult) -> Result<(), ReduceError> {
+    fn fold(&self, sums: &mut Sums, _shard: u64, result: &ShardResult) -> Result<(), ReduceError> {
         self.0.fold(sums, result, Self::NAME)
     }
 

@@ -57,7 +57,7 @@ fn reducer_from(request: serde_json::Value) -> Reducer {
 fn folded(reducer: &Reducer, values: &[&str]) -> ReducerState {
     let mut state = reducer.initial();
     for value in values {
-        reducer.fold(&mut state, &returned(value)).unwrap();
+        reducer.fold(&mut state, 0, &returned(value)).unwrap();
     }
     state
 }
@@ -82,7 +82,7 @@ fn named(pairs: &[(&str, f64)]) -> Vec<(String, Option<f64>)> {
 fn error_text(reducer: &Reducer, result: &ShardResult) -> String {
     let before = folded(reducer, &[]);
     let mut state = before.clone();
-    let text = reducer.fold(&mut state, result).unwrap_err().to_string();
+    let text = reducer.fold(&mut state, 0, result).unwrap_err().to_string();
     assert_eq!(state, before, "an error leaves the state unchanged");
     text
 }
@@ -114,7 +114,7 @@ fn each_row_of_a_generator_is_folded_like_a_result() {
     }
     let (reducer, bad) = (sum(&["x"]), returned(r#"{"$rows":[{"x":1},{"y":1}]}"#));
     let mut state = folded(&reducer, &rows);
-    assert!(reducer.fold(&mut state, &bad).is_err());
+    assert!(reducer.fold(&mut state, 0, &bad).is_err());
     assert_eq!(state, folded(&reducer, &rows));
 }
 
@@ -164,7 +164,7 @@ fn min_and_max_skip_null_results() {
     let value = |reducer: &Reducer, results: &[ShardResult]| {
         let mut state = reducer.initial();
         for result in results {
-            reducer.fold(&mut state, result).unwrap();
+            reducer.fold(&mut state, 0, result).unwrap();
         }
         reducer.aggregate(&state).fields[0].nearest
     };
@@ -253,7 +253,7 @@ fn wildcard_sums_envelope_fields_for_non_objects() {
         failed(ResultStatus::TimedOut),
         failed(ResultStatus::ExecutorFailed),
     ] {
-        sum_all(&[]).fold(&mut state, &result).unwrap();
+        sum_all(&[]).fold(&mut state, 0, &result).unwrap();
     }
     let aggregate = sum_all(&[]).aggregate(&state);
     let fields: Vec<_> = aggregate
@@ -420,11 +420,13 @@ fn too_many_reducer_keys_are_rejected() {
     let full = folded(&reducer, &[&object(0..MAX_REDUCER_KEYS)]);
     let mut state = full.clone();
     assert_eq!(
-        reducer.fold(&mut state, &returned(r#"{"one more":1}"#)),
+        reducer.fold(&mut state, 0, &returned(r#"{"one more":1}"#)),
         Err(ReduceError::TooManyKeys("sum"))
     );
     assert_eq!(state, full);
-    reducer.fold(&mut state, &returned(r#"{"k7":1}"#)).unwrap();
+    reducer
+        .fold(&mut state, 0, &returned(r#"{"k7":1}"#))
+        .unwrap();
 
     let mut merged = full.clone();
     let other = folded(&reducer, &[&object(1..MAX_REDUCER_KEYS + 1)]);
@@ -443,7 +445,7 @@ fn encoded_state_stays_within_size_limit() {
     for n in 0..3000 {
         let value = format!(r#"{{"{n}":1.5e308,"{n}{}":-5e-324}}"#, "n".repeat(100));
         let before = state.clone();
-        match reducer.fold(&mut state, &returned(&value)) {
+        match reducer.fold(&mut state, 0, &returned(&value)) {
             Ok(()) => {}
             Err(error) => {
                 assert_eq!(error, ReduceError::StateTooLarge("sum"));
@@ -452,7 +454,7 @@ fn encoded_state_stays_within_size_limit() {
             }
         }
         // A sum with both ends of the f64 range has the longest encoding.
-        let _ = reducer.fold(&mut state, &returned(&format!(r#"{{"{n}":5e-324}}"#)));
+        let _ = reducer.fold(&mut state, 0, &returned(&format!(r#"{{"{n}":5e-324}}"#)));
     }
     let encoded = postcard::to_stdvec(&state).unwrap().len();
     assert!(rejected > 0);
@@ -473,7 +475,7 @@ fn state_of_another_reducer_is_rejected() {
         let foreign = ReduceError::ForeignState(reducer.name());
         let mut into = state.clone();
         let result = returned(r#"{"a":1,"b":2}"#);
-        assert_eq!(reducer.fold(&mut into, &result), Err(foreign.clone()));
+        assert_eq!(reducer.fold(&mut into, 0, &result), Err(foreign.clone()));
         let mut into = reducer.initial();
         assert_eq!(reducer.merge(&mut into, state), Err(foreign));
     }
@@ -606,7 +608,7 @@ proptest! {
         for value in &shuffled {
             let stored = postcard::to_stdvec(&resumed).unwrap();
             resumed = postcard::from_bytes(&stored).unwrap();
-            reducer.fold(&mut resumed, &returned(value)).unwrap();
+            reducer.fold(&mut resumed, 0, &returned(value)).unwrap();
         }
         prop_assert_eq!(&resumed, &expected);
 
@@ -672,7 +674,7 @@ proptest! {
             let mean = json!({"type": "mean", "fields": ["a"]});
             for reducer in [sum(&[]), sum_all(&["a"]), min("a"), reducer_from(histogram), reducer_from(mean)] {
                 reducer.aggregate(&state);
-                let _ = reducer.fold(&mut state.clone(), &returned(r#"{"a":0.5}"#));
+                let _ = reducer.fold(&mut state.clone(), 0, &returned(r#"{"a":0.5}"#));
             }
         }
     }
@@ -680,7 +682,7 @@ proptest! {
     #[test]
     fn fold_accepts_exactly_the_valid_json_values(text in r#"[\[\]{}":,0-9eE.+\\u\-truefalsn ]{0,60}"#) {
         let result = returned(&text);
-        let folded = sum_all(&[]).fold(&mut ReducerState::default(), &result);
+        let folded = sum_all(&[]).fold(&mut ReducerState::default(), 0, &result);
         prop_assert_eq!(folded.is_ok(), check_value(&text).is_ok());
     }
 }
@@ -692,7 +694,7 @@ fn collect_enforces_byte_limit_in_any_order() {
     let collect = |max_bytes, order: [usize; 3]| {
         let reducer = Reducer::Collect(Collect { max_bytes });
         let mut state = reducer.initial();
-        let folded = order.map(|position| reducer.fold(&mut state, &rows[position]));
+        let folded = order.map(|position| reducer.fold(&mut state, 0, &rows[position]));
         (folded.into_iter().find_map(Result::err), state)
     };
     let (none, state) = collect(bytes, [0, 1, 2]);
@@ -749,7 +751,7 @@ fn count_includes_null_and_failed_results() {
     assert_eq!(shown(&count, &[]), named(&[("count", 0.0)]));
     let mut state = folded(&count, &["null", "{}"]);
     count
-        .fold(&mut state, &failed(ResultStatus::TimedOut))
+        .fold(&mut state, 0, &failed(ResultStatus::TimedOut))
         .unwrap();
     assert_eq!(count.aggregate(&state).fields[0].nearest, Some(3.0));
 }
@@ -855,7 +857,7 @@ fn reducer_and_state_encodings_are_stable() {
         assert_eq!(postcard::to_stdvec(&made).unwrap(), reducer, "{made:?}");
         let mut folded = made.initial();
         assert_eq!(postcard::to_stdvec(&folded).unwrap(), [0]);
-        made.fold(&mut folded, &returned).unwrap();
+        made.fold(&mut folded, 0, &returned).unwrap();
         assert_eq!(postcard::to_stdvec(&folded).unwrap(), state, "{made:?}");
     }
 }

@@ -11,6 +11,8 @@ pub struct Policy {
     pub on_shard_error: OnShardError,
     /// Whether stragglers get a speculative second attempt.
     pub speculation: bool,
+    /// The number of permanently failed shards at which the job fails.
+    pub max_failures: Option<u64>,
 }
 
 impl Default for Policy {
@@ -19,6 +21,7 @@ impl Default for Policy {
             priority: Priority::default(),
             on_shard_error: OnShardError::default(),
             speculation: true,
+            max_failures: None,
         }
     }
 }

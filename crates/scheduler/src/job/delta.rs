@@ -55,6 +55,7 @@ impl Job {
         uncommitted: &mut Uncommitted,
         now: Millis,
     ) -> Closed {
+        self.end_if_found();
         if let Some(checks) = &mut self.checks {
             let usual_us = self.run_times.median_us();
             checks.note_pace(usual_us.or(self.speed.shard_us()));
@@ -71,7 +72,8 @@ impl Job {
         let shared = self.shared.as_mut();
         let has_unpublished_stats =
             shared.is_some_and(|it| std::mem::take(&mut it.has_unpublished_stats));
-        let is_changed = batch.is_switched
+        let is_changed = self.has_search_news()
+            || batch.is_switched
             || has_unpublished_stats
             || batch.end.is_some()
             || is_raised
@@ -106,7 +108,7 @@ impl Job {
         let delta = Delta {
             job: self.id,
             seq,
-            reducer_state: (!completed.is_empty() && self.reducer.is_some())
+            reducer_state: (!completed.is_empty() && self.has_new_state())
                 .then(|| self.reducer_state.clone()),
             completed,
             rows,
@@ -144,11 +146,19 @@ impl Job {
         }
     }
 
+    /// A selection can be large, and seldom changes. It never returns to an earlier state, so if it equals the committed
+    /// one, no pending delta has another.
+    fn has_new_state(&self) -> bool {
+        let reducer = self.reducer.as_ref();
+        reducer.is_some_and(|it| !it.selects() || self.reducer_state != self.shown.reducer_state)
+    }
+
     /// Raises the high-water mark by a block once half of the last block is assigned.
     fn raise_reserve(&mut self, block: u64) -> bool {
         let total = self.plan.total_shards();
         let ahead = self.pending_shards.fresh() + self.reserved.saturating_sub(self.granted);
-        if self.is_ending || self.reserved >= total || ahead > block / 2 || self.is_shared() {
+        let is_enough = self.reserved >= total || self.hit().is_some();
+        if self.is_ending || is_enough || ahead > block / 2 || self.is_shared() {
             return false;
         }
         self.reserved = self.reserved.saturating_add(block).min(total);
@@ -178,7 +188,7 @@ fn estimate_bytes(
         .map_or(0, |state| wire::encode(state).len());
     let end = match &delta.end {
         Some(JobEnd::Single(result)) => result.row_bytes(),
-        Some(JobEnd::Failed(text)) => text.len() as u64,
+        Some(JobEnd::Failed(text) | JobEnd::FailureLimit(text)) => text.len() as u64,
         Some(JobEnd::Reduced | JobEnd::Cancelled | JobEnd::Abandoned) | None => 0,
     };
     let rows: u64 = results.iter().map(|(_, result)| result.row_bytes()).sum();

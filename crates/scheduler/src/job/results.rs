@@ -493,17 +493,25 @@ impl Job {
             self.complete(worker, shard, &result);
             return self.end(JobEnd::Single(result));
         };
+        if self.hit().is_some_and(|hit| shard > hit) {
+            // This result cannot change the answer, so it must not fail the job either.
+            self.batch
+                .skipped
+                .extend((!result.has_returned()).then_some(shard));
+            self.complete(worker, shard, &result);
+            return self.batch.results.push((ShardIndex(shard), result));
+        }
         if !result.has_returned() {
             match self.policy.on_shard_error {
-                OnShardError::Fold => {}
+                OnShardError::Fold if !reducer.selects() => {}
                 OnShardError::Record if reducer.keeps_rows() => {}
                 OnShardError::Fail => return self.fail_for(worker, shard, &result),
-                OnShardError::Skip | OnShardError::Record => {
+                OnShardError::Skip | OnShardError::Record | OnShardError::Fold => {
                     return self.skip(worker, shard, result);
                 }
             }
         }
-        match reducer.fold(&mut self.reducer_state, &result) {
+        match reducer.fold(&mut self.reducer_state, shard, &result) {
             Ok(()) => self.complete_shard(worker, shard, result),
             Err(error) => {
                 self.contribution(worker).failed += 1;
@@ -525,6 +533,9 @@ impl Job {
 
     fn complete_shard(&mut self, worker: &WorkerId, shard: u64, result: ShardResult) {
         self.complete(worker, shard, &result);
+        if !result.has_returned() {
+            self.check_failure_limit(Some((shard, &result)));
+        }
         self.batch.results.push((ShardIndex(shard), result));
         self.end_if_complete();
     }

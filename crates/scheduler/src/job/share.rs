@@ -48,6 +48,8 @@ pub(super) struct Shared {
     /// The check statistics in the last delta, and whether newer ones are due.
     pub(super) published: Option<Box<Checked>>,
     pub(super) has_unpublished_stats: bool,
+    /// A search's hit and the other nodes' completed count, when the store was last asked whether the search is over.
+    search_seen: Option<(u64, u64)>,
     /// The last uncommitted delta with an owner's command received by this node, and the time of the last
     /// such commit.
     pending_command: Option<u64>,
@@ -73,6 +75,7 @@ impl Shared {
             passed_on_at: None,
             published: None,
             has_unpublished_stats: false,
+            search_seen: None,
             pending_command: None,
             switched_at: Millis::default(),
             redundancy: outline.redundancy,
@@ -214,6 +217,7 @@ impl Job {
             wanted,
             leaves: std::mem::take(&mut self.is_leaving),
             is_switched: self.batch.is_switched,
+            hit: self.hit(),
             ..Claim::default()
         };
         let Some(shared) = &mut self.shared else {
@@ -234,6 +238,15 @@ impl Job {
         claim
     }
 
+    /// Whether a delta is due because another node may have finished a search without knowing of its hit.
+    pub(super) fn has_search_news(&mut self) -> bool {
+        let hit = self.hit().filter(|_| !self.is_ending);
+        hit.zip(self.shared.as_mut()).is_some_and(|(hit, shared)| {
+            let seen = (hit, shared.elsewhere.completed);
+            shared.search_seen.replace(seen) != Some(seen)
+        })
+    }
+
     /// Applies the store's response to delta `seq`. Returns the migrated attempts that can stop waiting.
     pub(crate) fn take_granted(&mut self, seq: u64, granted: &Granted) -> Vec<MigratedAttempt> {
         let Granted {
@@ -245,9 +258,16 @@ impl Job {
         let Some(shared) = self.shared.as_mut().filter(|it| it.asked == Some(seq)) else {
             return Vec::new();
         };
+        // The store grants the lowest shards, so the free ones come after a search's hit unless these were all needed.
+        let last = shards.last().unwrap_or(u64::MAX);
+        let free = if self.pending_shards.needs(last) {
+            *free
+        } else {
+            0
+        };
         shared.asked = None;
-        shared.elsewhere.free = *free;
-        shared.was_exhausted |= *free == 0;
+        shared.elsewhere.free = free;
+        shared.was_exhausted |= free == 0;
         for range in shards.ranges() {
             self.pending_shards.grant(*range.start()..range.end() + 1);
         }
@@ -258,13 +278,16 @@ impl Job {
             }
         }
         self.granted += u64::try_from(shards.len()).unwrap_or(u64::MAX);
-        self.pending_shards.set_ungranted(*free);
+        self.pending_shards.set_ungranted(free);
         self.migrated.apply_response(shards, pending)
     }
 
     /// Whether a shard that is unavailable here may belong to another node.
     pub(crate) fn may_be_elsewhere(&self, shard: u64) -> bool {
-        self.is_shared() && !self.is_ending && !self.is_completed(shard)
+        self.is_shared()
+            && !self.is_ending
+            && !self.is_completed(shard)
+            && self.pending_shards.needs(shard)
     }
 
     /// Releases those of the shards that no local worker holds.
@@ -365,6 +388,9 @@ impl Job {
         if is_new && !self.is_ending {
             self.is_paused = is_paused;
             self.shown.is_paused = is_paused;
+        }
+        if self.hit().is_none() {
+            self.check_failure_limit(None);
         }
         is_new
     }

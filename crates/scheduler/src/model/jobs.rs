@@ -5,7 +5,7 @@ use shared::api::Language;
 use shared::ids::JobId;
 use shared::job::{CheckRule, OnShardError, Policy, Priority, Redundancy};
 use shared::plan::{Plan, Sharding};
-use shared::reduce::{Collect, Reducer, ReducerState, Sum};
+use shared::reduce::{Collect, First, Kept, Reducer, ReducerState, Sum, Top};
 use shared::wire::{ResultStatus, ShardResult};
 
 use super::rng::{Rng, mix};
@@ -28,6 +28,10 @@ pub(super) enum Nature {
     Strict,
     /// Keeps every result.
     Collect,
+    /// Keeps the three results with the most hits.
+    Top,
+    /// Looks for the first of a few hits.
+    Search,
 }
 
 #[derive(Debug, Clone)]
@@ -80,7 +84,7 @@ impl Spec {
         ]);
         let shards = match nature {
             Nature::Add | Nature::Single => 1,
-            Nature::Sharded | Nature::Strict | Nature::Collect => {
+            Nature::Sharded | Nature::Strict | Nature::Collect | Nature::Top | Nature::Search => {
                 let most = rng.pick(&[1, 5, 40, 200, 200, 3_000]);
                 rng.in_range(1, most)
             }
@@ -108,6 +112,7 @@ impl Spec {
                     OnShardError::Fail,
                 ]),
                 speculation: rng.percent(80),
+                max_failures: None,
             },
             redundancy: Redundancy::default(),
             group: None,
@@ -115,6 +120,63 @@ impl Spec {
             timeout_ms: if rng.percent(30) { run_ms + 1_000 } else { 0 },
             salt: rng.next(),
         }
+    }
+
+    /// Turns some sums into sweeps and searches, and gives some jobs a failure limit. It draws no random numbers.
+    pub(super) fn varied(mut self) -> Self {
+        let draw = mix(!self.salt);
+        if self.nature == Nature::Sharded {
+            self.nature = [
+                Nature::Sharded,
+                Nature::Sharded,
+                Nature::Top,
+                Nature::Search,
+                Nature::Search,
+            ][(draw % 5) as usize];
+        }
+        self.policy.max_failures =
+            [None, None, None, None, None, Some(1), Some(9)][(draw % 7) as usize];
+        self
+    }
+
+    /// Whether the shard returns a value other than `null`.
+    fn has_value(&self, shard: u64) -> bool {
+        self.nature != Nature::Search || self.hits(shard).is_multiple_of(self.shards.div_ceil(3))
+    }
+
+    /// Returns the shards that a naive program would select among `completed`.
+    fn naive_selection(&self, completed: impl Iterator<Item = u64>) -> Vec<u64> {
+        let mut shards =
+            Vec::from_iter(completed.filter(|it| !self.is_broken(*it) && self.has_value(*it)));
+        if self.nature == Nature::Top {
+            shards.sort_by_key(|it| std::cmp::Reverse(self.hits(*it)));
+        }
+        shards.truncate(if self.nature == Nature::Top { 3 } else { 1 });
+        shards
+    }
+
+    pub(super) fn selects(&self) -> bool {
+        matches!(self.nature, Nature::Top | Nature::Search)
+    }
+
+    pub(super) fn assert_selection(
+        &self,
+        state: &ReducerState,
+        completed: impl Iterator<Item = u64>,
+    ) {
+        let selected = Vec::from_iter(state.selected().iter().map(Kept::shard));
+        assert_eq!(
+            selected,
+            self.naive_selection(completed),
+            "I3: the selection is naive"
+        );
+    }
+
+    /// Returns the number of shards, from the first on, that the job's answer depends on.
+    pub(super) fn needed(&self) -> u64 {
+        let hit =
+            (self.nature == Nature::Search).then(|| self.naive_selection(0..self.shards).pop());
+        hit.flatten().map_or(self.shards, |hit| hit + 1)
     }
 
     /// Limits the job's size and shard time, so that it ends soon despite a mute device.
@@ -176,14 +238,19 @@ impl Spec {
     pub(super) const fn kind(&self) -> JobKind {
         match self.nature {
             Nature::Add => JobKind::Add,
-            Nature::Single | Nature::Sharded | Nature::Strict | Nature::Collect => JobKind::RunJs,
+            Nature::Single
+            | Nature::Sharded
+            | Nature::Strict
+            | Nature::Collect
+            | Nature::Top
+            | Nature::Search => JobKind::RunJs,
         }
     }
 
     pub(super) fn plan(&self) -> Plan {
         match self.nature {
             Nature::Add | Nature::Single => Plan::Single,
-            Nature::Sharded | Nature::Strict | Nature::Collect => {
+            Nature::Sharded | Nature::Strict | Nature::Collect | Nature::Top | Nature::Search => {
                 Plan::Sharded(Sharding::new(self.shards, 1).unwrap())
             }
         }
@@ -194,6 +261,11 @@ impl Spec {
             Nature::Add | Nature::Single => None,
             Nature::Sharded => Some(Reducer::Sum(Sum::of(["*"]))),
             Nature::Strict => Some(Reducer::Sum(Sum::of(["hits"]))),
+            Nature::Top => Some(Reducer::Top(Top {
+                field: "hits".into(),
+                count: 3,
+            })),
+            Nature::Search => Some(Reducer::First(First)),
             Nature::Collect => Some(Reducer::Collect(Collect {
                 max_bytes: u64::MAX,
             })),
@@ -235,7 +307,10 @@ impl Spec {
                 ResultStatus::Returned
             },
             duration_us: self.run_ms * 1_000 + 3,
-            value: (!fails).then(|| format!("{{\"hits\":{}}}", self.hits(shard))),
+            value: (!fails).then(|| match self.has_value(shard) {
+                true => format!("{{\"hits\":{}}}", self.hits(shard)),
+                false => "null".into(),
+            }),
             details: None,
         }
     }
@@ -253,8 +328,14 @@ impl Spec {
             return is_strict && self.is_broken(shard.parse().unwrap());
         }
         let folds = self.policy.on_shard_error == OnShardError::Fold;
-        let is_broken = (0..self.shards).any(|shard| self.is_broken(shard));
+        let is_broken = (0..self.needed()).any(|shard| self.is_broken(shard));
         match (self.nature, end) {
+            (_, JobEnd::FailureLimit(_)) => {
+                let broken = (0..self.shards).filter(|it| self.is_broken(*it)).count();
+                self.policy
+                    .max_failures
+                    .is_some_and(|limit| broken as u64 >= limit)
+            }
             (Nature::Add | Nature::Single, JobEnd::Single(result)) => {
                 let may_fail = self.is_broken(0) || self.is_flaky(0);
                 let may_return = !self.is_broken(0);
@@ -268,11 +349,18 @@ impl Spec {
                 folds && shard.is_some_and(|shard| self.is_broken(shard))
             }
             (Nature::Strict, JobEnd::Reduced) if folds => !is_broken,
-            (Nature::Strict | Nature::Sharded | Nature::Collect, JobEnd::Reduced) => {
-                self.policy.on_shard_error != OnShardError::Fail || !is_broken
-            }
             (
-                Nature::Add | Nature::Single | Nature::Sharded | Nature::Strict | Nature::Collect,
+                Nature::Strict | Nature::Sharded | Nature::Collect | Nature::Top | Nature::Search,
+                JobEnd::Reduced,
+            ) => self.policy.on_shard_error != OnShardError::Fail || !is_broken,
+            (
+                Nature::Add
+                | Nature::Single
+                | Nature::Sharded
+                | Nature::Strict
+                | Nature::Collect
+                | Nature::Top
+                | Nature::Search,
                 JobEnd::Single(_)
                 | JobEnd::Reduced
                 | JobEnd::Failed(_)

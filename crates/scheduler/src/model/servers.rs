@@ -132,7 +132,7 @@ impl Cluster {
     /// Runs with faults for a while, then without until all jobs have ended.
     pub(super) fn run(mut self) {
         let mut to_submit: Vec<Spec> = (0..self.rng.in_range(1, 4))
-            .map(|_| Spec::random(&mut self.rng))
+            .map(|_| Spec::random(&mut self.rng).varied())
             .collect();
         for spec in to_submit
             .iter_mut()
@@ -601,8 +601,13 @@ impl Row {
             self.is_paused = delta.is_paused;
         }
         self.end = delta.end;
-        let is_open = |part: &Part| !part.open.is_empty();
-        if self.end.is_none() && self.free.is_empty() && !self.parts.values().any(is_open) {
+        let left = self
+            .parts
+            .values()
+            .map(|part| &part.open)
+            .chain([&self.free]);
+        let lowest = left.filter_map(RangeSetBlaze::first).min();
+        if self.end.is_none() && lowest.is_none_or(|it| claim.hit.is_some_and(|hit| it > hit)) {
             self.end = Some(JobEnd::Reduced);
         }
         if let Some(end) = &self.end {
@@ -650,6 +655,15 @@ impl Row {
             return;
         }
         let whole = self.elsewhere(0, false);
+        if self.spec.selects() {
+            assert!(
+                (self.spec.needed()..=self.spec.shards).contains(&whole.completed),
+                "I1"
+            );
+            return self
+                .spec
+                .assert_selection(&whole.reducer_state, 0..self.spec.shards);
+        }
         assert_eq!(whole.completed, self.spec.shards, "I1");
         let broken = (0..self.spec.shards).filter(|it| self.spec.is_broken(*it));
         assert_eq!(whole.failed, broken.count() as u64);

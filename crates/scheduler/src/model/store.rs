@@ -207,7 +207,7 @@ impl Row {
         for shard in delta.completed.iter() {
             let is_skipped = delta.skipped.contains(shard);
             let may_skip = self.spec.reducer().is_some()
-                && self.spec.policy.on_shard_error == OnShardError::Skip;
+                && (self.spec.policy.on_shard_error == OnShardError::Skip || self.spec.selects());
             assert_eq!(is_skipped, may_skip && self.spec.is_broken(shard));
             if is_skipped {
                 self.naive_skipped += 1;
@@ -266,7 +266,17 @@ impl Row {
             );
             assert_eq!(field("exitCode"), self.naive_failed as f64);
         }
-        if is_sum || self.spec.nature == Nature::Collect {
+        if self.spec.selects() {
+            self.spec
+                .assert_selection(&self.reducer_state, self.completed.iter());
+        }
+        if let Some(limit) = self.spec.policy.max_failures.filter(|_| is_sum) {
+            assert_eq!(
+                self.failed_shards >= limit,
+                matches!(self.end, Some(JobEnd::FailureLimit(_)))
+            );
+        }
+        if self.spec.reducer().is_some() {
             assert_eq!(self.failed_shards, self.naive_failed + self.naive_skipped);
         }
         if let Some(end) = &self.end {
@@ -274,8 +284,11 @@ impl Row {
             let is_given_up = self.rejection.is_some() && *end == JobEnd::Failed(GIVEN_UP.into());
             let may_end = is_cancelled || is_given_up || self.spec.may_end(end);
             assert!(may_end, "{:?} ended as {end:?}", self.spec);
-            let is_failed = matches!(end, JobEnd::Failed(_) | JobEnd::Cancelled);
-            assert!(is_failed || completed == self.spec.shards);
+            let is_failed = matches!(
+                end,
+                JobEnd::Failed(_) | JobEnd::FailureLimit(_) | JobEnd::Cancelled
+            );
+            assert!(is_failed || (0..self.spec.needed()).all(|it| self.completed.contains(it)));
         }
     }
 

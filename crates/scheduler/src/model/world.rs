@@ -94,6 +94,10 @@ impl World {
         };
         let jobs = rng.in_range(1, 5);
         let mut to_submit: Vec<Spec> = (0..jobs).map(|_| Spec::random(&mut rng)).collect();
+        // Kept seeds also run without reports, and then have the jobs with which they once failed.
+        if has_reports {
+            to_submit = to_submit.into_iter().map(Spec::varied).collect();
+        }
         let devices = (0..rng.in_range(1, 6)).map(|index| {
             let slots = rng.pick(&[1, 2, 4, 16]);
             let credit = rng.pick(&[1, 8, 100, 4_096, 4_096]);

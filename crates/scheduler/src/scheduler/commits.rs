@@ -21,6 +21,7 @@ impl Scheduler {
         for pending in settled {
             self.settle(id, pending);
         }
+        self.stop_after_hit(id);
     }
 
     pub(super) fn on_commit_failed(&mut self, id: JobId, seq: u64) {
@@ -116,7 +117,7 @@ impl Scheduler {
     }
 
     /// Revokes an attempt permanently, if its worker still holds it.
-    fn withdraw(&mut self, holder: Holder) {
+    pub(super) fn withdraw(&mut self, holder: Holder) {
         if !self.is_held(holder) {
             return;
         }

@@ -322,7 +322,7 @@ impl IncomingResults<'_> {
     }
 }
 
-/// Accepts a run of consecutive results that may wait unchecked.
+/// Accepts a run of consecutive results that may wait unchecked. A search's hit is always checked.
 fn take_spared(
     (from, trust): (ResultSource<'_>, &mut Trust),
     job: &mut Job,
@@ -330,6 +330,7 @@ fn take_spared(
     rows: &mut Peekable<impl Iterator<Item = ResultRow>>,
     stats: &mut JobResults,
 ) {
+    let search = job.search();
     let next = rows.peek().and_then(|row| batch.slot(row.index));
     let spared = next
         .filter(Slot::is_plain)
@@ -341,6 +342,7 @@ fn take_spared(
     while let Some(row) = rows.peek()
         && let Some(slot) = batch.slot(row.index).filter(Slot::is_plain)
         && row.result.has_returned()
+        && !search.as_ref().is_some_and(|it| it.is_hit(&row.result))
         && spared.may_stay_unchecked(slot.shard)
         && let Some(row) = rows.next()
     {

@@ -46,6 +46,7 @@ impl Scheduler {
         self.outbox.job_changed(id);
         self.send_dispositions(&verdicts);
         self.unpark_migrated(overdue);
+        self.stop_after_hit(id);
     }
 
     pub(super) fn on_job_over(&mut self, id: JobId, ending: Ending, shards: (u64, u64)) {

@@ -39,6 +39,7 @@ mod long_shards;
 mod policy;
 mod requirements;
 mod restart;
+mod searches;
 mod sharing;
 mod silence;
 mod speculation;

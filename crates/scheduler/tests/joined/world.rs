@@ -677,14 +677,18 @@ impl World {
                     let mut expected = reducer().initial();
                     for shard in 0..total {
                         reducer()
-                            .fold(&mut expected, &plain_result(*job, shard))
+                            .fold(&mut expected, shard, &plain_result(*job, shard))
                             .unwrap();
                     }
                     assert_eq!(row.state, expected, "I3: job {job}");
                     self.outcome.shards += total;
                 }
-                JobEnd::Failed(why) => panic!("job {job} failed: {why}"),
-                JobEnd::Cancelled | JobEnd::Abandoned => panic!("nobody cancelled {job}"),
+                JobEnd::Failed(why) | JobEnd::FailureLimit(why) => {
+                    panic!("job {job} failed: {why}")
+                }
+                JobEnd::Cancelled | JobEnd::Abandoned => {
+                    panic!("nobody cancelled {job}")
+                }
             }
         }
         for tab in &self.tabs {

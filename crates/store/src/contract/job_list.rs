@@ -55,6 +55,7 @@ pub(crate) async fn headers_are_paged_and_limited_to_their_scope(location: &dyn 
                 .unwrap();
         }
         let expected = JobHeader {
+            owner: String::new(),
             job: job_id(1),
             name: "Größe\0".into(),
             session: Some(session),

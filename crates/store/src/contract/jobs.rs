@@ -36,7 +36,7 @@ fn folded(spec: &JobSpec, count: usize) -> ReducerState {
     for _ in 0..count {
         let reducer = spec.reducer().expect("the job has a reducer");
         reducer
-            .fold(&mut state, &result(r#"{"hits":1,"samples":2}"#))
+            .fold(&mut state, 0, &result(r#"{"hits":1,"samples":2}"#))
             .unwrap();
     }
     state

@@ -29,6 +29,7 @@ use crate::nodes::{
     NodeStore,
 };
 use crate::postgres::common_settings;
+use crate::ranges::between;
 use crate::tables::{ADMIN_ACTIONS, INVITES, KEYS};
 
 impl NodeStore for PostgresStore {
@@ -219,11 +220,7 @@ fn elsewhere(
     let sql = "SELECT free::text AS free, paused, seq, completed, failed_shards, reducer_state, checks \
                FROM job_states WHERE job = $1 AND outcome IS NULL";
     let found = connection.first(sql, &[&job.as_bytes().as_slice()], |row| {
-        Ok((
-            parts::done(row)?,
-            row.set("free")?.len(),
-            row.value("paused")?,
-        ))
+        Ok((parts::done(row)?, row.set("free")?, row.value("paused")?))
     })?;
     let Some((before, free, is_paused)) = found else {
         return Ok(None);
@@ -233,7 +230,10 @@ fn elsewhere(
     let held: RangeSetBlaze<u64> = others.iter().flat_map(|it| it.wanted.ranges()).collect();
     let wanted = own.first().map(|own| held & &own.open).unwrap_or_default();
     others.push(before);
-    let free = u64::try_from(free).unwrap_or(u64::MAX);
+    let states = own.iter().chain(&others).filter_map(|it| it.state.as_ref());
+    let hit = states.filter_map(|state| reducer?.hit(state)).min();
+    let free = free & between(0, hit.unwrap_or(u64::MAX));
+    let free = u64::try_from(free.len()).unwrap_or(u64::MAX);
     Ok(Some(RemoteState {
         wanted,
         is_paused,

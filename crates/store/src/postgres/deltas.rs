@@ -57,7 +57,9 @@ pub(super) fn write(
     let last = folded.last;
     let is_alone = last.claim.is_none();
     let has_rows = folded.rows.iter().any(|rows| !rows.is_empty());
+    let hit = last.claim.as_ref().and_then(|claim| claim.hit);
     let changes_job = is_alone
+        || hit.is_some()
         || has_rows
         || !folded.skipped.is_empty()
         || folded.asks.is_some()
@@ -105,10 +107,10 @@ pub(super) fn write(
             has_garbage: !folded.is_readable(),
         });
     }
-    let may_be_complete = is_done && !is_alone;
+    let may_be_complete = (is_done || hit.is_some()) && !is_alone;
     let is_open = may_be_complete && (changes_job || parts::lock(connection, job)?.is_some());
     Ok(Written {
-        has_ended: is_open && parts::end_if_complete(connection, job, last.seq, now)?,
+        has_ended: is_open && parts::end_if_complete(connection, job, (last.seq, hit), now)?,
         has_garbage: false,
     })
 }

@@ -105,7 +105,8 @@ pub(super) fn job(
         return Ok(None);
     };
     let on_error = stored.spec.policy().on_shard_error;
-    if matches!(on_error, OnShardError::Skip | OnShardError::Record) {
+    let selects = stored.spec.reducer().is_some_and(|it| it.selects());
+    if selects || matches!(on_error, OnShardError::Skip | OnShardError::Record) {
         stored.progress.skipped = skipped(connection, job)?;
     }
     if stored.outcome.is_none() {

@@ -306,17 +306,17 @@ pub(super) fn over(
     }))
 }
 
-/// Ends a locked job if all its shards are completed, and returns whether it did.
+/// Ends a locked job if all its shards are completed, or all before a search's `hit`, and returns whether it did.
 pub(super) fn end_if_complete(
     connection: &mut PgConnection,
     job: JobId,
-    seq: u64,
+    (seq, hit): (u64, Option<u64>),
     now: (UnixMillis, UnixMillis),
 ) -> Result<bool, PostgresError> {
     // A separate statement, so that it sees what was committed during the wait for the lock.
-    let sql = "SELECT 1 FROM job_states s WHERE job = $1 AND isempty(free) \
-               AND NOT EXISTS (SELECT 1 FROM job_parts p WHERE p.job = s.job AND NOT isempty(p.open))";
-    let is_complete = connection.has(sql, &[&job.as_bytes().as_slice()])?;
+    let sql = "SELECT 1 FROM job_states s WHERE job = $1 AND NOT free && int8range(0, $2) \
+               AND NOT EXISTS (SELECT 1 FROM job_parts p WHERE p.job = s.job AND p.open && int8range(0, $2))";
+    let is_complete = connection.has(sql, &[&job.as_bytes().as_slice(), &hit.map(number)])?;
     if is_complete {
         end(connection, job, &JobEnd::Reduced, seq, now)?;
     }
@@ -336,7 +336,7 @@ pub(super) fn end(
     let sql = "SELECT seq, completed, failed_shards, reducer_state, checks FROM job_states WHERE job = $1";
     parts.extend(connection.first(sql, &[&key], done)?);
     let has_states = parts.iter().filter(|part| part.state.is_some()).count() > 1;
-    let spec = match has_states {
+    let spec = match has_states || parts.iter().any(|part| part.failed > 0) {
         true => connection.first("SELECT spec FROM jobs WHERE id = $1", &[&key], |row| {
             Ok(decode_spec(row.try_get("spec")?)?)
         })?,
@@ -351,6 +351,16 @@ pub(super) fn end(
             (counts_only(&parts), &too_much)
         }
     };
+    // The nodes can finish a job before they learn of each other's failures.
+    let hit = reducer
+        .zip(whole.state.as_ref())
+        .and_then(|(it, state)| it.hit(state));
+    let finished = spec
+        .as_ref()
+        .filter(|_| *end == JobEnd::Reduced && hit.is_none());
+    let at_limit =
+        finished.and_then(|it| JobEnd::at_failure_limit(it.policy(), whole.failed, String::new));
+    let end = at_limit.as_ref().unwrap_or(end);
     let is_readable = !matches!(end, JobEnd::Failed(_));
     let checks =
         findings::encode(whole.checked.as_ref(), &whole.incompatible).map(String::into_bytes);

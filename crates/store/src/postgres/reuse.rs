@@ -51,7 +51,7 @@ fn insert(
         ],
     )?;
     // No node would send the delta that ends a job with nothing to compute.
-    parts::end_if_complete(connection, id, 0, (context.now, context.running))?;
+    parts::end_if_complete(connection, id, (0, None), (context.now, context.running))?;
     let unfinished = jobs::unfinished_job(connection, context.node, id)?;
     Ok(unfinished.map_or(Reusing::Done, |job| Reusing::Unfinished(Box::new(job))))
 }

@@ -51,6 +51,8 @@ struct Policy {
     priority: u8,
     on_shard_error: OnShardError,
     speculation: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    max_failures: Option<u64>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -169,6 +171,7 @@ impl From<&job::RunJs> for Run {
                 priority: run.policy.priority.weight(),
                 on_shard_error: run.policy.on_shard_error.into(),
                 speculation: run.policy.speculation,
+                max_failures: run.policy.max_failures,
             }),
             group: run.access.group.clone(),
             verify_on: run.access.verify_on.clone(),
@@ -195,6 +198,7 @@ impl TryFrom<Run> for job::RunJs {
                     .ok_or_else(|| corrupt(format!("invalid priority {}", it.priority)))?,
                 on_shard_error: it.on_shard_error.into(),
                 speculation: it.speculation,
+                max_failures: it.max_failures,
             },
         };
         Ok(Self {

@@ -121,6 +121,7 @@ fn specs_of_every_version_decode() {
                     priority: Priority::new(100).unwrap(),
                     on_shard_error,
                     speculation: false,
+                    max_failures: None,
                 },
                 ..script()
             },
@@ -210,12 +211,15 @@ fn reducers_and_their_states_of_every_version_decode() {
         json!({"type": "mean", "fields": ["x", "*"]}),
         json!({"type": "count"}),
         json!({"type": "histogram", "field": "x", "from": 0, "to": 2, "bins": 2}),
+        json!({"type": "top", "field": "x", "count": 2}),
+        json!({"type": "bottom", "field": "x"}),
+        json!({"type": "first"}),
     ];
     assert_eq!(requests.len(), shared::reduce::names().len());
     for reducer in requests.iter().map(reducer) {
         let mut state = reducer.initial();
         for value in [r#"{"x":1,"y":-3}"#, r#"{"x":0.1}"#] {
-            reducer.fold(&mut state, &returned(value)).unwrap();
+            reducer.fold(&mut state, 0, &returned(value)).unwrap();
         }
         let name = reducer.name();
         assert_golden(&format!("{name}-state"), &state, encode_state, decode_state);
@@ -243,7 +247,7 @@ fn large_values_survive_a_round_trip() {
     let sum = reducer(&json!({"type": "sum", "fields": ["*"]}));
     let value = format!(r#"{{"{}":-9007199254740991}}"#, "n".repeat(5_000));
     let mut state = sum.initial();
-    sum.fold(&mut state, &returned(&value)).unwrap();
+    sum.fold(&mut state, 0, &returned(&value)).unwrap();
     for _ in 0..20 {
         let copy = state.clone();
         sum.merge(&mut state, &copy).unwrap();

@@ -121,7 +121,10 @@ fn reopen(
     let Some(stored) = job(transaction, id)? else {
         return Ok(Reopening::Unknown);
     };
-    let all = RangeSetBlaze::from_iter([0..=stored.spec.plan().total_shards() - 1]);
+    let last = stored
+        .hit()
+        .unwrap_or(stored.spec.plan().total_shards() - 1);
+    let all = RangeSetBlaze::from_iter([0..=last]);
     let completed = all - failed;
     if !completed.is_empty() {
         let encoded = ranges::encode(&completed);

@@ -101,7 +101,8 @@ pub(super) fn job(connection: &Connection, job: JobId) -> rusqlite::Result<Optio
         .pop()
         .map(|mut stored| {
             let on_error = stored.spec.policy().on_shard_error;
-            if matches!(on_error, OnShardError::Skip | OnShardError::Record) {
+            let selects = stored.spec.reducer().is_some_and(|it| it.selects());
+            if selects || matches!(on_error, OnShardError::Skip | OnShardError::Record) {
                 stored.progress.skipped = shard_sets::skipped(connection, job)?;
             }
             Ok(stored)

@@ -35,7 +35,7 @@ impl<S: SqlStore> JobListStore for S {
                 ListScope::Unfinished => "job_states CROSS JOIN jobs j WHERE outcome IS NULL AND",
             };
             let sql = format!(
-                "SELECT j.id AS id, name, j.session AS session, outcome, failed_shards, \
+                "SELECT j.id AS id, j.owner AS owner, name, j.session AS session, outcome, failed_shards, \
                  EXISTS (SELECT 1 FROM scripts s WHERE s.id = j.session \
                  AND (s.owner = coalesce($1, s.owner) OR NOT {IS_PRIVATE})) AS listed \
                  FROM {tables} job = j.id AND coalesce(outcome, 0) <> {REMOVED} AND {serial} < $2 \
@@ -52,6 +52,7 @@ fn header(row: &Row<'_>) -> SqlResult<JobHeader> {
     Ok(JobHeader {
         job: JobId::from_bytes(row.get("id")?),
         name: row.text("name")?.unwrap_or_default(),
+        owner: row.get("owner")?,
         session: session.map(ClientSessionId::from_bytes),
         is_in_listed_script: row.get("listed")?,
         ending: outcome.map(outcomes::ending).transpose()?,

@@ -37,7 +37,7 @@ impl<S: SqlStore> ReceiptStore for S {
             // order written.
             let sql = "SELECT r.job, j.owner FROM job_receipts r CROSS JOIN job_states s CROSS JOIN jobs j \
                        WHERE r.used_ms IS NOT NULL AND s.job = r.job AND j.id = r.job \
-                       AND (s.outcome IN (2, 6, 7) AND greatest(r.used_ms, s.ended_ms) < $1 \
+                       AND (s.outcome IN (2, 6, 7, 8) AND greatest(r.used_ms, s.ended_ms) < $1 \
                        OR s.outcome IN (3, 4) AND s.ended_ms < $2) LIMIT 16";
             db.all(sql, &[&before.0, &failed_before], |row| {
                 Ok((JobId::from_bytes(row.get("job")?), row.get("owner")?))

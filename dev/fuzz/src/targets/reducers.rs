@@ -41,7 +41,7 @@ pub(super) fn fold(reducer: &Reducer, results: &[ShardResult]) {
         let mut is_whole = true;
         for result in results {
             let before = is_short.then(|| state.clone());
-            if reducer.fold(&mut state, result).is_err() {
+            if reducer.fold(&mut state, 0, result).is_err() {
                 assert!(before.is_none_or(|before| before == state));
                 is_whole = false;
             }

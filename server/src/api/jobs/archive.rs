@@ -66,6 +66,13 @@ pub(crate) async fn retry(
             Reopening::Unfinished => {
                 return Err(ApiError::Conflict("The job has not ended."));
             }
+            Reopening::NothingFailed
+                if matches!(stored.outcome, Some(store::Outcome::Failed(_))) =>
+            {
+                return Err(ApiError::Conflict(
+                    "A job that failed as a whole cannot be retried; submit it again.",
+                ));
+            }
             Reopening::NothingFailed => {
                 return Err(ApiError::Conflict(
                     "Nothing to retry: no item or shard of this job failed.",

@@ -297,7 +297,7 @@ impl EventRenderer<'_> {
 
     fn ended(&self, ending: Ending) -> (Value, Option<Box<RawValue>>) {
         let mut state = state::of_stored(self.stored, Detail::Whole);
-        let progress = &self.stored.progress;
+        let progress = self.stored.shown_progress();
         let mut body = json!({
             "jobId": self.stored.job.to_string(), "completedShards": progress.completed,
             "failedShards": progress.failed_shards, "totalShards": self.sharding.total_shards(),

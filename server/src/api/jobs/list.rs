@@ -9,6 +9,7 @@ use shared::api::{ControlState, IsoTime, JobList, JobState, JobStatus, TaskView}
 use shared::ids::JobId;
 use store::{JobHeader, ListScope, Outcome, StoredJob};
 
+use super::results::flag;
 use super::state::{self, Detail};
 use crate::api::extract::ApiClient;
 use crate::api::paging::{batch_sizes, page_size};
@@ -29,6 +30,8 @@ struct ListQuery {
     session: Option<String>,
     /// The search text, in lower case.
     text: Option<String>,
+    /// The requesting key, if only its jobs are wanted.
+    owner: Option<String>,
     limit: usize,
     after: Option<JobId>,
 }
@@ -43,7 +46,7 @@ enum Wanted {
 }
 
 impl ListQuery {
-    fn read(query: &HashMap<String, String>) -> Result<Self, ApiError> {
+    fn read(query: &HashMap<String, String>, client: &ApiClient) -> Result<Self, ApiError> {
         let bad_request = |text: &str| ApiError::BadRequest(text.into());
         let status = match query.get("status").map(String::as_str) {
             None | Some("") => None,
@@ -66,6 +69,7 @@ impl ListQuery {
             status,
             session: query.get("session").cloned(),
             text: query.get("q").map(|text| text.trim().to_lowercase()),
+            owner: flag(query, "mine")?.then(|| client.owner()),
             limit: page_size(query)?,
             after: after.transpose().map_err(|_| {
                 bad_request("after must be the 'next' value of a previous response.")
@@ -83,13 +87,14 @@ impl ListQuery {
         }
     }
 
-    fn wants_name_and_session(&self, header: &JobHeader) -> bool {
+    fn wants_header(&self, header: &JobHeader) -> bool {
         let has_session = match self.session.as_deref() {
             None => true,
             Some("none") => !header.is_in_listed_script,
             Some(wanted) => header.session.is_some_and(|id| id.to_string() == wanted),
         };
         has_session
+            && self.owner.as_ref().is_none_or(|it| *it == header.owner)
             && self.text.as_ref().is_none_or(|text| {
                 header.name.to_lowercase().contains(text)
                     || header.job.to_string().starts_with(text)
@@ -119,7 +124,7 @@ pub(crate) async fn list(
     client: ApiClient,
     Query(query): Query<HashMap<String, String>>,
 ) -> Result<Json<JobList>, ApiError> {
-    let query = ListQuery::read(&query)?;
+    let query = ListQuery::read(&query, &client)?;
     let (mut jobs, mut after) = (Vec::new(), query.after);
     'batches: for size in batch_sizes(query.limit, MAX_BATCH, MAX_SCANNED) {
         let headers = app
@@ -148,7 +153,7 @@ async fn entry(
     query: &ListQuery,
     header: &JobHeader,
 ) -> Result<Option<JobState>, ApiError> {
-    if !query.wants_name_and_session(header) || !may_have_status(app, query, header).await? {
+    if !query.wants_header(header) || !may_have_status(app, query, header).await? {
         return Ok(None);
     }
     // The job may have changed or been deleted since its header was read.
@@ -156,11 +161,7 @@ async fn entry(
         return Ok(None);
     };
     let state = shown(app, &stored).await?;
-    let failed_shards = match &state.task {
-        TaskView::RunJs(task) => task.shards.map_or(0, |shards| shards.failed),
-        TaskView::Add { .. } => 0,
-    };
-    let is_wanted = query.wants_status((state.status, state.control_state), failed_shards);
+    let is_wanted = query.wants_status((state.status, state.control_state), state.failures);
     Ok(is_wanted.then_some(state))
 }
 
@@ -197,6 +198,12 @@ async fn shown(app: &App, stored: &StoredJob) -> Result<JobState, ApiError> {
         None => state::of_stored(stored, Detail::WithoutResult),
     };
     state.workers = workers;
+    state.failures = match &state.task {
+        TaskView::RunJs(task) => task
+            .shards
+            .map_or(stored.progress.failed_shards, |it| it.failed),
+        TaskView::Add { .. } => 0,
+    };
     state.partial = None;
     state.created_at = Some(IsoTime(stored.created_at));
     state.updated_at = Some(IsoTime(stored.updated_at));

@@ -19,6 +19,7 @@ const OF_JOB: &[&str] = &[
     "priority",
     "onShardError",
     "speculation",
+    "maxFailures",
     "redundancy",
     "tolerance",
     "requires",

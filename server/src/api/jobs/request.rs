@@ -50,6 +50,7 @@ fn of_script(run: &RunJs) -> RunRequest {
         priority: Some(run.policy.priority),
         on_shard_error: Some(run.policy.on_shard_error),
         speculation: Some(run.policy.speculation),
+        max_failures: run.policy.max_failures,
         requires: run.access.group.clone().map(|group| Requires {
             group: Some(group),
             ..Requires::default()

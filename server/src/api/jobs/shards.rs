@@ -102,7 +102,7 @@ pub(crate) async fn here(app: &App, job: JobId) -> Result<JobShards, ApiError> {
             "The job is a single run, so it has no shards.".into(),
         ));
     };
-    let progress = &stored.progress;
+    let progress = stored.shown_progress();
     Ok(JobShards {
         now: IsoTime(app.clock.wall()),
         created_at: IsoTime(stored.created_at),

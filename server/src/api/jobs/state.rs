@@ -61,12 +61,13 @@ pub(super) fn ending(stored: &StoredJob) -> Option<Ending> {
 
 /// Builds the state of a job from its database row.
 pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
+    let progress = stored.shown_progress();
     let Progress {
         completed,
         failed_shards,
         is_paused,
         ..
-    } = stored.progress;
+    } = progress;
     let (status, control) = match ending(stored) {
         None => (
             JobStatus::unfinished(stored.spec.plan(), false),
@@ -82,6 +83,7 @@ pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
         .map(|it| it.to_string());
     state.status = status;
     state.notes = notes(&stored.spec, &stored.incompatible, failed_shards);
+    state.notes.extend(missing_item_note(stored));
     state.checks = stored.checked.clone().map(Box::new);
     if let (Some(checks), Some(_)) = (&mut state.checks, &stored.outcome) {
         checks.waiting = 0;
@@ -98,7 +100,7 @@ pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
         Some(Outcome::Reduced) => {
             state.result = stored.spec.reducer().filter(|_| is_whole).map(|reducer| {
                 let folded = stored.progress.reducer_state.clone().unwrap_or_default();
-                let Progress { skipped, .. } = &stored.progress;
+                let Progress { skipped, .. } = &progress;
                 let count = u64::try_from(skipped.len()).unwrap_or(u64::MAX);
                 reduced(reducer, stored.spec.plan(), &folded, completed)
                     .with_skipped(skipped.iter(), count)
@@ -113,16 +115,31 @@ pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
     state
 }
 
-/// Builds [`JobState::notes`]. Skipped shards need none, because the result lists them, as does one that keeps rows.
+/// Builds [`JobState::notes`]. A job that keeps rows, or asks to skip failed shards, needs none about them.
 fn notes(spec: &JobSpec, incompatible: &[Incompatibility], failed: u64) -> Vec<String> {
     let is_folded = spec.policy().on_shard_error == OnShardError::Fold
-        && spec.reducer().is_some_and(|it| !it.keeps_rows());
+        && spec
+            .reducer()
+            .is_some_and(|it| !it.keeps_rows() && !it.selects());
     let folded = (is_folded && failed > 0).then(|| {
         let total = spec.plan().total_shards();
         format!("the aggregate is incomplete: {failed} of {total} shards failed, and were folded in without a value")
     });
+    let left_out = (failed > 0 && spec.reducer().is_some_and(Reducer::selects)).then(|| {
+        format!("the answer may be among the shards that failed, of which there are {failed}")
+    });
     let browsers = incompatible.iter().map(ToString::to_string);
-    browsers.chain(folded).collect()
+    browsers.chain(folded).chain(left_out).collect()
+}
+
+fn missing_item_note(stored: &StoredJob) -> Option<String> {
+    stored.spec.program()?.data?;
+    let max_bytes = stored.spec.reducer()?.max_selected_bytes()?;
+    let mut selected = stored.progress.reducer_state.as_ref()?.selected().iter();
+    let index = selected.find(|it| it.item().is_none())?.shard();
+    Some(format!(
+        "the aggregate omits items of more than {max_bytes} bytes, such as item {index}; look them up by their index"
+    ))
 }
 
 /// Returns whether the job keeps per-item results, which clients fetch from `/results` instead of the job's state.
@@ -188,6 +205,7 @@ fn unfinished(
         created_at: None,
         updated_at: None,
         workers: None,
+        failures: 0,
     }
 }
 

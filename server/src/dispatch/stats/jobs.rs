@@ -190,6 +190,7 @@ impl Brief {
             time_left_ms: self
                 .time_left_ms
                 .filter(|_| job_status::is_working(progress, has_workers)),
+            threw: false,
             shards: shards(self.plan, progress.completed, progress.failed),
         }
     }
@@ -219,6 +220,7 @@ fn line_of_ended(job: EndedJob) -> JobMetrics {
         updated_at: IsoTime(job.ended_at),
         waiting: None,
         time_left_ms: None,
+        threw: job.plan == Plan::Single && job.failed_shards > 0,
         shards: shards(job.plan, job.completed, job.failed_shards),
     }
 }

@@ -144,6 +144,7 @@ pub(super) fn read(args: &ScriptArgs) -> Result<RunJsRequest<Value>, Failure> {
             false => None,
         },
         speculation: (is_sharded && args.no_speculation == Some(true)).then_some(false),
+        max_failures: None,
         purpose: args.purpose.clone(),
         access: Access {
             group: args.group.clone(),
@@ -214,7 +215,7 @@ fn reducer(args: &ScriptArgs) -> Result<Value, Failure> {
     let name = text.to_lowercase();
     match name.as_str() {
         "sum" | "mean" => Ok(json!({"type": name, "fields": sum_fields(args)?})),
-        "min" | "max" => {
+        "min" | "max" | "top" | "bottom" => {
             let field = args.reducer_field.as_deref().unwrap_or("value");
             Ok(json!({"type": name, "field": field}))
         }

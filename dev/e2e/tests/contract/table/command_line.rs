@@ -297,7 +297,7 @@ fn usage_errors() -> Vec<Row> {
         ),
         usage_error(
             &sharded("1", &["--reducer", "median"]),
-            "--reducer must be one of: sum, collect, min, max, mean, count, histogram",
+            "--reducer must be one of: sum, collect, min, max, mean, count, histogram, top, bottom, first",
         ),
         plain(
             "no words",

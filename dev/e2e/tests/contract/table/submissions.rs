@@ -362,7 +362,7 @@ fn rejections() -> Vec<Row> {
     };
     let units = "shardConfig.totalUnits must be a positive integer.";
     let per_shard = "shardConfig.unitsPerShard must be a positive integer.";
-    let kind = "reducer.type must be one of: sum, collect, min, max, mean, count, histogram.";
+    let kind = "reducer.type must be one of: sum, collect, min, max, mean, count, histogram, top, bottom, first.";
     let fields = "sum reducer requires a non-empty fields array.";
     let no_config = "shardConfig is required for executionModel='sharded'.";
     let model = "executionModel must be 'single' or 'sharded'.";
