@@ -38,6 +38,7 @@ async function load(message, hasItems) {
   if (job.isProgram) {
     defineGlobal('item', undefined);
     defineGlobal('index', 0);
+    defineGlobal('args', argsOfJob());
     defineGlobal('files', files);
     defineGlobal('job', withRestored({ progress: reportProgress, checkpoint: checkpointValue }));
     if (job.needsGpu === true) installGpu();
@@ -119,6 +120,7 @@ function call(given, table, row, item) {
     checkpoint: checkpointValue,
     restored: undefined,
   };
+  G.args = context.args;
   return given(item, resumedFrom === null ? context : withRestored(context));
 }
 

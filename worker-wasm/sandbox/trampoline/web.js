@@ -24,7 +24,7 @@ const NAVIGATOR = {
   product: 'Gecko', platform: '', language: 'en-US', languages: freeze(['en-US']), onLine: true,
 };
 // These globals change with the job or the shard, so workers read the program's.
-const SHARD_GLOBALS = ['item', 'index', 'files', 'job', '__BRAIN__'];
+const SHARD_GLOBALS = ['item', 'index', 'args', 'files', 'job', '__BRAIN__'];
 
 /** The globals from before any job code ran, with which each worker starts. @type {Record<string, any>} */
 const standardGlobals = Object.create(null);
