@@ -12,7 +12,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ),
     (
         "Control jobs",
-        &["cancel", "pause", "resume", "retry", "stop-all"],
+        &["cancel", "pause", "resume", "retry", "delete", "stop-all"],
     ),
     (
         "Manage devices",

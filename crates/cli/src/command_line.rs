@@ -13,13 +13,14 @@ use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
 /// Commands added after the first release. They always use detailed exit codes.
-const DETAILED: [&str; 16] = [
+const DETAILED: [&str; 17] = [
     "map",
     "run",
     "results",
     "result",
     "logs",
     "retry",
+    "delete",
     "bundle",
     "login",
     "join",

@@ -27,7 +27,8 @@ mod workers;
 
 use sdk::{JobAction, WorkerAction};
 
-use crate::connection::settings::{JobArgs, ServerArgs};
+use crate::connection::job_names::JobArgs;
+use crate::connection::settings::ServerArgs;
 use crate::listing::ListArgs;
 use crate::terminal::failure::Failure;
 
@@ -36,7 +37,7 @@ pub(crate) enum Command {
     /// Start a server and a worker on this machine until Ctrl-C; other commands and clients find it without settings
     #[command(after_help = "Example: cluster up --threads 4")]
     Up(up::UpArgs),
-    /// Run a program on each item of a dataset: table rows, lines, or the files in a directory
+    /// Run a program on each item of a dataset: table rows, lines, the files in a directory, or a grid of parameters
     #[command(
         after_help = "Example: cluster map score.js --input customers.csv --output scored.csv"
     )]
@@ -49,17 +50,17 @@ pub(crate) enum Command {
     /// Download a job's results, following the job if it is still running
     #[command(
         alias = "result",
-        after_help = "Example: cluster results 0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013 --output scored.csv"
+        after_help = "Example: cluster results 0b1e7c52 --output scored.csv"
     )]
     Results(results::ResultsArgs),
     /// Print the console output of a job's shards, also while they run
-    #[command(after_help = "Example: cluster logs 0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013 --follow")]
+    #[command(after_help = "Example: cluster logs 0b1e7c52 --follow")]
     Logs(logs::LogsArgs),
     /// Explain where the time of a job or script went, and what to change
-    #[command(after_help = "Example: cluster report 0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013")]
+    #[command(after_help = "Example: cluster report 0b1e7c52")]
     Report(report::ReportArgs),
     /// Retry the failed items or shards of a job
-    #[command(after_help = "Example: cluster retry 0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013")]
+    #[command(after_help = "Example: cluster retry 0b1e7c52")]
     Retry(JobArgs),
     /// Bundle a JavaScript or TypeScript project for another client, and print its code and files as JSON
     #[command(after_help = "Example: cluster bundle embed.ts --output build")]
@@ -91,17 +92,20 @@ pub(crate) enum Command {
     #[command(after_help = "Example: cluster jobs --status failed")]
     Jobs(jobs::JobsArgs),
     /// Follow a submitted job and print its result
-    #[command(after_help = "Example: cluster watch 0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013")]
+    #[command(after_help = "Example: cluster watch 0b1e7c52")]
     Watch(jobs::WatchArgs),
     /// Stop assigning a job's shards
-    #[command(after_help = "Example: cluster pause 0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013")]
+    #[command(after_help = "Example: cluster pause 0b1e7c52")]
     Pause(jobs::ControlArgs),
     /// Resume a paused job
-    #[command(after_help = "Example: cluster resume 0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013")]
+    #[command(after_help = "Example: cluster resume 0b1e7c52")]
     Resume(jobs::ControlArgs),
     /// Cancel a job or a script
-    #[command(after_help = "Example: cluster cancel 0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013")]
+    #[command(after_help = "Example: cluster cancel 0b1e7c52")]
     Cancel(jobs::ControlArgs),
+    /// Delete an ended job with its results
+    #[command(after_help = "Example: cluster delete last")]
+    Delete(JobArgs),
     /// Cancel all unfinished jobs
     #[command(after_help = "Example: cluster stop-all")]
     StopAll(ServerArgs),
@@ -180,9 +184,10 @@ impl Command {
             Self::RunJs(args) => run_js::run(&args),
             Self::Jobs(args) => jobs::list(&args),
             Self::Watch(args) => jobs::watch(&args),
-            Self::Pause(args) => jobs::control(&args, JobAction::Pause),
-            Self::Resume(args) => jobs::control(&args, JobAction::Resume),
-            Self::Cancel(args) => jobs::control(&args, JobAction::Cancel),
+            Self::Pause(args) => jobs::control(args, JobAction::Pause),
+            Self::Resume(args) => jobs::control(args, JobAction::Resume),
+            Self::Cancel(args) => jobs::control(args, JobAction::Cancel),
+            Self::Delete(args) => jobs::delete(&args),
             Self::StopAll(args) => jobs::stop_all(&args),
             Self::Invite(args) => invite::run(&args),
             Self::Invites(args) => invites::list(&args),

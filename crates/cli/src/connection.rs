@@ -3,6 +3,7 @@
 pub(crate) mod account;
 pub(crate) mod connection_file;
 pub(crate) mod groups;
+pub(crate) mod job_names;
 pub(crate) mod outage;
 pub(crate) mod settings;
 pub(crate) mod upload;

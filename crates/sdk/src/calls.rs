@@ -252,6 +252,15 @@ impl Client {
             .map(|IgnoredAny| ())
     }
 
+    /// Deletes an ended job with its results.
+    pub fn delete_job(&self, job: &str) -> Result<(), CallError> {
+        let response = self.ask(Method::DELETE, &format!("/api/jobs/{job}"), None)?;
+        match response.status {
+            StatusCode::NO_CONTENT => Ok(()),
+            _ => self.read(response).map(|IgnoredAny| ()),
+        }
+    }
+
     /// Cancels every unfinished job.
     pub fn stop_all(&self) -> Result<Stopped, CallError> {
         self.post("/api/jobs/stop-all", &json!({}))

@@ -32,6 +32,10 @@ pub struct ReadOptions {
     pub quote: Option<String>,
     /// The character that starts comment lines.
     pub comment: Option<String>,
+    /// `fill` or `reject`.
+    pub ragged: Option<String>,
+    /// The key of a list in a JSON object.
+    pub list: Option<String>,
 }
 
 impl ReadOptions {
@@ -46,6 +50,8 @@ impl ReadOptions {
             ("encoding", &self.encoding),
             ("quote", &self.quote),
             ("comment", &self.comment),
+            ("ragged", &self.ragged),
+            ("list", &self.list),
         ];
         let given = parameters
             .iter()

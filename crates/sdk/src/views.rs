@@ -59,6 +59,8 @@ pub struct JobView {
     pub time_left_ms: Option<u64>,
     pub key: Option<String>,
     pub created_at: Option<IsoTime>,
+    #[serde(default)]
+    pub failures: u64,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -141,6 +143,10 @@ pub struct JobMetricsView {
     pub updated_at: Option<IsoTime>,
     pub total_shards: Option<u64>,
     pub completed_shards: Option<u64>,
+    pub failed_shards: Option<u64>,
+    #[serde(default)]
+    pub threw: bool,
+    pub name: Option<String>,
     pub time_left_ms: Option<u64>,
 }
 

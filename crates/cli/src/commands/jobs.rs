@@ -1,4 +1,4 @@
-//! `cluster jobs`, `watch`, `pause`, `resume`, `cancel` and `stop-all`: lists and controls jobs.
+//! `cluster jobs`, `watch`, `pause`, `resume`, `cancel`, `delete` and `stop-all`: lists and controls jobs.
 
 use std::io::IsTerminal;
 
@@ -6,8 +6,8 @@ use sdk::views::{JobMetricsView, JobView};
 use sdk::{CallError, JobAction};
 use shared::api::{IsoTime, ScriptReport, SessionStatus};
 
-use crate::connection::settings;
-use crate::connection::settings::{JobArgs, ServerArgs};
+use crate::connection::job_names::{JobArgs, Namesakes};
+use crate::connection::settings::ServerArgs;
 use crate::flags;
 use crate::job::waiting::{self, Wait};
 use crate::listing::{self, ListArgs};
@@ -18,7 +18,7 @@ use crate::terminal::output;
 #[derive(Debug, clap::Args)]
 #[command(mut_args = flags::optional_value)]
 pub(crate) struct JobsArgs {
-    /// Filter by status: queued, running, done, failed, paused, cancelled or unfinished (newest first)
+    /// Filter by status: queued, running, done, failed, paused, cancelled, unfinished or errors (newest first)
     #[arg(long)]
     status: Option<String>,
     /// Filter by a part of the job name (newest first)
@@ -97,12 +97,15 @@ pub(super) fn list(args: &JobsArgs) -> Result<(), Failure> {
 }
 
 pub(super) fn watch(args: &WatchArgs) -> Result<(), Failure> {
-    let job = args.target.id()?;
-    waiting::follow(
-        &args.target.server.client()?,
-        job,
-        Wait::to_the_end(args.json),
-    )
+    let (client, job) = args.target.resolve(Namesakes::Newest)?;
+    waiting::follow(&client, &job, Wait::to_the_end(args.json))
+}
+
+pub(super) fn delete(args: &JobArgs) -> Result<(), Failure> {
+    let (client, job) = args.resolve(Namesakes::Refuse)?;
+    client.delete_job(&job)?;
+    output::out(&format!("Job {job}: deleted"));
+    Ok(())
 }
 
 pub(super) fn stop_all(server: &ServerArgs) -> Result<(), Failure> {
@@ -122,6 +125,7 @@ fn list_columns(job: &JobView) -> Vec<String> {
             .as_ref()
             .map_or_else(String::new, |key| format!("by {key}")),
         listing::time_left_cell(job.time_left_ms),
+        failures_cell(job.task.shards.map(|it| it.failed), job.failures > 0),
     ]
 }
 
@@ -132,6 +136,8 @@ fn metrics_columns(job: &JobMetricsView) -> Vec<String> {
         shards_cell(job.completed_shards.zip(job.total_shards)),
         since_cell(Some(job.created_at)),
         listing::time_left_cell(job.time_left_ms),
+        job.name.clone().unwrap_or_default(),
+        failures_cell(job.failed_shards, job.threw),
     ]
 }
 
@@ -142,13 +148,26 @@ fn shards_cell(shards: Option<(u64, u64)>) -> String {
     }
 }
 
+/// `shards` is `None` for a single run.
+fn failures_cell(shards: Option<u64>, threw: bool) -> String {
+    match shards {
+        Some(failed @ 1..) => format!("{failed} failed"),
+        None if threw => "failed with an error".into(),
+        Some(0) | None => String::new(),
+    }
+}
+
 fn since_cell(created_at: Option<IsoTime>) -> String {
     format!("since {}", created_at.map(String::from).unwrap_or_default())
 }
 
-pub(super) fn control(args: &ControlArgs, action: JobAction) -> Result<(), Failure> {
-    let job = settings::job_id(args.target.job.as_deref().or(args.job_id.as_deref()))?;
-    let client = args.target.server.client()?;
+pub(super) fn control(mut args: ControlArgs, action: JobAction) -> Result<(), Failure> {
+    args.target.job = args.target.job.or(args.job_id);
+    let (client, job) = args.target.resolve(match action {
+        JobAction::Cancel => Namesakes::Refuse,
+        JobAction::Pause | JobAction::Resume => Namesakes::Newest,
+    })?;
+    let job = job.as_str();
     if let Some(script) = scripts::find(&client, job)? {
         return match (action, script.row.status) {
             (_, SessionStatus::Done) => Err(Failure::message("The script has ended already")),

@@ -5,8 +5,8 @@ use std::io::Write;
 use indicatif::HumanCount;
 use shared::api::LogLine;
 
+use crate::connection::job_names::{JobArgs, Namesakes};
 use crate::connection::outage::{Outage, POLL_FOREVER};
-use crate::connection::settings::JobArgs;
 use crate::job::{delivery, live_output};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
@@ -25,7 +25,8 @@ pub(crate) struct LogsArgs {
 }
 
 pub(super) fn run(args: &LogsArgs) -> Result<(), Failure> {
-    let job = args.target.id()?;
+    let (client, job) = args.target.resolve(Namesakes::Newest)?;
+    let job = job.as_str();
     let mut stdout = output::results();
     let mut last = 0;
     let mut print = |line: LogLine| {
@@ -44,7 +45,7 @@ pub(super) fn run(args: &LogsArgs) -> Result<(), Failure> {
         writeln!(stdout, "{text}").map_err(delivery::stdout_error)
     };
     if !args.follow {
-        return args.target.server.client()?.logs(job, 0, print);
+        return client.logs(job, 0, print);
     }
     // Check the server first, because later failures are retried without limit.
     let client = args.target.server.checked_client()?;

@@ -25,6 +25,9 @@ pub(crate) struct MapArgs {
     input: InputArgs,
     #[command(flatten)]
     output: OutputArgs,
+    /// Submit the job, print its id and exit; `cluster results JOB` fetches the results later
+    #[arg(long, conflicts_with_all = ["incremental", "output", "json"])]
+    detach: bool,
     /// Compute only the items that are new or changed since earlier such runs into the same --output; random numbers then follow the item, not its position
     #[arg(long, conflicts_with = "try_first")]
     incremental: bool,
@@ -107,6 +110,10 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
         }
     };
     program.remove_temporary_files();
+    if args.detach {
+        output::out(&job);
+        return check_inputs(uploaded.failed_files);
+    }
     if let Some(incremental) = &mut incremental {
         incremental.record(&job, hashes(&library), false);
     }

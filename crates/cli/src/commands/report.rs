@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use serde_json::Value;
 use shared::api::{CallException, JobState, SessionView, SpanKind, Timeline};
 
-use crate::connection::settings::JobArgs;
+use crate::connection::job_names::{JobArgs, Namesakes};
 use crate::listing::aligned;
 use crate::scripts;
 use crate::terminal::failure::Failure;
@@ -26,7 +26,8 @@ pub(crate) struct ReportArgs {
 }
 
 pub(super) fn run(args: &ReportArgs) -> Result<(), Failure> {
-    let (id, client) = (args.target.id()?, args.target.server.client()?);
+    let (client, id) = args.target.resolve(Namesakes::Newest)?;
+    let id = id.as_str();
     let script = scripts::find(&client, id)?;
     let path = format!(
         "/api/{}/{id}",

@@ -2,7 +2,7 @@
 
 use shared::api::RESULT_FORMATS;
 
-use crate::connection::settings::JobArgs;
+use crate::connection::job_names::{JobArgs, Namesakes};
 use crate::job::delivery::{self, Destination, OutputArgs, Screening};
 use crate::job::outcome::{self, OutputOptions};
 use crate::job::resume::Bookmark;
@@ -23,9 +23,21 @@ pub(crate) struct ResultsArgs {
 }
 
 pub(super) fn run(args: &ResultsArgs) -> Result<(), Failure> {
-    let job = args.target.id()?;
-    let destination = Destination::read(&args.output, args.format.as_deref(), false)?;
-    let client = args.target.server.client()?;
+    let destination = Destination::read(&args.output, args.format.as_deref(), false);
+    // The bytes of a single run can go to a file of any type, but only the server knows the kind of job.
+    let single = (args.format.is_none()
+        && matches!(destination, Err(_) | Ok(Destination::Picture(_))))
+    .then(|| Destination::read_single(&args.output).ok())
+    .flatten();
+    if single.is_none() && destination.is_err() {
+        return destination.map(drop);
+    }
+    let (client, job) = args.target.resolve(Namesakes::Newest)?;
+    let job = job.as_str();
+    let destination = match single {
+        Some(single) if !client.job_without_result(job)?.is_sharded() => single,
+        Some(_) | None => destination?,
+    };
     destination.check_name(|| match delivery::dataset_of(&client, job)? {
         Some(dataset) => trial::first_item(&client, &dataset),
         None => Ok(None),

@@ -1,12 +1,12 @@
 //! `cluster retry`: retries a job's failed items or shards.
 
-use crate::connection::settings::JobArgs;
+use crate::connection::job_names::{JobArgs, Namesakes};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
 pub(super) fn run(args: &JobArgs) -> Result<(), Failure> {
-    let job = args.id()?;
-    args.server.client()?.retry_job(job)?;
+    let (client, job) = args.resolve(Namesakes::Newest)?;
+    client.retry_job(&job)?;
     output::err(&format!(
         "Job {job} is retrying its failed items; `cluster results {job}` fetches its results"
     ));

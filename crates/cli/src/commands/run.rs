@@ -1,5 +1,7 @@
 //! `cluster run`: runs a program, once or in shards.
 
+use shared::api::ReducerView;
+
 use crate::connection::groups;
 use crate::connection::settings::ServerArgs;
 use crate::flags;
@@ -9,6 +11,7 @@ use crate::job::program::{Program, ProgramArgs};
 use crate::job::resume::Bookmark;
 use crate::job::{discovery, trial};
 use crate::terminal::failure::Failure;
+use crate::terminal::output;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct RunArgs {
@@ -22,6 +25,9 @@ pub(crate) struct RunArgs {
     units_per_shard: Option<u64>,
     #[command(flatten)]
     output: OutputArgs,
+    /// Submit the job, print its id and exit; `cluster results JOB` fetches the results later
+    #[arg(long, conflicts_with_all = ["output", "json"])]
+    detach: bool,
     #[command(flatten)]
     server: ServerArgs,
 }
@@ -38,6 +44,12 @@ pub(super) fn run(mut args: RunArgs) -> Result<(), Failure> {
         None => Destination::read_single(&args.output)?,
     };
     destination.check_name(|| Ok(None))?;
+    if matches!(destination, Destination::Picture(_)) {
+        program
+            .request
+            .reducer
+            .get_or_insert_with(|| ReducerView::new("collect"));
+    }
     let reducer = program.request.reducer.as_ref();
     let has_results = match args.units {
         Some(_) => reducer.is_some_and(|reducer| reducer.name == "collect"),
@@ -61,6 +73,10 @@ pub(super) fn run(mut args: RunArgs) -> Result<(), Failure> {
         }
     };
     program.remove_temporary_files();
+    if args.detach {
+        output::out(&job);
+        return Ok(());
+    }
     let options = OutputOptions {
         renames: None,
         destination,

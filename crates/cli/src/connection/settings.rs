@@ -68,20 +68,6 @@ impl ServerArgs {
     }
 }
 
-#[derive(Debug, clap::Args)]
-pub(crate) struct JobArgs {
-    /// Job id, as listed by `cluster jobs` (required)
-    pub(crate) job: Option<String>,
-    #[command(flatten)]
-    pub(crate) server: ServerArgs,
-}
-
-impl JobArgs {
-    pub(crate) fn id(&self) -> Result<&str, Failure> {
-        job_id(self.job.as_deref())
-    }
-}
-
 /// `--host`, else the environment, else the login, else the local cluster unless `key` belongs to another server.
 fn host(flag: Option<&str>, key: Option<&str>) -> Result<Host, Failure> {
     let host = match flag {
@@ -230,17 +216,6 @@ pub(crate) fn is_header_safe(key: &str) -> bool {
 pub(crate) fn is_id(text: &str) -> bool {
     let is_of_ids = |it: char| it.is_ascii_alphanumeric() || it == '-';
     !text.is_empty() && text.chars().all(is_of_ids)
-}
-
-/// Validates the JOB argument.
-pub(crate) fn job_id(job: Option<&str>) -> Result<&str, Failure> {
-    let job = job
-        .ok_or_else(|| Failure::usage("Missing JOB, the id of a job; `cluster jobs` lists them"))?;
-    if is_id(job) {
-        Ok(job)
-    } else {
-        Err(Failure::usage(format!("'{job}' is not the id of a job")))
-    }
 }
 
 /// Reads an environment variable. Fails if it is not UTF-8.

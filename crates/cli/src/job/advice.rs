@@ -63,7 +63,9 @@ fn named(text: &str, file: &str, name: &str) -> String {
 }
 
 /// Reading options, which have the same names as query parameters and as flags.
-const OPTIONS: [&str; 8] = [
+const OPTIONS: [&str; 10] = [
+    "ragged",
+    "list",
     "format",
     "types",
     "header",

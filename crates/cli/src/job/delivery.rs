@@ -8,6 +8,7 @@ mod format;
 mod items;
 mod lines;
 mod partial_file;
+mod picture;
 mod stale;
 mod stamp;
 mod summary;
@@ -38,6 +39,7 @@ use items::Items;
 pub(crate) use items::dataset_of;
 use lines::Lines;
 use partial_file::PartialFile;
+use picture::Picture;
 use summary::Summary;
 
 type ResultTest<'t> = dyn FnMut(&ResultLine) -> Result<bool, Failure> + 't;
@@ -111,6 +113,7 @@ pub(crate) fn deliver(
             }
             end
         }
+        Destination::Picture(path) => paint(client, job, path, &mut reading)?,
         Destination::Archive(path, template) => {
             let name = sdk::quoted(&template.to_string());
             download(client, job, &format!("zip&name={name}"), path, &mut reading)?
@@ -180,7 +183,9 @@ pub(crate) fn flag_earlier_output(destination: &Destination, is_single_run: bool
             directory.fail(0, "null");
             directory.report();
         }
-        Destination::File(path, _) | Destination::Archive(path, _) if path.is_file() => {
+        Destination::File(path, _) | Destination::Picture(path) | Destination::Archive(path, _)
+            if path.is_file() =>
+        {
             let note = format!(
                 "Note: {} is unchanged, and not from this run",
                 path.display()
@@ -190,6 +195,7 @@ pub(crate) fn flag_earlier_output(destination: &Destination, is_single_run: bool
         Destination::Stdout(_)
         | Destination::File(..)
         | Destination::Directory(..)
+        | Destination::Picture(_)
         | Destination::Archive(..) => {}
     }
 }
@@ -235,9 +241,10 @@ fn write_single(
             write(&mut part)?;
             Ok(part.finish()?)
         })(),
-        Destination::Stdout(_) | Destination::Directory(..) | Destination::Archive(..) => {
-            write(&mut output::results())
-        }
+        Destination::Stdout(_)
+        | Destination::Directory(..)
+        | Destination::Picture(_)
+        | Destination::Archive(..) => write(&mut output::results()),
     };
     match written {
         Ok(()) => Ok(()),
@@ -354,6 +361,27 @@ fn conclude(mut part: PartialFile, path: &Path, end: &ResultsEnd) -> io::Result<
     Ok(())
 }
 
+fn paint(
+    client: &Client,
+    job: &str,
+    path: &Path,
+    reading: &mut Reading<'_>,
+) -> Result<ResultsEnd, Failure> {
+    let unwritable = |error| unwritable(path, &error);
+    let (mut picture, mut downloads) = (Picture::default(), Downloads::new(client));
+    let end = follow(client, job, 0, reading, unwritable, |line| {
+        picture.paint(&line.result, &mut downloads)
+    })?;
+    if !picture.is_empty() {
+        let mut part = PartialFile::open(path, job).map_err(unwritable)?;
+        part.keep(|_| false)
+            .and_then(|()| picture.write(&mut part))
+            .map_err(unwritable)?;
+        conclude(part, path, &end).map_err(unwritable)?;
+    }
+    Ok(end)
+}
+
 fn fill_directory(
     client: &Client,
     job: &str,
@@ -466,14 +494,21 @@ fn end_of(client: &Client, job: &str, reading: &mut Reading<'_>) -> Result<Resul
         return follow(client, job, 0, reading, stdout_error, |_| Ok(()));
     }
     let (state, _) = job_status::until_ended(client, job, "items")?;
-    let shards = match &state.task {
-        TaskView::RunJs(task) => task.shards,
-        TaskView::Add { .. } => None,
+    let (shards, max_failures) = match &state.task {
+        TaskView::RunJs(task) => (task.shards, task.max_failures),
+        TaskView::Add { .. } => (None, None),
     };
     let has_results = shards.is_some_and(|shards| shards.completed > 0);
     let status = match (state.status, state.control_state) {
         (JobStatus::Done, _) => "done",
         (_, ControlState::Cancelled) if has_results => "cancelled",
+        // Such a job keeps its results, as a cancelled one does.
+        _ if shards
+            .zip(max_failures)
+            .is_some_and(|(it, limit)| it.failed >= limit) =>
+        {
+            "cancelled"
+        }
         _ => "failed",
     };
     Ok(ResultsEnd {

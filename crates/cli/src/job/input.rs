@@ -47,7 +47,7 @@ impl Input {
         needs_file: bool,
         templates: Vec<String>,
     ) -> Result<Self, Failure> {
-        if args.input.is_empty() {
+        if args.input.is_empty() && args.grid.is_empty() {
             return Err(Failure::usage(
                 "Missing --input, the file or directory with your data; - is standard input",
             ));
@@ -87,7 +87,7 @@ impl Input {
 
     /// Returns whether the items have files, so that results are likely to be files too.
     pub(crate) fn has_files(&self) -> bool {
-        !matches!(self.kind, Kind::Rows | Kind::ParquetParts)
+        !matches!(self.kind, Kind::Rows | Kind::ParquetParts | Kind::Grid(_))
     }
 
     /// Fails if the results would replace an input.

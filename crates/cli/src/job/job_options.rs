@@ -23,6 +23,9 @@ pub(crate) struct JobOptions {
     /// Policy for an item or shard that fails on every attempt: record, fold, fail or skip [default: record for items, else fold]
     #[arg(long, value_name = "POLICY")]
     on_shard_error: Option<String>,
+    /// Fail the job once this many items or shards have failed for good; finished results stay available [default: no limit]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    max_failures: Option<u64>,
     /// Do not run a duplicate of a slow shard on a second device
     #[arg(long)]
     no_speculation: bool,
@@ -68,6 +71,7 @@ impl JobOptions {
         let policies = ["record", "fold", "fail", "skip"];
         request.on_shard_error = word("on-shard-error", self.on_shard_error.as_deref(), &policies)?;
         request.speculation = self.no_speculation.then_some(false);
+        request.max_failures = self.max_failures;
         request.session.clone_from(&self.session);
         request.purpose.clone_from(&self.purpose);
         request.verify_on.clone_from(&self.verify_on);

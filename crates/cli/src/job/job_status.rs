@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::thread;
 
 use sdk::Client;
-use shared::api::{ControlState, ItemError, JobState, JobStatus, TaskView};
+use shared::api::{ControlState, ItemError, JobShards, JobState, JobStatus, TaskView};
 
 use crate::connection::outage::POLL_FOREVER;
+use crate::connection::settings;
 use crate::job::blocked::BlockedNotice;
 use crate::job::live_output::LiveOutput;
 use crate::job::node_only;
@@ -14,6 +15,9 @@ use crate::job::polling::{self, OnOutage};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
+
+/// This many failures before any success suggest a mistake in the program.
+const MIN_ALIKE: u64 = 3;
 
 /// Waits for a job to end, showing progress in `unit`s. Returns its final state and the output shown meanwhile.
 pub(crate) fn until_ended(
@@ -43,6 +47,9 @@ pub(crate) fn check_status(state: &JobState) -> Result<(), Failure> {
     let hint = match why.contains(" reducer field '")
         && !why.contains(" had failed with exit code ")
     {
+        true if why.contains(":top ") || why.contains(":bottom ") => {
+            "\nNote: name a number that the program returns, like `--reducer top:FIELD`"
+        }
         true => {
             "\nNote: name what the program returns, like `--reducer sum:FIELD`, or keep the result of each shard with \
              `--reducer collect`; without the option `hits` and `samples` are added up"
@@ -78,6 +85,20 @@ pub(crate) fn show_progress(client: &Client, job: &str, progress: &Arc<Progress>
     live
 }
 
+/// Returns a note with the error that most of a job's failures so far have.
+fn common_error(client: &Client, job: &str) -> Option<String> {
+    let shards: JobShards = client.get(&format!("/api/jobs/{job}/shards")).ok()?;
+    let error = shards.tally?.errors.into_iter().max_by_key(|it| it.count)?;
+    let line = error
+        .line
+        .map_or_else(String::new, |line| format!(" (line {line})"));
+    let server = settings::same_server(client.host());
+    Some(format!(
+        "Note: everything has failed so far: {}{line}. The job goes on; `cluster cancel {job}{server}` ends it",
+        error.message
+    ))
+}
+
 fn watch(
     client: &Client,
     job: &str,
@@ -86,7 +107,7 @@ fn watch(
     on_outage: OnOutage,
 ) -> Result<Option<JobState>, Failure> {
     let mut blocked = BlockedNotice::default();
-    let mut is_explained = false;
+    let (mut is_explained, mut is_warned) = (false, false);
     let options = (POLL_FOREVER, on_outage);
     polling::until_ended(client, job, options, progress, |state: &JobState| {
         let (waiting, is_loading) = (state.waiting.as_deref(), state.loading.is_some());
@@ -96,12 +117,22 @@ fn watch(
             progress.reset_estimate();
         }
         if let TaskView::RunJs(task) = &state.task {
-            let has_failures = task.shards.is_some_and(|shards| shards.failed > 0);
-            if has_failures && !is_explained && !state.status.is_final() {
-                is_explained = true;
-                let first = client.first_failure(job).ok().flatten();
-                if let Some(error) = first.and_then(|line| line.error) {
-                    progress.explain(reason(&error));
+            let failing = task
+                .shards
+                .filter(|it| it.failed > 0 && !state.status.is_final());
+            if let Some(shards) = failing {
+                if !is_explained {
+                    is_explained = true;
+                    let first = client.first_failure(job).ok().flatten();
+                    if let Some(error) = first.and_then(|line| line.error) {
+                        progress.explain(reason(&error));
+                    }
+                }
+                if !is_warned && shards.failed == shards.completed && shards.failed >= MIN_ALIKE {
+                    is_warned = true;
+                    if let Some(note) = common_error(client, job) {
+                        progress.suspend(|| output::err(&output::one_line(&note)));
+                    }
                 }
             }
             progress.advance(task.shards, state.progress);

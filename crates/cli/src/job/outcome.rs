@@ -2,8 +2,10 @@
 
 use sdk::Client;
 use serde_json::Value;
-use serde_json::value::RawValue;
-use shared::api::{ControlState, JobState, RunEnvelope, TaskView, is_preview, long_integer};
+use serde_json::value::{RawValue, to_raw_value};
+use shared::api::{
+    AggregateView, ControlState, JobState, RunEnvelope, TaskView, is_preview, long_integer,
+};
 
 use crate::connection::settings;
 use crate::job::delivery::{self, CsvOptions, Destination, Screening};
@@ -110,7 +112,7 @@ fn fetch_results(
     }
     verification::report(&state);
     run_notes::print(&state.notes);
-    if has_folded_failures(&state) {
+    if has_failed_shards(&state) {
         run_notes::print_example(client, job);
     }
     let mut run = state.envelope();
@@ -133,9 +135,9 @@ fn fetch_results(
     }
 }
 
-fn has_folded_failures(state: &JobState) -> bool {
+fn has_failed_shards(state: &JobState) -> bool {
     matches!(&state.task, TaskView::RunJs(task)
-        if task.on_shard_error.is_none() && task.shards.is_some_and(|it| it.failed > 0))
+        if (task.on_shard_error.is_none() || state.error.is_none()) && task.shards.is_some_and(|it| it.failed > 0))
 }
 
 fn keeps_results(state: &JobState) -> bool {
@@ -164,9 +166,22 @@ fn aggregate_of(state: &JobState) -> String {
                 )));
             }
         }
-        return output::plain(
-            &serde_json::to_value(&reduced.aggregate).expect("an aggregate is JSON"),
-        );
+        let advice = match &reduced.aggregate {
+            AggregateView::Hit(None) => {
+                Some("nothing was found: no result was other than null or false")
+            }
+            AggregateView::Best(best) if best.is_empty() => {
+                Some("no result has a number to rank by: does the program return something?")
+            }
+            AggregateView::Best(_) | AggregateView::Hit(_) => None,
+            AggregateView::Numbers(_) | AggregateView::Rows(_) => {
+                return output::plain(
+                    &serde_json::to_value(&reduced.aggregate).expect("an aggregate is JSON"),
+                );
+            }
+        };
+        run_notes::print(advice.map(str::to_owned).as_slice());
+        return printed(&to_raw_value(&reduced.aggregate).expect("an aggregate is JSON"));
     }
     printed(state.result.as_deref().unwrap_or(RawValue::NULL))
 }

@@ -475,7 +475,7 @@ fn error_messages_that_scripts_match_are_stable() {
                 "--reducer",
                 "median",
             ],
-            "--reducer must be one of: sum, collect, min, max, mean, count, histogram",
+            "--reducer must be one of: sum, collect, min, max, mean, count, histogram, top, bottom, first",
         ),
         (
             &[
@@ -642,26 +642,41 @@ fn pause_cancel_and_stop_all_control_jobs() {
         cluster(&[args, &server].concat())
     };
     assert_output(
-        &run(&["pause", "--job-id", "j1"]),
+        &run(&["pause", "--job-id", "0b1e0000-0000-4000-8000-000000000001"]),
         0,
-        "Job j1: paused\n",
+        "Job 0b1e0000-0000-4000-8000-000000000001: paused\n",
         "",
     );
     let ended = "terminal: the job has ended already\n";
-    assert_output(&run(&["cancel", "j1"]), 1, "", ended);
+    assert_output(
+        &run(&["cancel", "0b1e0000-0000-4000-8000-000000000001"]),
+        1,
+        "",
+        ended,
+    );
     assert_output(&run(&["stop-all"]), 0, "Stopped jobs: 3\n", "");
-    let unknown = "job_not_found: the server knows no job j2\n";
-    assert_output(&run(&["cancel", "j2"]), 1, "", unknown);
+    let unknown = "job_not_found: the server knows no job 0b1e0000-0000-4000-8000-000000000002\n";
+    assert_output(
+        &run(&["cancel", "0b1e0000-0000-4000-8000-000000000002"]),
+        1,
+        "",
+        unknown,
+    );
     let whole = "not_sharded: only a sharded job can be paused; `cluster cancel` ends any\n";
-    assert_output(&run(&["pause", "j3"]), 1, "", whole);
+    assert_output(
+        &run(&["pause", "0b1e0000-0000-4000-8000-000000000003"]),
+        1,
+        "",
+        whole,
+    );
     let requests = server.requests();
     assert!(
-        requests[0].starts_with("POST /api/jobs/j1/pause"),
+        requests[0].starts_with("POST /api/jobs/0b1e0000-0000-4000-8000-000000000001/pause"),
         "{}",
         requests[0]
     );
     assert!(
-        requests[1].starts_with("POST /api/jobs/j1/cancel"),
+        requests[1].starts_with("POST /api/jobs/0b1e0000-0000-4000-8000-000000000001/cancel"),
         "{}",
         requests[1]
     );
@@ -689,13 +704,13 @@ fn watch_follows_the_event_stream() {
         (404, r#"{"error":"Job not found."}"#),
     ]);
     assert_output(
-        &with_server(&server, &["watch", "j1"]),
+        &with_server(&server, &["watch", "0b1e0000-0000-4000-8000-000000000001"]),
         0,
         "Status: queued\nExecution Model: single\nStatus: running\nExecution Model: single\n\
          Status: done\nExecution Model: single\nResult: 42\n",
         "",
     );
-    let unknown = with_server(&server, &["watch", "j2"]);
+    let unknown = with_server(&server, &["watch", "0b1e0000-0000-4000-8000-000000000002"]);
     assert_output(&unknown, 1, "", "Job not found.\n");
 }
 
@@ -875,10 +890,6 @@ fn missing_or_malformed_ids_are_rejected_locally() {
             "'../jobs' is not the id of an invite",
         ),
         (&["revoke-invite", ""], "'' is not the id of an invite"),
-        (
-            &["cancel", "stop-all#"],
-            "'stop-all#' is not the id of a job",
-        ),
         (
             &["ban"],
             "Missing WORKER, the name of a worker; `cluster workers` lists them",

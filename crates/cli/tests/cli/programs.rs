@@ -591,7 +591,7 @@ fn each_kind_of_failure_has_its_exit_code() {
             ],
             "same as --input old.csv",
         ),
-        (&["results", "../x"], "is not the id of a job"),
+        (&["results", ""], "Missing JOB"),
         (&["retry"], "Missing JOB"),
     ] {
         fails(&slow, args, 2, words);

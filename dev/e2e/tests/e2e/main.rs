@@ -74,6 +74,7 @@ mod secrets;
 mod sessions;
 mod settings;
 mod spinning;
+mod sweeps;
 mod timeline;
 mod translated;
 mod trusted_types;

@@ -11,6 +11,7 @@ mod moving;
 mod oldest_browsers;
 mod outages;
 mod rotation;
+mod sweeps;
 mod uneven;
 mod upgrade;
 

@@ -19,6 +19,8 @@ pub(crate) enum Destination {
     Directory(PathBuf, Option<NameTemplate>),
     /// A ZIP file with one entry per result.
     Archive(PathBuf, NameTemplate),
+    /// A PNG file that joins the results' tiles.
+    Picture(PathBuf),
 }
 
 impl Destination {
@@ -39,9 +41,11 @@ impl Destination {
             (Self::File(path, Format::Whole("zip")), Some(template)) => {
                 Ok(Self::Archive(path, template))
             }
-            (Self::Stdout(_) | Self::File(..) | Self::Archive(..), Some(_)) => Err(Failure::usage(
-                "--output-name needs --output with a directory or a .zip file",
-            )),
+            (Self::Stdout(_) | Self::File(..) | Self::Picture(_) | Self::Archive(..), Some(_)) => {
+                Err(Failure::usage(
+                    "--output-name needs --output with a directory or a .zip file",
+                ))
+            }
         }
     }
 
@@ -98,6 +102,12 @@ impl Destination {
         }
         match format {
             Some(format) => Ok(Self::File(path.to_owned(), format)),
+            None if path
+                .extension()
+                .is_some_and(|it| it.eq_ignore_ascii_case("png")) =>
+            {
+                Ok(Self::Picture(path.to_owned()))
+            }
             None => Err(Failure::usage(format!(
                 "--output {output}: end the name in one of {}, to choose the format, or in / for a directory",
                 Format::endings()
@@ -134,13 +144,15 @@ impl Destination {
         match self {
             Self::Directory(_, template) => template.as_ref(),
             Self::Archive(_, template) => Some(template),
-            Self::Stdout(_) | Self::File(..) => None,
+            Self::Stdout(_) | Self::File(..) | Self::Picture(_) => None,
         }
     }
 
     /// Returns whether the format is tabular, such as CSV or XLSX.
     pub(super) fn is_table(&self) -> bool {
-        !self.has_files() && self.check_single_result().is_err()
+        !self.has_files()
+            && !matches!(self, Self::Picture(_))
+            && self.check_single_result().is_err()
     }
 
     /// Returns whether each result is written as its own file.
@@ -158,7 +170,10 @@ impl Destination {
     pub(crate) fn path(&self) -> &Path {
         match self {
             Self::Stdout(_) => Path::new("/dev/stdout"),
-            Self::File(path, _) | Self::Directory(path, _) | Self::Archive(path, _) => path,
+            Self::File(path, _)
+            | Self::Directory(path, _)
+            | Self::Archive(path, _)
+            | Self::Picture(path) => path,
         }
     }
 
@@ -181,12 +196,14 @@ impl Destination {
         match self {
             Self::Stdout(Format::Ndjson | Format::Whole("json"))
             | Self::File(_, Format::Ndjson | Format::Whole("json")) => Ok(()),
-            Self::Stdout(_) | Self::File(..) | Self::Directory(..) | Self::Archive(..) => {
-                Err(Failure::usage(
-                    "The job has one result, not one per item, so it cannot be written as a table or a directory. \
+            Self::Stdout(_)
+            | Self::File(..)
+            | Self::Picture(_)
+            | Self::Directory(..)
+            | Self::Archive(..) => Err(Failure::usage(
+                "The job has one result, not one per item, so it cannot be written as a table or a directory. \
                  Use --output result.json, or omit --output",
-                ))
-            }
+            )),
         }
     }
 
@@ -228,7 +245,7 @@ pub(crate) struct OutputArgs {
 
 fn output_help() -> String {
     format!(
-        "Where to write the results: a file ending in {} (use .xlsx for spreadsheets), a directory, or - for standard output [default: -]",
+        "Where to write the results: a file ending in {} (use .xlsx for spreadsheets), a .png file that joins tiles, a directory, or - for standard output [default: -]",
         Format::endings()
     )
 }

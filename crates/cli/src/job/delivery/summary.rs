@@ -32,10 +32,8 @@ pub(super) struct Summary {
 impl Summary {
     pub(super) fn count(&mut self, result: &ResultLine) {
         self.seen += 1;
-        let is_null = result
-            .value
-            .as_ref()
-            .is_some_and(|value| value.get() == "null");
+        // A `null` value is read as none.
+        let is_null = result.value.is_none() && result.rows.is_none() && result.error.is_none();
         self.nulls += u64::from(is_null);
         self.errors += u64::from(result.error.is_some());
         let index = result.index.unwrap_or_default();
@@ -81,7 +79,7 @@ impl Summary {
 
     /// Returns the results' notes, or else a warning if every result is null.
     pub(super) fn warnings(&self, unit: &str) -> Vec<String> {
-        if self.notes.is_empty() && self.seen > 0 && self.nulls == self.seen {
+        if self.notes.is_empty() && self.nulls > 0 && self.nulls + self.errors == self.seen {
             return vec![
                 "every result is null: does the program return something? JavaScript wants a `return`, or a function \
                  after `export default`"

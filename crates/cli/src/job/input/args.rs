@@ -10,9 +10,12 @@ const FILES_FORMAT: &str = "files";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct InputArgs {
-    /// The data: files (also .gz or .zst), glob patterns, directories, or - for standard input. Several are concatenated (required)
+    /// The data: files (also .gz or .zst), glob patterns, directories, or - for standard input. Several are concatenated (required, or --grid)
     #[arg(long, value_name = "PATH", num_args = 1..)]
     pub(crate) input: Vec<String>,
+    /// Make one item for each combination of values: a list like shape=flat,round, or a range like angle=0..15..0.5 (START..STOP[..STEP], with both ends). The last varies fastest (repeatable)
+    #[arg(long, value_name = "NAME=VALUES", conflicts_with = "input")]
+    pub(super) grid: Vec<String>,
     /// Input format: csv, ndjson, json, xlsx, parquet, lines, or files to make each file one item [default: detected from the name and content]
     #[arg(long)]
     format: Option<String>,
@@ -34,6 +37,12 @@ pub(crate) struct InputArgs {
     /// Skip lines that start with this character, such as '#'
     #[arg(long, value_name = "CHARACTER")]
     comment: Option<String>,
+    /// Rows with too few cells: fill them with null, or reject them [default: reject]
+    #[arg(long, value_name = "POLICY")]
+    ragged: Option<String>,
+    /// Read the list under this key of a JSON object, such as features or data.rows
+    #[arg(long, value_name = "KEY")]
+    list: Option<String>,
     /// Text encoding, such as utf-8, windows-1252 or shift_jis [default: detected]
     #[arg(long, value_name = "NAME")]
     encoding: Option<String>,
@@ -64,6 +73,8 @@ impl InputArgs {
             encoding: self.encoding.clone(),
             quote: self.quote.clone(),
             comment: self.comment.clone(),
+            ragged: self.ragged.clone(),
+            list: self.list.clone(),
         })
     }
 }

@@ -22,6 +22,8 @@ pub(super) enum Kind {
     SampleSheet(Vec<String>),
     /// The rows of all Parquet files in directories.
     ParquetParts,
+    /// The server generates the items from this text, which has one parameter per line.
+    Grid(String),
 }
 
 impl Kind {
@@ -39,7 +41,14 @@ impl Kind {
             format: Some(DataFormat::Parquet),
             ..ReadOptions::default()
         };
-        let kind = if args.has_files_format() {
+        let kind = if !args.grid.is_empty() {
+            if is_parsed || args.has_files_format() {
+                return Err(Failure::usage(
+                    "--grid reads no file, so it takes no reading options",
+                ));
+            }
+            Self::Grid(args.grid.join("\n"))
+        } else if args.has_files_format() {
             if is_parsed || args.stdin_count() > 0 {
                 return Err(Failure::usage(
                     "--format files passes files to the program unparsed, so it takes neither standard input nor \
@@ -108,9 +117,10 @@ pub(super) fn options_for(path: &Path, options: &ReadOptions) -> ReadOptions {
         header,
         delimiter,
         quote,
+        ragged,
         ..
     } = options;
-    let is_table = [types, header, delimiter, quote]
+    let is_table = [types, header, delimiter, quote, ragged]
         .iter()
         .any(|it| it.is_some());
     let implied = match name.rsplit_once('.').map_or("", |(_, extension)| extension) {

@@ -32,6 +32,8 @@ pub(super) fn options_of(options: &ReadOptions) -> Result<Options, DatasetError>
         ("encoding", &options.encoding),
         ("quote", &options.quote),
         ("comment", &options.comment),
+        ("ragged", &options.ragged),
+        ("list", &options.list),
     ];
     let given = pairs.into_iter();
     let given = given.filter_map(|(name, value)| Some((name, value.as_deref()?)));

@@ -68,6 +68,31 @@ impl Input {
                 );
                 (pieces.finish()?, table.failed)
             }
+            (Kind::Grid(text), _) => {
+                let mut pieces = Pieces::new(Uploader::new(client, &progress));
+                pieces.push(text.as_bytes())?;
+                let pieces = pieces.finish()?;
+                let options = ReadOptions {
+                    format: Some(DataFormat::Grid),
+                    ..ReadOptions::default()
+                };
+                let create = || {
+                    client
+                        .create_dataset(&pieces, &options)
+                        .map(Ok)
+                        .or_else(|error| rejection(error).map(Err))
+                };
+                let dataset = Uploader::new(client, &progress).retry(create);
+                progress.clear();
+                let dataset =
+                    dataset?.map_err(|error| Failure::usage(output::one_line(&error.reason)))?;
+                report(&dataset, "");
+                return Ok(Uploaded {
+                    dataset: dataset.dataset,
+                    fingerprint: text.clone(),
+                    failed_files: 0,
+                });
+            }
             (Kind::Rows, [path]) => {
                 let read = self.read_file(client, path)?;
                 let (dataset, fingerprint) =

@@ -1,10 +1,10 @@
 //! `--arg` and `--args-json`: the program's `args` object.
 
-use serde_json::{Map, Number, Value};
+use datasets::{number_as_text, typed_value};
+use serde_json::{Map, Value};
 use shared::api::Args;
-use shared::limits::MAX_SAFE_INTEGER;
 
-use crate::job::json_arg;
+use crate::job::{json_arg, run_notes};
 use crate::terminal::failure::Failure;
 
 /// Merges `--args-json` and the `--arg` pairs, which take precedence.
@@ -33,38 +33,15 @@ fn field(typed: &str) -> Result<(String, Value), Failure> {
             "--arg {typed} has no value; write --arg {typed}=VALUE"
         ))
     })?;
-    Ok((name.to_owned(), value(text)))
-}
-
-/// Parses a JSON number, boolean or null. Anything else is a string, including an integer that would lose digits.
-fn value(text: &str) -> Value {
-    match text {
-        "true" => Value::Bool(true),
-        "false" => Value::Bool(false),
-        "null" => Value::Null,
-        text => {
-            let number: Option<Number> = text.parse().ok();
-            let is_exact = |number: &Number| {
-                let is_whole = text
-                    .bytes()
-                    .all(|byte| byte.is_ascii_digit() || byte == b'-');
-                !is_whole
-                    || number
-                        .as_i64()
-                        .is_some_and(|it| it.unsigned_abs() <= MAX_SAFE_INTEGER)
-            };
-            number
-                .filter(is_exact)
-                .map_or_else(|| text.into(), Value::Number)
-        }
-    }
+    run_notes::print(number_as_text(name, text).as_slice());
+    Ok((name.to_owned(), typed_value(text)))
 }
 
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
-    use super::value;
+    use super::typed_value;
 
     #[test]
     fn arg_is_a_number_only_if_lossless() {
@@ -82,7 +59,7 @@ mod tests {
             ("", json!("")),
             ("a=b", json!("a=b")),
         ] {
-            assert_eq!(value(text), meant, "{text}");
+            assert_eq!(typed_value(text), meant, "{text}");
         }
     }
 }

@@ -7,7 +7,7 @@ use crate::terminal::failure::Failure;
 
 pub(super) fn help() -> String {
     format!(
-        "How to combine the results: {}. Takes fields, like sum:hits,samples or min:value, or JSON \
+        "How to combine the results: {}. Takes fields, like sum:hits,samples, min:value or top:score,10, or JSON \
          [default: collect for items, sum:hits,samples with --units]",
         reduce::names().join(", ")
     )
@@ -35,6 +35,18 @@ pub(super) fn read(typed: &str) -> Result<ReducerView, Failure> {
     Ok(match (name.as_str(), fields) {
         (_, None) => reducer,
         ("min" | "max", Some(field)) => reducer.with("field", Parameter::Text(field.to_owned())),
+        ("top" | "bottom", Some(fields)) => {
+            let (field, count) = fields.rsplit_once(',').unwrap_or((fields, "1"));
+            let count: u32 = count.trim().parse().map_err(|_| {
+                Failure::usage(format!("--reducer {typed}: write one field and the number of results, like {name}:score,10"))
+            })?;
+            reducer
+                .with("field", Parameter::Text(field.to_owned()))
+                .with("count", Parameter::Number(count.into()))
+        }
+        ("first" | "count" | "collect", Some(_)) => {
+            return Err(Failure::usage(format!("--reducer {name} takes no fields")));
+        }
         ("sum" | "mean", Some(fields)) => {
             let fields = fields.split(',').map(|field| field.trim().to_owned());
             reducer.with("fields", Parameter::Texts(fields.collect()))
@@ -59,6 +71,7 @@ mod tests {
                 "sum:hits, samples",
                 r#"{"type":"sum","fields":["hits","samples"]}"#,
             ),
+            ("top:x,10", r#"{"type":"top","field":"x","count":10}"#),
             ("Min:value", r#"{"type":"min","field":"value"}"#),
             (
                 r#"{"type":"max","field":"x"}"#,
@@ -67,7 +80,7 @@ mod tests {
         ] {
             assert_eq!(serde_json::to_string(&read(typed).unwrap()).unwrap(), sent);
         }
-        for typed in ["median", "histogram:x", "{}"] {
+        for typed in ["median", "top:x,y", "first:x", "histogram:x", "{}"] {
             assert!(read(typed).is_err(), "{typed}");
         }
     }

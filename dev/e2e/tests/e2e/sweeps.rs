@@ -1,0 +1,156 @@
+//! Sweeps, searches and the failure limit from the command line, and coming back to a job by its name.
+
+use std::fs;
+
+use anyhow::Result;
+use serde_json::{Value, json};
+
+use crate::cluster::Cluster;
+use crate::command_line::{Ran, cluster};
+
+/// Runs a command line in which `@` stands for a directory, whose `p.js` exports `function`.
+async fn run(net: &Cluster, line: &str, function: &str) -> Result<Ran> {
+    fs::write(
+        net.data().join("p.js"),
+        format!("export default {function};"),
+    )?;
+    let line = line.replace('@', &format!("{}/", net.data().display()));
+    cluster(&net.server, &Vec::from_iter(line.split(' '))).await
+}
+
+#[track_caller]
+fn assert_prints(ran: &Ran, expected: &Value) {
+    let printed = serde_json::from_str::<Value>(&ran.stdout).ok();
+    assert_eq!(printed.as_ref(), Some(expected), "{}", ran.stderr);
+}
+
+#[track_caller]
+fn assert_says(ran: &Ran, code: i32, text: &str) {
+    let said = format!("{}{}", ran.stdout, ran.stderr);
+    assert!(
+        ran.code == Some(code) && said.contains(text),
+        "{:?}: {said}",
+        ran.code
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn best_rows_keep_their_items_after_a_kill_and_without_the_dataset() -> Result<()> {
+    let mut net = Cluster::start().await?;
+    let _tab = net.join().await?;
+    let line = "map @p.js --grid shape=flat,round --grid x=0..1..0.1 --arg at=0.3 --reducer top:lift,2 --name wing --detach";
+    let detached = run(
+        &net,
+        line,
+        "({shape, x}) => ({lift: x === args.at ? shape.length : 0})",
+    )
+    .await?;
+    let id = detached.stdout.trim();
+    let best = json!([
+        {"index": 14, "item": {"shape": "round", "x": 0.3}, "value": {"lift": 5}},
+        {"index": 3, "item": {"shape": "flat", "x": 0.3}, "value": {"lift": 4}},
+    ]);
+    assert_prints(&run(&net, "results wing", "").await?, &best);
+    let state = net.api().job(id)?;
+    let dataset = crate::cluster::text(&state["task"], "items")?;
+    assert_eq!(
+        net.api()
+            .delete(&format!("/api/datasets/{dataset}"))?
+            .status,
+        204
+    );
+    net.server.kill()?;
+    net.server.restart()?;
+    for job in ["last", &id[..4]] {
+        assert_prints(&run(&net, &format!("results {job}"), "").await?, &best);
+    }
+
+    assert_says(
+        &run(&net, "run @p.js --name wing", "() => { throw 'no' }").await?,
+        3,
+        "no",
+    );
+    for list in ["jobs", "jobs --status errors"] {
+        assert_says(&run(&net, list, "").await?, 0, "failed with an error");
+    }
+    assert_says(&run(&net, "delete wing", "").await?, 1, id);
+    assert_says(
+        &run(&net, "cancel stop-all#", "").await?,
+        1,
+        "neither the name",
+    );
+    assert_says(&run(&net, "delete last", "").await?, 0, "deleted");
+    assert_says(&run(&net, "delete wing", "").await?, 0, id);
+    net.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn search_ends_at_its_hit_and_reports_only_earlier_failures() -> Result<()> {
+    let net = Cluster::start().await?;
+    let _tabs = net.join_two().await?;
+    let search =
+        "() => { if (index % 5 === 3) throw new Error('odd'); return index >= 7 && {at: index}; }";
+    let hit = json!({"index": 7, "value": {"at": 7}});
+    for rule in ["quorum", "adaptive", "none"] {
+        let line = format!(
+            "run @p.js --units 1000000000000 --units-per-shard 1 --reducer first --redundancy {rule}"
+        );
+        let ran = run(&net, &line, search).await?;
+        assert_prints(&ran, &hit);
+        assert_says(&ran, 0, "failed: 1, of which the first is shard 3");
+    }
+    assert_says(&run(&net, "retry last", "").await?, 0, "retrying");
+    assert_prints(&run(&net, "results last", "").await?, &hit);
+    let nothing = run(&net, "map @p.js --grid n=1..9 --reducer first", "() => {}").await?;
+    assert_prints(&nothing, &Value::Null);
+    net.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn mistakes_are_reported_and_finished_results_are_kept() -> Result<()> {
+    let net = Cluster::start().await?;
+    let _tab = net.join().await?;
+    let line = "map @p.js --grid n=1..20000 --max-failures 50 --output @out.csv";
+    let ran = run(
+        &net,
+        line,
+        "({n}) => { if (n > 3) throw new Error('typo'); return n * 7; }",
+    )
+    .await?;
+    assert_says(&ran, 3, "typo");
+    assert_says(&ran, 3, "the results so far");
+    assert_says(&run(&net, "results last", "").await?, 3, r#""value":7"#);
+    assert_says(&run(&net, "jobs", "").await?, 0, "50 failed");
+    assert_says(
+        &run(&net, "map @p.js --grid n=1,2", "() => {}").await?,
+        0,
+        "every result is null",
+    );
+    assert_says(
+        &run(&net, "map @p.js --grid n=1..2..0", "1").await?,
+        2,
+        "step of zero",
+    );
+    net.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn tiles_are_joined_into_a_picture() -> Result<()> {
+    let net = Cluster::start().await?;
+    let _tab = net.join().await?;
+    // These tiles are large enough to travel as files.
+    let tile = "() => ({x: 0, y: 300 * index, width: 500, height: 300, rgba: new Uint8Array(600000).fill(index + 1)})";
+    let line = "run @p.js --units 2 --units-per-shard 1 --output @out.png";
+    assert_says(&run(&net, line, tile).await?, 0, "Wrote");
+    let file = std::io::Cursor::new(fs::read(net.data().join("out.png"))?);
+    let mut pixels = vec![0; 1_200_000];
+    let frame = png::Decoder::new(file)
+        .read_info()?
+        .next_frame(&mut pixels)?;
+    assert_eq!(
+        (frame.width, frame.height, pixels[599_999], pixels[600_000]),
+        (500, 600, 1, 2)
+    );
+    assert_says(&run(&net, line, "() => 1").await?, 4, "no tile");
+    net.close().await
+}
