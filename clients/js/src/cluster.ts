@@ -1,6 +1,7 @@
 /** `Cluster`, the entry point of this package, and its options. */
 
 import { Batch, type Call } from './calls.js';
+import { notify } from './errors.js';
 import { type RunningJob, type Uses, callableOf, sourceOf } from './functions.js';
 import { confirmGroups, restrictions, withRequiredGroup } from './groups.js';
 import { Http } from './http.js';
@@ -32,7 +33,11 @@ export interface RunOptions extends CallOptions {
   readonly unitsPerShard?: number;
   /** Instead of `units`: a dataset, the path of a file, a Blob, or a list. The program runs once for each item. */
   readonly items?: Dataset | string | URL | Blob | Items<unknown>;
+  /** Instead of `items`: one item for each combination of values, given as lists or as ranges such as `'0..15..0.5'`. */
+  readonly grid?: Readonly<Record<string, string | readonly unknown[]>>;
   readonly reducer?: Reducer;
+  /** The job fails once this many items or shards have failed for good. Finished results stay available. */
+  readonly maxFailures?: number;
   /** The handling of an item or shard whose attempts have all failed. */
   readonly onShardError?: 'record' | 'fold' | 'skip' | 'fail';
   /** The program's language. By default it follows from the file's extension. */
@@ -177,8 +182,12 @@ export class Cluster {
     });
   }
 
-  async #run<Value>(program: unknown, options: RunOptions): Promise<Job<Value>> {
+  async #run<Value>(program: unknown, { grid, ...options }: RunOptions): Promise<Job<Value>> {
     await confirmGroups(this.#http, options, options.signal);
+    if (grid !== undefined) {
+      if (options.items !== undefined) throw new TypeError('Pass either items or grid, not both');
+      options.items = await this.#idOf(await gridFile(grid), options.signal, { format: 'grid' });
+    }
     if (await isProject(program)) {
       const dataset = options.items === undefined ? undefined : await this.#idOf(options.items, options.signal);
       [program, options] = await bundled(program as string | URL, options, dataset, this.#http.variables());
@@ -194,10 +203,12 @@ export class Cluster {
     return new Job(this.#http, await submit(this.#http, submission, signal));
   }
 
-  async #idOf(items: NonNullable<RunOptions['items']>, signal?: AbortSignal): Promise<string> {
+  async #idOf(items: NonNullable<RunOptions['items']>, signal?: AbortSignal, reading?: Reading): Promise<string> {
     if (typeof items === 'string' && /^[0-9a-f]{32}$/.test(items)) return items;
     if (typeof items === 'object' && 'dataset' in items) return items.dataset;
-    return (await this.dataset(items, { signal })).dataset;
+    const { dataset, notes } = await this.dataset(items, { ...reading, signal });
+    for (const note of notes) notify(this.#http, note);
+    return dataset;
   }
 
   /** Uploads a dataset: a path or Blob of a file in any format that the server reads, or an iterable of items. */
@@ -263,6 +274,14 @@ function isSame(one: unknown, other: unknown, depth = 2): boolean {
 
 const isPlain = (value: unknown): value is Record<string, unknown> =>
   typeof value === 'object' && value !== null && Object.getPrototypeOf(value) === Object.prototype;
+
+async function gridFile(grid: NonNullable<RunOptions['grid']>): Promise<Blob> {
+  const lines = Object.entries(grid).map(async ([name, values]) => {
+    if (/[=\r\n]/.test(name)) throw new TypeError(`The grid's name ${JSON.stringify(name)} must have no '=' and no line break`);
+    return `${name}=${typeof values === 'string' ? values : await encode(values, `grid.${name}`)}\n`;
+  });
+  return new Blob(await Promise.all(lines));
+}
 
 const CHUNK_CHARS = 1 << 20;
 

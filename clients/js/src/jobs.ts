@@ -1,13 +1,14 @@
 /** Jobs: their options, their submission, and the `Job` handle. */
 
-import { ClusterError, errorOf, notify } from './errors.js';
+import { ClusterError, errorOf, notify, warn } from './errors.js';
 import { type Http, RefusedError } from './http.js';
 import { type LogLine, logsOf } from './logs.js';
 import { type Order, type Outcome, follow, outcomeOf } from './results.js';
 import { jsonBody, storeFile } from './storage.js';
+import { decode } from './values.js';
 import { Backoff, sleep } from './waiting.js';
 
-/** The reducer that combines the shards' values: an object, or a shorthand such as `sum:hits,samples` or `min:x`. */
+/** The reducer that combines the shards' values: an object, or a shorthand such as `sum:hits,samples`, `top:x,10` or `first`. */
 export type Reducer =
   | string
   | { readonly type: string; readonly [parameter: string]: unknown };
@@ -115,6 +116,8 @@ export interface JobStatus {
   readonly waiting?: string;
   /** The finished part of the job, from 0 to 1. Only while a running shard reports progress. */
   readonly progress?: number;
+  /** Facts that the result does not show, such as failed shards. */
+  readonly notes?: readonly string[];
   /** Present only for a job whose results are compared. */
   readonly checks?: Checks;
   readonly [member: string]: unknown;
@@ -193,7 +196,9 @@ export class Job<Value = unknown> {
     const state = await this.#end(signal).finally(this.#explainWaits());
     if (state.status === 'failed') throw failure(this.id, state);
     const { reducer, aggregate } = state.result ?? {};
-    if (reducer !== undefined && reducer.type !== 'collect') return aggregate as Value;
+    for (const note of state.notes ?? []) warn(note);
+    // Selected results may contain bytes.
+    if (reducer !== undefined && reducer.type !== 'collect') return decode(JSON.stringify(aggregate)) as Value;
     const values: unknown[] = [];
     for await (const { index, value, error } of this.results({ signal })) {
       if (error !== undefined) throw errorOf(error, this.id, index);

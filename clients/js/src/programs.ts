@@ -146,6 +146,8 @@ export function reducerOf(reducer: Reducer): object {
   const [type = '', fields] = reducer.split(/:(.*)/s);
   if (fields === undefined) return { type };
   if (type === 'min' || type === 'max') return { type, field: fields.trim() };
+  const [, field, count = '1'] = /^([^,]*)(?:,\s*(\d+))?$/.exec(fields.trim()) ?? [];
+  if ((type === 'top' || type === 'bottom') && field !== undefined) return { type, field, count: Number(count) };
   if (type === 'sum' || type === 'mean') return { type, fields: fields.split(',').map((field) => field.trim()) };
   throw new TypeError(`The reducer '${reducer}' has parameters: write it as { type: '${type}', … }`);
 }

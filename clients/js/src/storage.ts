@@ -13,7 +13,7 @@ type Bytes = Uint8Array<ArrayBuffer>;
 
 /** Options for parsing a file as a dataset. The server detects any that are left out. */
 export interface Reading {
-  readonly format?: 'auto' | 'ndjson' | 'json' | 'csv' | 'xlsx' | 'lines' | 'parquet';
+  readonly format?: 'auto' | 'ndjson' | 'json' | 'csv' | 'xlsx' | 'lines' | 'parquet' | 'grid';
   /** Types of columns, such as `zip:text,price:number`. */
   readonly types?: string;
   /** The line of a table's header, or `none`. */
@@ -28,6 +28,10 @@ export interface Reading {
   readonly quote?: 'auto' | 'double' | 'none';
   /** Lines that start with this character are skipped. */
   readonly comment?: string;
+  /** With `fill`, rows may omit their last empty cells. */
+  readonly ragged?: 'reject' | 'fill';
+  /** The key of the list in a JSON object, such as `features`. */
+  readonly list?: string;
 }
 
 /** A dataset on the server, with a description of how its file was parsed. */

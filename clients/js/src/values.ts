@@ -5,10 +5,15 @@
  * path.
  */
 
+import { warn } from './errors.js';
+
 /** The nesting limit of servers and devices. */
 const MAX_DEPTH = 100;
 /** A number of arguments that every engine accepts in one call. */
 const CHUNK = 32_768;
+
+/** The values whose change to null has been reported. */
+const reported = new Set<string>();
 
 /** Returns a replacement for the base64 form of `bytes`, or `undefined`. `source` is the object that holds them. */
 export type Attach = (bytes: Uint8Array, source: object) => object | undefined;
@@ -91,6 +96,9 @@ class Writer {
     if (typeof value === 'function') this.#reject(name, 'a function');
     if (typeof value === 'symbol') this.#reject(name, 'a symbol');
     if (typeof value === 'bigint') this.#reject(name, 'a BigInt: send it as text');
+    // An undefined property is left out, and so stays undefined.
+    const isLost = value === undefined ? Array.isArray(holder) || this.#names.length === 0 : typeof value === 'number' && !Number.isFinite(value);
+    if (isLost) this.#reportNull(name, typeof value === 'number' ? String(value) : 'undefined');
     if (typeof value !== 'object' || value === null) return value;
     if (this.#given.includes(value)) this.#reject(name, 'an object that contains itself');
     if (this.#given.length > MAX_DEPTH) this.#reject(name, `more than ${String(MAX_DEPTH)} levels deep`);
@@ -132,10 +140,18 @@ class Writer {
     return Object.fromEntries(map as ReadonlyMap<string, unknown>);
   }
 
+  #reportNull(name: string, what: string): void {
+    if (!reported.has(what)) warn(`${this.#pathOf(name)} is ${what}, which JSON lacks, so it arrives as null: pass a finite number or text`);
+    reported.add(what);
+  }
+
   #reject(name: string, what: string): never {
+    throw new TypeError(`${this.#pathOf(name)} is ${what}, and cannot travel to other devices`);
+  }
+
+  #pathOf(name: string): string {
     const names = [...this.#names, name].slice(1);
-    const path = names.map((it) => (/^\d+$/.test(it) ? `[${it}]` : `.${it}`)).join('');
-    throw new TypeError(`${this.#label}${path} is ${what}, and cannot travel to other devices`);
+    return this.#label + names.map((it) => (/^\d+$/.test(it) ? `[${it}]` : `.${it}`)).join('');
   }
 }
 

@@ -96,18 +96,21 @@ class Cluster(BaseExecutor):
         program: str | Path,
         *,
         items: str | Path | DataSet | Iterable[Any] | None = None,
+        grid: Mapping[str, str | Iterable[Any]] | None = None,
         units: int | None = None,
         units_per_shard: int | None = None,
         args: Any = None,
         files: Files | None = None,
         packages: Sequence[str | Path] | None = None,
         reducer: str | Mapping[str, Any] | None = None,
+        max_failures: int | None = None,
         name: str | None = None,
         **options: Unpack[JobOptions],
     ) -> Job:
         """Starts a program, a file whose extension selects the language: `.js`, `.py` or `.wasm`.
 
         The program runs once, or in shards of `units`, or for each of `items`: a data file, a `DataSet`, or values.
+        `grid` makes an item of each combination, as in `{"shape": ["flat", "round"], "angle": "0..15..0.5"}`.
         `options` are further fields of a submission, such as `on_shard_error="skip"` or `timeout_ms=5000`.
         """
         self._check_open()
@@ -122,8 +125,14 @@ class Cluster(BaseExecutor):
         language = _LANGUAGES.get(path.suffix.lower())
         if language is None:
             raise ClusterError(f"{path} is not a program: the file name must end with .js, .py or .wasm")
-        if items is not None and not isinstance(items, DataSet):
+        if grid is not None:
+            if items is not None:
+                raise ValueError("Pass either items or grid, not both")
+            items = self._uploads.grid(grid)
+        elif items is not None and not isinstance(items, DataSet):
             items = self.dataset(items)
+            for note in items.notes:
+                self._dispatcher.show_note(note)
         found = self._connection.finder.find(
             packages or () if language != "python" else self._options.packages if packages is None else packages
         )
@@ -138,6 +147,7 @@ class Cluster(BaseExecutor):
             "files": {it: add(content) for it, content in expanded(files or {}).items()} or None,
             "packages": [*found.names, *map(add, found.wheels)] or None,
             "reducer": _reducer(reducer) if isinstance(reducer, str) else reducer,
+            "maxFailures": max_failures,
             **fields,
         }
         job = {field: value for field, value in job.items() if value is not None}
@@ -160,7 +170,8 @@ class Cluster(BaseExecutor):
         """Uploads a dataset: a file (CSV, XLSX, Parquet, JSON, NDJSON or lines of text; also .gz or .zst), or values.
 
         `reading` says how to read a file where the server would guess wrong: `types="zip:text"`, `header=3`,
-        `delimiter="tab"`, `sheet="Prices"`, `format="lines"`, `encoding="cp1252"`, `quote="none"`, `comment="#"`.
+        `delimiter="tab"`, `sheet="Prices"`, `format="lines"`, `encoding="cp1252"`, `quote="none"`, `comment="#"`,
+        `ragged="fill"`, `list="features"`.
         """
         # Called only for its checks: it raises if `replace_pools` has restricted this process to a device group of
         # another server, so that the dataset is not uploaded to this one.
@@ -175,6 +186,9 @@ def _reducer(short: str) -> dict[str, Any]:
         return {"type": kind}
     if kind in ("min", "max"):
         return {"type": kind, "field": fields.strip()}
+    field, has_count, count = fields.partition(",")
+    if kind in ("top", "bottom") and (count.strip().isdecimal() or not has_count):
+        return {"type": kind, "field": field.strip(), "count": int(count or 1)}
     if kind in ("sum", "mean"):
         return {"type": kind, "fields": [field.strip() for field in fields.split(",")]}
     raise ValueError(f"The reducer {short!r} has parameters: write it as {{'type': {kind!r}, …}}")

@@ -182,6 +182,20 @@ class Uploads:
                 raise
             raise ClusterError(f"Cannot read {source}: {error.strerror}") from None
 
+    def grid(self, parameters: Mapping[str, str | Iterable[Any]]) -> DataSet:
+        """Has the server generate a dataset with each combination of the values."""
+        self._refresh_secrets()
+        lines = []
+        for name, values in parameters.items():
+            if set(name) & set("=\r\n"):
+                raise ValueError(f"The grid's name {name!r} must have no '=' and no line break")
+            if isinstance(values, range) and values:
+                text = f"{values[0]}..{values[-1]}..{values.step}"
+            else:
+                text = values if isinstance(values, str) else to_json(list(values), f"grid[{name!r}]")
+            lines.append(f"{name}={text}\n".encode())
+        return _store_data(self._api, self._screened_parts(_parts(lines)), {"format": "grid"})
+
     def _refresh_secrets(self) -> None:
         if self._secrets.refresh() or len(self._scanned) > _MAX_REMEMBERED:
             self._scanned = {}
