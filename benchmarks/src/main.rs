@@ -22,6 +22,7 @@ mod rates;
 mod report;
 mod restart;
 mod setting;
+mod sweeps;
 mod timeline;
 mod traffic;
 mod visits;
@@ -100,6 +101,8 @@ enum Part {
     Traffic,
     /// Shards a second whose results other devices confirm.
     Checks,
+    /// The reducers `top` and `first` beside `sum`, and a grid beside a CSV file.
+    Sweeps,
     /// Servers that share a database.
     Nodes,
     /// Starting again with much to remember.
@@ -139,6 +142,7 @@ impl Part {
             Self::Results => rates::by_result_size(setting).await,
             Self::Traffic => traffic::run(setting).await,
             Self::Checks => checks::run(setting).await,
+            Self::Sweeps => sweeps::run(setting).await,
             Self::Nodes => nodes::run(setting).await,
             Self::Restart => restart::run(setting).await,
             Self::Browser => browser::run(setting).await,
