@@ -24,17 +24,18 @@ SCHEDULES = int(os.environ.get("HYBRID_SCHEDULES", 300))
 class Result:
     """A simulated result of a device. `accept` records that the task took effect, or fails if `is_refused` is set."""
 
-    cpu_seconds, change = 0.0, None
+    cpu_seconds, change, has_effects, has_raised = 0.0, None, False, False
 
-    def __init__(self, work, value, objection=None, is_refused=False):
-        self.work, self.values, self.objection, self.is_refused = work, [value], objection, is_refused
+    def __init__(self, works, values, objection=None, is_refused=False):
+        self.works, self.values, self.objection, self.is_refused = works, values, objection, is_refused
 
     def accept(self):
-        self.work.world.interleave()
+        self.works[0].world.interleave()
         if self.is_refused:
             return [(None, CannotTravel("its output is refused"))]
-        self.work.effects.append("device")
-        return [(self.values[0], None)]
+        for work in self.works:
+            work.effects.append("device" if len(self.works) == 1 else "batch")
+        return [(value, None) for value in self.values]
 
 
 class Task(Work):
@@ -55,15 +56,16 @@ class Task(Work):
         later = self.world.tasks[self.number + 1 : self.number + 4] if self.world.happens(0.1) else ()
         return [task for task in later if task.claim()]
 
-    def pack(self):
+    def pack(self, others=()):
         self.world.interleave()
         if self.world.happens(0.03):
             raise self.world.random.choice([CannotTravel("an argument cannot be sent"), Unreachable("no network")])
-        return Sendable("the code", None, self.new_attempt)
+        tasks = [self, *others[: self.world.random.randint(0, 8)]]
+        return Sendable("the code", None, lambda: self.new_attempt(tasks), len(tasks))
 
-    def new_attempt(self):
+    def new_attempt(self, tasks):
         future = Future()
-        future.task = self
+        future.tasks = tasks
         return future
 
     def deliver(self, outcomes):
@@ -81,6 +83,7 @@ class World:
         self.time, self.slots = 0.0, self.random.choice([None, 1, 6])
         self.queue = SharedQueue(self, self.random.randint(1, 3), lambda: None, lambda: False)
         self.side = DeviceSide(self.queue, self.send, compares=True)
+        self.ticks_per_second = self.random.choice([2, 2, 40])
         self.right, self.wrong = Function("right()"), Function("wrong()")
         self.tasks, self.local, self.remote, self.notes = [], [], [], []
         self.counts, self.is_interleaving = Counter(), False
@@ -106,8 +109,11 @@ class World:
             if self.random.random() < 0.5:
                 attempt.cancel()
 
-    def note(self, function, kind, _text):
+    def note(self, function, kind, _text, _advise=None):
         self.notes.append((function, kind))
+
+    def count_saved(self, seconds):
+        assert seconds >= 0
 
     def count_submitted(self, _function, calls):
         self.counts["submitted"] += calls
@@ -157,13 +163,12 @@ class World:
         attempt = self.remote.pop(self.random.randrange(len(self.remote))) if self.remote else None
         if attempt is None or attempt.cancelled():
             return
-        task = attempt.task
         if self.happens(0.1):
             attempt.set_exception(self.random.choice([Unreachable("lost"), CancelledError(), MemoryError()]))
         else:
-            value = task.number if task.function is self.right else -1
+            values = [task.number if task.function is self.right else -1 for task in attempt.tasks]
             objection = "it overflowed" if self.happens(0.1) else None
-            attempt.set_result(Result(task, value, objection, is_refused=self.happens(0.05)))
+            attempt.set_result(Result(attempt.tasks, values, objection, is_refused=self.happens(0.05)))
 
     def cancel(self):
         if self.happens(0.3) and self.tasks and not (task := self.random.choice(self.tasks)).is_claimed:
@@ -174,7 +179,7 @@ class World:
             self.slots = self.random.choice([0, 1, 6])
 
     def tick(self):
-        self.time += self.random.expovariate(2)
+        self.time += self.random.expovariate(self.ticks_per_second)
 
     def run(self):
         events = [self.submit, self.take, self.end_local, self.end_remote, self.side.step, self.cancel, self.tick]
@@ -212,7 +217,7 @@ def test_each_task_takes_effect_once_in_any_order_of_events():
         assert world.counts.pop("submitted", 0) == world.counts.total(), seed
         assert (world.right, "difference") not in world.notes, seed
         seen.update(kind for _, kind in world.notes)
-    assert seen.keys() == {"local", "device", "no effect", "failure", "difference"}
+    assert seen.keys() - {"few tasks"} == {"local", "device", "batch", "no effect", "failure", "difference"}
 
 
 def test_no_device_result_is_accepted_before_a_comparison_with_a_local_result_has_passed():
@@ -220,7 +225,7 @@ def test_no_device_result_is_accepted_before_a_comparison_with_a_local_result_ha
         world = World(seed, has_faults=False)
         world.end_local = lambda: None
         world.run()
-        assert not any("device" in task.effects for task in world.tasks), seed
+        assert not any({"device", "batch"} & {*task.effects} for task in world.tasks), seed
 
 
 def verdict(draw_local, draw_remote):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import binascii
 import pickle
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Future
 from functools import cache
 from types import FunctionType
@@ -24,6 +24,8 @@ from .._transport._storage import Uploads
 
 # In characters. An item may have a million bytes, and a character takes up to four.
 MAX_ITEM_CHARACTERS = 240 << 10
+#: The most bytes in the files of calls that are joined into one item.
+_MAX_JOINED_BYTES = 4 << 20
 #: Larger buffers travel as files.
 _INLINE_BYTES = 16 << 10
 # The inline limit for the callable is lower, because every item repeats it.
@@ -44,6 +46,17 @@ class Packer(Protocol):
 
     def definitions(self) -> Packed:
         """The functions and classes that the calls so far need. Raises `CannotTravel`."""
+
+
+def fitting(groups: Iterable[Sequence[Part]]) -> Iterator[Sequence[Part]]:
+    """Yields the first group of calls, and the following ones for as long as all fit into one item."""
+    characters, sizes = 0, dict[str, int]()
+    for number, parts in enumerate(groups):
+        characters += sum(len(part.text) for part in parts)
+        sizes.update((blob.hash, blob.size) for part in parts for blob in part.blobs)
+        if number and (characters > MAX_ITEM_CHARACTERS or sum(sizes.values()) > _MAX_JOINED_BYTES):
+            return
+        yield parts
 
 
 def _file(blob: Blob) -> str:

@@ -36,7 +36,8 @@ def run_batch(nesting_level: int, calls: Sequence[Call]) -> list[Any]:
 
 def call_each(calls: Sequence[Call], others: Sequence[Call] = ()) -> list[Any]:
     """Runs a batch. `others` are calls of the same chunk, which only show which objects are shared."""
-    if monitor:
+    # An item may have several batches. Once one has left state, the monitor keeps the evidence.
+    if monitor and not monitor.change():
         monitor.begin(calls, shared_among(calls, others))
     # Several calls would read each other's checkpoints, so they get none.
     with _current.running(None) if len(calls) > 1 else contextlib.nullcontext():

@@ -79,7 +79,8 @@ def _hooks(name: str) -> list[Callable[..., None]]:
 _BEGIN_CALL, _END_CALL = _hooks("begin_call"), _hooks("end_call")[::-1]
 
 _scopes: dict[str, tuple[Scope, int]] = {}
-_initialized: dict[str, tuple[Scope, list[Notice]]] = {}
+#: The initializers that have run, by their key and the generation of their pool.
+_initialized: dict[tuple[str, int], tuple[Scope, list[Notice]]] = {}
 _tasks_started = 0
 _runs_on_callers_machine = False
 
@@ -297,10 +298,14 @@ def _refusal(
 
 
 def _initialize(entry: Sequence[Any], notices: list[Notice]) -> Scope:
-    """Runs the initializer once. Every item repeats its notices, because any item may be the first on its device."""
-    if entry[0] in _initialized:
-        notices += _initialized[entry[0]][1]
-        return _initialized[entry[0]][0]
+    """Runs a pool's initializer once. Every item repeats its notices, because any may be the first on its device."""
+    if (key := (entry[0], _facts.sent.get("generation", 0))) in _initialized:
+        notices += _initialized[key][1]
+        return _initialized[key][0]
+    # A program may open a pool for each step. One other pool keeps its data, because it may still be open.
+    for earlier in [it for it in _initialized if it[1] != key[1]][:-1]:
+        del _initialized[earlier]
+        _scopes.clear()
     scope = Scope()
     with _Call(notices):
         for concern in _CONCERNS:
@@ -309,7 +314,7 @@ def _initialize(entry: Sequence[Any], notices: list[Notice]) -> Scope:
         scope.initialize(scope.definitions[0])
         for concern in reversed(_CONCERNS):
             concern.end_initializer()
-    _initialized[entry[0]] = scope, list(notices)
+    _initialized[key] = scope, list(notices)
     return scope
 
 

@@ -14,6 +14,8 @@ from ._functions import Function
 #: The number of tasks that run both locally and on a device before devices are trusted with a new function. One is too
 #: few, as it may be a special case such as zero. Once the function has passed, each new pool compares only one.
 _SAMPLES_OF_NEW_CODE = 2
+#: All samples but the first of new code must fit in this share of the devices' work, or else in this local run time.
+_MAX_SHARE, _FREE_SECONDS = 0.1, 1.5
 #: If a device's result differs from the local one, the call is rerun on devices up to this many times, to learn whether
 #: it is merely random. A random outcome of probability p appears locally but in none of the 101 device runs with
 #: probability p(1 - p)^101. That is below 0.4 % for every p, so false alarms stay below 1 % for two compared calls.
@@ -58,7 +60,7 @@ class Sample:
         One run is enough if its result matches the local one. Otherwise the task is rerun to see whether it is random,
         in rounds that double in size, because randomness usually shows after a few runs.
         """
-        wanted = min(2 * self._device_reruns + 2, _MAX_DEVICE_RERUNS) if self._unexplained_differences else 0
+        wanted = min(2 * self._device_reruns + 1, _MAX_DEVICE_RERUNS) if self._unexplained_differences else 0
         return 1 + wanted - self.started_runs
 
     def compare(self, random_fields: set[Field]) -> None:
@@ -109,6 +111,13 @@ class Check:
     @property
     def lacks_samples(self) -> bool:
         return len(self.samples) < self._missing_passes
+
+    def limit_cost(self, task_seconds: float, expected_seconds: float) -> None:
+        """Drops the samples that would cost too much. `expected_seconds` is the work that devices may still get."""
+        function = self.function
+        budget = max(_MAX_SHARE * (function.sent_seconds + expected_seconds), _FREE_SECONDS) - function.sampled_seconds
+        affordable = max(int(budget / task_seconds), int(self._code not in function.compared))
+        self._missing_passes = min(self._missing_passes, affordable)
 
     def conclude(self) -> None:
         """Counts the samples that have matched, and discards them and the inconclusive ones."""

@@ -12,14 +12,19 @@ from .._errors import CannotTravel, Unreachable
 from .._results._reading import TentativeResult
 from .._results._unread import summary_of
 from ._check import Check, Sample
-from ._functions import Function
+from ._forecast import BATCHES_PER_SLOT
+from ._functions import CHEAP_SECONDS, Function
 from ._queue import DEVICES, SharedQueue
 from ._work import Attempt, Sendable, State, Work
 
-#: At most this many tasks are sent to devices before results are read again, as each takes 1 to 2 ms to pack.
-_MAX_OFFERS = 64
-#: Each device slot gets a second task, which it starts while the result of the first is in transit.
-_TASKS_PER_SLOT = 2
+#: At most this many batches are sent to devices before results are read again, as each takes 1 to 2 ms to pack.
+_MAX_OFFERS = 256
+#: Each job has a cost on the server and on every device, so more batches wait until this share of the slots has room.
+_REFILL_SHARE = 0.25
+#: A function's tasks do not count as trivial until devices have had none of them for this long.
+_QUEUED_SECONDS = 0.5
+#: The user is told that a function has too few tasks for devices once it has run for this long.
+_FEW_TASKS_SECONDS = 5.0
 #: joblib submits tasks only on demand. It is asked to keep this many unfinished tasks for each local process, in
 #: addition to the tasks that keep devices busy.
 _REQUESTED_PER_PROCESS = 10
@@ -59,17 +64,21 @@ class DeviceSide:
         self._compare_samples()
         self._accept_compared_results()
         self._send_unpicklable()
-        if self._host.slots:
+        if queue.forecast.remote.capacity:
             self._run_samples()
             self._offer_queued_tasks()
-            self._request_more_tasks()
         unsent, self._unsent_attempts = self._unsent_attempts, []
         if unsent:
             self._send_attempts(unsent)
+        if queue.forecast.remote.capacity:
+            self._revise()
+            self._request_more_tasks()
+            self._note_few_tasks()
 
     def close(self) -> None:
         """Cancels all runs on devices, and tells the user of result differences that were still being investigated."""
         with self._queue.lock:
+            self._queue.count_saved()
             attempts = list(self._queue.forecast.remote)
             for attempt in attempts:
                 self._queue.forecast.remote.remove(attempt, self._host.now())
@@ -85,29 +94,43 @@ class DeviceSide:
 
     # Sending tasks to devices
 
-    def _has_capacity(self) -> bool:
-        remote = self._queue.forecast.remote
-        limit = _TASKS_PER_SLOT * remote.capacity
-        return len(remote) < (limit if self._max_attempts is None else min(limit, self._max_attempts))
+    def _limit(self) -> int:
+        """The most attempts that may be unfinished."""
+        limit = BATCHES_PER_SLOT * self._queue.forecast.remote.capacity
+        return limit if self._max_attempts is None else min(limit, self._max_attempts)
 
     def _offer_queued_tasks(self) -> None:
         queue, forecast = self._queue, self._queue.forecast
         offers: list[Attempt] = []
         with queue.lock:
-            now = self._host.now()
-            waiting = self._worth_sending(queue.unassigned(), now) if self._has_capacity() else []
-            while self._has_capacity() and (position := forecast.next_offer(waiting, now)) is not None:
-                work = waiting.pop(position)
-                attempt = work.attempt = Attempt(work)
-                queue.move(work, State.OFFERED)
+            now, room = self._host.now(), self._limit() - len(forecast.remote)
+            if room <= 0 or (forecast.remote.is_full and room < _REFILL_SHARE * forecast.remote.capacity):
+                return
+            for batch in forecast.offers(self._worth_sending(queue.unassigned(), now), len(queue.waiting), now):
+                attempt = Attempt(batch)
+                # The runs that a first comparison still needs must not queue behind results that cannot count yet.
+                if self._compares_results and not attempt.function.compared and forecast.remote.is_full:
+                    break
+                for work in batch:
+                    work.attempt = attempt
+                    queue.move(work, State.OFFERED)
                 forecast.remote.add(attempt, now)
-                work.function.last_sent_to_device_at = now
+                attempt.function.last_sent_to_device_at = now
                 offers.append(attempt)
-                if len(offers) == _MAX_OFFERS:
+                if len(offers) == min(room, _MAX_OFFERS):
                     self._host.wake()
                     break
         for attempt in offers:
             self._pack_and_start(attempt)
+
+    def _revise(self) -> None:
+        queue = self._queue
+        with queue.lock:
+            queue.forecast.revise(now := self._host.now())
+            for attempt in queue.forecast.remote:
+                attempt.function.queued_until = now + _QUEUED_SECONDS
+            latest = next(reversed(queue.works), None)
+            queue.batch_size = queue.forecast.batch_size(latest, now) if latest and queue.forecast.remote else 1
 
     def _worth_sending(self, works: list[Work], now: float) -> list[Work]:
         examples = {(work.function, work.calls): work for work in works}
@@ -116,20 +139,24 @@ class DeviceSide:
 
     def _pack_and_start(self, attempt: Attempt) -> None:
         work = attempt.work
-        if work.is_cancelled():
+        if cancelled := [it for it in attempt.works if it.is_cancelled()]:
             # `wait` and `as_completed` learn of a future's cancellation only from `set_running_or_notify_cancel`.
-            work.claim()
-            self._queue.drop(work)
+            self._queue.drop(*(it for it in cancelled if not it.claim()))
         elif work.function.stays_local and not work.pickling_error:
             self._leave_to_local_processes(attempt, None)
         elif self._is_wanted(attempt):
             try:
                 began = time.thread_time()
-                sendable = work.pack()
+                sendable = work.pack(attempt.works[1:])
                 attempt.cpu_seconds = time.thread_time() - began
             except Exception as error:
                 self._leave_to_local_processes(attempt, error)
                 return
+            with self._queue.lock:
+                if not self._is_wanted(attempt):
+                    return
+                self._queue.release(attempt.works[sendable.tasks :])
+                attempt.shorten(sendable.tasks)
             attempt.check = self._check_for(work, sendable)
             # First send the tasks that run both here and on devices: no other result is accepted until theirs match.
             self._add_samples(attempt.check)
@@ -156,7 +183,7 @@ class DeviceSide:
         queue = self._queue
         while queue.for_devices:
             with queue.lock:
-                attempt = Attempt(queue.for_devices.pop(0))
+                attempt = Attempt([queue.for_devices.pop(0)])
                 if attempt.work.state is State.DONE:
                     continue
                 attempt.work.attempt = attempt
@@ -168,11 +195,25 @@ class DeviceSide:
         with queue.lock:
             latest = next(reversed(queue.works), None)
             is_useful = latest is not None and queue.forecast.is_worth_sending(latest, self._host.now())
-            wanted = _TASKS_PER_SLOT * queue.forecast.remote.capacity + _REQUESTED_PER_PROCESS * queue.processes
+            wanted = (self._limit() + _REQUESTED_PER_PROCESS * queue.processes) * queue.batch_size
             missing = wanted - len(queue.works) if is_useful else 0
         for _ in range(min(missing, _MAX_OFFERS)):
-            if (request := queue.request_more) and not request():
+            if not (latest and (request := queue.request_more) and request(latest.function)):
                 break
+
+    def _note_few_tasks(self) -> None:
+        queue = self._queue
+        with queue.lock:
+            work, began = next(iter(queue.forecast.local.running.items()), (None, 0.0))
+        if work is None or (count := work.function.most_tasks) > queue.processes or work.function.stays_local:
+            return
+        if work.function.total_local_seconds + self._host.now() - began >= _FEW_TASKS_SECONDS:
+            slots, unit = queue.processes + queue.forecast.remote.capacity, "call" if work.calls == 1 else "chunk"
+            text = (
+                f"The script makes only {count} {unit}{'s' * (count > 1)} at a time, at most one for each process, so "
+                f"none waits for a device. {slots:,} {unit}s would fill the fleet, and {4 * slots:,} would keep it busy"
+            )
+            self._host.note(work.function, "few tasks", text)
 
     # Comparing devices' results with local ones
 
@@ -184,6 +225,10 @@ class DeviceSide:
             if len(self._checks) >= _MAX_CHECKS:
                 del self._checks[next(iter(self._checks))]
             self._checks[key] = Check(work.function, sendable.code, is_required=self._compares_results)
+            with self._queue.lock:
+                seconds = work.calls * self._queue.forecast.call_seconds(work.function, self._host.now())
+                # Devices are assumed to get half of the waiting tasks.
+                self._checks[key].limit_cost(seconds, seconds * len(self._queue.waiting) / 2)
         return self._checks[key]
 
     def _add_samples(self, wanted: Check) -> None:
@@ -197,7 +242,7 @@ class DeviceSide:
             try:
                 sendable = work.pack()
             except Exception as error:
-                self._leave_to_local_processes(Attempt(work, sample), error)
+                self._leave_to_local_processes(Attempt([work], sample), error)
                 continue
             check = self._check_for(work, sendable)
             # Skip a task that has ended locally: the program may have changed its arguments while it was packed.
@@ -215,7 +260,7 @@ class DeviceSide:
         return None
 
     def _run_sample(self, work: Work, sample: Sample, sendable: Sendable) -> None:
-        attempt = Attempt(work, sample)
+        attempt = Attempt([work], sample)
         sample.started_runs += 1
         with self._queue.lock:
             self._queue.forecast.remote.add(attempt, self._host.now())
@@ -232,7 +277,7 @@ class DeviceSide:
                     sample.run_again
                     and not sample.is_inconclusive
                     and sample.missing_runs() > 0
-                    and self._has_capacity()
+                    and len(self._queue.forecast.remote) < self._limit()
                 ):
                     sample.run_again()
 
@@ -264,24 +309,29 @@ class DeviceSide:
                 return
         try:
             result = attempt.future.result()
-            if not result.objection:
-                work.check(result.values)
+            for each, values in () if result.objection else attempt.divide(result.values):
+                each.check(values)
         except BaseException as error:
             self._leave_to_local_processes(attempt, error)
             return
         if result.change and not (result.objection or work.pickling_error):
             self._queue.keep_local(function, result.change)
         if result.objection and not work.pickling_error:
-            self._leave_to_local_processes(attempt, result.objection)
+            self._leave_to_local_processes(attempt, result.objection, may_raise_here=result.has_raised)
             return
         with self._queue.lock:
-            function.failures = 0
-            if (seconds := self._queue.forecast.remote.finish(attempt, ended_at)) is not None:
-                function.remote.add(max(seconds, 0) / work.calls)
+            function.failures, forecast = 0, self._queue.forecast
+            if (seconds := forecast.remote.finish(attempt, ended_at)) is not None:
+                function.slowness.add(forecast.slowness(attempt, seconds, ended_at))
+            attempt.expected_at, seconds = ended_at, forecast.typical_seconds(function, ended_at)
+        function.has_effects = function.has_effects or result.has_effects
+        function.sent_seconds += seconds * attempt.calls
         if attempt.sample:
+            function.sampled_seconds += seconds * attempt.calls
             attempt.sample.remote.append(result.values)
         else:
-            function.overhead.add((attempt.cpu_seconds + result.cpu_seconds) / work.calls)
+            if seconds * attempt.planned_calls >= CHEAP_SECONDS:  # Otherwise a full batch would have cost less.
+                function.overhead.add((attempt.cpu_seconds + result.cpu_seconds) / attempt.calls)
             attempt.result = result
             self._awaiting_comparison.append(attempt)
 
@@ -301,12 +351,14 @@ class DeviceSide:
         with queue.lock:
             if not self._is_wanted(attempt):
                 return
-            if work in queue.reserved:
+            if not queue.reserved.isdisjoint(attempt.works):
                 self._awaiting_comparison.append(attempt)
                 return
-            queue.move(work, State.ACCEPTING)
-        if not work.claim():
-            queue.drop(work)
+            for each in attempt.works:
+                queue.move(each, State.ACCEPTING)
+        if cancelled := [each for each in attempt.works if not each.claim()]:
+            queue.drop(*cancelled)
+            self._leave_to_local_processes(attempt, None)
             return
         try:
             outcomes = attempt.result.accept()
@@ -317,19 +369,19 @@ class DeviceSide:
         if error is not None and not work.pickling_error:
             self._leave_to_local_processes(attempt, error)
             return
-        with queue.lock:
-            if work.state is State.DONE:
-                return
-            queue.move(work, State.DONE)
-            work.function.saved_seconds += queue.forecast.local_seconds(work, self._host.now()) / queue.processes
-        self._host.count_ended(work.function, work.calls, DEVICES, error)
-        work.deliver(outcomes)
-        queue.wake_pool()
+        wanted = [(each, own) for each, own in attempt.divide(outcomes) if queue.end_on_device(each)]
+        if wanted:
+            self._host.count_ended(work.function, sum(each.calls for each, _ in wanted), DEVICES, error)
+        for each, own in wanted:
+            each.deliver(own)
 
-    def _leave_to_local_processes(self, attempt: Attempt, cause: BaseException | str | None) -> None:
-        """Gives up running a task on a device, so that a local process runs it instead.
+    def _leave_to_local_processes(
+        self, attempt: Attempt, cause: BaseException | str | None, *, may_raise_here: bool = False
+    ) -> None:
+        """Gives up an attempt, so that local processes run its tasks instead.
 
-        `cause` is the error or the reason for giving up. None means that it does not count as a failure of this task.
+        `cause` is the error or the reason for giving up. None means that it does not count as a failure of the tasks.
+        With `may_raise_here`, the user is told only once the same task has succeeded locally.
         """
         queue, work, sample = self._queue, attempt.work, attempt.sample
         reason = _reason_of(cause)
@@ -338,14 +390,18 @@ class DeviceSide:
             is_open = work in queue.works if sample else self._is_wanted(attempt)
             if sample:
                 sample.is_inconclusive = True
-            elif is_open and not work.pickling_error:
-                queue.move(work, State.QUEUED)
-            has_succeeded_here = sample is not None and sample.local is not None
-            if reason and (is_open or has_succeeded_here):
-                work.function.failures += 1
+            elif not work.pickling_error:
+                for each in (it for it in reversed(attempt.works) if it.attempt is attempt):
+                    queue.move(each, State.QUEUED)
+            has_succeeded_here, function = sample is not None and sample.local is not None, work.function
+            if reason and len(attempt.works) > 1:
+                for each in attempt.works:
+                    each.goes_alone = True
+            elif reason and (is_open or has_succeeded_here):
+                function.failures += 1
                 work.objection = reason
-        if reason and has_succeeded_here:
-            self._host.note(work.function, "failure", reason)
+                if not work.pickling_error and (has_succeeded_here or function.stays_local or not may_raise_here):
+                    function.objection = function.objection or reason
         if is_open and work.pickling_error and not sample and queue.drop(work):
             # Neither a local process nor a device can run the task. Report the device's error if it got that far, and
             # otherwise the pickling error that an ordinary pool would raise.

@@ -1,21 +1,35 @@
 """Decides which queued tasks to send to devices, and when a local process should wait for a device's result.
 
-Sending a task cannot delay the program, because a local process that reaches it in the queue can still run it. So that
-decision assumes the best time that devices have recently achieved. Waiting for a device can delay the program, so that
-decision assumes the devices' median time, and all waits together risk no more time than devices have already saved.
+One rule decides: devices get a batch if they would finish it before the local processes have finished all other waiting
+work. It is applied again whenever a task ends, so neither the length of a call nor the kind of loop matters.
+
+Sending a batch to an idle slot cannot delay the program, because a local process can still take it over. So that
+decision assumes the best speed that devices have recently had. Waiting for a device can delay the program, so that
+decision assumes their median speed, and all waits together risk no more time than devices have already saved.
 """
 
 from __future__ import annotations
 
+import heapq
 import math
 from collections.abc import Hashable, Iterator
+from functools import cache, partial
+from itertools import takewhile
 from typing import Generic, TypeVar
 
-from ._functions import CHEAP_SECONDS
-from ._work import Work
+from ._functions import CHEAP_SECONDS, Function
+from ._work import Attempt, Work
 
 _K = TypeVar("_K", bound=Hashable)
 
+#: Each device slot gets a second batch, which it starts while the result of the first is in transit.
+BATCHES_PER_SLOT = 2
+#: A shorter task stays local even in a batch, because queueing it takes a tenth of this time.
+MIN_TASK_SECONDS = 0.003
+#: Short tasks form batches with about this much local work: the second value if there is enough for all slots.
+_MIN_BATCH_SECONDS, _MAX_BATCH_SECONDS = 0.1, 0.45
+#: The assumed time that a batch and its result are in transit. A slower link shows as slower devices.
+_TRANSIT_SECONDS = 0.1
 #: Until a function has a measured duration, a local task of it must have run this long before devices get any, because
 #: a shorter time may be only process start-up.
 _UNMEASURED_SECONDS = 1.0
@@ -31,9 +45,9 @@ _ASSUMED_OVERHEAD_SECONDS, _MIN_OVERHEADS = 50e-6, 5
 #: response time to reach them. Taking tasks from the very end would be as fast overall, but a program that reads
 #: results in order would then get them at the pace of this machine alone.
 _HEAD_START_FACTOR = 3
-#: Devices that have seemed too slow get one task after this long, to find out whether they still are.
+#: Devices that have seemed too slow get one batch after this long, to find out whether they still are.
 _RETRY_SECONDS = 2.0
-#: A local process stops waiting for a device's result once it is late by this fraction of the task's local run time.
+#: A local process stops waiting for a device's result once it is late by this fraction of the batch's local run time.
 _OVERDUE_FRACTION = 0.5
 
 
@@ -58,6 +72,10 @@ class Slots(Generic[_K]):
 
     def __contains__(self, key: _K) -> bool:
         return key in self.running or key in self.waiting
+
+    @property
+    def is_full(self) -> bool:
+        return len(self) >= self.capacity
 
     def add(self, key: _K, now: float) -> None:
         self.waiting[key], self._added_at[key] = None, now
@@ -99,56 +117,95 @@ class Slots(Generic[_K]):
         return remaining[slot] + rounds * seconds
 
 
-class Forecast(Generic[_K]):
-    """Predicts when a pool's tasks would finish locally and on devices.
-
-    `_K` is the type that identifies one run of a task on a device.
-    """
+class Forecast:
+    """Predicts when a pool's tasks would finish locally and on devices."""
 
     def __init__(self, processes: int) -> None:
         self.local: Slots[Work] = Slots(processes)
-        self.remote: Slots[_K] = Slots(0)
+        self.remote: Slots[Attempt] = Slots(0)
 
-    def local_seconds(self, work: Work, now: float) -> float:
-        """Estimates a task's local run time: its function's recent mean, or more if a running call exceeds that."""
-        function = work.function
-        oldest = next((other for other in self.local.running if other.function is function), None)
+    def call_seconds(self, function: Function, now: float) -> float:
+        """Estimates a call's local run time: the recent mean, or more if a running call exceeds that."""
+        oldest = next((work for work in self.local.running if work.function is function), None)
         at_least = 0.0 if oldest is None else (now - self.local.running[oldest]) / oldest.calls
-        return max(function.local.mean or 0.0, at_least) * work.calls
+        return max(function.local.mean or 0.0, at_least, 1e-9)
+
+    def typical_seconds(self, function: Function, now: float) -> float:
+        """Like `call_seconds`, but one long call counts only until another of this loop has ended."""
+        return (not function.local.is_stale and function.local.mean) or self.call_seconds(function, now)
+
+    def slowness(self, attempt: Attempt, seconds: float, now: float) -> float:
+        """Converts an attempt's duration to a multiple of its local run time."""
+        local = attempt.calls * self.typical_seconds(attempt.function, now)
+        return max(seconds - _TRANSIT_SECONDS, seconds / 2, 0) / local
+
+    def batch_size(self, work: Work, now: float, tasks: float = math.inf) -> int:
+        """The number of tasks like this one that a device should get together, if there are `tasks` in all."""
+        if work.function.local.is_stale or not work.function.may_batch:
+            return 1
+        seconds = self.typical_seconds(work.function, now) * work.calls
+        share = tasks * seconds / max(BATCHES_PER_SLOT * self.remote.capacity, 1)
+        return max(int(min(max(share, _MIN_BATCH_SECONDS), _MAX_BATCH_SECONDS) / max(seconds, MIN_TASK_SECONDS)), 1)
 
     def is_worth_sending(self, work: Work, now: float) -> bool:
-        function, seconds = work.function, self.local_seconds(work, now)
+        function, seconds = work.function, self.call_seconds(work.function, now)
         is_measured = len(function.overhead.latest) >= _MIN_OVERHEADS
         overhead = (is_measured and function.overhead.median()) or _ASSUMED_OVERHEAD_SECONDS
-        shortest = _UNMEASURED_SECONDS if function.local.mean is None else CHEAP_SECONDS
-        return not function.stays_local and seconds >= max(shortest, _MIN_TIME_PER_OVERHEAD * overhead * work.calls)
+        shortest = CHEAP_SECONDS if function.local.is_stale else MIN_TASK_SECONDS
+        is_long = seconds * work.calls >= (_UNMEASURED_SECONDS if function.local.mean is None else shortest)
+        return is_long and seconds >= _MIN_TIME_PER_OVERHEAD * overhead and not function.stays_local
 
-    def next_offer(self, waiting: list[Work], now: float) -> int | None:
-        """Returns the index of the next task to send to a device, or None.
+    def revise(self, now: float) -> list[float]:
+        """Updates the forecast of each attempt. Returns a heap of the times at which the devices' slots become free."""
+        free = [now] * max(self.remote.capacity - len(self.remote.running), 0)
+        speed_of = cache(lambda function: (self.typical_seconds(function, now), function.slowness.median()))
+        for attempt in self.remote if self.remote.capacity else ():
+            seconds, slowness = speed_of(attempt.function)
+            seconds *= attempt.calls
+            began = self.remote.running[attempt] if attempt in self.remote.running else heapq.heappop(free)
+            heapq.heappush(free, max(end := began + _TRANSIT_SECONDS + (slowness or 1) * seconds, now))
+            if slowness is not None:
+                attempt.expected_at, attempt.overdue_at = end, end + _TRANSIT_SECONDS + _OVERDUE_FRACTION * seconds
+        return free
 
-        `waiting` has the tasks that are worth sending, in the order in which local processes would take them.
+    def offers(self, waiting: list[Work], tasks: int, now: float) -> Iterator[list[Work]]:
+        """Yields the batches that devices should get, and removes them from `waiting`.
+
+        That list has the tasks that are worth sending, in the order in which local processes would take them. `tasks`
+        also counts those that devices already have.
         """
-        processes, last = self.local.capacity, len(waiting) - 1
-        if last < max(processes - len(self.local), 0):
-            return None
-        work, seconds = waiting[last], self.local_seconds(waiting[last], now)
-        function, local_end = work.function, self.local.seconds_until_free(last, seconds, now) + seconds
-        if not function.remote.latest:
-            return last if function.total_local_seconds + local_end >= _WORTH_LOADING_SECONDS else None
-        if self._seconds_until_remote_end(min(function.remote.latest) * work.calls, now) < local_end:
-            usual_end = self._seconds_until_remote_end((function.remote.median() or 0.0) * work.calls, now)
-            return min(last, math.ceil(_HEAD_START_FACTOR * usual_end / seconds) * processes)
-        return last if not self.remote and now >= function.last_sent_to_device_at + _RETRY_SECONDS else None
+        processes, free = self.local.capacity, self.revise(now)
+        seconds_of = cache(partial(self.call_seconds, now=now))
+        backlog = sum(seconds_of(work.function) * work.calls for work in waiting)
+        while (spare := len(waiting) - max(processes - len(self.local), 0)) > 0:
+            mean, function = backlog / len(waiting), waiting[-1].function
+            local_end = self.local.seconds_until_free(len(waiting) - 1, mean, now) + mean
+            size, delay = min(self.batch_size(waiting[-1], now, tasks), spare), free[0] - now + _TRANSIT_SECONDS
+            position, usual = len(waiting) - size, function.slowness.median()
+            if usual is None:
+                if function.total_local_seconds + local_end < _WORTH_LOADING_SECONDS:
+                    return
+            elif delay + (usual if self.remote.is_full else min(function.slowness.latest)) * size * mean < local_end:
+                head_start = _HEAD_START_FACTOR * (delay + usual * size * mean)
+                position = min(position, math.ceil(head_start / mean) * processes)
+            elif self.remote or now < function.last_sent_to_device_at + _RETRY_SECONDS:
+                return
+            first = waiting[position]
+            others = waiting[position + 1 : position + min(self.batch_size(first, now, tasks), spare)]
+            batch = [first, *takewhile(partial(_may_join, first), others)]
+            del waiting[position : position + len(batch)]
+            seconds = seconds_of(first.function) * sum(work.calls for work in batch)
+            backlog -= seconds
+            heapq.heapreplace(free, now + delay + (usual or 1) * seconds)
+            yield batch
 
-    def _seconds_until_remote_end(self, seconds: float, now: float) -> float:
-        """The time until devices would finish one more task, if each takes `seconds`."""
-        return self.remote.seconds_until_free(0, seconds, now) + seconds
+    def is_faster_here(self, attempt: Attempt, now: float) -> bool:
+        """Whether the local processes would finish a batch before its device does."""
+        processes = min(len(attempt.works), self.local.capacity)
+        return now + self.typical_seconds(attempt.function, now) * attempt.calls / processes < attempt.expected_at
 
-    def wait_until(self, work: Work, attempt: _K, now: float) -> float | None:
-        """The time until which local processes should leave a task to its device, or None to take it over now."""
-        usual, began = work.function.remote.median(), self.remote.running.get(attempt)
-        if usual is None or began is None:
-            return None
-        seconds, expected = self.local_seconds(work, now), began + usual * work.calls
-        deadline = expected + _OVERDUE_FRACTION * seconds
-        return deadline if expected < now + seconds and 0 < deadline - now <= work.function.saved_seconds else None
+
+def _may_join(first: Work, other: Work) -> bool:
+    return (
+        other.function is first.function and other.calls <= first.calls and not (first.goes_alone or other.goes_alone)
+    )

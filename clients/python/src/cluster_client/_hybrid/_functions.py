@@ -12,7 +12,8 @@ from typing import Any
 from .._pickling._program import Packed
 from .._results._comparison import Field
 
-#: A shorter task is *trivial*: it goes straight to a local process, and is neither timed nor observed.
+#: A shorter task is *trivial*: it goes straight to a local process, and is neither timed nor observed, unless so many
+#: wait that devices can take them in batches.
 CHEAP_SECONDS = 0.02
 #: After a task that took this long, the first number of tasks are timed even if they seem trivial, since slow ones may
 #: hide among them. The second number applies after trivial tasks have fallen behind.
@@ -28,10 +29,12 @@ _WRAPPER_ATTRIBUTES = ("__wrapped__", "f", "func")
 
 
 class Durations:
-    """The most recent measurements of one duration, such as a function's local run time, in seconds per call."""
+    """The most recent measurements of one quantity, such as a function's local run time in seconds per call."""
 
-    def __init__(self) -> None:
-        self.latest: deque[float] = deque(maxlen=12)
+    def __init__(self, length: int = 12) -> None:
+        self.latest: deque[float] = deque(maxlen=length)
+        #: Whether the measurements are of an earlier loop, whose calls may have had quite another length.
+        self.is_stale = True
         self.mean: float | None = None
         self._is_rough = True
 
@@ -41,6 +44,9 @@ class Durations:
         `is_rough` marks a measurement that may include process start-up. Those are used only until a precise one
         arrives.
         """
+        if self.is_stale and (known := self.latest.copy()) and not min(known) / 2 <= seconds <= 2 * max(known):
+            self.clear()
+        self.is_stale = False
         if is_rough and not self._is_rough:
             return
         if self._is_rough and not is_rough:
@@ -51,7 +57,7 @@ class Durations:
 
     def clear(self) -> None:
         self.latest.clear()
-        self.mean, self._is_rough = None, True
+        self.mean, self._is_rough, self.is_stale = None, True, True
 
     def median(self) -> float | None:
         return statistics.median(self.latest) if self.latest else None
@@ -62,8 +68,10 @@ class Function:
 
     def __init__(self, name: str) -> None:
         self.name = name
-        #: The time per call in a local process, and the time per call on a device including the network round trip.
-        self.local, self.remote = Durations(), Durations()
+        #: The time per call in a local process.
+        self.local = Durations()
+        #: The time on a device as a multiple of the local time, which stays valid when the length of calls changes.
+        self.slowness = Durations(64)
         #: The CPU time that this machine spends on serialising a call for a device and on decoding its result.
         self.overhead = Durations()
         #: The wall-clock time that the local processes have spent on the function.
@@ -80,7 +88,16 @@ class Function:
         self.is_banned = False
         #: Whether a call has left state behind, so that the function must run as in a pool without devices.
         self.has_state = False
-        self.timed_tasks_due = 0
+        #: Whether a device's result has had output or files. None before the first result.
+        self.has_effects: bool | None = None
+        #: A reason why devices have failed, which the user is told after the next successful local task.
+        self.objection: str | None = None
+        #: The most tasks that were unfinished at once.
+        self.most_tasks = 0
+        #: No task counts as trivial before this time, nor until this many more were timed.
+        self.queued_until, self.timed_tasks_due = -float("inf"), 0
+        #: The local run time of the attempts on devices: of all, and of those that only served a comparison.
+        self.sent_seconds = self.sampled_seconds = 0.0
         #: For each version of the code (`Sendable.code`) for which devices have matched the local results: the parts of
         #: its result that vary from run to run, and that later comparisons therefore ignore.
         self.compared: dict[Hashable, set[Field]] = {}
@@ -90,13 +107,19 @@ class Function:
     def stays_local(self) -> bool:
         return self.is_banned or self.failures >= _MAX_FAILURES
 
+    @property
+    def may_batch(self) -> bool:
+        """Output and files can be reused only for a whole batch, so calls that are worth keeping must not have any."""
+        return self.has_effects is False or 2 * (self.local.mean or 0) < SLOW_SECONDS
+
     def add_local(self, seconds: float, calls: int, *, is_rough: bool) -> None:
         self.local.add(seconds / calls, is_rough=is_rough)
         is_slow = seconds / calls >= SLOW_SECONDS and not is_rough
         self.timed_tasks_due = _TIMED_AFTER_SLOW if is_slow else max(self.timed_tasks_due - 1, 0)
 
-    def is_trivial(self, calls: int) -> bool:
-        return not self.timed_tasks_due and (mean := self.local.mean) is not None and mean * calls < CHEAP_SECONDS
+    def is_trivial(self, calls: int, now: float) -> bool:
+        is_short = (mean := self.local.mean) is not None and mean * calls < CHEAP_SECONDS
+        return is_short and not self.timed_tasks_due and now >= self.queued_until
 
     def take_bypass(self, now: float, processes: int) -> bool:
         """Whether one more trivial task may skip the queue. If they have fallen behind, the timings are discarded."""

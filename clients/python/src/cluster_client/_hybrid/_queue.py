@@ -14,16 +14,24 @@ from itertools import islice
 from typing import Any, Protocol
 
 from .._results._reading import TentativeResult
-from ._forecast import Forecast
+from ._forecast import MIN_TASK_SECONDS, Forecast
 from ._functions import Function
 from ._work import TRANSITIONS, Attempt, State, Work
 
-#: A pool's input is read ahead by at most this many tasks or bytes, so that devices have tasks to choose from. That is
-#: about as much as the pipe of a standard pool holds.
+#: A pool's input is read ahead by this many tasks or bytes, so that devices have tasks to choose from. That is about as
+#: much as the pipe of a standard pool holds. A large fleet gets more tasks, to fill its batches.
 _AHEAD_TASKS, _AHEAD_BYTES = 1_000, 32 << 20
 #: Until devices are connected and a function has been timed, a long task queue is of no use. The queue is then limited
 #: to this many tasks for each local process and each device slot.
 _SHORT_QUEUE_TASKS_PER_SLOT = 4
+_MAX_AHEAD_TASKS = 10_000
+#: Only the queue shows how much work is waiting. So while there are devices, trivial tasks enter it for the first time
+#: after each pause of the second.
+_PROBE_SECONDS, _PROBE_PAUSE_SECONDS = 0.1, 1.0
+
+
+#: Gets the reason why devices have failed, and returns the lines that tell the user what to do about it.
+Advise = Callable[[str], Sequence[str]]
 
 
 class Host(Protocol):
@@ -46,8 +54,11 @@ class Host(Protocol):
 
     def abandon(self, attempts: Sequence[Future[TentativeResult]]) -> None: ...
 
-    def note(self, function: Function, kind: str, text: str) -> None:
+    def note(self, function: Function, kind: str, text: str, advise: Advise | None = None) -> None:
         """Tells the user why a function runs on this machine, once for each kind of reason."""
+
+    def count_saved(self, seconds: float) -> None:
+        """Adds to the time by which devices have shortened the run."""
 
     def count_submitted(self, function: Function, calls: int) -> None: ...
 
@@ -70,7 +81,7 @@ class SharedQueue:
         """
         self.host, self.wake_pool, self.has_ended = host, wake_pool, has_ended
         self.lock = threading.Lock()
-        self.forecast: Forecast[Attempt] = Forecast(processes)
+        self.forecast = Forecast(processes)
         #: All unfinished tasks, and those that are `QUEUED` or `OFFERED`.
         self.works: dict[Work, None] = {}
         self.waiting: OrderedDict[Work, None] = OrderedDict()
@@ -79,10 +90,14 @@ class SharedQueue:
         #: The `DEVICE_ONLY` tasks that have no attempt yet.
         self.for_devices: list[Work] = []
         #: A callback that makes joblib submit one more task than it would by itself. None for other pools.
-        self.request_more: Callable[[], object] | None = None
+        self.request_more: Callable[[Function], object] | None = None
         #: Is told the number of trivial calls of a function that have skipped the queue.
         self.on_bypassed: Callable[[Function, int], None] = lambda *_: None
         self._queued_bytes = self._ended_local_tasks = 0
+        #: The most tasks that a batch would have now.
+        self.batch_size = 1
+        #: Since the queue was last empty: its time then, and the local run time of the tasks that each side has ended.
+        self._busy_since, self._ended_seconds = 0.0, {LOCAL: 0.0, DEVICES: 0.0}
         self._bypassed_calls = Counter[Function]()
         self._next_wake_at = -float("inf")
 
@@ -93,7 +108,8 @@ class SharedQueue:
     @property
     def capacity(self) -> int:
         """The number of waiting tasks that this queue holds when it reads ahead, so that devices have tasks to run."""
-        return max(_AHEAD_TASKS, _SHORT_QUEUE_TASKS_PER_SLOT * (self.processes + (self.host.slots or 0)))
+        batches = _SHORT_QUEUE_TASKS_PER_SLOT * (self.processes + (self.host.slots or 0))
+        return max(_AHEAD_TASKS, batches, min(batches * self.batch_size, _MAX_AHEAD_TASKS))
 
     def is_full(self, function: Function, *, is_eager: bool = False) -> bool:
         """Whether the pool should wait before it adds a task of `function` to this queue.
@@ -109,9 +125,18 @@ class SharedQueue:
             self.capacity if reads_ahead else _SHORT_QUEUE_TASKS_PER_SLOT * (self.processes + slots)
         )
 
+    def is_trivial(self, function: Function, calls: int) -> bool:
+        """With devices, a new pool first times a task, because those that skip the queue are lost to devices."""
+        return function.is_trivial(calls, self.host.now()) and bool(self._ended_local_tasks or not self.host.slots)
+
     def bypass(self, function: Function, calls: int) -> bool:
         """Whether a trivial task may skip this queue now."""
-        if self.waiting or self.host.cancellation() or not function.take_bypass(self.host.now(), self.processes):
+        now = self.host.now()
+        may_be_sent = (function.local.mean or 0) * calls >= MIN_TASK_SECONDS and not function.stays_local
+        if may_be_sent and self.host.slots and now >= function.queued_until + _PROBE_PAUSE_SECONDS:
+            function.queued_until = now + _PROBE_SECONDS
+            return False
+        if self.waiting or self.host.cancellation() or not function.take_bypass(now, self.processes):
             return False
         with self.lock:
             self._bypassed_calls[function] += calls
@@ -153,11 +178,40 @@ class SharedQueue:
             self.for_devices.append(work)
         if state is State.DONE:
             del self.works[work]
+            if not self.works:
+                self.count_saved()
         if attempt is None or state in (State.OFFERED, State.ACCEPTING):
             return []
         work.attempt = None
+        if before is State.ACCEPTING:
+            return []
+        self.release(attempt.works)
         self.forecast.remote.remove(attempt, now)
         return [attempt.future] if attempt.future else []
+
+    def release(self, works: Sequence[Work]) -> None:
+        """Takes offered tasks out of their batch, under the lock."""
+        for work in works:
+            if work.state is State.OFFERED:
+                work.attempt = None
+                self.move(work, State.QUEUED)
+
+    def end_on_device(self, work: Work) -> bool:
+        """Records that a device's result was accepted. Returns whether the program still wants it."""
+        with self.lock:
+            if work.state is State.DONE:
+                return False
+            seconds = self.forecast.typical_seconds(work.function, self.host.now()) * work.calls
+            work.function.saved_seconds += seconds / self.processes
+            self._ended_seconds[DEVICES] += seconds
+            self.move(work, State.DONE)
+        return True
+
+    def count_saved(self) -> None:
+        """Reports how much longer the processes alone would have needed for the tasks since the queue was empty."""
+        ended, self._ended_seconds = self._ended_seconds, {LOCAL: 0.0, DEVICES: 0.0}
+        if ended[DEVICES]:
+            self.host.count_saved(max(sum(ended.values()) / self.processes - (self.host.now() - self._busy_since), 0))
 
     def add(self, *works: Work) -> None:
         """Queues tasks. This starts nothing locally: the pool must then call `take` to fill its processes."""
@@ -165,10 +219,13 @@ class SharedQueue:
             for work in works:
                 work.fail(error)
             return
-        self.host.count_submitted(works[0].function, sum(work.calls for work in works))
+        self.host.count_submitted(function := works[0].function, sum(work.calls for work in works))
         with self.lock:
+            if not self.works:
+                self._busy_since, function.local.is_stale = self.host.now(), True
             for work in works:
                 self.move(work, State.QUEUED)
+            function.most_tasks = max(function.most_tasks, len(self.works))
         self.host.wake()
 
     def take(self) -> Work | None:
@@ -186,11 +243,11 @@ class SharedQueue:
             self.drop(work)
 
     def _next_local_task(self, now: float) -> tuple[Work | None, float | None]:
-        """Returns the first queued task that a local process should run, skipping those that a device will soon finish.
+        """Returns the first task that no device is expected to finish, or else the one that devices would end last.
 
         The second value is the time at which to reconsider the skipped tasks, or None if no new timer is needed.
         """
-        local, slots, deadlines = self.forecast.local, self.host.slots, []
+        local, slots = self.forecast.local, self.host.slots
         # Each local process normally gets a second task in advance, so that it never idles. Near the end of the queue
         # it gets none, because a device might finish that task sooner.
         is_near_end = slots != 0 and len(self.waiting) <= 2 * (local.capacity + (slots or 0)) + len(
@@ -198,35 +255,45 @@ class SharedQueue:
         )
         if len(local) >= local.capacity * (1 if is_near_end else 2):
             return None, None
-        chosen = None
-        for work in (it for it in self.waiting if it not in self.reserved):
-            if (deadline := self._wait_deadline(work.attempt, now) if work.attempt else None) is None:
-                chosen = work
-                break
-            deadlines.append(deadline)
-        if not deadlines or now < self._next_wake_at <= min(deadlines):
-            return chosen, None
-        self._next_wake_at = min(deadlines)
-        return chosen, self._next_wake_at
+        awaited: dict[Attempt, Work] = {}
+        for work in self.waiting:
+            if work.attempt in awaited or work in self.reserved:
+                continue
+            if not (work.attempt and self._may_wait_for(work.attempt, now)):
+                return work, None
+            awaited[work.attempt] = work
+        if not awaited or local.is_full:
+            return None, None
+        if self.forecast.is_faster_here(last := max(awaited, key=lambda it: it.expected_at), now):
+            return awaited[last], None
+        deadline = min(attempt.overdue_at for attempt in awaited)
+        if now < self._next_wake_at <= deadline:
+            return None, None
+        self._next_wake_at = deadline
+        return None, deadline
 
     def _wake_for_deadline(self) -> None:
         self._next_wake_at = -float("inf")
         self.wake_pool()
 
-    def _wait_deadline(self, attempt: Attempt, now: float) -> float | None:
-        if attempt.wait is None and attempt.check and attempt.check.has_passed:
-            until = self.forecast.wait_until(attempt.work, attempt, now)
-            attempt.wait = None if until is None else (now, until)
-        return attempt.wait[1] if attempt.wait and now < attempt.wait[1] else None
+    def _may_wait_for(self, attempt: Attempt, now: float) -> bool:
+        since = now if attempt.awaited_since is None else attempt.awaited_since
+        if (
+            attempt.check
+            and attempt.check.has_passed
+            and now < attempt.overdue_at <= since + attempt.function.saved_seconds
+        ):
+            attempt.awaited_since = since
+            return True
+        return False
 
     def _take_from_device(self, work: Work, now: float) -> list[Future[TentativeResult]]:
-        if attempt := work.attempt:
-            function = work.function
-            function.saved_seconds -= now - attempt.wait[0] if attempt.wait else 0
-            # The attempt was cut short, so its time is only a lower bound. Record it only if it exceeds the median.
-            seconds, usual = self.forecast.remote.remove(attempt, now), function.remote.median()
-            if seconds is not None and usual is not None and seconds > usual * work.calls:
-                function.remote.add(seconds / work.calls)
+        if (attempt := work.attempt) and now > attempt.expected_at:
+            if attempt.awaited_since is not None:
+                work.function.saved_seconds -= (now - attempt.awaited_since) / self.processes
+            # The attempt is cut short, so its time is only a lower bound. But that already exceeds the forecast.
+            if (seconds := self.forecast.remote.remove(attempt, now)) is not None:
+                work.function.slowness.add(self.forecast.slowness(attempt, seconds, now))
         return self.move(work, State.LOCAL)
 
     def end_local(
@@ -236,6 +303,7 @@ class SharedQueue:
         error: BaseException | None,
         *,
         with_followers: bool = False,
+        advise: Advise | None = None,
     ) -> bool:
         """Records that a local process has finished a task. Returns whether the program still wants the result.
 
@@ -255,12 +323,13 @@ class SharedQueue:
                 )
                 self._ended_local_tasks += 1
                 function.total_local_seconds += seconds / self.processes
+                self._ended_seconds[LOCAL] += seconds
             attempts = [attempt for it in ended for attempt in self.move(it, State.DONE)]
             if work.objection and error is not None:  # It raises here too, so the device was not at fault.
                 function.failures = max(function.failures - 1, 0)
         self.host.abandon(attempts)
-        if work.objection and error is None:
-            self.host.note(function, "failure", work.objection)
+        if error is None and (reason := function.objection or work.objection):
+            self.host.note(function, "failure", reason, advise)
         if sample:
             try:
                 sample.local = values() if error is None else None
@@ -313,7 +382,7 @@ class SharedQueue:
         """Counts the calls that are running locally or on devices, by function name."""
         counts = Counter[str]()
         with self.lock:
-            remote = (attempt.work for attempt in self.forecast.remote.running if not attempt.sample)
+            remote = (work for attempt in self.forecast.remote.running if not attempt.sample for work in attempt.works)
             for work in (*self.forecast.local.running, *remote):
                 counts[work.function.name] += work.calls
         return counts

@@ -15,12 +15,13 @@ import weakref
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import CancelledError, Executor, Future
 from functools import cache, partial
+from itertools import chain, takewhile
 from types import ModuleType
 from typing import Any
 
 from .._calls._exact import ExactTasks, PoolState
 from .._calls._futures import Submitted, Task
-from .._calls._packing import Packer
+from .._calls._packing import Packer, fitting
 from .._calls._request import Request
 from .._calls._seeds import RandomStream
 from .._calls._sending import Sending
@@ -130,7 +131,8 @@ class _Work(Work):
         assert task.request and task.factory
         super().__init__(run.function(task.factory.function, task.name), task.calls)
         self._run, self.task, self.request, self.factory = run, task, task.request, task.factory
-        self.unpacked = task.unpacked
+        self.unpacked, self.width = task.unpacked, len(task.request.parts) - 1
+        self.listener: Listener | None = getattr(task.reader, "listener", None)
         # Drop the future's references to the input, so that a program that keeps the future does not keep that memory.
         task.request = task.factory = task.unpacked = None
 
@@ -140,11 +142,20 @@ class _Work(Work):
     def claim(self) -> bool:
         return self.task.start()
 
-    def pack(self) -> Sendable:
+    def pack(self, others: Sequence[_Work] = ()) -> Sendable:
         if self.unpacked:
             raise self.unpacked[1]
         self._run.prepare(self.request.sending)
-        return self.factory.sendable(self.request, getattr(self.task.reader, "listener", None))
+        works = [self, *takewhile(self._goes_with, others)]
+        calls = [*fitting(work.request.parts[1:] for work in works)]
+        request = self.request._replace(parts=[self.request.parts[0], *chain.from_iterable(calls)])
+        return self.factory.sendable(request, self.listener)._replace(tasks=len(calls))
+
+    def _goes_with(self, other: _Work) -> bool:
+        """A listener follows the calls of only one task, so a task with one goes by itself."""
+        mine, theirs = ((it.factory, it.request.definitions.key, it.request.parts[0].text) for it in (self, other))
+        is_covered = self.request.definitions.needs.covers(other.request.definitions.needs)
+        return mine == theirs and is_covered and not (other.unpacked or self.listener or other.listener)
 
     def deliver(self, outcomes: list[Outcome]) -> None:
         self.task.complete(outcomes)

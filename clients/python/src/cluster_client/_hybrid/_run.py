@@ -28,13 +28,13 @@ from ._bar import RunBar
 from ._device_side import DeviceSide
 from ._fleet import Fleet
 from ._functions import Function, identity_of, innermost_function
-from ._queue import DEVICES, LOCAL, SharedQueue
+from ._queue import DEVICES, LOCAL, Advise, SharedQueue
 
 _log = logging.getLogger("cluster_client")
 
 #: The pauses of the background thread that exchanges tasks with devices: the longest while calls are unfinished, the
 #: shortest, and the longest while there are no calls.
-_STEP_SECONDS, _MIN_STEP_SECONDS, _IDLE_STEP_SECONDS = 0.1, 0.002, 1.0
+_STEP_SECONDS, _MIN_STEP_SECONDS, _IDLE_STEP_SECONDS = 0.1, 0.005, 1.0
 #: A run that uses no device appears in the dashboard once it has lasted this long.
 _REPORT_AFTER_SECONDS = 2.0
 #: When a hybrid run closes, it waits this long for the server's first response, if none has arrived yet, and this long
@@ -64,6 +64,7 @@ class HybridRun:
         self._calls_by_side = Counter[str]()
         self._shown_note_keys: set[object] = set()
         self._wants_step, self._has_closed = threading.Event(), threading.Event()
+        self._opened_at, self._saved_seconds = self.now(), 0.0
         self._began_at: float | None = None
         self._is_idle = self._is_closing = self._is_finished = self._has_sent = False
         #: The number of devices that ran calls, if the server reported it at the end of the run.
@@ -141,7 +142,7 @@ class HybridRun:
     def wake(self) -> None:
         if self._began_at is None:
             self._start_threads()
-        elif self.fleet.slots or self._is_idle:
+        elif (self.fleet.slots or self._is_idle) and not self._wants_step.is_set():
             self._wants_step.set()
 
     def abandon(self, attempts: Sequence[Future[TentativeResult]] | None = None) -> None:
@@ -155,8 +156,12 @@ class HybridRun:
         elif attempts:
             self._dispatcher.abandon(cast("Sequence[Task]", attempts))
 
-    def note(self, function: Function, kind: str, text: str) -> None:
-        self._show_note_once((function.name, kind), f"calls of {function.name} run on this machine. Reason: {text}")
+    def note(self, function: Function, kind: str, text: str, advise: Advise | None = None) -> None:
+        note = f"calls of {function.name} run on this machine. Reason: {text}"
+        self._show_note_once((function.name, kind), note, advise)
+
+    def count_saved(self, seconds: float) -> None:
+        self._saved_seconds += seconds
 
     def count_submitted(self, function: Function, calls: int) -> None:
         self.connection.script.submitted(function.name, calls, is_private=self._is_private)
@@ -224,6 +229,7 @@ class HybridRun:
         """Exchanges tasks and results with devices once for each pool. Returns whether any has unfinished tasks."""
         is_busy = False
         for queue, side in self._queues().items():
+            was_idle = side.is_idle
             queue.count_bypassed()
             if cancellation := self.cancellation():
                 queue.fail_all(cancellation)
@@ -235,8 +241,8 @@ class HybridRun:
             except Exception:  # A bug in the code that talks to devices must not stop the pool's local processes.
                 _log.exception("Devices no longer help this pool, because of an error in cluster_client")
                 self._close_device_side(queue)
-            if not side.is_idle:
-                is_busy = True
+            is_busy |= not side.is_idle
+            if not (was_idle and side.is_idle):
                 queue.wake_pool()
         return is_busy
 
@@ -296,6 +302,8 @@ class HybridRun:
             where = f"{devices:,} device{'s' * (devices > 1)}" if there else "devices"
             if not there and self.fleet.most_devices and not self._shown_note_keys:
                 where += " (they were still loading, or too slow)" if self._has_sent else " (too little work to send)"
+            if there:
+                where += f", {_gain(self._saved_seconds, self.now() - self._opened_at)} as this machine alone"
             write_line(f"{total:,} call{'s' * (total > 1)}: {here:,} on this machine, {there:,} on {where}")
 
     def _close_connection(self) -> None:
@@ -311,9 +319,18 @@ class HybridRun:
                 )
         self.connection.api.http.close()
 
-    def _show_note_once(self, key: object, text: str) -> None:
+    def _show_note_once(self, key: object, text: str, advise: Advise | None = None) -> None:
         with self._lock:
             if key in self._shown_note_keys or len(self._shown_note_keys) >= _MAX_NOTES:
                 return
             self._shown_note_keys.add(key)
-        write_line("note: " + " ".join(advice(printable(text[:_MAX_NOTE_CHARACTERS])).splitlines()))
+        lines = ["note: " + " ".join(advice(printable(text[:_MAX_NOTE_CHARACTERS])).splitlines())]
+        with contextlib.suppress(Exception):  # The advice examines the program's files and results, in a pool's thread.
+            lines += advise(text) if advise else ()
+        write_line("\n  ".join(lines))
+
+
+def _gain(saved_seconds: float, seconds: float) -> str:
+    factor = 1 + saved_seconds / seconds
+    text = f"{factor:.1f}".removesuffix(".0") if factor < 5 else f"{factor:,.0f}"
+    return "about as fast" if text == "1" else f"about {text} times as fast"

@@ -5,15 +5,18 @@ from __future__ import annotations
 import enum
 import math
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
-from typing import Any, NamedTuple
+from itertools import islice
+from typing import Any, NamedTuple, TypeVar
 
 from .._results._reading import TentativeResult
 from .._support._task import Outcome
 from ._check import Check, Sample
 from ._functions import Function
+
+_T = TypeVar("_T")
 
 
 class State(enum.Enum):
@@ -45,7 +48,7 @@ TRANSITIONS = {
 
 
 class Sendable(NamedTuple):
-    """A task that is packed for devices."""
+    """A batch of tasks that is packed for devices."""
 
     #: Identifies the task's functions and classes.
     code: Hashable
@@ -53,13 +56,15 @@ class Sendable(NamedTuple):
     variables: Hashable
     #: Creates the future of one attempt, without submitting it.
     new_attempt: Callable[[], Future[TentativeResult]]
+    #: The number of tasks that have fitted in.
+    tasks: int = 1
 
 
 @dataclass(eq=False)
 class Attempt:
-    """One run of a task on a device."""
+    """One run on a device of a *batch*: tasks of one function, whose results are accepted or discarded together."""
 
-    work: Work
+    works: list[Work]
     #: Set if the attempt only serves a comparison.
     sample: Sample | None = None
     #: These three are set once the task is packed, which has taken `cpu_seconds`.
@@ -68,8 +73,24 @@ class Attempt:
     cpu_seconds: float = 0.0
     #: The result, which is held back until `check` has passed.
     result: TentativeResult | None = None
-    #: The times at which a local process began to wait for the result, and at which it will give up.
-    wait: tuple[float, float] | None = None
+    #: The forecast time of the result, and the time after which local processes no longer wait for it.
+    expected_at: float = math.inf
+    overdue_at: float = math.inf
+    #: When a local process first left the tasks to the device.
+    awaited_since: float | None = None
+
+    def __post_init__(self) -> None:
+        self.work, self.function = self.works[0], self.works[0].function
+        self.calls = self.planned_calls = sum(work.calls for work in self.works)
+
+    def shorten(self, tasks: int) -> None:
+        del self.works[tasks:]
+        self.calls = sum(work.calls for work in self.works)
+
+    def divide(self, items: list[_T]) -> Iterator[tuple[Work, list[_T]]]:
+        """Pairs each task with its part of the result's values or outcomes."""
+        remaining = iter(items)
+        return ((work, [*islice(remaining, work.width)]) for work in self.works)
 
 
 class Work(ABC):
@@ -80,6 +101,10 @@ class Work(ABC):
     sample: Sample | None = None
     #: Why a device has failed at the task, which then runs locally.
     objection: str | None = None
+    #: Whether a batch with this task has failed. It is then sent by itself, to find the task at fault.
+    goes_alone = False
+    #: The number of values that a device returns for the task.
+    width = 1
     #: Why the task is `DEVICE_ONLY`.
     pickling_error: BaseException | None = None
     #: The `successors` that were waiting when a local process took the task. They are reserved until it ends.
@@ -99,8 +124,11 @@ class Work(ABC):
         """Marks the task as running, which may happen repeatedly. Returns False if it was cancelled."""
 
     @abstractmethod
-    def pack(self) -> Sendable:
-        """Packs the task, or raises an error that says why devices cannot run it. May use the network."""
+    def pack(self, others: Sequence[Any] = ()) -> Sendable:
+        """Packs the task, and as many of the first `others` as fit with it. May use the network.
+
+        Raises an error that says why devices cannot run them.
+        """
 
     def check(self, values: Sequence[Any]) -> None:  # noqa: B027
         """Raises if a device's values do not have the form that the pool expects."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 import weakref
 from typing import Any
 
+from .._hybrid._functions import Function
 from ._shared_pool import SharedPool
 
 
@@ -13,10 +14,12 @@ class ExtraBatches:
 
     def __init__(self, backend: Any, shared: SharedPool) -> None:
         self._parallel, self._backend = weakref.ref(backend.parallel), weakref.ref(backend)
-        self._shared, self._count = weakref.ref(shared), 0
-        backend.batch_completed = self._batch_completed
+        self._shared, self._size = weakref.ref(shared), 1
+        #: The function of the latest tasks, once there are extra batches.
+        self._function: Function | None = None
+        backend.batch_completed, backend.compute_batch_size = self._batch_completed, self._batch_size
 
-    def dispatch(self) -> bool:
+    def dispatch(self, function: Function) -> bool:
         """Submits one more batch, unless the program has chosen its own `pre_dispatch` or the input has ended."""
         parallel: Any = self._parallel()
         if parallel is None or str(parallel.pre_dispatch).replace(" ", "") != "2*n_jobs":
@@ -24,21 +27,22 @@ class ExtraBatches:
         with parallel._lock:
             is_reading = getattr(parallel, "_iterating", False) and parallel._original_iterator is not None
             if is_reading:
-                self._count += 1
+                self._function = function
                 parallel.dispatch_next()
         return is_reading
 
-    def _batch_completed(self, size: int, seconds: float) -> None:
-        """Reports a batch's duration to joblib, which uses it to choose the size of later batches.
-
-        The duration includes time in the queue, so it is scaled down to remove the wait that the extra batches cause.
-        """
-        # Stored results take no time, and would make the batches of the remaining calls far too large.
-        if (shared := self._shared()) and shared.has_reused:
-            return
+    def _batch_size(self) -> int:
+        """joblib's own durations include the time in the queue, so with extra batches ours decide."""
         backend: Any = self._backend()
-        usual = 2 * getattr(self._parallel(), "_cached_effective_n_jobs", 1)
-        # Scaling the duration down overcorrects until the extra batches have filled the queue. This lower limit keeps
-        # that error from making joblib enlarge its batches.
-        least = min(seconds, 1.5 * backend.MIN_IDEAL_BATCH_DURATION)
-        type(backend).batch_completed(backend, size, max(seconds * usual / (usual + self._count), least))
+        if self._function is None:
+            self._size = type(backend).compute_batch_size(backend)
+        else:
+            seconds = (not self._function.local.is_stale and self._function.local.mean) or 1
+            self._size = max(min(round(backend.MIN_IDEAL_BATCH_DURATION / seconds), self._size + 1), 1)
+        return self._size
+
+    def _batch_completed(self, size: int, seconds: float) -> None:
+        """Stored results take no time, and would make the batches of the remaining calls far too large."""
+        backend: Any = self._backend()
+        if not ((shared := self._shared()) and shared.has_reused):
+            type(backend).batch_completed(backend, size, seconds)

@@ -224,12 +224,11 @@ class _TaskQueueGate:
             return None
 
         def size() -> int:
-            even = -(-count // max(_MIN_PIECES, _PIECES_PER_SLOT * (processes + (run.slots or 0))))
-            return (
-                count
-                if function.stays_local
-                else max(least, even, int(_MIN_PIECE_SECONDS / (function.local.mean or 1)))
-            )
+            slots = processes + (run.slots or 0)
+            even = -(-count // max(_MIN_PIECES, _PIECES_PER_SLOT * slots))
+            # The mean may be that of an earlier map with shorter calls, so each slot still gets several pieces.
+            timed = min(int(_MIN_PIECE_SECONDS / (function.local.mean or 1)), -(-count // (4 * slots)))
+            return count if function.stays_local else max(least, even, timed)
 
         return Division(size)
 

@@ -13,6 +13,7 @@ from .._files._paths import roots_of
 from .._hybrid._bar import RunBar
 from .._hybrid._options import check_options
 from .._transport import _restrictions
+from ._sessions import Sessions
 from ._shared_pool import SharedPool
 
 
@@ -39,10 +40,11 @@ class Replacement:
         self.process = os.getpid()
         #: The sessions of pools that have shut down. Many programs open a pool for each step.
         self.warm: list[str] = []
-        self.has_pools = False
+        self.has_pools, first = False, self.executor._options.fields["session"]
+        self._sessions = Sessions(first, self.executor._new_session, is_named="session" in options)
 
     def share(self, initializer: tuple[Any, Any], pickler: Any, *, sends_globals: bool = False) -> SharedPool:
-        shared = SharedPool(self.executor, self.options, initializer, sends_globals=sends_globals)
+        shared = SharedPool(self.executor, self.options, self._sessions, initializer, sends_globals=sends_globals)
         self.has_pools, shared.pickler = True, pickler
         return shared
 

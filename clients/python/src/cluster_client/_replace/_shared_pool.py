@@ -7,9 +7,10 @@ import itertools
 import math
 import time
 from collections import defaultdict, deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
+from types import MethodType
 from typing import Any
 
 from .._api._executor import ClusterExecutor
@@ -18,16 +19,19 @@ from .._cache._fingerprint import Digest, Hasher
 from .._cache._inputs import initializer_of
 from .._calls._exact import ExactTasks, PoolState
 from .._calls._joblib import check_scikit_learn
+from .._calls._packing import fitting
 from .._calls._sending import Sending
 from .._device._state import Call
 from .._errors import CannotTravel, ClusterError
 from .._files._sharing import Sharing
 from .._hybrid._functions import SLOW_SECONDS, Function, identities_of
 from .._hybrid._work import Sendable
-from .._pickling._program import packed_initializer
+from .._pickling._program import Packed, packed_initializer
 from .._processes._worker import Chunk
 from .._support._forking import no_fork
+from .._support._task import Part
 from .._transport import _restrictions
+from ._sessions import Sessions
 
 generations = itertools.count(1)
 #: Keeping a task costs 1 to 3 ms of CPU time, which would slow a shorter one noticeably.
@@ -41,13 +45,21 @@ class SharedPool:
     pickler: Any = None
     #: Whether the latest task had stored results.
     has_reused = False
+    _sending: Sending | None = None
 
     def __init__(
-        self, executor: ClusterExecutor, options: dict[str, Any], initializer: Any, *, sends_globals: bool
+        self,
+        executor: ClusterExecutor,
+        options: dict[str, Any],
+        sessions: Sessions,
+        initializer: Any,
+        *,
+        sends_globals: bool,
     ) -> None:
         """`initializer` has the function and its arguments. With `sends_globals`, each task has the current globals."""
         self.run, self._executor, self._options, self._cache = executor._hybrid_run, executor, options, executor._cache
         self._initializer, self._sends_globals, self._generation = initializer, sends_globals, next(generations)
+        self._sessions = sessions
         # Forked processes inherit context variables, such as decimal's precision, from the thread that opens the pool.
         self._context = contextvars.copy_context()
         self._restriction_changes = _restrictions.changes()
@@ -81,7 +93,7 @@ class SharedPool:
 
     def is_trivial(self, function: Function, calls: int) -> bool:
         """Whether a task is so short that it should go straight to a process, past the cache and the queue."""
-        return function.is_trivial(calls) and not (self._cache and self._cache.has_results(function.name))
+        return self.queue.is_trivial(function, calls) and not (self._cache and self._cache.has_results(function.name))
 
     def bypass(self, function: Function, calls: int) -> bool:
         return self.is_trivial(function, calls) and self.queue.bypass(function, calls)
@@ -122,27 +134,53 @@ class SharedPool:
     # Devices
 
     @cached_property
-    def _sending(self) -> Sending:
-        packed = None if self._initializer[0] is None else packed_initializer(*self._initializer)
-        # An initializer may configure libraries, so its pool gets a session, and thus interpreters, of its own.
-        fields = self._fields | ({"session": self._executor._new_session()} if packed else {})
-        return self._executor._sending(replace(self._executor._options, fields=fields, initializer=packed))
+    def _packed_initializer(self) -> Packed | None:
+        return None if self._initializer[0] is None else packed_initializer(*self._initializer)
 
-    def pack(self, call: Call, entry: Entry | None, *, is_joblib: bool) -> Sendable:
+    def _current_sending(self) -> Sending:
+        session = self._sessions.choose(self.queue, self._initializer[0], packed := self._packed_initializer)
+        if self._sending is None or self._sending.options.fields["session"] != session:
+            options = replace(self._executor._options, fields=self._fields | {"session": session}, initializer=packed)
+            self._sending = self._executor._sending(options)
+        return self._sending
+
+    def pack(self, calls: Iterator[Call], entry_of: Callable[[int], Entry | None], *, is_joblib: bool) -> Sendable:
+        """Packs the first call and those that fit with it. Each is pickled by itself, as the pool would do."""
         if self.is_outdated:
             raise CannotTravel("Its pool was opened before a block that restricts the devices: open the pool inside it")
         if self._contradiction:
             raise self._contradiction
         with no_fork():
-            tasks = self._context.copy().run(ExactTasks, self._sending, self._state)
-            packer = tasks.packer(call[0])
-            parts = packer.callee, packer.call(*call[1:])
+            tasks = self._context.copy().run(ExactTasks, self._current_sending(), self._state)
+            callee, args, kwargs = next(calls)
+            packer = tasks.packer(callee)
+            first = packer.call(args, kwargs)
         self.run.prepare(tasks.sending)
-        tasks.check(definitions := packer.definitions())
+        definitions = packer.definitions()
+
+        def further() -> Iterator[list[Part]]:
+            for call in itertools.takewhile(lambda it: _is_same_callee(it[0], callee), calls):
+                with no_fork():
+                    part = packer.call(*call[1:])
+                # Other code would need a comparison of its own.
+                if (now := packer.definitions()).key != definitions.key or not definitions.needs.covers(now.needs):
+                    return
+                yield [part]
+
+        parts = [part for [part] in fitting(itertools.chain([[first]], further()))]
+        tasks.check(definitions)
         if is_joblib:
             check_scikit_learn(tasks.sending, packer.definitions)
-        new_attempt = partial(tasks.attempt, packer.name, definitions, parts, entry)
-        return Sendable(identities_of(definitions), definitions.key, new_attempt)
+        new_attempt = partial(tasks.attempt, packer.name, definitions, [packer.callee, *parts], entry_of(len(parts)))
+        return Sendable(identities_of(definitions), definitions.key, new_attempt, len(parts))
+
+
+def _is_same_callee(one: Any, other: Any) -> bool:
+    """Also recognises the bound methods and partials that a loop creates again for each call."""
+    if type(one) is type(other) is partial:
+        mine, theirs = (([*map(id, (*it.args, *it.keywords.values()))], [*it.keywords]) for it in (one, other))
+        return mine == theirs and _is_same_callee(one.func, other.func)
+    return one is other or (type(one) is type(other) is MethodType and one == other)
 
 
 def readable_calls(chunk: Chunk) -> list[Call]:

@@ -14,9 +14,8 @@ from typing import Any, Protocol
 from .._cache._entry import Entry
 from .._calls._joblib import joblib_batch
 from .._device._batches import call_each
-from .._device._state import SAMPLE, Monitor, shared_among
+from .._device._state import SAMPLE, Call, Monitor, shared_among
 from .._errors import CannotTravel, ClusterError
-from .._hybrid._functions import SLOW_SECONDS
 from .._hybrid._work import Sendable, Work
 from .._pickling._program import name_of
 from .._processes import _worker
@@ -65,12 +64,7 @@ class PoolTask:
         pool, function, count = self.pool, self.function, len(self._values)
         size = self.division.size() if self.division and not function.has_state else count
         # joblib's batches differ from run to run, and a device's files and output can only be reused for a whole task.
-        if (
-            self.calls.joblib
-            and pool.run.slots
-            and not function.stays_local
-            and 2 * (function.local.mean or 0) > SLOW_SECONDS
-        ):
+        if self.calls.joblib and pool.run.slots and not (function.stays_local or function.may_batch):
             size = 1
         is_lazy = count > max(size, _MAX_EAGER_CALLS) and not pool.resumes
         entry = None if is_lazy or self.owner.is_cancelled() else pool.entry(function, self.calls.chunk)
@@ -166,24 +160,33 @@ class Piece(Work):
     @cached_property
     def _is_batch(self) -> bool:
         """Whether a device returns a list. A call that goes by itself gives clearer messages."""
-        return bool(self.calls > 1 or self._task.calls.joblib or self._shared())
+        return bool(
+            self.calls > 1 or self._task.calls.joblib or (len(self._task.calls.chunk.items) > 1 and self._shared())
+        )
 
-    def pack(self) -> Sendable:
-        calls, is_joblib = readable_calls(self._chunk), bool(self._task.calls.joblib)
-        call = calls[0]
-        if is_joblib:
-            batch, portable = joblib_batch(calls, nesting_level=1)
-            call = batch, (portable,), {}
-        elif self._is_batch:
-            batch = partial(call_each)
-            batch.__qualname__ = name_of(call[0]).removesuffix("()")  # type: ignore[attr-defined]
-            call = batch, (calls, [(None, self._shared(), {})]), {}
-        if entry := self.entry():
-            entry.is_batch = self._is_batch
-        sendable = self._pool.pack(call, entry, is_joblib=is_joblib)
-        if self._sealed and self._sealed.content and self._sealed.pickled() != self._sealed.content:
-            raise CannotTravel("Its arguments have changed since it was submitted: pass a copy")
+    def pack(self, others: Sequence[Piece] = ()) -> Sendable:
+        pieces = [self, *takewhile(self._goes_with, others)]
+        calls = (piece._device_call() for piece in pieces)
+        sendable = self._pool.pack(calls, partial(_joined_entry, pieces), is_joblib=bool(self._task.calls.joblib))
+        for sealed in (piece._sealed for piece in pieces[: sendable.tasks]):
+            if sealed and sealed.content and sealed.pickled() != sealed.content:
+                raise CannotTravel("Its arguments have changed since it was submitted: pass a copy")
         return sendable
+
+    def _goes_with(self, other: Piece) -> bool:
+        mine, theirs = ((it._is_batch, bool(it._task.calls.joblib), bool(it.entry())) for it in (self, other))
+        return mine == theirs
+
+    def _device_call(self) -> Call:
+        calls = readable_calls(self._chunk)
+        if self._task.calls.joblib:
+            batch, portable = joblib_batch(calls, nesting_level=1)
+            return batch, (portable,), {}
+        if not self._is_batch:
+            return calls[0]
+        batch = partial(call_each)
+        batch.__qualname__ = name_of(calls[0][0]).removesuffix("()")  # type: ignore[attr-defined]
+        return batch, (calls, [(None, self._shared(), {})]), {}
 
     def check(self, values: Sequence[Any]) -> None:
         if self._is_batch and (type(values[0]) is not list or len(values[0]) != self.calls):
@@ -224,3 +227,12 @@ class Piece(Work):
         copied = partial(copy.deepcopy, [values[: self.calls]] if self._is_batch else values[:1])
         if queue.end_local(self, copied, error, with_followers=len(pieces) > 1):
             self._task.end(pieces, values, error)
+
+
+def _joined_entry(pieces: Sequence[Piece], count: int) -> Entry | None:
+    """Returns the place in the cache for a device's result of the first `count` pieces."""
+    if pieces[0].entry() is None:
+        return None
+    entry = Entry.joined([piece.entry() for piece in pieces[:count]])
+    entry.is_batch = pieces[0]._is_batch
+    return entry

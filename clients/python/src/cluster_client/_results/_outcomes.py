@@ -90,8 +90,10 @@ class Message(NamedTuple):
     sections: Mapping[object, object]
 
 
-def decoded(line: Line, count: int, code: SentCode, checks: Mapping[str, Callable[[object], None]] = {}) -> Message:
-    """Decodes the result that a device returned for `count` calls of a `ClusterExecutor`.
+def decoded(
+    line: Line, count: int | None, code: SentCode, checks: Mapping[str, Callable[[object], None]] = {}
+) -> Message:
+    """Decodes the result that a device returned for `count` calls of a `ClusterExecutor`, or for any number.
 
     `checks` maps the names of optional parts of the result to functions. Each function is called with its part, if that
     is present, and may raise `RunAgain` to have the task resubmitted.
@@ -100,7 +102,7 @@ def decoded(line: Line, count: int, code: SentCode, checks: Mapping[str, Callabl
     with no_fork():  # Decoding may import libraries such as numpy, and a fork during an import can hang the child.
         fields = _decoder.loads(message, code.classes, code.policy) if isinstance(message, bytes) else None
     match fields:
-        case (list(values), dict(failures), list(output), list(warned), *rest) if len(values) == count:
+        case (list(values), dict(failures), list(output), list(warned), *rest) if count in (None, len(values)):
             outcomes: list[Outcome] = [(it, None) for it in values]
         case _:
             raise _malformed()
@@ -113,7 +115,7 @@ def decoded(line: Line, count: int, code: SentCode, checks: Mapping[str, Callabl
         sent = [*code.classes, *code.policy.references]
         outcomes = [_pickled.outcome(it, code.name, sent) for it in values]
     for position, failure in failures.items():
-        if type(position) is not int or not 0 <= position < count:
+        if type(position) is not int or not 0 <= position < len(values):
             raise _malformed()
         outcomes[position] = None, _failure(failure, code.source_paths, code.name)
     return Message(outcomes, [*filter(_is_piece, output)], warned[:_MAX_WARNINGS], sections)

@@ -26,6 +26,7 @@ from ._unread import summary_of
 #: The optional parts that a finished result may have. A result with any other part may be a device's request to run the
 #: task again, so it is not reused in a later run.
 _FINAL_SECTIONS = frozenset(("files", "logs", "notices", "seen", "slow"))
+_RAISED = "A device raised"
 
 
 class Reporting(NamedTuple):
@@ -92,11 +93,10 @@ class ExactReader:
         """Decodes a device's result from an earlier run, replays its effects, and returns its values by position.
 
         Raises `ClusterError`, with the reason, if the calls at the positions `wanted` must run again. With `is_strict`,
-        any objection is such a reason.
+        any objection is such a reason. With `is_batch`, the values are in one or more lists.
         """
-        self._calls = 1 if is_batch else calls
-        message = decoded({"value": content}, self._calls, self.code)
-        outcomes, sections = message.outcomes, message.sections
+        message = decoded({"value": content}, None if is_batch else calls, self.code)
+        outcomes, sections, self._calls = message.outcomes, message.sections, len(message.outcomes)
         if not sections.keys() <= _FINAL_SECTIONS or all(outcomes[0 if is_batch else n][1] for n in wanted):
             return {}
         started = {n for n in range(calls) if is_batch or not isinstance(outcomes[n][1], Postponed)}
@@ -108,13 +108,16 @@ class ExactReader:
             raise ClusterError("a shared file has changed")
         if is_strict and (objection := self.objection(message._replace(outcomes=[]))):
             raise ClusterError(objection)
-        is_malformed = is_batch and (type(outcomes[0][0]) is not list or len(outcomes[0][0]) != calls)
+        lists = [value for value, _ in outcomes] if is_batch else []
+        is_malformed = is_batch and (any(type(it) is not list for it in lists) or sum(map(len, lists)) != calls)
         if is_malformed or (self.code.refuses_pickles and holds_pickle(value for value, _ in outcomes)):
             return {}
         self.write_files(message)
         self.show(message)
         values = {n: value for n, (value, error) in enumerate(outcomes) if error is None}
-        return dict(enumerate(values.get(0, ()))) if is_batch else values
+        if is_batch:
+            return dict(enumerate(chain.from_iterable(lists))) if len(values) == len(lists) else {}
+        return values
 
     def read_native(self, content: bytes, *, has_shown_output: bool) -> list[Outcome]:
         """Decodes the result from a local worker process, which is trusted to return pickles, and shows its output."""
@@ -139,7 +142,7 @@ class ExactReader:
         notices = explained(reporting.kinds, message.sections.get("notices"), reporting.withheld)
         files = self.files.differences(message.sections["files"], self._calls) if "files" in message.sections else ()
         sentences = (f"{name} {sentence}" for sentence in chain(notices, files))
-        errors = (f"A device raised {summary_of(error)}" for _, error in message.outcomes if error is not None)
+        errors = (f"{_RAISED} {summary_of(error)}" for _, error in message.outcomes if error is not None)
         overflows = (f"A device warned of an {text}" for text in warning_texts(message.warnings) if is_overflow(text))
         is_cut = sum(len(text) for _, text in message.output) > MAX_OUTPUT_BYTES
         return next(chain(sentences, errors, overflows), "It prints more than a device may return" if is_cut else None)
@@ -187,7 +190,9 @@ class TentativeResult:
         change = self._message.sections.get("state")
         self.change = change[:200] if type(change) is str else None
         self.values = [value for value, _ in self._message.outcomes]
-        self.objection = reader.objection(self._message)
+        self.objection, self.has_effects = reader.objection(self._message), _has_effects(self._message)
+        #: Whether the only objection is an exception, which the call may raise anywhere.
+        self.has_raised = (self.objection or "").startswith(_RAISED)
         if not self.objection and f"{DEVICE_TEMPORARY}/".encode() in line["value"]:
             self.objection = "It returns or prints the path of a temporary file, which would exist only on the device"
         self.cpu_seconds = time.thread_time() - began
