@@ -11,7 +11,7 @@ import threading
 import weakref
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from concurrent.futures import Future
+from concurrent.futures import CancelledError, Future
 from functools import partial
 from multiprocessing import pool as standard
 from typing import Any, TypeVar
@@ -329,7 +329,7 @@ def _as_standard(error: Any) -> Any:
 
 
 def _outcome_of(future: Future[Any]) -> Outcome:
-    error = future.exception()
+    error = CancelledError() if future.cancelled() else future.exception()
     return (future.result(), None) if error is None else (None, _as_standard(error))
 
 

@@ -10,7 +10,7 @@ import enum
 import functools
 import sys
 import types
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from importlib import import_module
 from typing import Any
 
@@ -75,6 +75,8 @@ def encode(encoder: Any, value: Any) -> Any:
     _registry.of_module(kind.__module__).prepare(fields)
     if not is_admitted:
         encoder.stand_ins[kind] = None
+    else:
+        fields = {name: it for name, it in fields.items() if not _is_cached_view(kind, name, it, encoder.admitted)}
     long_texts, references = encoder.long_texts, encoder.written_references
     content, pairs = encoder.part(_format.content_of(storage, value)), encoder.pairs(fields.items(), ".{}")
     if _computes(kind) and encoder.written_references > references:
@@ -93,6 +95,13 @@ def _computes(kind: type) -> bool:
     False for the allowed classes that only store and print their attributes.
     """
     return _registry.is_listed(kind) and not _registry.is_listed(kind, as_holder=True)
+
+
+def _is_cached_view(kind: type, name: str, field: object, admitted: Collection[str]) -> bool:
+    """Whether a field only caches another object of the library, like a graph's `nodes`, which can be made again."""
+    if type(getattr(kind, name, None)) is not functools.cached_property:
+        return False
+    return _format.package_of(type(field)) == _format.package_of(kind) and type(field).__qualname__ not in admitted
 
 
 def _is_rebound(value: object, name: str, field: object) -> bool:

@@ -110,6 +110,8 @@ def _described(value: object) -> str:
 
 
 def _advice(value: object) -> str:
+    if hasattr(value, "write") and set(str(getattr(value, "mode", ""))) & set("wax+"):
+        return "Return what the function would write, and write it here"
     if hasattr(value, "read"):
         return "Read it here, and give the function what is in it"
     if hasattr(value, "cursor") or hasattr(value, "fetchall"):
