@@ -40,6 +40,8 @@ _listers: set[CodeType] = set()
 reads: dict[Access, object] = {}
 writes: dict[str, int | None] = {}
 variables: set[str] = set()
+#: Those of them that the program's own code has read first.
+own_variables: set[str] = set()
 #: Descriptions of the inputs that cannot be observed.
 unchecked: set[str] = set()
 #: Strings that may name the files of other programs.
@@ -160,6 +162,8 @@ def _note_variable(_: object, name: str | bytes) -> None:
     name, caller = os.fsdecode(name), _caller()
     if caller.f_code not in _listers or (is_own(caller.f_globals) and not _OF_SESSION.match(name)):
         variables.add(name.upper() if os.name == "nt" else name)
+        if caller.f_code not in _listers and is_own(caller.f_globals):
+            own_variables.add(name)
 
 
 def _caller() -> FrameType:

@@ -15,7 +15,7 @@ from types import FunctionType
 from typing import Any, NamedTuple
 
 from .._device._import_hooks import when_imported
-from .._device._state import SHARED, Call, Monitor, is_own
+from .._device._state import SHARED, Call, Monitor, Uses, is_own
 from . import _accesses
 from ._accesses import Access, path_of, version_of
 
@@ -99,7 +99,17 @@ class Recorder(Monitor):
             self._restart()
         return self._change
 
+    def _note_uses(self) -> None:
+        uses = self.uses = self.uses or Uses(set(), set(), set(), set(), _accesses.own_variables)
+        for (kind, path), version in _accesses.reads.copy().items():
+            if version is not None and len(found := uses.listed if kind == "names" else uses.read) < _MAX_REMEMBERED:
+                found.add(path)
+        for path, start in _accesses.writes.copy().items():
+            if len(found := uses.written if start is None else uses.appended) < _MAX_REMEMBERED:
+                found.add(path)
+
     def _restart(self) -> None:
+        self._note_uses()
         for noted in (_accesses.reads, _accesses.writes, _accesses.named, self._results, self._arguments):
             noted.clear()
         self._loaded, self._began = self._count_loaded(), time.monotonic()

@@ -476,3 +476,23 @@ _BY_NAME: dict[tuple[str, str], _Encode] = {
     ("pathlib", "WindowsPath"): _path,
     ("pathlib", "PureWindowsPath"): lambda _, it: ["windowspath", str(it)],
 }
+
+
+def types_to_admit(
+    value: object, classes: Sequence[type], admitted: Collection[str], references: Sequence[object]
+) -> tuple[list[type], list[type]]:
+    """Returns the classes that `result_types=` must add to encode a value, and those that would still be stand-ins.
+
+    Both lists are empty if that option cannot help.
+    """
+    needed: list[type] = []
+    while True:
+        encoder = Encoder(classes, [*admitted, *(it.__qualname__ for it in needed)], references)
+        try:
+            encoder.attempt(value)
+        except Unsupported as problem:
+            if problem.kind is None or problem.kind in needed:
+                return [], []
+            needed.append(problem.kind)
+        else:
+            return needed, [*encoder.stand_ins]

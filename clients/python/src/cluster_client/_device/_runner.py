@@ -26,7 +26,7 @@ from collections.abc import Callable, Collection, Sequence
 from typing import Any
 
 from .. import _adapters, _current  # noqa: F401 (fills the registry)
-from .._codec._encoder import Encoder, dumps
+from .._codec._encoder import Encoder, dumps, types_to_admit
 from .._codec._format import Unsupported
 from . import _batches, _facts, _lookups, _notices, _pickled, _random
 from ._chunks import Chunk
@@ -280,21 +280,11 @@ def _refusal(
     error: Unsupported, value: object, classes: Sequence[type], references: Sequence[object], admitted: Collection[str]
 ) -> str:
     """Describes a result that cannot be encoded. Names all classes that `result_types=` needs, if that would help."""
-    needed: list[type] = []
-    problem = error
-    while problem.kind and problem.kind not in needed:
-        needed.append(problem.kind)
-        encoder = Encoder(classes, [*admitted, *(it.__qualname__ for it in needed)], references)
-        try:
-            encoder.attempt(value)
-        except Unsupported as further:
-            problem = further
-        else:
-            from .._codec._stand_ins import as_option, loses_operators
+    from .._codec._stand_ins import as_option, loses_operators
 
-            needed += filter(loses_operators, encoder.stand_ins)
-            return f"{error.at('result')}. If you trust the classes with any attributes, add {as_option(needed)}"
-    return error.at("result")
+    needed, stand_ins = types_to_admit(value, classes, admitted, references)
+    option = as_option([*needed, *filter(loses_operators, stand_ins)])
+    return error.at("result") + (f". If you trust the classes with any attributes, add {option}" if needed else "")
 
 
 def _initialize(entry: Sequence[Any], notices: list[Notice]) -> Scope:

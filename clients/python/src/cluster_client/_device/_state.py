@@ -17,7 +17,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import chain, islice
 from types import BuiltinFunctionType, CellType, CodeType, FunctionType, MemberDescriptorType, MethodType, ModuleType
-from typing import Any
+from typing import Any, NamedTuple
 
 from ._variables import ATOMS, members_of
 
@@ -132,10 +132,22 @@ class Watch:
         return _generator_reader(value)
 
 
+class Uses(NamedTuple):
+    """A sample of the absolute paths that calls have used, and the environment variables that their own code read."""
+
+    read: set[str]
+    listed: set[str]
+    written: set[str]
+    appended: set[str]
+    variables: set[str]
+
+
 class Monitor:
     """Makes the calls of one task, and finds out whether they leave state behind."""
 
     watch: Watch | None = None
+    #: What the calls were seen to use, if that is observed.
+    uses: Uses | None = None
 
     def begin(self, calls: Sequence[Call], shared: Sequence[object]) -> None:
         self.watch = Watch(calls, shared)

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from .._device._state import SAMPLE, Call, Monitor, shared_among
+from .._device._state import SAMPLE, Call, Monitor, Uses, shared_among
 
 
 class Chunk(NamedTuple):
@@ -37,6 +37,7 @@ class Report(NamedTuple):
     #: The error with which the process failed to unpickle the task or its initializer. No call has run then.
     load_error: Exception | None = None
     seconds: float = math.inf
+    uses: Uses | None = None
 
 
 class Sealed:
@@ -97,4 +98,4 @@ def run(chunk: Chunk | Exception, monitor: Monitor, needed: int) -> Report:
             values += [monitor.call(position, call) for position, call in enumerate(chunk.calls()[needed:], needed)]
     finally:
         change = monitor.change()
-    return Report(values, change, None, time.perf_counter() - began)
+    return Report(values, change, None, time.perf_counter() - began, monitor.uses)

@@ -13,12 +13,16 @@ from .._files._paths import roots_of
 from .._hybrid._bar import RunBar
 from .._hybrid._options import check_options
 from .._transport import _restrictions
+from ._advice import Advisor
 from ._sessions import Sessions
 from ._shared_pool import SharedPool
 
 
 class Replacement:
     """The options of one block, and the state that its pools share."""
+
+    #: Set by the `run` command.
+    advisor: Advisor | None = None
 
     def __init__(self, options: dict[str, Any]) -> None:
         if options.get("hybrid"):
@@ -45,7 +49,7 @@ class Replacement:
 
     def share(self, initializer: tuple[Any, Any], pickler: Any, *, sends_globals: bool = False) -> SharedPool:
         shared = SharedPool(self.executor, self.options, self._sessions, initializer, sends_globals=sends_globals)
-        self.has_pools, shared.pickler = True, pickler
+        self.has_pools, shared.pickler, shared.advisor = True, pickler, self.advisor
         return shared
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import atexit
 import builtins
+import functools
 import os
 import pkgutil
 import re
@@ -25,6 +26,7 @@ from .._errors import ClusterError
 from .._pickling._loaded import remember
 from .._support._display import write_line
 from . import _block
+from ._advice import Advisor
 from ._replacement import Replacement
 
 _MANY, _NUMBER, _SWITCH = {"action": "append"}, {"type": int, "metavar": "N"}, {"action": "store_true"}
@@ -65,6 +67,7 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
 _KEYWORD = re.compile(
     rf"""(?<![\w/'-])({"|".join(_OPTIONS)})=(\[[^\]]*\]|"[^"]*"|'[^']*'|True\b|False\b|…|(?![^\s.,:]))"""
 )
+_join = subprocess.list2cmdline if os.name == "nt" else shlex.join
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -115,6 +118,7 @@ def run(given: argparse.Namespace) -> int:
         replacement = _block.begin(_options(given))
     except (AttributeError, ImportError, OSError, TypeError, ValueError) as error:
         raise ClusterError(_as_flags(str(error))) from None
+    replacement.advisor = Advisor(replacement.options, functools.partial(_command, given))
     atexit.register(_note_unused, replacement, name, os.getpid())
     if not given.is_module and (has_cwd or not is_file):
         _forget_shadowed_modules(sys.path[0])
@@ -141,23 +145,35 @@ def run(given: argparse.Namespace) -> int:
     return 0
 
 
-def _note_kept_results(replacement: Replacement, given: argparse.Namespace) -> None:
-    if (cache := replacement.executor._cache) is None or replacement.process != os.getpid():
-        return
-    cache.store.collect()
-    flags = ["--resume"]
-    for name, value in ((name, it) for name, it in vars(given).items() if name in _OPTIONS and name != "resume"):
+def _flags(options: dict[str, Any]) -> list[str]:
+    flags = []
+    for name, value in ((name, options[name]) for name in _OPTIONS):
         if isinstance(value, bool):
             flags.append(_flag(name if value else f"no_{name}"))
         elif value is not None:
             values = ["KEY"] if name == "key" else value if isinstance(value, list) else [value]
             flags += [word for it in values for word in (_flag(name), str(it))]
-    join = subprocess.list2cmdline if os.name == "nt" else shlex.join
-    command = [sys.orig_argv[0], "-m", "cluster_client", "run", *flags, *["-m"] * given.is_module, *given.program]
+    return flags
+
+
+def _command(given: argparse.Namespace, added: dict[str, Any]) -> str:
+    """Returns this run's command line with further options. A list extends the values that were given."""
+    options = vars(given).copy()
+    for name, value in added.items():
+        options[name] = [*dict.fromkeys((*(options[name] or ()), *value))] if isinstance(value, list) else value
+    program = [*["-m"] * given.is_module, *given.program]
+    return _join([sys.orig_argv[0], "-m", "cluster_client", "run", *_flags(options), *program])
+
+
+def _note_kept_results(replacement: Replacement, given: argparse.Namespace) -> None:
+    if (cache := replacement.executor._cache) is None or replacement.process != os.getpid():
+        return
+    cache.store.collect()
+    flags = _join(["--resume", *_flags(vars(given) | {"resume": None})])
     if count := cache.store.kept_calls:
         results = "1 result is" if count == 1 else f"{count:,} results are"
-        advice = f"Run the script again with `run {join(flags)}` to compute only what is missing"
-        write_line(f"note: {results} kept. {advice}:\n  {join(command)}")
+        advice = f"Run the script again with `run {flags}` to compute only what is missing"
+        write_line(f"note: {results} kept. {advice}:\n  {_command(given, {'resume': True})}")
 
 
 def _note_unused(replacement: Replacement, name: str, process: int) -> None:

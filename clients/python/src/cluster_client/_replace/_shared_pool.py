@@ -31,6 +31,7 @@ from .._processes._worker import Chunk
 from .._support._forking import no_fork
 from .._support._task import Part
 from .._transport import _restrictions
+from ._advice import Advisor
 from ._sessions import Sessions
 
 generations = itertools.count(1)
@@ -45,6 +46,7 @@ class SharedPool:
     pickler: Any = None
     #: Whether the latest task had stored results.
     has_reused = False
+    advisor: Advisor | None = None
     _sending: Sending | None = None
 
     def __init__(

@@ -213,7 +213,7 @@ class Piece(Work):
         """Gets the outcome of `local_call`. joblib returns a list, or in some backends an exception."""
         if self._task.calls.joblib and error is None:
             report, error = (None, report) if isinstance(report, BaseException) else (report[0], None)
-        values, change, load_error, self.measured_seconds = report if error is None else _worker.Report([])
+        values, change, load_error, self.measured_seconds, uses = report if error is None else _worker.Report([])
         is_unpicklable = isinstance(error, _PICKLING_ERRORS) and self._sealed and error is self._sealed.error
         error, queue = load_error or error, self._pool.queue
         if error is not None and (load_error or is_unpicklable) and self._pool.run.has_devices(queue):
@@ -225,7 +225,10 @@ class Piece(Work):
             self._task.division.is_stateless = True
         pieces = (self, *self.followers) if len(values) != self.calls else (self,)
         copied = partial(copy.deepcopy, [values[: self.calls]] if self._is_batch else values[:1])
-        if queue.end_local(self, copied, error, with_followers=len(pieces) > 1):
+        if (advisor := self._pool.advisor) and uses:
+            advisor.observe(self.function.name, uses)
+        advise = partial(advisor.advise, self.function.name, values) if advisor else None
+        if queue.end_local(self, copied, error, with_followers=len(pieces) > 1, advise=advise):
             self._task.end(pieces, values, error)
 
 
