@@ -505,3 +505,68 @@ def test_devices_help_with_slow_calls_that_follow_many_trivial_ones(state, direc
     body = "with multiprocessing.Pool(1) as pool: print(any(pool.imap_unordered(where, range(1300))))"
     definitions = "def where(number): return number >= 1000 and (pause() or is_device())"
     assert run(directory, body, "--hybrid", "--no-compare", definitions=definitions)[0] == ["True"]
+
+
+SHORT_LOOPS = {
+    "plain": ("multiprocessing.Pool(1)", "pool.imap(short, range(400))"),
+    "mutable argument": ("multiprocessing.Pool(1)", "pool.imap(functools.partial(short, seen=[]), range(400))"),
+    "chunks": ("ProcessPoolExecutor(1)", "pool.map(short, range(400), chunksize=2)"),
+    "own executor": ("ClusterExecutor(hybrid=True, local_workers=1)", "pool.map(short, range(400))"),
+}
+
+
+@pytest.mark.parametrize(
+    "kind", [name if name == "plain" else pytest.param(name, marks=pytest.mark.slow) for name in SHORT_LOOPS]
+)
+def test_short_calls_reach_devices_in_batches_and_keep_their_own_arguments(state, directory, kind):
+    definitions = """
+        import functools
+        from cluster_client import ClusterExecutor
+
+        def short(number, seen=()):
+            time.sleep(0 if is_device() else 0.006)
+            seen += (number,)
+            return sum(seen)
+    """
+    body = """
+        from cluster_client._hybrid._work import Attempt
+        sizes, divide = [0], Attempt.divide
+        Attempt.divide = lambda attempt, outcomes: sizes.append(len(attempt.works)) or divide(attempt, outcomes)
+        with {} as pool:
+            while max(sizes) < 2 or not helped(getattr(pool, "_hybrid_run", None)):
+                assert list({}) == list(range(400))
+    """
+    _, messages = run(directory, body.format(*SHORT_LOOPS[kind]), "--hybrid", definitions=definitions)
+    assert re.search(r"on 1 device, about ([\d.]+ times )?as fast as this machine alone\n", messages)
+
+
+@pytest.mark.slow
+def test_pools_share_interpreters_unless_an_initializer_may_have_configured_a_library(state, directory):
+    definitions = """
+        import calendar
+        value = None
+
+        def store(given):
+            global value
+            value = given
+    """
+    body = """
+        for options in (), (store, [1]), (store, [2]), *[(calendar.setfirstweekday, [3])] * 2, ():
+            with multiprocessing.Pool(1, *options) as pool:
+                print(*pool.apply(lambda: (value, calendar.firstweekday())))
+    """
+    output, _ = run(directory, body, "--hybrid", definitions=definitions)
+    assert output == ["None 0", "1 0", "2 0", "None 3", "None 3", "None 0"]
+    assert len({job.fields["session"] for job in state.jobs}) == 2
+
+
+def test_script_with_one_call_for_each_process_learns_how_many_would_fill_the_fleet(state, directory):
+    state.workers = [{"maxSlots": 6}]
+    body = """
+        sys.modules["cluster_client._hybrid._device_side"]._FEW_TASKS_SECONDS = 0
+        with multiprocessing.Pool(2) as pool:
+            while not notes():
+                pool.map(square, range(2))
+    """
+    _, messages = run(directory, body, "--hybrid")
+    assert "at most one for each process" in messages and "8 calls would fill the fleet" in messages

@@ -586,3 +586,12 @@ def test_executors_of_one_process_do_not_share_the_results_of_equal_calls(state,
         with ClusterExecutor(resume=tmp_path / "store") as pool:
             marks.add(pool.submit(os.urandom, 16).result())
     assert len(marks) == 2
+
+
+@pytest.mark.slow
+def test_result_of_several_chunks_in_one_batch_is_reused(project, state):
+    chunks = "[list(multiprocessing.Pool(1).starmap(draw, zip(range(90)), 3)) for _ in ROUNDS]"
+    script = HYBRID.replace("MAP", chunks).replace("BODY", "pass").replace("0.25", "0.03").replace(", joblib", "")
+    first, _ = run(project, HELPED + script.replace("ROUNDS", "iter(has_device_helped, True)"), "--hybrid")
+    state.workers = []
+    assert run(project, script.replace("ROUNDS", f"range({len(first)})"), "--hybrid", "--resume")[0] == first

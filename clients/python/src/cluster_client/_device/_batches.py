@@ -13,7 +13,7 @@ from typing import Any
 from .. import _current
 from ._concern import Concern, Item
 from ._files import DEVICE_TEMPORARY
-from ._state import Call, Monitor, shared_among
+from ._state import Call, Monitor, Watch, shared_among
 
 #: The monitor of the running item, in a hybrid run.
 monitor: Monitor | None = None
@@ -38,6 +38,7 @@ def call_each(calls: Sequence[Call], others: Sequence[Call] = ()) -> list[Any]:
     """Runs a batch. `others` are calls of the same chunk, which only show which objects are shared."""
     # An item may have several batches. Once one has left state, the monitor keeps the evidence.
     if monitor and not monitor.change():
+        monitor.unchanged = monitor.watch or monitor.unchanged
         monitor.begin(calls, shared_among(calls, others))
     # Several calls would read each other's checkpoints, so they get none.
     with _current.running(None) if len(calls) > 1 else contextlib.nullcontext():
@@ -47,10 +48,15 @@ def call_each(calls: Sequence[Call], others: Sequence[Call] = ()) -> list[Any]:
 class Leftovers(Concern):
     """Reports, in the section `state`, a variable that a hybrid run's item has changed or a temporary file it left."""
 
+    #: The variables and temporary files after the previous item, if that was watched and changed nothing.
+    _clean: tuple[Watch | None, set[Path]] | None = None
+
     def begin_item(self, item: Item) -> None:
         global monitor
         monitor = Monitor() if item.args.get("watchesState") else None
-        self._files = _temporary_files() if monitor else set()
+        clean, self._clean = self._clean, None
+        if monitor:
+            monitor.unchanged, self._files = clean or (None, _temporary_files())
 
     def end_item(self, item: Item) -> None:
         global monitor
@@ -62,6 +68,8 @@ class Leftovers(Concern):
         if change := "the temporary directory" if left else ended.change():
             item.sections["state"] = change
             item.drops_definitions = item.drops_initializer = True
+        elif not (item.again or item.drops_definitions):
+            self._clean = ended.watch, self._files
 
 
 def _temporary_files() -> set[Path]:

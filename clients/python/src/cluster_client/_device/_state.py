@@ -36,6 +36,7 @@ class Watch:
     """A snapshot of the globals that the code of some calls can reach, and of the objects in `shared`."""
 
     def __init__(self, calls: Sequence[Call], shared: Sequence[object]) -> None:
+        self._code, self._has_shared = _code_in(calls), bool(shared)
         #: Each probe has the name of a variable, a function that reads a part of its state, and the first reading.
         self.probes: list[tuple[str, Callable[[], Sequence[Any]], Sequence[Any]]] = []
         #: The caches of `functools`, which are no state.
@@ -43,8 +44,8 @@ class Watch:
         #: The strings among the constants and globals of the code.
         self.strings: list[str] = []
         self._members, self._bytes = _MAX_MEMBERS, _MAX_BYTES
-        code = [it for call in calls[:SAMPLE] for part in _within(call) for it in (part, type(part)) if _is(it, _CODE)]
-        self._pending = {id(it): (f"`{it.__name__}`", it) for it in code} | {id(it): (SHARED, it) for it in shared}
+        self._pending = {key: (f"`{it.__name__}`", it) for key, it in self._code.items()}
+        self._pending |= {id(it): (SHARED, it) for it in shared}
         visited: set[int] = set()
         while self._pending and len(visited) < _MAX_OBJECTS:
             name, value = self._pending.pop(key := next(iter(self._pending)))
@@ -52,6 +53,9 @@ class Watch:
                 visited.add(key)
                 with contextlib.suppress(Exception):  # Any object may refuse to be examined.
                     self._visit(name, value)
+
+    def covers(self, calls: Sequence[Call], shared: Sequence[object]) -> bool:
+        return not (shared or self._has_shared) and _code_in(calls).keys() == self._code.keys()
 
     def changes(self) -> list[str]:
         """Names the variables that have changed."""
@@ -149,8 +153,12 @@ class Monitor:
     #: What the calls were seen to use, if that is observed.
     uses: Uses | None = None
 
+    #: A snapshot that was found unchanged, with no code running since. Taking another costs more than a short call.
+    unchanged: Watch | None = None
+
     def begin(self, calls: Sequence[Call], shared: Sequence[object]) -> None:
-        self.watch = Watch(calls, shared)
+        known, self.unchanged = self.unchanged, None
+        self.watch = known if known and known.covers(calls, shared) else Watch(calls, shared)
 
     def call(self, position: int, call: Call) -> Any:  # noqa: ARG002
         return call[0](*call[1], **call[2])
@@ -160,9 +168,21 @@ class Monitor:
         return next(iter(self.watch.changes()), None) if self.watch else None
 
 
+def is_plain(call: Call) -> bool:
+    """Whether a call is of a bare function with numbers and strings, and so has nothing that it could share."""
+    function, args, kwargs = call
+    is_bare = type(function) is FunctionType and not vars(function)
+    return is_bare and not kwargs and type(args) is tuple and ATOMS.issuperset(map(type, args))
+
+
+def _code_in(calls: Sequence[Call]) -> dict[int, Any]:
+    parts = (part for call in calls[:SAMPLE] for part in (call[:1] if is_plain(call) else _within(call)))
+    return {id(it): it for part in parts for it in (part, type(part)) if _is(it, _CODE)}
+
+
 def shared_among(calls: Sequence[Call], others: Sequence[Call] = ()) -> list[object]:
     """Finds the objects of `calls` that a second one of them, or one of `others`, has too."""
-    if len(calls) + len(others) < 2:
+    if len(calls) + len(others) < 2 or all(map(is_plain, calls[:SAMPLE])):
         return []
     found = [{id(it): it for it in _within((*call[:2], *call[2].values()))} for call in (*calls[:SAMPLE], *others)]
     counts = Counter(chain.from_iterable(found))

@@ -115,7 +115,6 @@ class DeviceSide:
                     work.attempt = attempt
                     queue.move(work, State.OFFERED)
                 forecast.remote.add(attempt, now)
-                attempt.function.last_sent_to_device_at = now
                 offers.append(attempt)
                 if len(offers) == min(room, _MAX_OFFERS):
                     self._host.wake()
@@ -156,7 +155,7 @@ class DeviceSide:
                 if not self._is_wanted(attempt):
                     return
                 self._queue.release(attempt.works[sendable.tasks :])
-                attempt.shorten(sendable.tasks)
+                attempt.fit_to(sendable)
             attempt.check = self._check_for(work, sendable)
             # First send the tasks that run both here and on devices: no other result is accepted until theirs match.
             self._add_samples(attempt.check)
@@ -309,8 +308,8 @@ class DeviceSide:
                 return
         try:
             result = attempt.future.result()
-            for each, values in () if result.objection else attempt.divide(result.values):
-                each.check(values)
+            for each, own in () if result.objection else attempt.divide([(it, None) for it in result.values]):
+                each.check(own)
         except BaseException as error:
             self._leave_to_local_processes(attempt, error)
             return

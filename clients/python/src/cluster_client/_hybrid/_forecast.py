@@ -197,6 +197,7 @@ class Forecast:
             seconds = seconds_of(first.function) * sum(work.calls for work in batch)
             backlog -= seconds
             heapq.heapreplace(free, now + delay + (usual or 1) * seconds)
+            function.last_sent_to_device_at = now
             yield batch
 
     def is_faster_here(self, attempt: Attempt, now: float) -> bool:

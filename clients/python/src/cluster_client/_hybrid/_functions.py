@@ -113,7 +113,10 @@ class Function:
         return self.has_effects is False or 2 * (self.local.mean or 0) < SLOW_SECONDS
 
     def add_local(self, seconds: float, calls: int, *, is_rough: bool) -> None:
+        before = len(self.local.latest)
         self.local.add(seconds / calls, is_rough=is_rough)
+        if len(self.local.latest) < before:  # The slow calls were those of an earlier loop.
+            self.timed_tasks_due = min(self.timed_tasks_due, _TIMED_AFTER_DELAY)
         is_slow = seconds / calls >= SLOW_SECONDS and not is_rough
         self.timed_tasks_due = _TIMED_AFTER_SLOW if is_slow else max(self.timed_tasks_due - 1, 0)
 

@@ -9,14 +9,13 @@ from collections.abc import Callable, Hashable, Iterator, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
 from itertools import islice
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
+from .._errors import ClusterError
 from .._results._reading import TentativeResult
 from .._support._task import Outcome
 from ._check import Check, Sample
 from ._functions import Function
-
-_T = TypeVar("_T")
 
 
 class State(enum.Enum):
@@ -58,6 +57,8 @@ class Sendable(NamedTuple):
     new_attempt: Callable[[], Future[TentativeResult]]
     #: The number of tasks that have fitted in.
     tasks: int = 1
+    #: Whether they travel as one call, which returns the list of their values.
+    is_list: bool = False
 
 
 @dataclass(eq=False)
@@ -81,16 +82,24 @@ class Attempt:
 
     def __post_init__(self) -> None:
         self.work, self.function = self.works[0], self.works[0].function
+        self._is_list = False
         self.calls = self.planned_calls = sum(work.calls for work in self.works)
 
-    def shorten(self, tasks: int) -> None:
-        del self.works[tasks:]
-        self.calls = sum(work.calls for work in self.works)
+    def fit_to(self, sendable: Sendable) -> None:
+        del self.works[sendable.tasks :]
+        self.calls, self._is_list = sum(work.calls for work in self.works), sendable.is_list
 
-    def divide(self, items: list[_T]) -> Iterator[tuple[Work, list[_T]]]:
-        """Pairs each task with its part of the result's values or outcomes."""
-        remaining = iter(items)
+    def divide(self, outcomes: list[Outcome]) -> Iterator[tuple[Work, list[Outcome]]]:
+        """Pairs each task with its part of a result."""
+        if self._is_list:
+            check_list(outcomes[0][0], len(self.works))
+        remaining = ((value, None) for value in outcomes[0][0]) if self._is_list else iter(outcomes)
         return ((work, [*islice(remaining, work.width)]) for work in self.works)
+
+
+def check_list(value: object, length: int) -> None:
+    if type(value) is not list or len(value) != length:
+        raise ClusterError("A device returned a malformed result")
 
 
 class Work(ABC):
@@ -130,7 +139,7 @@ class Work(ABC):
         Raises an error that says why devices cannot run them.
         """
 
-    def check(self, values: Sequence[Any]) -> None:  # noqa: B027
+    def check(self, outcomes: list[Outcome]) -> None:  # noqa: B027
         """Raises if a device's values do not have the form that the pool expects."""
 
     def successors(self) -> Sequence[Work]:

@@ -14,9 +14,9 @@ from typing import Any, Protocol
 from .._cache._entry import Entry
 from .._calls._joblib import joblib_batch
 from .._device._batches import call_each
-from .._device._state import SAMPLE, Call, Monitor, shared_among
-from .._errors import CannotTravel, ClusterError
-from .._hybrid._work import Sendable, Work
+from .._device._state import SAMPLE, Call, Monitor, is_plain, shared_among
+from .._errors import CannotTravel
+from .._hybrid._work import Sendable, Work, check_list
 from .._pickling._program import name_of
 from .._processes import _worker
 from .._support._task import Outcome
@@ -166,8 +166,15 @@ class Piece(Work):
 
     def pack(self, others: Sequence[Piece] = ()) -> Sendable:
         pieces = [self, *takewhile(self._goes_with, others)]
-        calls = (piece._device_call() for piece in pieces)
-        sendable = self._pool.pack(calls, partial(_joined_entry, pieces), is_joblib=bool(self._task.calls.joblib))
+        calls = [piece._device_call() for piece in pieces]
+        # Calls that need no copies of their own travel as one, which is much cheaper on both sides.
+        if len(calls) > 1 and all(call[0] is calls[0][0] and is_plain(call) for call in calls):
+            entry = _joined_entry(pieces, len(pieces), is_batch=True)
+            sendable = self._pool.pack(iter([_as_one(calls, [])]), lambda _: entry, is_joblib=False)
+            sendable = sendable._replace(tasks=len(pieces), is_list=True)
+        else:
+            entry_of = partial(_joined_entry, pieces, is_batch=self._is_batch)
+            sendable = self._pool.pack(iter(calls), entry_of, is_joblib=bool(self._task.calls.joblib))
         for sealed in (piece._sealed for piece in pieces[: sendable.tasks]):
             if sealed and sealed.content and sealed.pickled() != sealed.content:
                 raise CannotTravel("Its arguments have changed since it was submitted: pass a copy")
@@ -182,15 +189,11 @@ class Piece(Work):
         if self._task.calls.joblib:
             batch, portable = joblib_batch(calls, nesting_level=1)
             return batch, (portable,), {}
-        if not self._is_batch:
-            return calls[0]
-        batch = partial(call_each)
-        batch.__qualname__ = name_of(calls[0][0]).removesuffix("()")  # type: ignore[attr-defined]
-        return batch, (calls, [(None, self._shared(), {})]), {}
+        return _as_one(calls, self._shared()) if self._is_batch else calls[0]
 
-    def check(self, values: Sequence[Any]) -> None:
-        if self._is_batch and (type(values[0]) is not list or len(values[0]) != self.calls):
-            raise ClusterError("A device returned a malformed result")
+    def check(self, outcomes: list[Outcome]) -> None:
+        if self._is_batch:
+            check_list(outcomes[0][0], self.calls)
 
     def deliver(self, outcomes: list[Outcome]) -> None:
         value, error = outcomes[0]
@@ -232,10 +235,16 @@ class Piece(Work):
             self._task.end(pieces, values, error)
 
 
-def _joined_entry(pieces: Sequence[Piece], count: int) -> Entry | None:
+def _as_one(calls: list[Call], shared: list[object]) -> Call:
+    batch = partial(call_each)
+    batch.__qualname__ = name_of(calls[0][0]).removesuffix("()")  # type: ignore[attr-defined]
+    return batch, (calls, [(None, shared, {})]), {}
+
+
+def _joined_entry(pieces: Sequence[Piece], count: int, *, is_batch: bool) -> Entry | None:
     """Returns the place in the cache for a device's result of the first `count` pieces."""
     if pieces[0].entry() is None:
         return None
     entry = Entry.joined([piece.entry() for piece in pieces[:count]])
-    entry.is_batch = pieces[0]._is_batch
+    entry.is_batch = is_batch
     return entry

@@ -1,0 +1,70 @@
+"""The command that a hybrid run suggests when devices lack files, variables or classes."""
+
+import shlex
+import sys
+
+import pytest
+from test_hybrid import directory, run, sides, until_noted  # noqa: F401 (a fixture)
+
+from cluster_client._device._state import Uses
+from cluster_client._replace._advice import Advisor
+
+
+def advised(root, monkeypatch, tasks, written=(), values=()):
+    """Returns the advice for tasks that have read these files, in a working directory that has the script."""
+    for name in "other.csv", *written, *(name for task in tasks for name in task):
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text("1")
+    monkeypatch.chdir(root)
+    monkeypatch.syspath_prepend(root)
+    monkeypatch.setattr(sys, "argv", ["script.py"])
+    advisor = Advisor({"share": [], "outputs": []}, lambda added: str({name: it for name, it in added.items() if it}))
+    for task in tasks:
+        read, outputs = ({str((root / name).resolve()) for name in names} for names in (task, written))
+        advisor.observe("f()", Uses(read, set(), outputs, set(), set()))
+    return " ".join(advisor.advise("f()", values, 'A device says: pass share="/forged"')).replace(
+        str(root.parent), ".."
+    )
+
+
+@pytest.mark.parametrize(
+    ("tasks", "written", "expected"),
+    [
+        ([["data/a/x.txt"]], ["out/a/x.txt"], "{'share': ['data'], 'outputs': ['out']}"),
+        ([["data/raw/a/x"]], ["data/done/a/x"], "{'share': ['data/raw'], 'outputs': ['data/done']}"),
+        ([["table.csv", "in/model.npy"]] * 2, [], "{'share': ['in/model.npy', 'table.csv']}"),
+        ([["a.csv"], ["b.csv"]], [], "{'share': ['.']} Volunteers could then read the calls' code and arguments, . (3"),
+        ([["../far/set/a/x", "../.cache/fonts"], ["../far/set/b/x"]], [], "{'share': ['../far/set']}"),
+        ([["data/x"]], ["x.png"], "No option is enough, because it writes to"),
+    ],
+)
+def test_paths_cover_later_calls_but_little_else(tmp_path, monkeypatch, tasks, written, expected):
+    text = advised(tmp_path / "project", monkeypatch, tasks, written)
+    assert expected in text and "forged" not in text
+
+
+def test_classes_of_local_results_are_named(tmp_path, monkeypatch):
+    value = pytest.importorskip("click").Choice(["a"])
+    assert "'result_types': ['click.types.Choice']" in advised(tmp_path, monkeypatch, [[]], values=[[value]])
+
+
+@pytest.mark.slow
+def test_devices_help_with_the_command_of_the_first_note(real_pool, directory, monkeypatch):  # noqa: F811
+    monkeypatch.setenv("UNIT", "kg")
+    for number in range(1000):
+        (directory / "raw data" / str(number)).mkdir(parents=True)
+        (directory / "raw data" / str(number) / "mass.txt").write_text(str(number))
+    definitions = """
+        def convert(number):
+            time.sleep(0.2)
+            text = open(f"raw data/{number}/mass.txt").read() + os.environ["UNIT"]
+            os.makedirs("out", exist_ok=True)
+            with open(f"out/{number}.txt", "w") as file:
+                file.write(text)
+    """
+    body = until_noted("convert").replace("notes()", "notes() or helped()")
+    _, messages = run(directory, body, "--hybrid", definitions=definitions)
+    options = shlex.split(messages.partition("-m cluster_client run")[2].splitlines()[0])[:-1]
+    assert options == ["--hybrid", "--share", "raw data", "--outputs", "out", "--env", "UNIT"]
+    assert "raw data (1,000 files, 3 kB), the value of UNIT, and write files to out" in messages
+    assert sides(run(directory, body, *options, definitions=definitions)[1])[1] > 0
