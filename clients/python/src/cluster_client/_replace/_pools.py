@@ -40,8 +40,16 @@ def attach_to_pool(pool: Any, shared: SharedPool) -> SharedPool | None:
     """Returns `shared`, or None if the pool is unsupported."""
     if not all(hasattr(pool, name) for name in _REQUIRED_ATTRIBUTES):
         return None
+    # On Windows, this queue has no lock for writers, and fails if our threads and the pool's own write at once.
+    if getattr(pool._outqueue, "_wlock", True) is None:
+        pool._outqueue.put = partial(_put_alone, threading.RLock(), pool._outqueue.put)
     pool._taskqueue = _TaskQueueGate(pool, shared)
     return shared
+
+
+def _put_alone(lock: threading.RLock, put: Callable[[object], None], message: object) -> None:
+    with lock:
+        put(message)
 
 
 class Processes:
