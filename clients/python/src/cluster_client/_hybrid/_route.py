@@ -10,6 +10,7 @@ import contextlib
 import copy
 import importlib
 import os
+import sys
 import threading
 import weakref
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -204,6 +205,8 @@ class HybridRoute:
         return self._has_ended
 
     def _new_executor(self, **options: Any) -> Executor:
+        if sys.__stderr__ is None:  # As in pythonw.exe, where loky's processes would fail to enable `faulthandler`.
+            options["env"] = {"PYTHONFAULTHANDLER": ""}
         executor: Executor = loky().ProcessPoolExecutor(self.processes, **options)
         return executor
 

@@ -63,7 +63,7 @@ def run_item(
         os.chdir(directory)
     callee, *calls = json.loads(text, object_hook=functools.partial(_revived, files))
     with contextlib.ExitStack() as stack:
-        if shows_output:
+        if shows_output and sys.stdout and sys.stderr:  # pythonw.exe has neither.
             stack.callback(sys.stdout.flush)
         else:
             stack.enter_context(contextlib.redirect_stdout(io.StringIO()))
