@@ -6,7 +6,6 @@ import contextlib
 import os
 import re
 import shutil
-import site
 import stat
 import sys
 import threading
@@ -18,6 +17,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from .._errors import CannotTravel, ClusterError
+from .._pickling._modules import package_directories
 from ._paths import Root, home, is_hidden, is_link, names_below, on_device, shown
 from ._snapshot import Snapshot
 
@@ -88,9 +88,8 @@ def risks(root: Root) -> Iterator[str]:
         yield "is hidden"
     if real.name == "__pycache__" or next(real.glob("__init__.*"), None):
         yield "is a Python package"
-    packages = [Path(it).resolve() for it in (*site.getsitepackages(), site.getusersitepackages())]
     if {"site-packages", "dist-packages"} & {it.lower() for it in real.parts} or any(
-        map(real.is_relative_to, packages)
+        map(real.is_relative_to, package_directories())
     ):
         yield "is inside site-packages"
     script = getattr(sys.modules.get("__main__"), "__file__", None)

@@ -78,7 +78,7 @@ def is_own_path(file: str) -> bool:
 
 @lru_cache(maxsize=1024)
 def _is_library_directory(directory: str) -> bool:
-    roots = (*_package_directories(), Path(os.__file__).parent)
+    roots = (*package_directories(), Path(os.__file__).parent)
     return f"{os.path.realpath(directory)}{os.sep}".startswith(tuple(f"{root}{os.sep}" for root in roots))
 
 
@@ -99,15 +99,16 @@ def is_submodule(package: str, name: str) -> bool:
 
 
 @lru_cache(maxsize=1)
-def _package_directories() -> tuple[Path, ...]:
+def package_directories() -> tuple[Path, ...]:
     paths = sysconfig.get_paths()
     directories = [paths["purelib"], paths["platlib"], *site.getsitepackages(), site.getusersitepackages()]
-    return tuple(Path(directory).resolve() for directory in directories)
+    # On Windows, `site` also lists the root of the environment, which is the project after `python -m venv .`.
+    return tuple(Path(it).resolve() for it in directories if it not in site.PREFIXES)
 
 
 def _is_installed(file: str) -> bool:
     path = Path(file).resolve()
-    if any(directory in path.parents or directory == path for directory in _package_directories()):
+    if any(directory in path.parents or directory == path for directory in package_directories()):
         return True
     # `pip install --target` and `uv run --with` put packages into other directories of `sys.path`.
     roots = (Path(it).resolve() for it in sys.path)
