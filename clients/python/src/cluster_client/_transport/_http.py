@@ -5,6 +5,7 @@ from __future__ import annotations
 import atexit
 import base64
 import contextlib
+import functools
 import gzip
 import http.client
 import importlib
@@ -12,6 +13,8 @@ import os
 import selectors
 import socket
 import ssl
+import subprocess
+import sys
 import threading
 import time
 import urllib.request
@@ -54,11 +57,15 @@ def _auth_headers(name: str | None, password: str | None, key: str) -> dict[str,
 
 
 def _tls_context() -> ssl.SSLContext:
-    """Falls back to certifi's CAs if there are none, as in slim containers and python.org's macOS build."""
+    """Falls back to certifi's CAs if there are none, as in slim containers and python.org's macOS build.
+
+    Windows starts with a few, and fetches the others only for its own TLS library, so it always gets them.
+    """
     context = ssl.create_default_context()
     directory = ssl.get_default_verify_paths().capath
     has_directory = directory and next(Path(directory).glob("*"), None)
-    if not (context.cert_store_stats()["x509"] or has_directory or os.environ.get("SSL_CERT_FILE")):
+    has_usual = sys.platform != "win32" and (context.cert_store_stats()["x509"] or has_directory)
+    if not (has_usual or os.environ.get("SSL_CERT_FILE")):
         for name in ("certifi", "pip._vendor.certifi"):
             with contextlib.suppress(ImportError, OSError):
                 context.load_verify_locations(importlib.import_module(name).where())
@@ -344,10 +351,22 @@ def compressed(body: bytes) -> tuple[bytes, dict[str, str]]:
     return body, {}
 
 
+@functools.cache
+def _proxy_of_macos(scheme: str, host: str) -> str:
+    """Reads the system's setting in another process, because the forks of one that has read it may crash."""
+    code = f"import urllib.request as it; it.proxy_bypass({host!r}) or print(it.getproxies().get({scheme!r}, ''))"
+    with contextlib.suppress(OSError, subprocess.SubprocessError):
+        return subprocess.check_output([sys.executable, "-ISc", code], text=True, timeout=_CONNECT_SECONDS).strip()
+    return ""
+
+
 def _proxy_for(scheme: str, host: str) -> tuple[str, int, dict[str, str]] | None:
     """Returns the host, port and authorization header of the proxy that the environment or the system names."""
-    url = urllib.request.getproxies().get(scheme)
-    if not url or urllib.request.proxy_bypass(host):
+    if sys.platform == "darwin" and not (urllib.request.getproxies_environment() or hasattr(sys, "frozen")):
+        url = _proxy_of_macos(scheme, host)
+    elif (url := urllib.request.getproxies().get(scheme, "")) and urllib.request.proxy_bypass(host):
+        return None
+    if not url:
         return None
     parts = urlsplit(url if "://" in url else f"http://{url}")
     headers = {}
