@@ -1,5 +1,6 @@
 """Machines unlike the developers': an index that refuses, no pip, no CA certificates, an old joblib."""
 
+import contextlib
 import http.server
 import importlib.util
 import runpy
@@ -7,10 +8,12 @@ import ssl
 import subprocess
 import sys
 import threading
+from types import SimpleNamespace
 
 import joblib
 import pytest
 
+from cluster_client._cache import _store
 from cluster_client._packages import _index
 from cluster_client._transport import _http
 
@@ -58,13 +61,37 @@ def test_uv_provides_pip_where_there_is_none(monkeypatch):
     assert [it[:2] for it in commands] == [[sys.executable, "-m"], ["/bin/uv", "run"]]
 
 
-def test_certifi_is_used_only_without_other_certificates(monkeypatch, tmp_path):
+def test_certifi_is_used_only_on_windows_or_without_other_certificates(monkeypatch, tmp_path):
     monkeypatch.setenv("SSL_CERT_DIR", str(tmp_path))
     monkeypatch.delenv("SSL_CERT_FILE", raising=False)
     monkeypatch.setattr(ssl.SSLContext, "load_default_certs", lambda *_: None)
     assert _http._tls_context().cert_store_stats()["x509_ca"] > 50
     (tmp_path / "0000.0").touch()
-    assert _http._tls_context().cert_store_stats()["x509_ca"] == 0
+    for platform in "linux", "win32":
+        monkeypatch.setattr(_http, "sys", SimpleNamespace(platform=platform))
+        assert bool(_http._tls_context().cert_store_stats()["x509_ca"]) == (platform == "win32")
+
+
+def test_proxy_settings_of_macos_are_read_once_in_another_process(monkeypatch):
+    """The variables stand in for the system's settings, and only that process sees them."""
+    monkeypatch.setattr(_http, "sys", SimpleNamespace(platform="darwin", executable=sys.executable))
+    monkeypatch.setattr("urllib.request.getproxies_environment", dict)
+    monkeypatch.delattr("urllib.request.getproxies")
+    monkeypatch.setenv("no_proxy", "near.invalid")
+    for port in 1, 2:
+        monkeypatch.setenv("https_proxy", f"http://127.0.0.1:{port}")
+        assert _http._proxy_for("https", "far.invalid") == ("127.0.0.1", 1, {})
+    assert _http._proxy_for("https", "near.invalid") is None
+
+
+def test_store_leaves_wal_mode_on_a_network_file_system_and_keeps_its_rows(monkeypatch, tmp_path):
+    monkeypatch.setattr(_store, "_MOUNTS", tmp_path / "mounts")
+    for count, (kind, mode) in enumerate([("ext4", "wal"), ("nfs4", "truncate")], 1):
+        _store._MOUNTS.write_text(f"a {tmp_path} nfs rw 0 0\nb {tmp_path}/my\\040home {kind} rw 0 0\n")
+        with contextlib.closing(_store.Store(tmp_path / "my home/store")) as store:
+            store.begin_scope(kind, "program", "function", {})
+            assert store._open_database.execute("PRAGMA journal_mode").fetchall() == [(mode,)]
+            assert store._open_database.execute("SELECT count(*) FROM scopes").fetchall() == [(count,)]
 
 
 def test_old_joblib_is_refused_at_import(monkeypatch):

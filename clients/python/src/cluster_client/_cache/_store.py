@@ -40,6 +40,8 @@ _PAGE_BYTES = 16 << 10
 #: A result of at least this size is stored in a separate file, because SQLite would write it twice (to its log and to
 #: the database), at four times the CPU time.
 _LARGE_BYTES = 1 << 20
+_MOUNTS = Path("/proc/self/mounts")
+_NETWORK_FILE_SYSTEMS = ("nfs", "cifs", "smb", "afs", "lustre", "gpfs", "beegfs", "ceph", "fuse.gluster", "fuse.sshfs")
 _SIZE_PRAGMAS = ("page_count", "freelist_count", "page_size")
 _FORMAT_1 = (
     "CREATE TABLE scopes (scope TEXT PRIMARY KEY, program TEXT, function TEXT, parts TEXT, used_at REAL)",
@@ -152,7 +154,8 @@ class Store:
         # leaves the database intact.
         database.executescript("PRAGMA foreign_keys = ON; PRAGMA synchronous = NORMAL")
         database.executescript(f"PRAGMA page_size = {_PAGE_BYTES}; PRAGMA auto_vacuum = FULL")
-        _use_write_ahead_log(database)
+        # WAL mode needs shared memory, so two machines with one home directory would damage the database.
+        _set_journal_mode(database, "TRUNCATE" if _is_on_network(self._directory) else "WAL")
         with database:
             database.execute("BEGIN IMMEDIATE")
             # Read the version again under the write lock, because another run may have migrated the database meanwhile.
@@ -425,14 +428,23 @@ def _lock_file(path: Path) -> sqlite3.Connection:
     return connection
 
 
-def _use_write_ahead_log(database: sqlite3.Connection) -> None:
-    """Enables WAL mode, retrying while another run has the database locked, since SQLite does not wait here itself."""
+def _is_on_network(directory: Path) -> bool:
+    """Whether a resolved path is on a network file system, as far as Linux or Windows tells."""
+    with contextlib.suppress(OSError, ValueError):
+        mounts = (line.split(" ") for line in os.fsdecode(_MOUNTS.read_bytes()).splitlines())
+        kinds = {Path(place.replace(r"\040", " ")): kind for _, place, kind, *_ in mounts}
+        return kinds[max(filter(directory.is_relative_to, kinds))].startswith(_NETWORK_FILE_SYSTEMS)
+    return directory.drive.startswith("\\\\")
+
+
+def _set_journal_mode(database: sqlite3.Connection, mode: str) -> None:
+    """Retries while another run has the database locked, since SQLite does not wait here itself."""
     import sqlite3
 
     deadline = time.monotonic() + _BUSY_SECONDS
     while True:
         try:
-            database.execute("PRAGMA journal_mode = WAL").fetchall()
+            database.execute(f"PRAGMA journal_mode = {mode}").fetchall()
             return
         except sqlite3.OperationalError as error:
             if "locked" not in str(error) or time.monotonic() > deadline:
