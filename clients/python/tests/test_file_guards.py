@@ -93,6 +93,26 @@ def test_device_writes_only_plain_files_inside_outputs(state, root):
         pool.submit(abs, 1).result()
 
 
+@pytest.mark.platform
+@pytest.mark.skipif(sys.platform != "win32", reason="needs Windows or Wine")
+def test_no_windows_spelling_leads_out_of_outputs(state, root):
+    key = root / "secret/key"
+    names = [r"..\secret\key", r"a\..\..\b", ".. /b", ".../b", str(key), key.as_posix(), str(key)[2:], rf"\\?\{key}"]
+    names += [f"{root.drive}b", f"{root.drive}../b", "old:stream", "old::$DATA", ":stream", "a::$INDEX_ALLOCATION/b"]
+    names += ["nul", "CON", "aux.txt", "com1 .txt", "LPT¹", "conout$", "prn/a", "old.", "old ", "GIT~1/config", "o*"]
+    out, before = on_device(root / "out"), tree(root)
+    paths = [*(f"{out}/{it}" for it in names), rf"{out}\..\b", f"{out}:stream", f"{out}./a", f"/?{out}/a", str(key)]
+    with ClusterExecutor(outputs="out") as pool:
+        for path in paths:
+            state.forged = writing(f"{out}/harmless", path)
+            with pytest.raises(ClusterError, match=r"outside of outputs=|which devices may not create"):
+                pool.submit(abs, 1).result()
+        assert tree(root) == before
+        state.forged = writing(f"{out.upper()}/new.txt")
+        pool.submit(abs, 1).result()
+    assert tree(root) == before | {root / "out/new.txt": b"x"}
+
+
 def test_names_of_sites_and_with_joiners_are_written(state, root):
     names = ["example.com/a", "notion.so/a", "d3.js/a", "\u0647\u200c\u0647.txt", "\U0001f469\u200d\U0001f52c.txt"]
     state.forged = writing(*(f"{on_device(root)}/out/{it}" for it in names))

@@ -363,32 +363,7 @@ def test_initializer_and_caches_read_shared_files(sharing, is_checked, monkeypat
     assert not is_checked or {len(it) for it in results.values()} == {1}
 
 
-@pytest.mark.slow
-def test_paths_of_a_windows_caller(sharing, tmp_path, monkeypatch):
-    def on_drive(path):
-        return f"/C:{path.as_posix()}"
-
-    def look(root):
-        write({f"{root}\\OUT\\new.txt": "new"})
-        names = ["data\\a.txt", f"c:{root[2:]}\\DATA\\A.TXT", Path(root.replace("\\", "/"), "data/a.txt").resolve()]
-        return [read(it) for it in names], os.listdir(f"{root}\\data")
-
-    if os.name != "nt":
-        for module in "sharing", "snapshot", "outputs", "messages":
-            monkeypatch.setattr(f"cluster_client._files._{module}.on_device", on_drive)
-        monkeypatch.setattr("cluster_client._files._paths.IGNORES_CASE", True)
-        plain = _sharing.Submission.settings.func
-        windows = property(lambda it: plain(it) | {"isWindows": True, "ignoresCase": True})
-        monkeypatch.setattr(_sharing.Submission, "settings", windows)
-    write({"data/a.txt": "a"})
-    os.mkdir("out")
-    root = (tmp_path.drive or "C:") + str(tmp_path).removeprefix(tmp_path.drive).replace("/", "\\")
-    assert sharing(share="data", outputs="out").submit(look, root).result() == (["a"] * 3, ["a.txt"])
-    assert read("out/new.txt") == "new"
-    with pytest.warns(DeviceDiffers, match="string with backslashes"):
-        assert sharing(share="data", outputs="out").submit(read, "data\\a.txt").result() == "a"
-
-
+@pytest.mark.skipif(os.name == "nt", reason="imitates macOS")
 def test_accents_match_in_either_form_as_on_macos(sharing, monkeypatch):
     monkeypatch.setattr(_sharing, "IGNORES_CASE", True)
     write({"data/donne\u0301es.csv": "a"})

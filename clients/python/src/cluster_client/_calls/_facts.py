@@ -30,3 +30,12 @@ def read(*, sends_arguments: bool, generation: int) -> dict[str, Any]:
         "python": sys.version_info[:2],
         "generation": generation,
     }
+
+
+def windows_code_pages() -> tuple[int, int] | None:
+    """Returns the ANSI and OEM code pages, for `_device/_windows.py`, or None on another system."""
+    if sys.platform == "win32":
+        from ctypes import windll
+
+        return windll.kernel32.GetACP(), windll.kernel32.GetOEMCP()
+    return None

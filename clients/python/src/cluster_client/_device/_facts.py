@@ -26,6 +26,7 @@ REPORTS = {
     "machine": "read the name of the machine or user, which devices do not have. Pass it as an argument",
     "program": "looked for a program, but devices have none. Look for it here, and pass the answer as an argument",
     "locale": "used a locale, but devices have only C. Return plain values, and format or sort them here",
+    "path": "used a path that Windows treats specially, such as 'a.', 'aux' or 'D:a', but devices do not. Respell it",
     **_word_size.REPORTS,
 }
 #: Packages that read the command line because their caller asks for it.

@@ -53,6 +53,11 @@ def install(source: str) -> None:
     _watch_getcwd()
 
 
+def on_windows(path: str) -> str:
+    """Spells an absolute path of the device's file system for a Windows caller. It is the inverse of `on_device`."""
+    return (f"{path[1:3]}/{path[4:]}" if path[2:3] == ":" else f"/{path}").replace("/", "\\")
+
+
 def _count_imports() -> None:
     """Counts running imports by hooking the module lock. Unlike an import wrapper, this adds no frame to tracebacks."""
     lock = sys.modules["_frozen_importlib"]._ModuleLockManager
@@ -74,8 +79,8 @@ def _watch_getcwd() -> None:
 
     @functools.wraps(original)
     def getcwd() -> str:
-        callers = (it for it in stack() if module_of(it).partition(".")[0] not in ("posixpath", "pathlib"))
-        frame = next((it for it in callers if module_of(it) != __name__), None)
+        helpers = "posixpath", "ntpath", "pathlib", "cluster_client"
+        frame = next((it for it in stack() if module_of(it).partition(".")[0] not in helpers), None)
         files.has_asked_for_cwd |= frame is None or not is_library(frame)
         return original()
 
@@ -155,6 +160,8 @@ class Files(Concern):
             sources += [(path, (str(bundle), len(index) + offset)) for path, offset in json.loads(index)]
         if settings["home"] != self._home:
             os.environ["HOME"] = self._home = settings["home"]
+            if _overlay.isWindows:
+                os.environ["USERPROFILE"] = on_windows(self._home)
         _overlay.setItem(json.dumps([{**settings, "cwd": self._initial_cwd or settings["cwd"]}, sources]))
 
     def begin_call(self) -> None:

@@ -14,12 +14,11 @@
  * @property {string[]} outputs
  * @property {string[]} missingOutputs seem to exist like the others, but may still be made
  * @property {[string, string][]} aliases other names of shared paths and outputs, longest first
- * @property {boolean} isWindows
  * @property {boolean} ignoresCase
  */
 
 // Emscripten numbers errors as WASI does.
-const [EIO, ENOENT, ENOTEMPTY, EXDEV] = [29, 44, 55, 75];
+const [EIO, ENOENT, ENOTDIR, ENOTEMPTY, EXDEV] = [29, 44, 54, 55, 75];
 const [O_ACCMODE, O_CREAT, O_EXCL, O_TRUNC, O_APPEND, O_DIRECTORY] = [3, 64, 128, 512, 1024, 65536];
 const [PROT_WRITE, MAP_PRIVATE] = [2, 2];
 const MODES = { file: 0o100644, directory: 0o40755, link: 0o120777, private: 0o40700 };
@@ -30,6 +29,8 @@ const TEMPORARY = '/tmp/device';
 const OF_RUNTIME = /^\/(lib|dev|proc|items|\.parked|data\/cluster-client|tmp\/device)(\/|$)/;
 /** System directories in which libraries look for fonts, time zones, certificates and the like. */
 const OF_SYSTEM = /^\/(etc|sys|s?bin|run|usr\/(local\/)?(share|lib|s?bin|etc|ssl|X11\w*))(\/|$)/;
+/** Matches the paths that Windows treats specially: endings that it drops, streams and the names of devices. */
+const SPECIAL_ON_WINDOWS = /[. ](\/|$)|...:[^/>]+$|\/(con|prn|aux|nul|com\d|lpt\d)(\.[^/]*)?$/i;
 const MAX_MISSES = 1000;
 const MAX_RETAINED_DESCRIPTORS = 256;
 
@@ -101,6 +102,8 @@ class Overlay {
   /** The number of imports in progress. Their lookups depend on earlier calls, and are not reported. */
   imports = 0;
   isInHook = false;
+  /** Whether paths arrive as Windows spells them. `_windows.py` sets it. */
+  isWindows = false;
   deviceCwd = DEVICE_HOME;
 
   /** @param {{ FS: FileSystemApi, _module: { HEAPU8: Uint8Array } }} python */
@@ -271,6 +274,19 @@ class Overlay {
     for (const node of this.kept.splice(count).reverse()) this.discard(node);
   }
 
+  /** @type {(path: string) => string} Resolves links, and spells the names that exist as their directories do. */
+  realPath(path) {
+    path = normalized(this.translated(path));
+    const node = this.existing(path);
+    return node ? this.FS.getPath(node) : joined(this.realPath(parentOf(path)), path.slice(path.lastIndexOf('/') + 1));
+  }
+
+  /** @type {(path: string, target: string) => boolean} Whether renaming would replace another file. */
+  wouldReplace(path, target) {
+    const [node, replaced] = [path, target].map((it) => this.existing(this.translated(it), false));
+    return Boolean(node && replaced && node !== replaced);
+  }
+
   // Hooks
 
   /**
@@ -283,8 +299,12 @@ class Overlay {
     const original = this.FS[name];
     this.FS[name] = (/** @type {any[]} */ ...given) => {
       const path = given[position];
-      const isOfCall = this.trace && !this.isInHook && typeof path === 'string' && path !== '';
-      if (!isOfCall || path.startsWith(MODULE_DIRECTORY)) return original(...given);
+      if (this.isInHook || typeof path !== 'string' || path === '' || path.startsWith(MODULE_DIRECTORY)) return original(...given);
+      if (!this.trace) {
+        // Imports and finalizers also run between calls.
+        if (this.isWindows) for (const it of name === 'rename' ? [0, 1] : [position]) given[it] = this.fromWindows(given[it]);
+        return original(...given);
+      }
       this.isInHook = true;
       this.absent = undefined;
       try {
@@ -379,17 +399,22 @@ class Overlay {
   lookupPath(original, path, options) {
     const found = this.attempt('stat', path, () => original(path, options));
     if (found.node) this.see(found.node);
+    if (found.node && path.endsWith('/') && this.FS.isFile(found.node.mode)) throw new this.FS.ErrnoError(ENOTDIR);
     return found;
   }
 
   /** @type {(original: any, path: string) => string[]} */
   readdir(original, path) {
     const own = original(path);
-    if (!this.settings) return own;
+    if (!this.settings && !this.isWindows) return own;
     const directory = this.FS.getPath(this.existing(path));
     const names = [...(this.listings.get(directory)?.entries.keys() ?? []), ...(this.implied.get(directory) ?? [])];
     const { removed } = this.current();
-    return [...new Set(['.', '..', ...names.filter((name) => !removed.has(joined(directory, name))), ...own])];
+    const all = new Set(['.', '..', ...names.filter((name) => !removed.has(joined(directory, name)))]);
+    const added = own.filter((/** @type {string} */ name) => !all.has(name));
+    if (!this.isWindows || added.length === 0) return [...all, ...added];
+    // NTFS keeps a directory in this order.
+    return [...all, ...added].sort((a, b) => (a.toUpperCase() < b.toUpperCase() ? -1 : 1));
   }
 
   /** @type {(original: any, path: string, mode: number, device: number) => FileNode} */
@@ -412,7 +437,8 @@ class Overlay {
     const node = this.existing(path, false);
     const isSharedDirectory = node?.isShared && FS.isDir(node.mode);
     if (isSharedDirectory && this.readdir(FS.readdir, path).length > 2) throw new FS.ErrnoError(ENOTEMPTY);
-    this.attempt('remove', path, () => original(path));
+    // Emscripten removes the entry by the name that it is given, which may have another case.
+    this.attempt('remove', path, () => original(node ? FS.getPath(node) : path));
     if (node.isShared) this.current().removed.add(FS.getPath(node));
   }
 
@@ -429,7 +455,17 @@ class Overlay {
     this.makeOutputParents(target);
     const replaced = this.existing(target, false);
     this.attempt('write', target, () => original(path, target));
-    if (replaced === node) return;
+    if (replaced === node) {
+      const name = normalized(target).replace(/.*\//s, '');
+      if (name === node.name) return;
+      // Only the case changes, which Emscripten takes for no change.
+      FS.hashRemoveNode(node);
+      delete node.parent.contents[node.name];
+      node.parent.contents[name] = Object.assign(node, { name });
+      FS.hashAddNode(node);
+    } else if (replaced && this.isLinked(replaced)) {
+      delete replaced.parent.contents[replaced.name];
+    }
     const trace = this.current();
     if (node.isShared) trace.removed.add(before);
     if (replaced?.isShared) trace.removed.add(FS.getPath(node));
@@ -464,7 +500,8 @@ class Overlay {
     path = normalized(path);
     if (this.imports > 0 || OF_RUNTIME.test(path) || created.has(path) || removed.has(path)) return;
     const [directory, name] = this.absent ?? [];
-    if (directory !== undefined && this.isComplete(directory) && !name?.startsWith('.')) {
+    // Listings have neither hidden files nor the short names of Windows.
+    if (directory !== undefined && this.isComplete(directory) && !(this.isWindows ? /^\.|~\d/ : /^\./).test(name ?? '')) {
       if (this.listings.has(directory)) seen.add(directory);
     } else if (missed.size < MAX_MISSES && (missed.get(path) ?? 'stat') === 'stat') {
       missed.set(path, kind);
@@ -502,6 +539,7 @@ class Overlay {
     // `makedirs` finds the missing parents by failing first, so those misses are no difference.
     const kind = missed.get(path);
     if (kind === 'write' || kind === 'remove' || (kind === 'stat' && this.FS.isDir(node.mode))) missed.delete(path);
+    if (this.isWindows && /[<>"|?*]/.test(node.name)) missed.set(path, 'special');
     this.write(node);
     return node;
   }
@@ -522,10 +560,10 @@ class Overlay {
     const { FS } = this;
     const directory = FS.getPath(parent);
     this.absent = [directory, name];
-    if (!this.settings) return undefined;
+    if (!this.settings && !this.isWindows) return undefined;
     const listing = this.listings.get(directory);
     const implied = this.implied.get(directory);
-    if (this.settings.ignoresCase && !listing?.entries.has(name) && !implied?.has(name)) {
+    if ((this.isWindows || this.settings?.ignoresCase) && !listing?.entries.has(name) && !implied?.has(name)) {
       const folded = this.fold(name);
       if (listing) listing.folded ??= new Map([...listing.entries.keys()].map((it) => [this.fold(it), it]));
       const others = [...(implied ?? []), ...Object.keys(parent.contents)];
@@ -573,15 +611,36 @@ class Overlay {
 
   /** @param {string} path as job code spells it, perhaps appended to the working directory */
   translated(path) {
+    if (this.isWindows) path = this.fromWindows(path);
     if (!path.startsWith('/')) path = joined(this.FS.currentPath, path);
     if (!this.settings) return path;
-    if (this.settings.isWindows) {
-      path = path.replace(/^.*?\/\\\\/, '/').replaceAll('\\', '/');
-      path = path.replace(/^.*\/([a-z]):(?=\/|$)/i, (_, drive) => `/${drive.toUpperCase()}:`);
-    }
     const plain = this.settings.aliases.length > 0 ? normalized(path) : path;
     const alias = this.settings.aliases.find(([name]) => isWithin(plain, name));
     return alias ? alias[1] + plain.slice(alias[0].length) : path;
+  }
+
+  /** @param {string} path Some system calls have appended it to the working directory, unless it starts with a slash. */
+  fromWindows(path) {
+    const cwd = this.FS.currentPath;
+    const isAppended = path.startsWith(`${cwd}/`);
+    let given = (isAppended ? path.slice(cwd.length + 1) : path).replaceAll('\\', '/');
+    given = given.replace(/^\/\/[?.]\/(unc\/)?/i, (_, isShare) => (isShare ? '//' : ''));
+    const [, letter, rest] = /^(?:.*\/)?([a-z]):(\/.*|$)/is.exec(given) ?? /^([a-z]):(.*)/is.exec(given) ?? [];
+    const current = /^\/([A-Z]:|[^/]+\/[^/]+)/.exec(cwd)?.[0] ?? '';
+    if (letter !== undefined) {
+      const drive = `/${letter.toUpperCase()}:`;
+      given = (drive === current && given[1] === ':' && !rest?.startsWith('/') ? `${cwd}/` : `${drive}/`) + rest;
+    } else if (!given.startsWith('/')) {
+      given = joined(cwd, given);
+    } else if ((isAppended || path[0] === '\\') && !given.startsWith('//') && !OF_RUNTIME.test(given)) {
+      given = current + given;
+    }
+    // Windows resolves `..` without looking at the directories.
+    path = normalized(given);
+    if (/\/nul$/i.test(path)) return '/dev/null';
+    const missed = this.imports === 0 && SPECIAL_ON_WINDOWS.test(path) && this.trace?.missed;
+    if (missed && missed.size < MAX_MISSES) missed.set(path, 'special');
+    return given.endsWith('/') ? joined(path, '') : path;
   }
 
   /** @type {(path: string, follow?: boolean) => FileNode | undefined} */
@@ -612,8 +671,8 @@ class Overlay {
   /** A name as the caller's file system compares it. That of macOS also ignores whether accents are composed.
    * @param {string} name */
   fold(name) {
-    if (!this.settings?.ignoresCase) return name;
-    return (this.settings.isWindows ? name : name.normalize()).toLowerCase();
+    if (this.isWindows) return name.toLowerCase();
+    return this.settings?.ignoresCase ? name.normalize().toLowerCase() : name;
   }
 
   /** @param {string} path */

@@ -10,6 +10,7 @@ from functools import cache, lru_cache
 from typing import Any
 
 from .._calls._environment import Variables
+from .._calls._facts import windows_code_pages
 from .._calls._futures import Task
 from .._calls._sending import Sending
 from .._calls._snapshot import Snapshot
@@ -178,11 +179,14 @@ def _program_blob(
     *,
     watches_files: bool,
 ) -> Blob:
-    text = program(frozenset() if variables else imports, uses_job=uses_job, packages=packages)
+    pages = windows_code_pages() if watches_files else None
+    text = program(frozenset() if variables or pages else imports, uses_job=uses_job, packages=packages)
     if watches_files:
         text += "\n\nfrom cluster_client import _overlay\nfrom cluster_client._device import _files\n\n"
         text += "_files.install(_overlay.SCRIPT)\n"
-    if variables:
+    if pages:
+        text += f"\nfrom cluster_client._device import _windows\n\n_windows.install{pages}\n"
+    if variables or pages:
         text += "\n\nfrom cluster_client._device._environment import import_with\n\n"
         text += f"import_with({dict(variables)!r}, {sorted(imports)!r})\n"
     return _blob(text.encode())

@@ -130,7 +130,6 @@ class Submission:
             "outputs": [*map(on_device, outputs)],
             "missingOutputs": [on_device(it) for it in outputs if not it.exists()],
             "aliases": sharing.aliases,
-            "isWindows": os.name == "nt",
             "ignoresCase": IGNORES_CASE,
         }
 
@@ -212,8 +211,6 @@ class ItemFiles:
         certain = [path for it in groups if len(it) <= _MAX_NAMED for path in it]
         self._attachments = Attachments([*self._sharing.of_setup.copy(), *certain], named, self._origin.name)
         self._verified = set(named)
-        if self._submission.settings["isWindows"]:
-            self._warn_of_backslashes(self._state.snapshot)
         return self._part()
 
     @contextlib.contextmanager
@@ -226,15 +223,6 @@ class ItemFiles:
                 size = error.args[0].partition(";")[0]
                 error.args = (f"{size}. The files written to outputs= count too: divide the work among more calls",)
             raise
-
-    def _warn_of_backslashes(self, snapshot: Snapshot) -> None:
-        texts = (it.replace("\\", "/") for names in self._groups for it in names if "\\" in it)
-        if self._submission.files_among(texts, snapshot):
-            sentence = (
-                "gets a path as a string with backslashes. The file opens on devices, but os.path and Path do not "
-                "split it there, so names derived from it are wrong. Pass Path objects"
-            )
-            self._submission.notices.warn(self._origin, "backslash", sentence)
 
     def release(self, _: object) -> None:
         """Drops the snapshot, so that a future that the caller keeps does not keep the copies of old files."""

@@ -176,7 +176,7 @@ def _number_of(value: object) -> int:
 
 
 def _portable(value: Any) -> Any:
-    """Reduces Windows' `Path`, `os.path` and their functions to the generic ones, since devices are POSIX."""
+    """Reduces Windows' `Path`, `os.path` and their functions to the generic names, which every device has."""
     if isinstance(value, pathlib.WindowsPath):
         return pathlib.Path, (value.as_posix(),)
     if value is os.path:

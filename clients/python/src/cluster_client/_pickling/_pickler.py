@@ -8,6 +8,7 @@ import enum
 import functools
 import importlib
 import io
+import os
 import pickle
 import re
 import sys
@@ -142,7 +143,7 @@ class Pickler(pickle.Pickler):
     def optional_binding(self, deferred: Deferred, *, is_wanted: bool) -> Call:
         """Returns the call that binds a global on devices, or does nothing if its value cannot be sent."""
         namespace, name, node = deferred
-        value, imports = _portable(name, namespace[name]), set()
+        value, imports = _portable(name, namespace[name], self._mode), set()
         if isinstance(value, ModuleType) and node:
             if _definitions.is_own_module(value):
                 value = self._trimmed(value, node, name, name)
@@ -406,7 +407,7 @@ class Pickler(pickle.Pickler):
         found: dict[str, Any] = {}
         self._note_variables(namespace, names - _MAINTAINED)
         for name in sorted((names - _MAINTAINED) & namespace.keys()):
-            found[name] = self._trimmed(_portable(name, namespace[name]), node, name, user)
+            found[name] = self._trimmed(_portable(name, namespace[name], self._mode), node, name, user)
             source = None if self.is_code_only else _libraries.exporter(name, found[name])
             if source and (reduced := self._libraries.imported(found[name], source, name)):
                 self._note(source, user)
@@ -419,10 +420,10 @@ class Pickler(pickle.Pickler):
         found = self._values(names, namespace, definition.node, user)
         if "__file__" in definition.text and "__file__" in namespace:
             self._note_variables(namespace, ["__file__"])
-            found["__file__"] = _portable("__file__", namespace["__file__"])
+            found["__file__"] = _portable("__file__", namespace["__file__"], self._mode)
         package = str(namespace.get("__package__") or "")
         if package and _searches_package(definition.text) and namespace.get("__file__") and _modules.is_own(package):
-            located = Call(_own_packages.locate, package, _portable("__file__", namespace["__file__"]))
+            located = Call(_own_packages.locate, package, str(namespace["__file__"]).replace(os.sep, "/"))
             found[f"import {package}.__init__"] = Call(_remote.first, _remote.Absent, located)
         for module, names_there, is_optional, is_conditional in _names.imports_of(definition.node, package):
             self.has_unlisted_inputs |= module not in sys.modules
@@ -480,7 +481,7 @@ class Pickler(pickle.Pickler):
         if names - known.keys():
             names = names | {"__getattr__"}
         self._note_variables(known, names - _MAINTAINED)
-        return {name: _portable(name, known[name]) for name in sorted(names - _MAINTAINED) if name in known}
+        return {name: _portable(name, known[name], self._mode) for name in sorted(names - _MAINTAINED) if name in known}
 
 
 class InterningPickler(Pickler):
@@ -534,9 +535,9 @@ def _emptied(registry: Any) -> object:
     return type(registry)(factory) if factory in _remote.REGISTRIES else type(registry)()
 
 
-def _portable(name: str, value: Any) -> Any:
-    """Resolves a `lazy import`. Converts `__file__` to forward slashes on Windows, because devices have POSIX paths."""
+def _portable(name: str, value: Any, mode: Mode) -> Any:
+    """Resolves a `lazy import`. Gives `__file__` forward slashes for a `Cluster`, whose calls have POSIX paths."""
     if type(value) is getattr(types, "LazyImportType", None):
         with contextlib.suppress(ImportError):
             return value.resolve()
-    return value.replace("\\", "/") if name == "__file__" and sys.platform == "win32" and value else value
+    return value.replace(os.sep, "/") if name == "__file__" and mode is Mode.CLUSTER and type(value) is str else value
