@@ -25,6 +25,7 @@ jobs:
           - { runner: ubuntu-24.04, container: "rust:1.95-bookworm" }
           - { runner: ubuntu-24.04-arm, container: "rust:1.95-bookworm" }
           - { runner: macos-15 }
+          # This runner ends in August 2027. docs/dev/RELEASING.md says what to do then.
           - { runner: macos-15-intel }
           - { runner: windows-2025 }
     runs-on: ${{ matrix.runner }}
@@ -86,14 +87,17 @@ jobs:
       - uses: actions/checkout@v6
         with:
           persist-credentials: false
-          sparse-checkout: dev/e2e/tests/package
+          sparse-checkout: |
+            clients/python
+            dev/e2e/tests/package
       - uses: actions/download-artifact@v8
         with:
           name: ${{ matrix.runner }}
           path: packages
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          # The tests compare `pathlib` here and on devices, which have this version.
+          python-version: "3.14"
       - name: Install Chromium, as this runner has no Chrome
         if: matrix.runner == 'ubuntu-24.04-arm'
         # A snap starts only for a user with a session.
@@ -110,6 +114,11 @@ jobs:
       - run: python dev/e2e/tests/package/first_result.py
         env:
           PYTHON_PACKAGES_URL: "off"
+      - name: Run the Python client's short tests
+        if: runner.os != 'Linux'
+        run: |
+          python -m pip install pytest joblib
+          python dev/e2e/tests/package/platform_tests.py
       - name: Run numpy and scikit-learn from the package CDN
         run: python dev/e2e/tests/package/scientific.py
 
