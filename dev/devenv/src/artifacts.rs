@@ -76,6 +76,11 @@ pub fn windows_program(name: &str) -> Result<PathBuf> {
     )
 }
 
+/// The directory in `target` with a Python for Windows, and the Python client's test dependencies.
+pub fn windows_python_directory(target: &Path) -> PathBuf {
+    target.join("python-windows")
+}
+
 /// The target directory of `shared/wasm-check`.
 pub fn wasm_check_directory(target: &Path) -> PathBuf {
     target.join("wasm-check")

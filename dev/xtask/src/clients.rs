@@ -39,7 +39,7 @@ pub(crate) fn ensure() -> Result<()> {
 
 /// Installs the Python client and its test tools into a virtual environment, and returns its path. It uses the
 /// recommended version of Python if that is available, and otherwise the machine's own.
-fn ensure_python() -> Result<PathBuf> {
+pub(crate) fn ensure_python() -> Result<PathBuf> {
     let python = interpreters::ensure(RECOMMENDED_PYTHON).unwrap_or_else(|error| {
         println!("The Python client is tested on this machine's Python, because {error}.");
         tools::PYTHON.into()
@@ -64,8 +64,7 @@ fn ensure_environment(python: &Path, environment: &Path) -> Result<()> {
         pip.args(tools::PIP_INSTALL).args(arguments);
         tools::run(pip.current_dir(&client))
     };
-    let project = fs::read_to_string(client.join("pyproject.toml"))?;
-    let requirements = project.split("\n[tool.").next().unwrap_or(&project);
+    let requirements = python_requirements()?;
     // A marker file records which checkout the virtual environment imports the client from, because several checkouts
     // share one target directory in CI.
     let (clone_marker, clone) = (environment.join("clone"), client.display().to_string());
@@ -85,6 +84,12 @@ fn ensure_environment(python: &Path, environment: &Path) -> Result<()> {
     let mut compile = Command::new(venv_program(environment, "python"));
     compile.args(["-m", "compileall", "-q", "src"]);
     tools::run(compile.current_dir(&client))
+}
+
+/// The part of `pyproject.toml` that decides what an environment contains.
+pub(crate) fn python_requirements() -> Result<String> {
+    let project = fs::read_to_string(directory("python").join("pyproject.toml"))?;
+    Ok(project.split("\n[tool.").take(1).collect())
 }
 
 /// Runs the linters and type checkers of all Python and JavaScript.

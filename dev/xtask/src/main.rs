@@ -34,6 +34,7 @@ mod trunk;
 mod vectors;
 mod wasm;
 mod webkit;
+mod windows_python;
 
 use anyhow::Result;
 use clap::{Parser, Subcommand};

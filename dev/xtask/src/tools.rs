@@ -199,6 +199,11 @@ pub(crate) fn ensure_python_program(
 
 /// Installs a package from conda-forge into a new directory.
 pub(crate) fn create_conda_environment(directory: &Path, package: &str) -> Result<()> {
+    run(&mut conda_creation(directory, package))
+}
+
+/// The command of [`create_conda_environment`], to which options can be added.
+pub(crate) fn conda_creation(directory: &Path, package: &str) -> Command {
     let mut micromamba = Command::new("micromamba");
     micromamba.args([
         "create",
@@ -207,7 +212,8 @@ pub(crate) fn create_conda_environment(directory: &Path, package: &str) -> Resul
         "--channel=conda-forge",
         "--prefix",
     ]);
-    run(micromamba.arg(directory).arg(package))
+    micromamba.arg(directory).arg(package);
+    micromamba
 }
 
 /// Installs Python's venv support if it is missing and we can. Returns whether it is available.

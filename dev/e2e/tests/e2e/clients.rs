@@ -12,11 +12,12 @@ use testkit::{PackageMirror, WorkerTab, artifacts};
 
 use crate::cluster::{Cluster, KEY, text};
 use crate::groups::invite_to;
+use crate::wine::Wine;
 
 /// The start of pytest's line for a skipped test.
 const SKIPPED: &str = "SKIPPED [";
 /// The pytest marker expression (`-m`) that selects the Python tests for a default test run.
-const MAIN_PATHS: &str = "not (scientific or slow or full or faults or interpreters)";
+const MAIN_PATHS: &str = "not (scientific or slow or full or faults or interpreters or platform)";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn javascript_client_suite_passes() -> Result<()> {
@@ -86,7 +87,8 @@ mod scientific {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn python_client_suite_passes() -> Result<()> {
-        let tests = pytest("(scientific or slow) and not (full or faults or interpreters)")?;
+        let tests =
+            pytest("(scientific or slow) and not (full or faults or interpreters or platform)")?;
         pass_with_workers(tests, Some(PackageMirror::scientific()?), SKIPPED).await
     }
 
@@ -97,6 +99,40 @@ mod scientific {
         async fn python_client_suite_passes() -> Result<()> {
             pass_with_workers(pytest("full")?, Some(PackageMirror::scientific()?), SKIPPED).await
         }
+    }
+}
+
+mod windows_python {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn short_python_tests_pass_under_wine() -> Result<()> {
+        let wine = Wine::new()?;
+        let mut tests = pytest_in(&wine, "platform")?;
+        // Importing the other files would take half a minute.
+        let files = ["platform", "windows_caller", "file_guards"];
+        tests.args(files.map(|name| format!("tests/test_{name}.py")));
+        pass_with_workers(tests, Some(PackageMirror::scientific()?), SKIPPED).await
+    }
+
+    mod side_paths {
+        use super::*;
+
+        /// The tests that need POSIX are skipped. Some wheels are written in Rust.
+        #[tokio::test(flavor = "multi_thread")]
+        async fn python_client_suite_passes_under_wine() -> Result<()> {
+            let wine = Wine::for_rust_programs()?;
+            let tests = pytest_in(&wine, "not (platform or faults or interpreters)")?;
+            pass_with_workers(tests, Some(PackageMirror::scientific()?), None).await
+        }
+    }
+
+    fn pytest_in(wine: &Wine, markers: &str) -> Result<Command> {
+        let mut pytest = wine.python(None)?;
+        pytest
+            .args(["-m", "pytest", "-m", markers])
+            .current_dir(artifacts::root().join("clients/python"));
+        Ok(pytest)
     }
 }
 

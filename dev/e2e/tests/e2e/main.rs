@@ -86,3 +86,4 @@ mod volunteers;
 mod wasi_commands;
 mod webcrypto;
 mod windows;
+mod wine;

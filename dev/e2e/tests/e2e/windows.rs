@@ -2,102 +2,16 @@
 
 use std::fs;
 use std::net::TcpStream;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
-use tempfile::TempDir;
+use anyhow::Result;
 use testkit::ports::free_port;
 use testkit::process::OwnedProcess;
 use testkit::{Browser, BrowserKind, WorkerTab, artifacts};
 
 use crate::cluster::{Cluster, JOB_LIMIT, KEY};
 use crate::up::{Up, succeeded};
-
-/// Rust's standard library imports this function of Windows 10, which Wine has had only since version 8.12.
-const PROCESS_PRNG: &str = "#include <windows.h>
-#include <ntsecapi.h>
-__declspec(dllexport) BOOL WINAPI ProcessPrng(PBYTE data, SIZE_T length) { return RtlGenRandom(data, length); }
-";
-
-/// A private Wine prefix. Dropping it kills its processes.
-struct Wine(TempDir);
-
-impl Wine {
-    fn new() -> Result<Self> {
-        let wine = Self(tempfile::tempdir()?);
-        let mut boot = wine.unix("wine");
-        // Wine's services inherit these streams, and would keep pipes open.
-        boot.stdout(Stdio::null()).stderr(Stdio::null());
-        ensure!(boot.arg("wineboot").status()?.success(), "wineboot failed");
-        let library = wine.at("prefix/drive_c/windows/system32/bcryptprimitives.dll");
-        if !library.exists() {
-            fs::write(wine.at("prng.c"), PROCESS_PRNG)?;
-            let mut compiler = wine.unix("x86_64-w64-mingw32-gcc");
-            succeeded(
-                compiler
-                    .args(["-shared", "prng.c", "-o"])
-                    .arg(library)
-                    .output()?,
-            );
-        }
-        Ok(wine)
-    }
-
-    fn at(&self, path: &str) -> PathBuf {
-        self.0.path().join(path)
-    }
-
-    fn variables(&self) -> [(&'static str, PathBuf); 5] {
-        [
-            ("HOME", self.at("")),
-            ("LANG", "C.UTF-8".into()),
-            ("WINEPREFIX", self.at("prefix")),
-            ("WINEDEBUG", "-all".into()),
-            // Wine would offer to download .NET and a browser engine.
-            ("WINEDLLOVERRIDES", "mscoree,mshtml=".into()),
-        ]
-    }
-
-    fn unix(&self, program: &str) -> Command {
-        let mut command = Command::new(program);
-        command.env_clear().envs(self.variables());
-        command.envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
-        command.current_dir(self.0.path()).stdin(Stdio::null());
-        command
-    }
-
-    fn command(&self, program: &str, words: &str) -> Result<Command> {
-        let mut command = self.unix("wine");
-        command.arg(artifacts::windows_program(program)?);
-        command.args(words.split(' '));
-        command.env("PYTHON_PACKAGES_URL", "off");
-        Ok(command)
-    }
-
-    /// Saves secrets from the Linux server, because an unoptimised build takes minutes to generate an RSA key.
-    fn add_secrets(&self, data_dir: &Path) -> Result<()> {
-        let mut generate = Command::new(artifacts::program("cluster-server")?);
-        let secrets = succeeded(generate.arg("gen-secrets").output()?);
-        fs::create_dir_all(data_dir)?;
-        Ok(fs::write(data_dir.join("secrets.env"), secrets)?)
-    }
-}
-
-impl Drop for Wine {
-    fn drop(&mut self) {
-        // Both act on this prefix alone.
-        for action in ["--kill", "--wait"] {
-            let _ = self.unix("wineserver").arg(action).status();
-        }
-    }
-}
-
-/// Wine shows the Linux file system as drive Z.
-fn windows_path(path: &Path) -> String {
-    format!("Z:{}", path.display()).replace('/', "\\")
-}
+use crate::wine::{Wine, windows_path};
 
 fn pages() -> String {
     windows_path(&artifacts::root().join("dist"))
@@ -114,7 +28,7 @@ fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
 #[tokio::test(flavor = "multi_thread")]
 async fn map_survives_server_kill_and_restore_under_wine() -> Result<()> {
     const ITEMS: usize = 400;
-    let wine = Wine::new()?;
+    let wine = Wine::for_rust_programs()?;
     let data = wine.at("my data");
     wine.add_secrets(&data)?;
     let server = artifacts::windows_program("cluster-server")?;
@@ -183,7 +97,7 @@ async fn map_survives_server_kill_and_restore_under_wine() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_up_maps_and_leaves_no_children_under_wine() -> Result<()> {
-    let wine = Wine::new()?;
+    let wine = Wine::for_rust_programs()?;
     wine.add_secrets(&wine.at("data"))?;
     let mut command = wine.command("cluster", "up --local-only --data-dir data -- --assets-dir")?;
     command.arg(pages());
@@ -226,4 +140,36 @@ async fn cluster_up_maps_and_leaves_no_children_under_wine() -> Result<()> {
     let address = up.host().trim_start_matches("http://");
     wait_until("the server ends", || TcpStream::connect(address).is_err());
     Ok(())
+}
+
+mod windows_python {
+    use super::*;
+
+    const SCRIPT: &str = "import pathlib, sys
+from cluster_client import LocalCluster
+settings = {'ASSETS_DIR': sys.argv[1], 'PYTHON_PACKAGES_URL': 'off'}
+with LocalCluster(local_only=True, data_dir='data', settings=settings) as local:
+    pathlib.Path('link').write_text(local.local_invite_url)
+    found = local.submit(lambda: (sys.platform, str(pathlib.Path('a/b')))).result()
+assert found == ('emscripten', str(pathlib.Path('a/b'))), found
+";
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn local_cluster_computes_and_stops_under_wine() -> Result<()> {
+        let wine = Wine::for_rust_programs()?;
+        wine.add_secrets(&wine.at("data"))?;
+        fs::write(wine.at("script.py"), SCRIPT)?;
+        let programs = artifacts::windows_program("cluster")?.with_file_name("");
+        let mut python = wine.python(Some(programs))?;
+        let mut python = OwnedProcess::spawn(python.arg("script.py").arg(pages()))?;
+        let read_link = || fs::read_to_string(wine.at("link")).unwrap_or_default();
+        wait_until("the cluster starts", || !read_link().is_empty());
+        let link = read_link();
+        let browser = Browser::launch(BrowserKind::Chromium).await?;
+        let _tab = WorkerTab::join(&browser, &link).await?;
+        assert!(python.wait_for(JOB_LIMIT)?.is_some_and(|it| it.success()));
+        let address = link.split('/').nth(2).unwrap();
+        wait_until("the server ends", || TcpStream::connect(address).is_err());
+        browser.close().await
+    }
 }

@@ -7,7 +7,7 @@ use devenv::artifacts::{PYTHON_VERSIONS, RECOMMENDED_PYTHON};
 
 use crate::{
     axe, clients, cross, deploy_matrix, interpreters, old_clients, oldest_browsers, package,
-    python_wheels, tools, wasm,
+    python_wheels, tools, wasm, windows_python,
 };
 
 /// A prerequisite of a test. The variants are prepared in order, so that system packages precede downloads and builds.
@@ -41,6 +41,9 @@ pub(super) enum Need {
     WasmCheck,
     OldClients,
     OldCli,
+    /// Wine, and a Python for Windows.
+    WindowsPython,
+    /// Wine, and the programs for Windows.
     Wine,
 }
 
@@ -51,6 +54,8 @@ impl Need {
             Some("need root, to mount disks or create machines")
         } else if self == Self::OldClients && !old_clients::are_available() {
             Some("need the history: git fetch --unshallow")
+        } else if self == Self::WindowsPython && !windows_python::is_available() {
+            Some("need Wine and micromamba, on Linux for x86-64")
         } else {
             None
         }
@@ -96,6 +101,7 @@ impl Need {
             Self::WasmCheck => wasm::build_check(),
             Self::OldClients => old_clients::ensure(),
             Self::OldCli => old_clients::ensure_cli(),
+            Self::WindowsPython => windows_python::ensure(),
             Self::Wine => cross::build_windows(),
         }
     }

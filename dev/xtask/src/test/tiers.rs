@@ -46,6 +46,7 @@ const ROWS: &[Row] = {
         (&["server::https::acme", "e2e::https"], Extended, &[Pebble]),
         (&["server::https::acme", "server::clocks", "server::released", "server::stalls"], Extended, &[Faketime]),
         (&["e2e::clients::oldest_python"], Extended, &[OldestPython]),
+        (&["*::windows_python"], Extended, &[Wheels, WindowsPython]),
         (&["e2e::compatibility"], Extended, &[OldClients]),
         (&["installer::service::tests::systemd"], Extended, &[Systemd]),
 
@@ -57,7 +58,7 @@ const ROWS: &[Row] = {
         (&["xtask::package::tests", "xtask::package::sbom"], Full, &[PackageTools]),
         (LONG_SIDE_PATHS, Full, &[]),
         (RARE_VARIATIONS, Full, &[]),
-        (&["e2e::windows"], Full, &[Wine]),
+        (&["e2e::windows", "e2e::clients::windows_python::side_paths"], Full, &[Wine]),
         (&["*::valgrind"], Full, &[Valgrind]),
         (&["*::interpreters"], Full, &[Interpreters]),
         (&["deploy", "proxy", "e2e::doctor::fronts", "e2e::nodes::upgrade"], Full, &[Root, Machines, Systemd]),
