@@ -15,9 +15,6 @@ use crate::python_script;
 use crate::report::Figure;
 use crate::setting::Setting;
 
-const TWO_CORES: &str =
-    "Object.defineProperty(Navigator.prototype, 'hardwareConcurrency', { value: 2 })";
-
 #[derive(Deserialize)]
 struct Output {
     scenarios: Vec<Scenario>,
@@ -42,7 +39,8 @@ struct Measured {
 
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let venv = dask_directory(&target_dir()?);
-    Ok(figures(&run_with_tabs(setting, &venv, "fleet.py").await?))
+    let output = run_with_tabs(setting, &venv, "fleet.py", 2).await?;
+    Ok(figures(&output))
 }
 
 /// Runs the Python benchmark `name` against a new server, and returns the measurements that it prints.
@@ -52,6 +50,7 @@ pub(crate) async fn run_with_tabs<T: DeserializeOwned>(
     setting: &Setting,
     venv: &Path,
     name: &str,
+    cores_per_tab: u32,
 ) -> Result<T> {
     let directory = setting.directory()?;
     let server = setting.server(directory.path(), 64)?.start()?;
@@ -77,7 +76,8 @@ pub(crate) async fn run_with_tabs<T: DeserializeOwned>(
     let path = invite.splitn(4, '/').last().context("a path")?;
     let mut tabs = Vec::new();
     for (port, browser) in ports.into_iter().zip(browsers.iter().cycle()) {
-        tabs.push(join(browser, &format!("http://127.0.0.1:{port}/{path}")).await?);
+        let url = format!("http://127.0.0.1:{port}/{path}");
+        tabs.push(join(browser, &url, cores_per_tab).await?);
     }
     drop(script.stdin.take());
     let output = serde_json::from_str(&next_line()??)?;
@@ -88,9 +88,12 @@ pub(crate) async fn run_with_tabs<T: DeserializeOwned>(
     Ok(output)
 }
 
-async fn join(browser: &Browser, url: &str) -> Result<WorkerTab> {
+async fn join(browser: &Browser, url: &str, cores: u32) -> Result<WorkerTab> {
     let page = browser.open_isolated("about:blank").await?;
-    page.run_before_load(TWO_CORES).await?;
+    let script = format!(
+        "Object.defineProperty(Navigator.prototype, 'hardwareConcurrency', {{ value: {cores} }})"
+    );
+    page.run_before_load(&script).await?;
     let tab = WorkerTab::follow(page, url).await?;
     tab.start().await?;
     // Drawing twelve pages in software would take a whole CPU core.

@@ -1,7 +1,7 @@
 //! Benchmarks unmodified Python scripts under `run --hybrid`, which shares work between local processes and devices.
 //!
 //! Their times are compared with plain Python and with an ideal schedule. The scenarios are in
-//! `clients/python/benchmarks/hybrid.py`.
+//! `clients/python/benchmarks/hybrid.py` and `classroom.py`.
 
 use anyhow::Result;
 use serde::Deserialize;
@@ -28,7 +28,8 @@ struct Measured {
 
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let venv = python_client_directory(&target_dir()?);
-    let output: Output = fleet::run_with_tabs(setting, &venv, "hybrid.py").await?;
+    let output: Output = fleet::run_with_tabs(setting, &venv, "hybrid.py", 2).await?;
+    let classroom: Output = fleet::run_with_tabs(setting, &venv, "classroom.py", 6).await?;
     let times = output
         .times
         .into_iter()
@@ -36,6 +37,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let shares = output
         .shares
         .into_iter()
+        .chain(classroom.shares)
         .map(|row| Figure::high(row.title, "of ideal", row.samples).goal(row.goal));
     Ok(times.chain(shares).collect())
 }

@@ -45,9 +45,9 @@ class Scenario(NamedTuple):
     goal: float
     loses_devices: bool = False
 
-    def ideal_seconds(self) -> float:
+    def ideal_seconds(self, slots: int = SLOTS) -> float:
         """Returns the run time if each call goes to the local process or device slot that finishes it first."""
-        durations = [self.seconds] * PROCESSES + [self.seconds * DEVICE_SLOWNESS] * SLOTS * (not self.loses_devices)
+        durations = [self.seconds] * PROCESSES + [self.seconds * DEVICE_SLOWNESS] * slots * (not self.loses_devices)
         ends = (duration * count for duration in durations for count in range(1, self.calls + 1))
         return self.rounds * heapq.nsmallest(self.calls, ends)[-1]
 
@@ -69,7 +69,7 @@ def timed(*arguments: object, url: str | None = None) -> tuple[float, str]:
     """Runs a function of `hybrid_scripts.py`, under `run --hybrid` if there is a `url`. Returns its time and output."""
     prefix = ["-m", "cluster_client", "run", "--hybrid", "--url", url] if url else []
     command, begin = [sys.executable, *prefix, str(SCRIPTS), *map(str, arguments)], time.monotonic()
-    output = subprocess.check_output(command, text=True, env=os.environ | {"OMP_NUM_THREADS": "1"}, timeout=600)
+    output = subprocess.check_output(command, text=True, env=os.environ | {"OMP_NUM_THREADS": "1"}, timeout=1500)
     return time.monotonic() - begin, output
 
 

@@ -12,7 +12,8 @@ import math
 import multiprocessing
 import sys
 import time
-from concurrent.futures import ProcessPoolExecutor
+from collections.abc import Callable
+from concurrent.futures import ProcessPoolExecutor, as_completed
 
 PROCESSES, DEVICE_SLOWNESS = 4, 2
 
@@ -82,6 +83,56 @@ def sleeping(rounds: int, calls: int, seconds: float) -> None:
     with multiprocessing.Pool(PROCESSES) as pool:
         for _ in range(rounds):
             pool.map(sleep, [seconds] * calls, 1)
+
+
+def with_map(rounds: int, calls: list[float], initializer: Callable[[], None] | None = None) -> None:
+    with multiprocessing.Pool(PROCESSES, initializer) as pool:
+        for _ in range(rounds):
+            pool.map(sleep, calls)
+
+
+def with_new_pools(rounds: int, calls: list[float]) -> None:
+    for _ in range(rounds):
+        with_map(1, calls)
+
+
+def allow_recursion() -> None:
+    sys.setrecursionlimit(2_000)
+
+
+def with_initializers(rounds: int, calls: list[float]) -> None:
+    for _ in range(rounds):
+        with_map(1, calls, allow_recursion)
+
+
+def with_imap(rounds: int, calls: list[float]) -> None:
+    with multiprocessing.Pool(PROCESSES) as pool:
+        for _ in range(rounds):
+            list(pool.imap(sleep, iter(calls)))
+
+
+def with_submit(rounds: int, calls: list[float]) -> None:
+    with ProcessPoolExecutor(PROCESSES) as executor:
+        for _ in range(rounds):
+            for future in as_completed([executor.submit(sleep, seconds) for seconds in calls]):
+                future.result()
+
+
+def with_joblib(rounds: int, calls: list[float]) -> None:
+    from joblib import Parallel, delayed
+
+    for _ in range(rounds):
+        Parallel(PROCESSES)(map(delayed(sleep), calls))
+
+
+def loops(plan: list[tuple[str, int, int, float]]) -> list[float]:
+    """Runs the functions above that `plan` names, each with its rounds, calls and their length. Returns their times."""
+    times = []
+    for name, rounds, calls, seconds in plan:
+        began = time.monotonic()
+        globals()[name](rounds, [seconds] * calls)
+        times.append(time.monotonic() - began)
+    return times
 
 
 if __name__ == "__main__":

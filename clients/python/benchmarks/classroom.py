@@ -1,0 +1,60 @@
+"""Times twelve ordinary uses of a pool under `run --hybrid`, with devices that could make each ten times as fast.
+
+`cargo xtask bench hybrid` runs this after `hybrid.py`, and reads the same two lines from it. One process runs all
+scenarios, after a first map has started Python on every slot. The 72 interpreters need about 16 GB of memory.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import statistics
+import sys
+import urllib.parse
+
+from fleet_links import Links
+from hybrid import IS_BRIEF, ROUND_TRIP, Scenario, is_wanted, timed
+
+DEVICES, SLOTS_PER_DEVICE = 1 if IS_BRIEF else 12, 6
+MEAN_GOAL = 0 if IS_BRIEF else 0.75
+#: Each scenario, with the function of `hybrid_scripts.py` that spells its loop.
+LOOPS = {
+    Scenario("map", 1, 800, 1, 0.85): "with_map",
+    Scenario("map of short calls", 1, 60_000, 0.01, 0.65): "with_map",
+    Scenario("imap", 1, 800, 1, 0.8): "with_imap",
+    Scenario("imap of short calls", 1, 20_000, 0.015, 0.5): "with_imap",
+    Scenario("submit", 1, 3_000, 0.2, 0.85): "with_submit",
+    Scenario("joblib", 1, 800, 1, 0.85): "with_joblib",
+    Scenario("joblib of short calls", 1, 10_000, 0.05, 0.75): "with_joblib",
+    Scenario("long calls", 1, 80, 10, 0.65): "with_map",
+    Scenario("generations", 8, 160, 0.5, 0.8): "with_map",
+    Scenario("a pool for each round", 8, 160, 0.5, 0.8): "with_new_pools",
+    Scenario("joblib for each round", 8, 160, 0.5, 0.8): "with_joblib",
+    Scenario("an initializer for each round", 4, 160, 0.5, 0.7): "with_initializers",
+}
+if IS_BRIEF:
+    LOOPS = {it._replace(rounds=1, calls=4, seconds=0.01, goal=0): loop for it, loop in LOOPS.items()}
+
+
+def measure(scenarios: list[Scenario], url: str) -> list[dict[str, object]]:
+    warm_up = ["with_submit", 1, *((1, 0) if IS_BRIEF else (1_500, 2))]
+    plan = [[LOOPS[it], it.rounds, it.calls, it.seconds] for it in scenarios]
+    times = json.loads(timed("loops", json.dumps([warm_up, *plan]), url=url)[1])[1:]
+    # Each round waits once for its calls to reach devices, and once for their results.
+    ideals = (it.ideal_seconds(DEVICES * SLOTS_PER_DEVICE) + 2 * ROUND_TRIP * it.rounds for it in scenarios)
+    rows = [(it.title, ideal / seconds, it.goal) for it, ideal, seconds in zip(scenarios, ideals, times, strict=True)]
+    rows.append(("geometric mean", statistics.geometric_mean(row[1] for row in rows), MEAN_GOAL))
+    return [{"title": f"classroom: {title}", "samples": [share], "goal": goal} for title, share, goal in rows]
+
+
+def main() -> None:
+    scenarios = [it for it in LOOPS if is_wanted(f"classroom: {it.title}")]
+    links = Links(urllib.parse.urlsplit(os.environ["CLUSTER_HOST"]).port or 80, DEVICES, ROUND_TRIP)
+    print(json.dumps(links.device_ports if scenarios else []), flush=True)
+    sys.stdin.read()
+    shares = measure(scenarios, f"http://127.0.0.1:{links.client_port}") if scenarios else []
+    print(json.dumps({"times": [], "shares": shares}))
+
+
+if __name__ == "__main__":
+    main()
