@@ -1,11 +1,13 @@
 """The command that a hybrid run suggests when devices lack files, variables or classes."""
 
 import shlex
+import shutil
 import sys
 
 import pytest
 from test_hybrid import directory, run, sides, until_noted  # noqa: F401 (a fixture)
 
+from cluster_client import ClusterExecutor
 from cluster_client._device._state import Uses
 from cluster_client._replace._advice import Advisor
 
@@ -33,7 +35,7 @@ def advised(root, monkeypatch, tasks, written=(), values=()):
         ([["data/a/x.txt"]], ["out/a/x.txt"], "{'share': ['data'], 'outputs': ['out']}"),
         ([["data/raw/a/x"]], ["data/done/a/x"], "{'share': ['data/raw'], 'outputs': ['data/done']}"),
         ([["table.csv", "in/model.npy"]] * 2, [], "{'share': ['in/model.npy', 'table.csv']}"),
-        ([["a.csv"], ["b.csv"]], [], "{'share': ['.']} Volunteers could then read the calls' code and arguments, . (3"),
+        ([["a.csv"], ["b.csv"]], [], "{'share': ['.']} Volunteers could then read the calls' code and arguments, this"),
         ([["../far/set/a/x", "../.cache/fonts"], ["../far/set/b/x"]], [], "{'share': ['../far/set']}"),
         ([["data/x"]], ["x.png"], "No option is enough, because it writes to"),
     ],
@@ -59,6 +61,7 @@ def test_devices_help_with_the_command_of_the_first_note(real_pool, directory, m
             time.sleep(0.2)
             text = open(f"raw data/{number}/mass.txt").read() + os.environ["UNIT"]
             os.makedirs("out", exist_ok=True)
+            assert not os.path.exists(f"out/{number}.txt")
             with open(f"out/{number}.txt", "w") as file:
                 file.write(text)
     """
@@ -67,4 +70,15 @@ def test_devices_help_with_the_command_of_the_first_note(real_pool, directory, m
     options = shlex.split(messages.partition("-m cluster_client run")[2].splitlines()[0])[:-1]
     assert options == ["--hybrid", "--share", "raw data", "--outputs", "out", "--env", "UNIT"]
     assert "raw data (1,000 files, 3 kB), the value of UNIT, and write files to out" in messages
+    shutil.rmtree(directory / "out")
     assert sides(run(directory, body, *options, definitions=definitions)[1])[1] > 0
+
+
+@pytest.mark.scientific
+@pytest.mark.filterwarnings("error:.*looked for")
+def test_replacing_an_image_does_not_count_as_reading_the_old_one(real_pool, account, tmp_path):
+    image = pytest.importorskip("PIL.Image")
+    (path := tmp_path / "old.png").touch()
+    with ClusterExecutor(**account, outputs=tmp_path) as pool:
+        pool.submit(lambda: image.new("L", (1, 1)).save(path)).result()
+    assert path.read_bytes().startswith(b"\x89PNG")

@@ -29,6 +29,9 @@ class Result:
     def __init__(self, works, values, objection=None, is_refused=False):
         self.works, self.values, self.objection, self.is_refused = works, values, objection, is_refused
 
+    def judge(self, is_sample):
+        assert is_sample
+
     def accept(self):
         self.works[0].world.interleave()
         if self.is_refused:

@@ -19,6 +19,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from ._concern import SETUP, Concern, Item, is_library, module_of, stack
+from ._import_hooks import when_imported
 from ._remote import Scope
 from ._variables import Variables
 
@@ -51,6 +52,7 @@ def install(source: str) -> None:
         vars(sys.modules["tempfile"])["tempdir"] = None
     _count_imports()
     _watch_getcwd()
+    when_imported("PIL.Image", lambda module: setattr(module, "os", _OsOfPillow(os)))
 
 
 def on_windows(path: str) -> str:
@@ -85,6 +87,26 @@ def _watch_getcwd() -> None:
         return original()
 
     os.getcwd = vars(sys.modules["posix"])["getcwd"] = getcwd
+
+
+class _OsOfPillow:
+    """Pillow asks whether a file exists before it saves one, but only to clean up after an error.
+
+    This stands in for its `os` and `os.path`, so that replacing an image does not count as depending on the old one.
+    """
+
+    def __init__(self, module: object) -> None:
+        self._module = module
+
+    def __getattr__(self, name: str) -> Any:
+        return _OsOfPillow(os.path) if name == "path" else getattr(self._module, name)
+
+    def exists(self, path: str) -> bool:
+        _overlay.imports += 1  # The overlay records no accesses during imports.
+        try:
+            return os.path.exists(path)  # noqa: PTH110
+        finally:
+            _overlay.imports -= 1
 
 
 class _GuardedJob:

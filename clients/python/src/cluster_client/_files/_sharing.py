@@ -300,10 +300,14 @@ class ItemFiles:
         outputs = _report.read_report(section, calls).outputs.values()
         return any(output.origin != "new" for of_call in outputs for output in of_call)
 
-    def differences(self, section: object, calls: int) -> Iterator[str]:
-        """Yields a message for each file access of a device's calls that might have behaved differently locally."""
+    def differences(self, section: object, calls: int, *, is_sample: bool) -> Iterator[str]:
+        """Yields a message for each file access of a device's calls that might have behaved differently locally.
+
+        With `is_sample`, the same calls also run locally, so outputs that the device found missing may now exist.
+        """
         report = _report.read_report(section, calls)
-        events = [event for events in report.events.values() for event in events]
+        expected = {("stat", it.path) for outputs in report.outputs.values() for it in outputs if is_sample}
+        events = [event for events in report.events.values() for event in events if event not in expected]
         if events:
             yield from (
                 text for _, text in self._sharing.explainer.sentences(events, self._submission.cwd, self._anchors())

@@ -308,6 +308,8 @@ class DeviceSide:
                 return
         try:
             result = attempt.future.result()
+            if attempt.sample and result.objection:
+                result.judge(is_sample=True)
             for each, own in () if result.objection else attempt.divide([(it, None) for it in result.values]):
                 each.check(own)
         except BaseException as error:

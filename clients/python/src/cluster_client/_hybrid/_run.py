@@ -6,6 +6,7 @@ import atexit
 import contextlib
 import logging
 import os
+import re
 import sys
 import threading
 import time
@@ -41,6 +42,7 @@ _REPORT_AFTER_SECONDS = 2.0
 #: for its clean-up requests to finish.
 _FIRST_ANSWER_SECONDS, _CLOSING_SECONDS = 0.2, 1.0
 _MAX_FUNCTIONS, _MAX_NOTES, _MAX_NOTE_CHARACTERS = 1_000, 10, 1_000
+_PARTIAL_ADVICE = re.compile(r"\. (To let devices|To get it|Pass|If you trust)\b.*", re.S)
 
 
 class HybridRun:
@@ -324,10 +326,13 @@ class HybridRun:
             if key in self._shown_note_keys or len(self._shown_note_keys) >= _MAX_NOTES:
                 return
             self._shown_note_keys.add(key)
-        lines = ["note: " + " ".join(advice(printable(text[:_MAX_NOTE_CHARACTERS])).splitlines())]
+        lines: Sequence[str] = ()
         with contextlib.suppress(Exception):  # The advice examines the program's files and results, in a pool's thread.
-            lines += advise(text) if advise else ()
-        write_line("\n  ".join(lines))
+            lines = advise(text) if advise else ()
+        if lines:  # They replace the reason's own advice, which knows only the first thing that a device has lacked.
+            text = _PARTIAL_ADVICE.sub(".", text)
+        note = " ".join(advice(printable(text[:_MAX_NOTE_CHARACTERS])).splitlines())
+        write_line("\n  ".join([f"note: {note}", *lines]))
 
 
 def _gain(saved_seconds: float, seconds: float) -> str:

@@ -126,7 +126,8 @@ class Advisor:
 
     def _consequences(self) -> str:
         added = self._added
-        readable = [f"{name} ({_extent(self._start / name)})" for name in added["share"]]
+        names = {".": "this whole directory"}
+        readable = [f"{names.get(name, name)} ({_extent(self._start / name)})" for name in added["share"]]
         readable += [f"the value of {name}" for name in added["env"]]
         text = "Volunteers could then read " + ", ".join(["the calls' code and arguments", *readable])
         text += f", and write files to {', '.join(added['outputs'])}" * bool(added["outputs"])

@@ -133,14 +133,18 @@ class ExactReader:
             raise ResultIsPickle(self.code.name)
         return message
 
-    def objection(self, message: Message) -> str | None:
+    def objection(self, message: Message, *, is_sample: bool = False) -> str | None:
         """Returns a reason to suspect that the calls behaved differently on the device than they would locally.
 
         Examples are an exception, an integer overflow and a missing file. Returns None if there is no such reason.
         """
         name, reporting = self.code.name, self._reporting
         notices = explained(reporting.kinds, message.sections.get("notices"), reporting.withheld)
-        files = self.files.differences(message.sections["files"], self._calls) if "files" in message.sections else ()
+        files = (
+            self.files.differences(message.sections["files"], self._calls, is_sample=is_sample)
+            if "files" in message.sections
+            else ()
+        )
         sentences = (f"{name} {sentence}" for sentence in chain(notices, files))
         errors = (f"{_RAISED} {summary_of(error)}" for _, error in message.outcomes if error is not None)
         overflows = (f"A device warned of an {text}" for text in warning_texts(message.warnings) if is_overflow(text))
@@ -190,12 +194,18 @@ class TentativeResult:
         change = self._message.sections.get("state")
         self.change = change[:200] if type(change) is str else None
         self.values = [value for value, _ in self._message.outcomes]
-        self.objection, self.has_effects = reader.objection(self._message), _has_effects(self._message)
-        #: Whether the only objection is an exception, which the call may raise anywhere.
-        self.has_raised = (self.objection or "").startswith(_RAISED)
-        if not self.objection and f"{DEVICE_TEMPORARY}/".encode() in line["value"]:
-            self.objection = "It returns or prints the path of a temporary file, which would exist only on the device"
+        self.has_effects = _has_effects(self._message)
+        self._has_temporary_path = f"{DEVICE_TEMPORARY}/".encode() in line["value"]
+        self.judge(is_sample=False)
         self.cpu_seconds = time.thread_time() - began
+
+    def judge(self, *, is_sample: bool) -> None:
+        """Looks for a reason to reject the result. `is_sample` means that it only serves a comparison."""
+        self.objection: str | None = self._reader.objection(self._message, is_sample=is_sample)
+        #: Whether the objection is an exception, which the call may raise anywhere.
+        self.has_raised = (self.objection or "").startswith(_RAISED)
+        if not self.objection and self._has_temporary_path:
+            self.objection = "It returns or prints the path of a temporary file, which would exist only on the device"
 
     def accept(self) -> list[Outcome]:
         with no_fork():
