@@ -86,9 +86,9 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         },
         has_short_models: !is_full,
     };
-    // Every tier has tests of the clients, whose tools and wheels are mostly downloads.
+    // Every tier has tests of the clients, whose tools are mostly downloads.
     let build = || wasm::build_beside(plan.pages, || plan.build());
-    let tests = tools::beside(|| Need::Wheels.prepare(plan.pages), build)?;
+    let tests = tools::beside(|| Need::ClientTools.prepare(plan.pages), build)?;
     let paths: Vec<&str> = tests.iter().map(|test| &*test.path).collect();
     let stale = tiers::stale_modules(&paths, highest);
     ensure!(

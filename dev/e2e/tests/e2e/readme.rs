@@ -1,52 +1,41 @@
-//! The README's Python example and its commands for the `examples/` directory, on a real tab with NumPy.
+//! The README's commands for each kind of work, on a real tab.
 
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
-use testkit::{PackageMirror, artifacts};
+use testkit::artifacts;
 
 use crate::cluster::{Cluster, JOB_LIMIT, KEY};
 
 const README: &str = include_str!("../../../../README.md");
-const INTERVAL: &str = "[3.28291667 4.95      ]\n";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn examples_run_without_a_warning() -> Result<()> {
-    let mirror = PackageMirror::scientific()?;
-    let net = Cluster::start_with(|setup| mirror.used_by(setup)).await?;
+    let net = Cluster::start().await?;
     let _tab = net.join().await?;
     let directory = tempfile::tempdir()?;
     symlink(
         artifacts::root().join("examples"),
         directory.path().join("examples"),
     )?;
-    fs::write(
-        directory.path().join("bootstrap.py"),
-        python_block("python\n")?,
-    )?;
     let programs = [
         artifacts::program("cluster")?.with_file_name(""),
         artifacts::python_client_directory(&artifacts::target_dir()?).join("bin"),
     ];
-    let commands = README.lines().filter(|it| {
-        ["cluster map examples/", "cluster run examples/"]
-            .iter()
-            .any(|start| it.starts_with(start))
-    });
-    ensure!(commands.clone().count() > 0, "the README has no commands");
-    for line in ["python bootstrap.py"].into_iter().chain(commands) {
+    for line in commands()? {
         let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", line]).current_dir(&directory);
+        shell.args(["-c", &line]).current_dir(&directory);
         shell.env("PATH", std::env::join_paths(&programs)?);
+        shell.env("XDG_CACHE_HOME", directory.path());
         shell.env("PYTHONPATH", artifacts::root().join("clients/python/src"));
         shell
             .env("CLUSTER_HOST", net.server.base())
             .env("CLIENT_API_KEY", KEY);
         let output = tokio::task::spawn_blocking(move || quiet_output(shell)).await??;
-        if line.starts_with("python") {
-            assert_eq!(output, INTERVAL);
+        if line.starts_with("python -c") {
+            assert_eq!(output, "[1, 2]\n");
         }
     }
     net.close().await
@@ -58,8 +47,8 @@ mod slow {
 
     /// `cluster up` stands for the demo, which runs it after its build.
     #[test]
-    fn python_section_works_in_a_new_environment() -> Result<()> {
-        let (clone, mirror) = (tempfile::tempdir()?, PackageMirror::scientific()?);
+    fn set_up_works_in_a_new_environment() -> Result<()> {
+        let clone = tempfile::tempdir()?;
         let at = |path| clone.path().join(path);
         fs::create_dir(at("target"))?;
         symlink(
@@ -67,7 +56,6 @@ mod slow {
             at("target/debug"),
         )?;
         symlink(artifacts::root().join("clients"), at("clients"))?;
-        fs::write(at("bootstrap.py"), python_block("python\n")?)?;
         let shell = |script: &str| {
             let mut shell = Command::new("/bin/sh");
             shell.args(["-ec", script]).current_dir(&clone);
@@ -81,26 +69,41 @@ mod slow {
         };
         let mut demo = shell("exec target/debug/cluster up --data-dir target/demo-data");
         demo.env("CLUSTER_LOCAL_ONLY", "1")
-            .env("PYTHON_PACKAGES_URL", mirror.url())
-            .env("PYTHON_PACKAGES_LOCK", mirror.lock());
+            .env("PYTHON_PACKAGES_URL", "off");
         let mut up = Up::start(demo)?;
-        let script = format!("{}cluster jobs\npython bootstrap.py", python_block("sh\n")?);
+        let setup = section()?
+            .split("```")
+            .find_map(|it| it.strip_prefix("sh\n"))
+            .context("no set-up")?;
+        let script = format!("{setup}cluster jobs\n{}", commands()?[1]);
         let output = quiet_output(shell(&script))?;
-        ensure!(output.ends_with(INTERVAL), "{output}");
+        ensure!(output.ends_with("[1, 2]\n"), "{output}");
         ensure!(up.process.stop(JOB_LIMIT)?.success());
         Ok(())
     }
 }
 
-/// Returns the first code block of the Python section whose fence continues with `language`.
-fn python_block(language: &str) -> Result<&'static str> {
-    let (_, section) = README
-        .split_once("## From Python")
-        .context("no Python section")?;
-    let block = section
-        .split("```")
-        .find_map(|it| it.strip_prefix(language));
-    block.with_context(|| format!("no block of {language}"))
+fn section() -> Result<&'static str> {
+    let mut sections = README.split("\n## ");
+    sections
+        .find(|it| it.starts_with("Run something"))
+        .context("no such section")
+}
+
+/// Returns the table's commands as lines for the shell. A notebook prints the value of its cell.
+fn commands() -> Result<Vec<String>> {
+    let cells = section()?.lines().filter_map(|row| {
+        row.split(" | ")
+            .nth(1)?
+            .strip_prefix('`')?
+            .strip_suffix('`')
+    });
+    let commands = Vec::from_iter(cells.map(|cell| match cell.split_once("; ") {
+        Some((import, value)) => format!("python -c '{import}; print({value})'"),
+        None => cell.to_owned(),
+    }));
+    ensure!(commands.len() == 4, "{commands:?}");
+    Ok(commands)
 }
 
 /// Returns the standard output of a command that must succeed without a warning.

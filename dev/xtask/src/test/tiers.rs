@@ -30,8 +30,7 @@ const ROWS: &[Row] = {
     &[
         (&["e2e"], Default, &[Pages, Chromium, Axe]),
         (&["server", "contract", "deploy", "proxy"], Default, &[Pages]),
-        (&["e2e::clients"], Default, &[ClientTools]),
-        (&["e2e::readme"], Default, &[Wheels]),
+        (&["e2e::clients", "e2e::readme"], Default, &[ClientTools]),
 
         (&["*::slow"], Extended, &[]),
         (LONG_VARIATIONS, Extended, &[]),
