@@ -223,7 +223,7 @@ fn ambiguous_input_gets_a_note() {
             &[],
             "'01/02/2026' in line 2 begins with a day or with a month",
         ),
-        ("a,b\n1,2\n3,n/a\n4,5\n", &[], "line 3 has 'n/a'"),
+        ("a,b\n1,2\n3,tbd\n4,5\n", &[], "line 3 has 'tbd'"),
         (
             "a,b\n1,2\n3,n/a\n",
             &[("types", "b:number")],

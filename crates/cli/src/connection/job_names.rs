@@ -15,7 +15,7 @@ const MAX_MATCHES: usize = 20;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct JobArgs {
-    /// A job's id, at least its first four characters, its name, or last for this key's newest job (required)
+    /// Job id or its start, job name, or last for this key's newest job (required)
     pub(crate) job: Option<String>,
     #[command(flatten)]
     pub(crate) server: ServerArgs,

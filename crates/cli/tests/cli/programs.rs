@@ -447,7 +447,7 @@ fn top_and_jobs_list_workers_and_jobs() {
         assert!(page.contains(line), "{line}{page}");
     }
     let listed = cluster(&server, directory.path(), &["jobs", "--status", "running"]);
-    let line = format!("{JOB}  running  4/9 shards  since   score.js\n");
+    let line = format!("{JOB}  running  4/9 shards  since   score.js      1 failed\n");
     assert_eq!(String::from_utf8(listed.stdout).unwrap(), line);
 }
 
