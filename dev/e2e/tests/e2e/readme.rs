@@ -24,7 +24,8 @@ async fn examples_run_without_a_warning() -> Result<()> {
         artifacts::program("cluster")?.with_file_name(""),
         artifacts::python_client_directory(&artifacts::target_dir()?).join("bin"),
     ];
-    for line in commands()? {
+    // The script computes for a minute, and is left to the slow test.
+    for line in commands()?.into_iter().skip(1) {
         let mut shell = Command::new("/bin/sh");
         shell.args(["-c", &line]).current_dir(&directory);
         shell.env("PATH", std::env::join_paths(&programs)?);
@@ -56,6 +57,7 @@ mod slow {
             at("target/debug"),
         )?;
         symlink(artifacts::root().join("clients"), at("clients"))?;
+        symlink(artifacts::root().join("examples"), at("examples"))?;
         let shell = |script: &str| {
             let mut shell = Command::new("/bin/sh");
             shell.args(["-ec", script]).current_dir(&clone);
@@ -75,9 +77,9 @@ mod slow {
             .split("```")
             .find_map(|it| it.strip_prefix("sh\n"))
             .context("no set-up")?;
-        let script = format!("{setup}cluster jobs\n{}", commands()?[1]);
+        let script = format!("{setup}cluster jobs\n{}", commands()?[..2].join("\n"));
         let output = quiet_output(shell(&script))?;
-        ensure!(output.ends_with("[1, 2]\n"), "{output}");
+        ensure!(output.ends_with("348513 primes\n[1, 2]\n"), "{output}");
         ensure!(up.process.stop(JOB_LIMIT)?.success());
         Ok(())
     }
