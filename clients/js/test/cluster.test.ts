@@ -109,6 +109,13 @@ void test('a program runs once, in shards, or for each item', real, async (t) =>
   assert.deepEqual(await shards.result(), [[0], [2]]);
 });
 
+void test('a grid is swept, and a job fails at its limit', real, async () => {
+  const [cluster, grid] = [new Cluster(), { shape: ['1', 'a,b'], x: '0..0.3..0.1' }];
+  const sweep = cluster.run('return { lift: item.shape.length + item.x, raw: Uint8Array.of(7) }', { grid, reducer: 'top:lift,1' });
+  assert.deepEqual(await sweep.result(), [{ index: 7, item: { shape: 'a,b', x: 0.3 }, value: { lift: 3.3, raw: Uint8Array.of(7) } }]);
+  await assert.rejects(cluster.run('throw new Error("typo")', { grid, maxFailures: 2 }).result(), /limit of 2.*typo/);
+});
+
 void test('a quorum job reports its checks', real, async () => {
   const options = { redundancy: 'quorum', timeoutMs: 60_000 } as const;
   const job = await new Cluster().run<number[]>('return item ** 2', { ...options, items: [1, 2, 3] });

@@ -5,6 +5,13 @@ import { decode, encode } from '../src/values.js';
 
 const written = async (value: unknown): Promise<unknown> => JSON.parse(await encode(value, 'it'));
 
+void test('each kind of value that becomes null gets one warning', async (t) => {
+  const warnings: string[] = [];
+  t.mock.method(console, 'warn', (text: string) => warnings.push(text.split(',')[0] ?? ''));
+  await written({ omitted: undefined, list: [-Infinity, undefined, -Infinity] });
+  assert.deepEqual(warnings, ['cluster-client: it.list[0] is -Infinity', 'cluster-client: it.list[1] is undefined']);
+});
+
 void test('dates, sets, maps and bytes are encoded as on devices', async () => {
   const value = {
     date: new Date(0),

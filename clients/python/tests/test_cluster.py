@@ -108,6 +108,14 @@ def test_reducer_shorthand_is_parsed(cluster: Cluster, tmp_path: Path) -> None:
         reduced("histogram:low")
 
 
+def test_grid_is_swept_and_searched(cluster: Cluster, tmp_path: Path) -> None:
+    lift = program(tmp_path, "return item.x > 0.2 ? { lift: item.shape.length * item.n } : null")
+    grid = {"shape": ["1", "a,b"], "n": range(1, 6, 2), "x": "0..0.3..0.1"}
+    best = cluster.run(lift, grid=grid, reducer="top:lift,1", max_failures=1).result(60)
+    assert best == [{"index": 23, "item": {"shape": "a,b", "n": 5, "x": 0.3}, "value": {"lift": 15}}]
+    assert cluster.run(lift, grid=grid, reducer="first").result(60)["item"] == {"shape": "1", "n": 1, "x": 0.3}
+
+
 def test_large_results_and_rows(cluster: Cluster, tmp_path: Path) -> None:
     once = program(tmp_path, "return [new Uint8Array(2e6).fill(7), Array.from({length: 3e5}, (_, n) => n)]")
     assert cluster.run(once).result(60) == [b"\x07" * 2_000_000, list(range(300_000))]
