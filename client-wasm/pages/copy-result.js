@@ -1,7 +1,7 @@
 // Copying of a job's result to the clipboard: as a table for spreadsheets if the job ran over the rows of a file, else
 // as JSON.
 
-import { ask, explain } from '{{sibling:calls.js}}';
+import { ask, explain } from '{{sibling:requests.js}}';
 import { copy } from '{{sibling:copying.js}}';
 
 /** Longer results must be downloaded instead. */
@@ -34,7 +34,9 @@ const valueOf = (result) => {
 /** @param {string} answer */
 const valuesOf = (answer) => {
   const { result, partial, error } = JSON.parse(answer);
-  const known = (result ?? partial)?.aggregate ?? result ?? { error };
+  const reduced = result ?? partial;
+  // A search without a hit has the aggregate `null`.
+  const known = reduced?.aggregate === undefined ? result ?? { error } : reduced.aggregate;
   return JSON.stringify(Array.isArray(known) ? known.map(valueOf) : valueOf(known), null, 2);
 };
 
@@ -51,9 +53,8 @@ const tabbed = (csv) => csv.replaceAll('\t', ' ').replace(/"(?:[^"]|"")*"|,/g, (
  * @param {boolean} isTable
  */
 export const copyResult = async (job, key, isTable) => {
-  const host = { key, about: job, signal: new AbortController().signal };
   const path = isTable ? `jobs/${job}/results?format=csv` : `jobs/${job}`;
-  const text = ask(host, path).then(textOf).then(isTable ? tabbed : valuesOf);
+  const text = ask({ key }, path).then(textOf).then(isTable ? tabbed : valuesOf);
   try {
     return (await copy(text)) ? '' : 'The browser does not let this page copy. Download it instead.';
   } catch (thrown) {

@@ -33,3 +33,15 @@ export const copy = async (text) => {
   } catch {}
   return byHand(await whole);
 };
+
+/**
+ * Copies an element's text. If the browser refuses, the text is selected, so that the user can press Ctrl+C.
+ * @param {string} id
+ */
+export const copyOrSelect = async (id) => {
+  const element = /** @type {HTMLElement} */ (document.getElementById(id));
+  if (await copy(element.textContent)) return true;
+  element.focus();
+  if (!(element instanceof HTMLTextAreaElement)) getSelection()?.selectAllChildren(element);
+  return false;
+};

@@ -1,12 +1,10 @@
 // @ts-check
 // A directory as a job's input. Its files are uploaded, and the list of them goes into the form's file field.
 
-import { ApiError, ask, explain } from '{{sibling:calls.js}}';
-import { clear_input } from '{{sibling:client.js}}';
-import { make, put } from '{{sibling:dom.js}}';
-import { count, counted } from '{{sibling:words.js}}';
+import { ApiError, ask, explain } from '{{sibling:requests.js}}';
+import { counted, make, put } from '{{sibling:dom.js}}';
 
-/** @typedef {import('{{sibling:parts.js}}').Host} Host */
+/** @typedef {import('{{sibling:requests.js}}').Host} Host */
 /** @typedef {{ name: string, file: File }} Entry `name` is the path inside the directory */
 
 const PARALLEL_UPLOADS = 4;
@@ -58,6 +56,8 @@ const upload = async (host, file, state) => {
 /** Aborts the upload of the directory that was chosen before. */
 let current = new AbortController();
 
+const clearInput = () => document.getElementById('file-fields')?.dispatchEvent(new Event('uploading'));
+
 const cancel = () => {
   current.abort();
   put(/** @type {HTMLElement} */ (document.getElementById('directory-state')), '');
@@ -69,10 +69,10 @@ const cancel = () => {
  * @param {string} directory
  * @param {Entry[]} all
  */
-export const chooseDirectory = async (host, directory, all) => {
+const chooseDirectory = async (host, directory, all) => {
   cancel();
   // Otherwise the form would run over the earlier input, and be replaced while the user fills it in.
-  clear_input();
+  clearInput();
   current = new AbortController();
   const own = current;
   host.signal.addEventListener('abort', () => own.abort(), { signal: own.signal });
@@ -80,7 +80,7 @@ export const chooseDirectory = async (host, directory, all) => {
   const entries = all.filter(({ name }) => !isHidden(name)).sort(byPath);
   if (entries.length === 0) return put(state, `${directory}/ has no files to process.`);
   if (entries.length > MAX_FILES) {
-    return put(state, `${directory}/ has ${count(entries.length)} files, and the limit is ${count(MAX_FILES)}. Choose a smaller directory.`);
+    return put(state, `${directory}/ has ${counted(entries.length, 'file')}, and the limit is ${MAX_FILES.toLocaleString('en')}. Choose a smaller directory.`);
   }
   /** @type {string[]} */
   const items = [];
@@ -96,7 +96,7 @@ export const chooseDirectory = async (host, directory, all) => {
       }
       if (own.signal.aborted) return;
       done += 1;
-      put(state, `Uploading ${directory}/ … ${count(done)} of ${counted(entries.length, 'file')}`);
+      put(state, `Uploading ${directory}/ … ${done.toLocaleString('en')} of ${counted(entries.length, 'file')}`);
     }
   };
   await Promise.all(Array.from({ length: PARALLEL_UPLOADS }, uploadSome));
@@ -130,9 +130,9 @@ const filesIn = async (directory, prefix = '') => {
 
 /**
  * Adds the directory field to the form for files, and lets a directory be dropped on that form.
- * @param {Host} host
+ * @type {import('{{sibling:parts.js}}').Part}
  */
-export const directoryField = (host) => {
+export default (place, host) => {
   const state = make('p.hint', { id: 'directory-state', role: 'status' });
   const onchange = () => {
     const files = /** @type {File[]} */ ([...field.files]);
@@ -141,10 +141,15 @@ export const directoryField = (host) => {
   };
   const onclick = () => { field.value = ''; };
   const field = make('input', { id: 'directory', type: 'file', webkitdirectory: true, 'aria-describedby': 'directory-state', onchange, onclick });
-  const place = /** @type {HTMLElement} */ (document.getElementById('directory-field'));
   place.append(make('label', { htmlFor: 'directory' }, 'Or a directory: each of its files is an item'), field, state);
   const { signal } = host;
   document.getElementById('file')?.addEventListener('change', cancel, { signal });
+  document.getElementById('grid')?.addEventListener('input', cancel, { signal });
+  document.getElementById('make-grid')?.addEventListener('click', cancel, { signal });
+  place.addEventListener('example', (event) => {
+    const { name, entries } = /** @type {CustomEvent<{ name: string, entries: Entry[] }>} */ (event).detail;
+    chooseDirectory(host, name, entries);
+  }, { signal });
   // The capture phase comes before the form's own handler, which takes files.
   place.closest('[role=tabpanel]')?.addEventListener('drop', (event) => {
     const entry = /** @type {DragEvent} */ (event).dataTransfer?.items[0]?.webkitGetAsEntry();
@@ -152,7 +157,7 @@ export const directoryField = (host) => {
     event.preventDefault();
     event.stopPropagation();
     cancel();
-    clear_input();
+    clearInput();
     return filesIn(/** @type {FileSystemDirectoryEntry} */ (entry)).then(
       (entries) => chooseDirectory(host, entry.name, entries),
       () => put(state, `Cannot read ${entry.name}/. Check its permissions.`),

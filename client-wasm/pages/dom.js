@@ -1,4 +1,4 @@
-// Helpers that create DOM elements and update them in place.
+// Helpers for the scripts that create elements, and the modal dialogs.
 
 /** @typedef {Node | string | null | undefined | false} Child */
 
@@ -33,71 +33,23 @@ export const put = (element, text) => {
 };
 
 /**
- * Returns a function that renders a list, with one element for each key. Reused elements keep their focus and state.
- * @template Item
- * @param {Element} parent
- * @param {(item: Item) => string} keyOf
- * @param {(item: Item) => { element: Element, update: (item: Item) => void }} create
- * @returns {(items: readonly Item[]) => void}
+ * Formats a count with its noun: `1 file`, `2,000 files`.
+ * @param {number} number
+ * @param {string} singular
  */
-export const keyed = (parent, keyOf, create) => {
-  /** @type {Map<string, { element: Element, update: (item: Item) => void }>} */
-  let known = new Map();
-  return (items) => {
-    const next = new Map();
-    let place = parent.firstElementChild;
-    for (const item of items) {
-      const key = keyOf(item);
-      const row = known.get(key) ?? create(item);
-      row.update(item);
-      next.set(key, row);
-      if (row.element === place) place = place.nextElementSibling;
-      else parent.insertBefore(row.element, place);
-    }
-    for (const [key, row] of known) if (!next.has(key)) row.element.remove();
-    known = next;
-  };
+export const counted = (number, singular) => `${number.toLocaleString('en')} ${singular}${number === 1 ? '' : 's'}`;
+
+/** @type {(title: string, detail: string, command: string) => void} */
+export const showCommand = (title, detail, command) => {
+  const dialog = make('dialog', { id: 'command-example', 'aria-labelledby': 'command-title', onclose: () => dialog.remove() },
+    make('form', { method: 'dialog' },
+      make('h2', { id: 'command-title' }, title),
+      make('p', {}, detail),
+      make('pre', { tabIndex: 0, role: 'group', 'aria-label': 'Commands' }, command),
+      make('div.actions', {}, make('button', { autofocus: true }, 'Close'))));
+  document.body.append(dialog);
+  dialog.showModal();
 };
-
-/**
- * Resolves CSS custom properties to colours that a canvas accepts. They change with the colour scheme.
- * @template {string} Name
- * @param {HTMLElement} element
- * @param {readonly Name[]} names of custom properties
- * @returns {Record<Name, string>}
- */
-export const colorsOf = (element, names) => {
-  const probe = make('i', { hidden: true });
-  element.append(probe);
-  const found = names.map((name) => {
-    probe.style.color = `var(--${name})`;
-    return [name, getComputedStyle(probe).color];
-  });
-  probe.remove();
-  return Object.fromEntries(found);
-};
-
-/**
- * Calls `draw` whenever the element is resized or the colour scheme changes.
- * @param {HTMLElement} element
- * @param {AbortSignal} signal
- * @param {() => void} draw
- */
-export const redrawn = (element, signal, draw) => {
-  const sizes = new ResizeObserver(draw);
-  sizes.observe(element);
-  signal.addEventListener('abort', () => sizes.disconnect(), { once: true });
-  matchMedia('(prefers-color-scheme: dark)').addEventListener('change', draw, { signal });
-};
-
-// The dashboard's address. The plain pages name it in `data-client`.
-const here = document.body.dataset.client ?? location.pathname + location.search;
-
-/**
- * Returns the URL of a view, independent of the page's `<base>`.
- * @param {string} place
- */
-export const to = (place) => `${here}#${place}`;
 
 /**
  * Shows a confirmation dialog. Resolves with whether the user has confirmed.

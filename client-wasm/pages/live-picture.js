@@ -1,7 +1,7 @@
 // The live picture of a job whose results are image tiles.
 
 import { Picture, paintJob } from '{{sibling:picture.js}}';
-import { ApiError, ask } from '{{sibling:calls.js}}';
+import { ApiError, ask } from '{{sibling:requests.js}}';
 import { make, put } from '{{sibling:dom.js}}';
 
 /** @type {import('{{sibling:parts.js}}').Part} */

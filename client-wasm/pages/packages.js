@@ -1,7 +1,7 @@
 // @ts-check
 // Detection of the server's packages that a Python program imports.
 
-import { call } from '{{sibling:calls.js}}';
+import { ask } from '{{sibling:requests.js}}';
 
 /** @typedef {{ name: string, version: string, imports?: string[] }} Package */
 
@@ -29,7 +29,7 @@ export const packagesOf = async ({ language, code = '', files = {} }, key) => {
   const modules = language === 'python' ? importsOf(code) : new Set();
   for (const file of Object.keys(files)) if (file.endsWith('.py')) modules.delete(file.split(/[/.]/)[0]);
   if (modules.size === 0) return [];
-  offered ??= /** @type {Package[]} */ ((await call({ key, about: '', signal: new AbortController().signal }, 'packages')).packages);
+  offered ??= /** @type {Package[]} */ ((await (await ask({ key }, 'packages')).json()).packages);
   return offered.filter(({ name, imports = [name] }) => imports.some((it) => modules.has(it)));
 };
 

@@ -3,11 +3,10 @@
 // and everything else as plain text: never as HTML or SVG.
 
 import { readBlob } from '{{sibling:blobs.js}}';
-import { ask, explain } from '{{sibling:calls.js}}';
-import { make, put } from '{{sibling:dom.js}}';
-import { counted } from '{{sibling:words.js}}';
+import { ask, explain } from '{{sibling:requests.js}}';
+import { counted, make, put } from '{{sibling:dom.js}}';
 
-/** @typedef {import('{{sibling:parts.js}}').Host} Host */
+/** @typedef {import('{{sibling:requests.js}}').Host} Host */
 /** @typedef {{ $bytes: string } | { $file: string }} Binary */
 
 /** The bytes that are read to detect a file's type, and that are shown of a text. */
@@ -46,12 +45,6 @@ const filesOf = (value) => {
 const isLarge = (value) => isObject(value) && value.json === true && typeof value.$file === 'string';
 
 /**
- * Whether a value is shown by `preview`.
- * @param {unknown} value
- */
-export const isOutput = (value) => isBinary(value) || isLarge(value) || filesOf(value) !== undefined;
-
-/**
  * Reads up to `most` bytes of a value. Returns them with the value's full size.
  * @param {Host} host
  * @param {Binary} value
@@ -61,7 +54,7 @@ const read = async (host, value, most = Infinity) => {
     const text = atob(value.$bytes);
     return { blob: new Blob([Uint8Array.from(text.slice(0, most), (it) => it.charCodeAt(0))]), size: text.length };
   }
-  const response = await ask(host, `files/${value.$file}`, {}, most === Infinity ? {} : { range: `bytes=0-${most - 1}` });
+  const response = await ask(host, `files/${value.$file}`, most === Infinity ? {} : { headers: { range: `bytes=0-${most - 1}` } });
   const blob = await readBlob(response);
   return { blob: blob.slice(0, Math.min(most, blob.size)), size: Number(response.headers.get('content-range')?.split('/')[1] ?? blob.size) };
 };
@@ -97,7 +90,7 @@ const decoded = (head) => {
  * @param {string} text
  * @returns {HTMLElement}
  */
-export const textPreview = (text, isCut = text.length > HEAD_BYTES) =>
+const textPreview = (text, isCut = text.length > HEAD_BYTES) =>
   make('pre.output', { tabIndex: 0, role: 'group', 'aria-label': 'Output text', dir: 'auto' }, text.slice(0, HEAD_BYTES) + (isCut ? ' …' : ''));
 
 /**
@@ -105,7 +98,7 @@ export const textPreview = (text, isCut = text.length > HEAD_BYTES) =>
  * @param {Blob} blob
  * @param {string} name
  */
-export const saveBlob = (blob, name) => {
+const saveBlob = (blob, name) => {
   const href = URL.createObjectURL(new Blob([blob], { type: 'application/octet-stream' }));
   make('a', { href, download: name }).click();
   setTimeout(() => URL.revokeObjectURL(href), 60000);
@@ -141,13 +134,13 @@ const filePreview = (host, value, name, isNamed) => {
 };
 
 /**
- * The preview of a value for which `isOutput` holds.
+ * The preview of a value for which `is_output` in `src/results.rs` holds.
  * @param {Host} host
  * @param {any} value
  * @param {string} name of its item
  * @returns {HTMLElement}
  */
-export const preview = (host, value, name) => {
+const preview = (host, value, name) => {
   if (isLarge(value)) return filePreview(host, { $file: value.$file }, `${name}.json`, false);
   if (isBinary(value)) return filePreview(host, value, name, false);
   const files = filesOf(value) ?? [];
@@ -155,4 +148,10 @@ export const preview = (host, value, name) => {
     (isBinary(content) ? filePreview(host, content, file, true) : textPreview(`${file}: ${JSON.stringify(content)}`)));
   const more = files.length > MAX_FILES && make('span.hint', {}, `and ${counted(files.length - MAX_FILES, 'more file')}`);
   return make('div.outputs', {}, ...shown, more, files.length === 0 && make('span.hint', {}, 'No files'));
+};
+
+/** @type {import('{{sibling:parts.js}}').Part} */
+export default (root, host) => {
+  const [value, name] = JSON.parse(host.about);
+  root.append(preview(host, value, name));
 };

@@ -36,6 +36,25 @@ export const sendRequest = async (key, path, init = {}) => {
 };
 
 /**
+ * The context of a script that the dashboard has started.
+ * @typedef {object} Host
+ * @property {string} key the API key
+ * @property {string} about its subject, such as a job id
+ * @property {AbortSignal} signal aborted once its element is not shown any more
+ */
+
+/**
+ * Sends a request to a path below `api/`. If the key is rejected, the dashboard asks for another.
+ * @param {{ key: string, signal?: AbortSignal }} host
+ * @param {string} path
+ * @param {RequestInit} [init]
+ */
+export const ask = ({ key, signal }, path, init = {}) => sendRequest(key, `api/${path}`, { signal, ...init }).catch((thrown) => {
+  if (thrown instanceof ApiError && thrown.status === 401) dispatchEvent(new CustomEvent('refused', { detail: thrown.message }));
+  throw thrown;
+});
+
+/**
  * Returns the message to show for a failed request.
  * @param {unknown} thrown
  */

@@ -7,7 +7,10 @@ const MODULES = [
   [() => import('{{later:packages.js}}'), 'withPackages'],
   [() => import('{{later:copy-result.js}}'), 'copyResult'],
   [() => import('{{later:blobs.js}}'), 'readBlob'],
-  [() => import('{{later:dom.js}}'), 'confirmed'],
+  [() => import('{{later:dom.js}}'), 'confirmed', 'showCommand'],
+  [() => import('{{later:copying.js}}'), 'copyOrSelect'],
+  [() => import('{{later:example-files.js}}'), 'listExamples', 'chooseExampleFiles'],
+  [() => import('{{later:parts.js}}'), 'showPart'],
   [() => import('{{later:requests.js}}'), 'sendRequest'],
 ];
 

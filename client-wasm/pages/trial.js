@@ -5,6 +5,7 @@
 
 import { readBlob } from '{{sibling:blobs.js}}';
 import { packagesOf } from '{{sibling:packages.js}}';
+import { sendRequest } from '{{sibling:requests.js}}';
 
 const TRIAL_TIMEOUT_MS = 10000;
 const LONGEST_CHECK_MS = 2000;
@@ -41,7 +42,7 @@ const partOf = (/** @type {any} */ { units, unitsPerShard, shardConfig }, /** @t
 
 /** @type {(path: string, key?: string) => Promise<Blob>} */
 const download = async (path, key) => {
-  const response = await fetch(path, { headers: key ? { 'x-client-token': key } : {} });
+  const response = await (key ? sendRequest(key, path, { cache: 'default' }) : fetch(path));
   if (!response.ok) throw new Error(`Cannot download ${path}.`);
   return readBlob(response);
 };

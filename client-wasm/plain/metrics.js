@@ -1,7 +1,6 @@
 // The metrics page: the cluster at a glance, its jobs and its devices, as the client page shows them.
 
 import { whenOpen } from '{{sibling:session.js}}';
-import home from '{{sibling:home.js}}';
 // The dashboard's module sends its requests and opens its dialogs through this script.
 import '{{sibling:studio.js}}';
 
@@ -10,13 +9,12 @@ let isShown = false;
 whenOpen(async (key) => {
   if (isShown) return;
   isShown = true;
-  home(document.getElementById('part-home'), { key, about: '', signal: new AbortController().signal });
-  const root = document.getElementById('device-view');
+  const root = document.getElementById('open');
   try {
     const dashboard = await import('{{later:client.js}}');
     await dashboard.default();
-    dashboard.show_devices(root, key, document.body.dataset.role);
+    dashboard.show_metrics(root, key, document.body.dataset.role);
   } catch {
-    root.textContent = 'The list of devices could not be loaded. Allow WebAssembly for this site, and reload the page.';
+    root.textContent = 'The metrics could not be loaded. Allow WebAssembly for this site, and reload the page.';
   }
 });

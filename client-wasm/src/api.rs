@@ -6,17 +6,19 @@ mod data;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use shared::api::{AuthCheck, Members};
+use shared::api::{AuthCheck, InviteCreated, InviteRequest, Members, WorkerEntry};
 use shared::ids::JobId;
 use wasm_bindgen::JsCast;
 use web_sys::{Blob, Response};
 
 pub(crate) use bytes::Bytes;
-pub(crate) use call::{CallError, Caller};
-pub(crate) use data::{dataset, results, upload_chunk, upload_file};
+pub(crate) use call::{CallError, Caller, server_time};
+pub(crate) use data::{create_grid, dataset, grid_axes, results, upload_chunk, upload_file};
 
 use call::{Body, fetch_text, parse_response, send};
 
+use crate::browser;
+use crate::jobs::{Page, cursors};
 use crate::lazy::call_lazy;
 use crate::state::{JobAction, Key};
 
@@ -24,11 +26,11 @@ use crate::state::{JobAction, Key};
 const MAX_SHOWN_BYTES: usize = 4 * 1024 * 1024;
 
 pub(crate) async fn check_key(key: &Key) -> Result<AuthCheck, CallError> {
-    get(key.into(), "api/auth/check").await
+    get(key, "api/auth/check").await
 }
 
 pub(crate) async fn delete(key: &Key, path: &str) -> Result<(), CallError> {
-    call::send_as("DELETE", key.into(), path, None)
+    call::send_as("DELETE", key.into(), path, None, None)
         .await
         .map(|_| ())
 }
@@ -85,7 +87,7 @@ pub(crate) async fn post_job_action(
 
 /// Fetches the job's state without its result.
 pub(crate) async fn job(caller: Caller<'_>, id: JobId) -> Result<Members, CallError> {
-    get(caller, &format!("api/jobs/{id}?result=none")).await
+    parse_response(&fetch_text(caller, &format!("api/jobs/{id}?result=none"), None).await?)
 }
 
 /// Opens the job's stream of Server-Sent Events.
@@ -96,12 +98,21 @@ pub(crate) async fn job_stream(caller: Caller<'_>, id: JobId) -> Result<Bytes, C
 
 /// Fetches the job's state with its result. The body is cut off soon after [`MAX_SHOWN_BYTES`].
 pub(crate) async fn job_with_result(caller: Caller<'_>, id: JobId) -> Result<Vec<u8>, CallError> {
-    let response = send(caller, &format!("api/jobs/{id}"), None).await?;
+    beginning(caller, &format!("api/jobs/{id}"), MAX_SHOWN_BYTES).await
+}
+
+/// Fetches a response, and cuts it off soon after `limit` bytes.
+pub(crate) async fn beginning(
+    caller: Caller<'_>,
+    path: &str,
+    limit: usize,
+) -> Result<Vec<u8>, CallError> {
+    let response = send(caller, path, None).await?;
     let chunks = Bytes::of(&response).ok_or(CallError::InvalidResponse)?;
     let mut bytes = Vec::new();
     while let Some(chunk) = chunks.next().await.map_err(|_| CallError::Unreachable)? {
         bytes.extend(chunk);
-        if bytes.len() > MAX_SHOWN_BYTES {
+        if bytes.len() > limit {
             chunks.cancel();
             break;
         }
@@ -125,8 +136,86 @@ pub(crate) async fn text(key: &Key, path: &str) -> Result<String, CallError> {
     fetch_text(key.into(), path, None).await
 }
 
-async fn get<T: DeserializeOwned>(caller: Caller<'_>, path: &str) -> Result<T, CallError> {
-    parse_response(&fetch_text(caller, path, None).await?)
+pub(crate) async fn get<T: DeserializeOwned>(key: &Key, path: &str) -> Result<T, CallError> {
+    parse_response(&text(key, path).await?)
+}
+
+/// Fetches a response with one JSON value per line.
+pub(crate) async fn lines<T: DeserializeOwned>(key: &Key, path: &str) -> Result<Vec<T>, CallError> {
+    text(key, path)
+        .await?
+        .lines()
+        .filter(|it| !it.is_empty())
+        .map(parse_response)
+        .collect()
+}
+
+/// Fetches the page of jobs and scripts that the query in `address` selects.
+pub(crate) async fn job_page(key: Key, limit: usize, address: String) -> Result<Page, CallError> {
+    let [search, status, after] =
+        ["q", "status", "after"].map(|it| browser::parameter(&address, it));
+    let query = |status, after| {
+        browser::query(&[
+            ("limit", &limit.to_string()),
+            ("q", search.trim()),
+            ("status", status),
+            ("after", after),
+        ])
+    };
+    // The list also calls a job failed if it is done, but has failures.
+    let job_status = if status == "failed" {
+        "errors"
+    } else {
+        &status
+    };
+    let (after_job, after_script) = cursors(&after);
+    let jobs = get(
+        &key,
+        &format!("api/jobs{}&session=none", query(job_status, after_job)),
+    )
+    .await?;
+    let scripts = get(
+        &key,
+        &format!("api/sessions{}", query(&status, after_script)),
+    )
+    .await?;
+    Ok(Page::merge(
+        &jobs,
+        &scripts,
+        &after,
+        limit,
+        server_time(browser::now()),
+    ))
+}
+
+/// Returns `None` if the request has `only_if_none`, and an invite is active.
+pub(crate) async fn create_invite(
+    key: &Key,
+    request: &InviteRequest,
+) -> Result<Option<InviteCreated>, CallError> {
+    let body = Body::json(&serde_json::to_string(request).expect("a request always serializes"));
+    let response = fetch_text(key.into(), "api/invites/worker", Some(body)).await?;
+    (!response.is_empty())
+        .then(|| parse_response(&response))
+        .transpose()
+}
+
+/// Whether a device can still join with this invite token.
+pub(crate) async fn admits(key: &Key, token: &str) -> Result<bool, CallError> {
+    let response = call::send_as(
+        "GET",
+        key.into(),
+        "api/worker/entry",
+        None,
+        Some(("x-worker-token", token)),
+    )
+    .await?;
+    let entry: WorkerEntry = parse_response(
+        &call::text_of(&response)
+            .await
+            .ok_or(CallError::Unreachable)?,
+    )?;
+    Ok(entry.refusal.is_none())
 }
 
 pub(crate) async fn post<T: DeserializeOwned>(

@@ -1,7 +1,5 @@
 //! The root component: header, navigation and the current view.
 
-use std::time::Duration;
-
 use leptos::prelude::*;
 use leptos::task::spawn_local;
 use wasm_bindgen::JsCast;
@@ -19,8 +17,6 @@ use crate::status_text;
 use crate::storage;
 use crate::store::Store;
 
-const TICK: Duration = Duration::from_secs(1);
-
 #[component]
 pub(crate) fn App() -> impl IntoView {
     let store = Store::new();
@@ -33,11 +29,11 @@ pub(crate) fn App() -> impl IntoView {
     {
         spawn_local(navigation::resume_with(store, typed, key));
     }
-    set_interval(move || store.tick(), TICK);
+
     window_event_listener_untyped("hashchange", move |_| {
         navigation::on_navigation(store, typed)
     });
-    // The JavaScript views dispatch this event when the server rejects the key.
+    // Scripts dispatch this event when the server rejects the key.
     window_event_listener_untyped("refused", move |event| {
         let why = event.unchecked_into::<CustomEvent>().detail().as_string();
         store.discard_key(why.unwrap_or_default());

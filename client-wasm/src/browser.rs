@@ -99,12 +99,50 @@ pub(crate) fn set_title(title: &str) {
     }
 }
 
-/// Publishes a value to the JavaScript views.
-pub(crate) fn set_body_attribute(name: &str, value: &str) {
-    if let Some(body) = document().and_then(|document| document.body()) {
-        // This fails only for an invalid attribute name.
-        let _ = body.set_attribute(name, value);
+/// Calls a method without arguments on the element `id`, if the browser has it.
+pub(crate) fn invoke(id: &str, method: &str) {
+    invoke_with(id, method, &JsValue::UNDEFINED);
+}
+
+/// Scrolls just far enough to show the element `id`, once it has been rendered.
+pub(crate) fn reveal(id: &'static str) {
+    let options = js_sys::JSON::parse(r#"{"block":"nearest"}"#).unwrap_or_default();
+    leptos::prelude::request_animation_frame(move || {
+        _ = invoke_with(id, "scrollIntoView", &options)
+    });
+}
+
+fn invoke_with(id: &str, method: &str, argument: &JsValue) -> Option<JsValue> {
+    let element = html_element(id)?;
+    let method: js_sys::Function = js_sys::Reflect::get(&element, &method.into())
+        .ok()?
+        .dyn_into()
+        .ok()?;
+    method.call1(&element, argument).ok()
+}
+
+pub(crate) fn encoded(component: &str) -> String {
+    js_sys::encode_uri_component(component).into()
+}
+
+/// Builds a query, with its `?`, from the parameters that are not empty.
+pub(crate) fn query(parameters: &[(&str, &str)]) -> String {
+    let mut query = String::new();
+    for (name, value) in parameters.iter().filter(|it| !it.1.is_empty()) {
+        query.push(if query.is_empty() { '?' } else { '&' });
+        query += &format!("{name}={}", encoded(value).replace("%20", "+"));
     }
+    query
+}
+
+/// Returns a parameter of the query in `address`; empty if it is missing.
+pub(crate) fn parameter(address: &str, name: &str) -> String {
+    let mut pairs = address.split_once('?').unwrap_or_default().1.split('&');
+    let value = pairs
+        .find_map(|it| it.strip_prefix(name)?.strip_prefix('='))
+        .unwrap_or_default()
+        .replace('+', " ");
+    js_sys::decode_uri_component(&value).map_or(value, String::from)
 }
 
 pub(crate) fn is_hidden() -> bool {
@@ -142,11 +180,11 @@ pub(crate) fn go(route: Route) {
     }
 }
 
-/// Replaces the address and its history entry with that of a view, without a `hashchange` event.
-pub(crate) fn replace_address(route: Route) {
+/// Replaces the address and its history entry without a `hashchange` event.
+pub(crate) fn replace_url(url: &str) {
     if let Some(history) = web_sys::window().and_then(|window| window.history().ok()) {
         // Only an address of another origin is rejected.
-        let _ = history.replace_state_with_url(&JsValue::NULL, "", Some(&address(route)));
+        let _ = history.replace_state_with_url(&JsValue::NULL, "", Some(url));
     }
 }
 

@@ -63,6 +63,42 @@ pub fn about(ms: u64) -> String {
     }
 }
 
+/// Formats an estimate of the time left, coarsely: `20 s left`, `3 min left`.
+pub fn left(ms: u64) -> String {
+    let rounded = |unit: u64| (ms.saturating_add(unit / 2) / unit).max(1);
+    match ms / SECOND {
+        0..90 => format!("{} s left", 10 * rounded(10 * SECOND)),
+        90..5_400 => format!("{} min left", rounded(MINUTE)),
+        5_400..129_600 => format!("{} h left", rounded(HOUR)),
+        _ => format!("{} d left", grouped(rounded(DAY))),
+    }
+}
+
+/// Rounds to at most this many significant digits. Very large and small numbers get an exponent.
+pub fn significant(number: f64, digits: usize) -> String {
+    let rounded: f64 = serde_json::from_str(&format!("{number:.*e}", digits - 1)).unwrap_or(number);
+    match rounded.abs() {
+        0.0 => "0".into(),
+        1e-4..1e10 => rounded.to_string(),
+        _ => format!("{rounded:e}"),
+    }
+}
+
+/// Formats a number with three significant digits: `12.3`, `45.6K`, `1.23M`.
+pub fn brief(number: f64) -> String {
+    let (unit, suffix) = match number.abs() {
+        1e4..1e6 => (1e3, "K"),
+        1e6..1e9 => (1e6, "M"),
+        _ => (1.0, ""),
+    };
+    significant(number / unit, 3) + suffix
+}
+
+/// Joins the parts that are not empty with dots.
+pub fn joined(parts: &[&str]) -> String {
+    Vec::from_iter(parts.iter().copied().filter(|it| !it.is_empty())).join(" · ")
+}
+
 /// Formats a time as `0:07`, `59:32` or `1:02:03`, rounded up to the second.
 pub fn clock(ms: u64) -> String {
     let seconds = ms.div_ceil(SECOND);

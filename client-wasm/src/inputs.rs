@@ -15,6 +15,8 @@ pub(crate) struct Inputs {
     pub(crate) kind: RwSignal<Submission>,
     /// The chosen file's dataset, once it is uploaded.
     pub(crate) table: RwSignal<Option<Arc<Table>>>,
+    /// The chosen file, which is sent again when its reading options change.
+    pub(crate) file: RwSignal<Option<web_sys::File>, LocalStorage>,
     /// The upload's progress or error, shown while there is no table.
     pub(crate) upload_status: RwSignal<String>,
     /// Whether the forms have received the job that the address names for cloning.
@@ -33,6 +35,7 @@ impl Default for Inputs {
         Self {
             kind: RwSignal::default(),
             table: RwSignal::new(None),
+            file: RwSignal::new_local(None),
             upload_status: RwSignal::default(),
             is_cloned: RwSignal::new(false),
             clone_error: RwSignal::new(None),
@@ -84,6 +87,7 @@ impl Inputs {
     pub(crate) fn clear_input(self) {
         self.choices.update(|count| *count += 1);
         self.table.set(None);
+        self.file.set(None);
         self.upload_status.set(String::new());
     }
 

@@ -5,6 +5,31 @@
 use std::iter::Peekable;
 use std::str::Chars;
 
+use serde_json::value::RawValue;
+use shared::api::AggregateObject;
+
+/// The fields of an object in their order, with unparsed values.
+pub type Object = AggregateObject<Box<RawValue>>;
+
+pub fn object(value: &RawValue) -> Option<Object> {
+    value
+        .get()
+        .starts_with('{')
+        .then(|| serde_json::from_str(value.get()).ok())?
+}
+
+pub fn string(value: &RawValue) -> Option<String> {
+    value
+        .get()
+        .starts_with('"')
+        .then(|| serde_json::from_str(value.get()).ok())?
+}
+
+/// Returns a string without its quotes, and any other value as JSON.
+pub fn plain(value: &RawValue) -> String {
+    string(value).unwrap_or_else(|| value.get().into())
+}
+
 /// Indents one JSON value by two spaces per level, stopping after about `limit` bytes. Returns the text, and whether it
 /// was truncated. O(limit).
 pub fn pretty(json: &str, limit: usize) -> (String, bool) {

@@ -1,8 +1,9 @@
 //! The dashboard.
 //!
-//! `state` holds the data and changes only in `State::apply`; `store` exposes it to the views, which keep none of their
-//! own. `session` and `follow` update it through `api`. `form` turns input into requests. Charts and long tables are
-//! JavaScript modules that load on demand (`pages/parts.js`). Job rules are in `shared`.
+//! `state` holds the data and changes only in `State::apply`; `store` exposes it to the views, and `navigation`
+//! and `follow` update it through `api`. Other views poll for their own data (`components::polled`). `form` turns input
+//! into requests. The public modules need no browser, and are tested natively. Browser facilities, such as the editor,
+//! pictures and file pickers, are scripts that load on demand (`pages/studio.js`). Job rules are in `shared`.
 
 #![cfg_attr(
     target_family = "wasm",
@@ -12,7 +13,10 @@
     )
 )]
 
+pub mod advice;
 pub mod backoff;
+pub mod chart;
+pub mod commands;
 pub mod devices;
 #[cfg(target_family = "wasm")]
 mod download;
@@ -20,17 +24,22 @@ pub mod form;
 pub mod format;
 #[cfg(target_family = "wasm")]
 mod inputs;
+pub mod invite;
 pub mod job_stats;
+pub mod jobs;
 pub mod json;
 #[cfg(target_family = "wasm")]
 mod lazy;
 #[cfg(target_family = "wasm")]
 mod local_run;
+pub mod results;
 pub mod route;
+pub mod shard_map;
 pub mod state;
 pub mod status_text;
 #[cfg(target_family = "wasm")]
 mod subscription;
+pub mod sweep;
 pub mod table;
 pub mod timeline;
 pub mod totals;
@@ -62,10 +71,10 @@ pub fn start_page() {
     leptos::mount::mount_to_body(app::App);
 }
 
-/// Shows only the Devices view in `root`, for the metrics page, which has checked `key` and learnt its `role`.
+/// Shows the Home and Devices views in `root`, for the metrics page, which has checked `key` and learnt its `role`.
 #[cfg(target_family = "wasm")]
 #[wasm_bindgen::prelude::wasm_bindgen]
-pub fn show_devices(root: web_sys::HtmlElement, key: String, role: &str) {
+pub fn show_metrics(root: web_sys::HtmlElement, key: String, role: &str) {
     console_error_panic_hook::set_once();
     let holder = role.parse().ok().map(|role| (String::new(), role));
     let view = move || {
@@ -73,7 +82,7 @@ pub fn show_devices(root: web_sys::HtmlElement, key: String, role: &str) {
         store.apply(state::Event::Identified(holder));
         store.apply(state::Event::SignedIn(state::Key(key)));
         leptos::prelude::provide_context(store);
-        pages::devices::sections().view()
+        pages::views::metrics(store)
     };
     leptos::mount::mount_to(root, view).forget();
 }

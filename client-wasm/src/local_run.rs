@@ -1,33 +1,82 @@
 //! Trial runs of a program in this tab's sandbox.
 
 use serde::Serialize;
-use shared::api::RunEnvelope;
+use shared::api::{DatasetItems, RunEnvelope};
+use shared::ids::JobId;
 use wasm_bindgen::JsValue;
 
+use crate::api::{self, CallError};
+use crate::json;
 use crate::lazy::call_lazy;
 use crate::state::Key;
 
 /// The exit code of a trial that could not start.
 const NOT_RUN: u8 = 69;
 
+const MAX_VALUE_CHARS: usize = 64 * 1024;
 const NO_SANDBOX: &str = "The trial cannot run in this browser. You can still submit the job.";
 
-/// Runs the program of `request`, a body of `POST /api/jobs/run`, on one JSON item in this tab's sandbox. Fails if the
-/// run could not start.
-pub(crate) async fn run_item(request: &str, item: &str, key: &Key) -> Result<RunEnvelope, String> {
+/// Runs the program of `request`, a body of `POST /api/jobs/run`, for one shard and its JSON item. Fails if the run
+/// could not start. If `request` is a string, the result is remembered for [`with_known`].
+pub(crate) async fn run_shard(
+    request: JsValue,
+    shard: u64,
+    item: Option<&str>,
+    key: &Key,
+) -> Result<RunEnvelope, String> {
     #[derive(Serialize)]
     struct Options<'a> {
-        item: &'a str,
+        shard: u64,
+        item: Option<&'a str>,
         key: &'a str,
     }
-    let arguments =
-        serde_wasm_bindgen::to_value(&Options { item, key: &key.0 }).map_err(|_| NO_SANDBOX)?;
-    let run = run("runShard", &[request.into(), arguments]).await;
+    let arguments = serde_wasm_bindgen::to_value(&Options {
+        shard,
+        item,
+        key: &key.0,
+    })
+    .map_err(|_| NO_SANDBOX)?;
+    let run = run("runShard", &[request, arguments]).await;
     let run = run.ok_or(NO_SANDBOX)?;
     match &run.error {
         Some(error) if run.exit_code == NOT_RUN => Err(error.message.clone()),
         Some(_) | None => Ok(run),
     }
+}
+
+/// Runs a shard of a submitted job, and describes its console output and its result or error.
+pub(crate) async fn repeat_shard(key: &Key, id: JobId, shard: u64) -> Result<String, CallError> {
+    let request = api::job_request(key, id).await?;
+    let mut item = None;
+    if let Some(dataset) = serde_json::from_str::<json::Object>(&request)
+        .ok()
+        .and_then(|it| json::string(it.get("items")?))
+    {
+        let mut page: DatasetItems = api::get(
+            key,
+            &format!("api/datasets/{dataset}/items?from={shard}&limit=1"),
+        )
+        .await?;
+        item = page.items.pop();
+    }
+    let request = js_sys::JSON::parse(&request).map_err(|_| CallError::InvalidResponse)?;
+    let run = match run_shard(request, shard, item.as_ref().map(|it| it.get()), key).await {
+        Ok(run) => run,
+        Err(reason) => return Ok(reason),
+    };
+    let outcome = match run.error {
+        Some(error) => format!(
+            "It fails here, too:\n{}",
+            error.stack.unwrap_or(error.message)
+        ),
+        None => format!(
+            "Here it returned\n{}",
+            json::pretty(run.return_value.unwrap_or_default().get(), MAX_VALUE_CHARS).0
+        ),
+    };
+    Ok(format!("{}\n\n{outcome}", run.output.text)
+        .trim_start()
+        .into())
 }
 
 /// Returns the syntax error in `code`, if this browser finds one.

@@ -5,19 +5,20 @@ use std::time::Duration;
 
 use leptos::prelude::{GetUntracked, Set};
 use leptos::task::spawn_local;
-use shared::api::{AuthCheck, KeyRole};
+use shared::api::{AuthCheck, DataFormat};
 use shared::ids::JobId;
 
 use crate::api::{self, CallError};
 use crate::backoff::Backoff;
 use crate::browser;
 use crate::follow::follow;
-use crate::form::Source;
+use crate::form::{Field, Source};
 use crate::inputs::Inputs;
 use crate::route::Route;
 use crate::state::{Access, Event, Key};
 use crate::storage;
 use crate::store::Store;
+use crate::sweep::{Axis, MAX_ITEMS};
 use crate::table::Table;
 
 /// Checks a key with the server and signs in with it, or shows why that failed.
@@ -39,7 +40,7 @@ pub(crate) fn sign_in_from_address(store: Store, typed: Inputs) -> bool {
     let Some(encoded) = fragment.strip_prefix("#key=") else {
         return false;
     };
-    browser::replace_address(store.peek(|state| state.route));
+    browser::replace_url(&browser::address(store.peek(|state| state.route)));
     let key = js_sys::decode_uri_component(encoded).map_or(encoded.to_owned(), String::from);
     store.suspend();
     spawn_local(sign_in(store, typed, Key(key), false));
@@ -62,9 +63,6 @@ pub(crate) async fn resume_with(store: Store, typed: Inputs, key: Key) {
 
 async fn complete_sign_in(store: Store, typed: Inputs, key: Key, check: AuthCheck) {
     storage::save_key(&key);
-    let role = check.role.unwrap_or(KeyRole::Admin);
-    browser::set_body_attribute("data-role", &role.to_string());
-    browser::set_body_attribute("data-key-name", check.key.as_deref().unwrap_or_default());
     store.apply(Event::Identified(check.key.zip(check.role)));
     store.apply(Event::Recovered);
     store.apply(Event::SignedIn(key));
@@ -110,8 +108,10 @@ async fn prepare_view(store: Store, typed: Inputs) {
         Route::Devices | Route::Groups | Route::Keys | Route::Script(_) => {
             browser::focus("view-title")
         }
-        // JavaScript views move the focus themselves after rendering.
-        Route::Home | Route::Jobs | Route::Invites | Route::Room => {}
+        Route::Jobs => browser::focus("jobs-title"),
+        Route::Invites => browser::focus("invites-heading"),
+        Route::Room => browser::focus("room-title"),
+        Route::Home => {}
     }
 }
 
@@ -142,13 +142,17 @@ async fn fill(store: Store, typed: Inputs, id: JobId, is_wanted: impl Fn() -> bo
     let Some(Source { dataset, file }) = typed.load_request(&request) else {
         return;
     };
-    let dataset = api::dataset(&key, &dataset).await;
+    let table = stored_input(&key, &dataset, &file).await;
     if !is_wanted() {
         return;
     }
-    match dataset {
-        Ok(view) => {
-            typed.table.set(Some(Arc::new(Table::of(view, &file))));
+    match table {
+        Ok(table) => {
+            if let Some(grid) = table.grid() {
+                typed.field(Field::Grid).set(grid);
+                typed.field(Field::ItemName).set(file);
+            }
+            typed.table.set(Some(Arc::new(table)));
         }
         Err(CallError::Rejected { status: 404, .. }) => {
             let gone = "The dataset of that job was deleted. Choose it again.";
@@ -158,6 +162,27 @@ async fn fill(store: Store, typed: Inputs, id: JobId, is_wanted: impl Fn() -> bo
             .upload_status
             .set(store.failed(error).unwrap_or_default()),
     }
+}
+
+async fn stored_input(key: &Key, dataset: &str, name: &str) -> Result<Table, CallError> {
+    let view = api::dataset(key, dataset).await?;
+    if view.format != DataFormat::Grid {
+        return Ok(Table::of(view, name));
+    }
+    let definitions = match view.items <= MAX_ITEMS {
+        true => api::grid_axes(key, &view)
+            .await?
+            .iter()
+            .map(Axis::definition)
+            .collect(),
+        // The dataset can still be used, but the user must type the values to change them.
+        false => view
+            .columns
+            .iter()
+            .map(|it| format!("{}=", it.name))
+            .collect(),
+    };
+    Ok(Table::of_grid(view, definitions))
 }
 
 /// Follows a job that the server has accepted, and navigates to it.

@@ -2,7 +2,10 @@
 
 pub(crate) mod devices;
 mod groups;
+pub(crate) mod home;
+mod invites;
 mod job;
+mod jobs;
 mod keys;
 mod script;
 pub(crate) mod sign_in;

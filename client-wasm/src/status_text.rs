@@ -43,11 +43,11 @@ pub fn status(job: &FollowedJob) -> String {
         }
         JobStatus::Failed => "Failed.".to_owned(),
         JobStatus::Done if job.has_only_failures() => {
-            let unit = if job.keeps_items() { "item" } else { "shard" };
+            let unit = if job.has_items() { "item" } else { "shard" };
             format!("Failed: no {unit} succeeded.")
         }
         JobStatus::Done if job.failures() > 0 => {
-            let unit = if job.keeps_items() { "item" } else { "shard" };
+            let unit = if job.has_items() { "item" } else { "shard" };
             format!(
                 "Finished, but {} failed.",
                 format::counted(job.failures(), unit)
@@ -144,6 +144,26 @@ pub fn partial_title(job: &FollowedJob) -> &'static str {
     } else {
         "So far"
     }
+}
+
+/// Returns the heading for the results that a reducer has selected.
+pub fn selection(job: &FollowedJob) -> Option<String> {
+    let result = job.reduced()?;
+    let subject = match (
+        result.reducer.text("field"),
+        result.aggregate.selected().is_empty(),
+    ) {
+        (None, true) if job.outcome.is_some() => "No hit was found".into(),
+        (None, true) => "No hit".into(),
+        (None, false) => "First hit".into(),
+        (Some(field), true) => format!("No result with {field}"),
+        (Some(field), false) if result.reducer.name == "top" => format!("Greatest {field}"),
+        (Some(field), false) => format!("Least {field}"),
+    };
+    Some(match job.outcome {
+        Some(_) => subject,
+        None => format!("{subject} {}", partial_title(job).to_ascii_lowercase()),
+    })
 }
 
 /// Returns a hint if the script returned `undefined`.

@@ -3,10 +3,10 @@
 use web_sys::Storage;
 
 use crate::form::Draft;
+use crate::invite::LatestInvite;
 use crate::state::Key;
 
 const KEY: &str = "cluster_client_token";
-/// The latest invite, which `pages/invite.js` stores.
 const INVITE: &str = "cluster_client_invite";
 const DRAFT: &str = "cluster_client_draft";
 /// The session token that the volunteer's page stores.
@@ -49,6 +49,17 @@ pub(crate) fn save_draft(form: &Draft) {
     } else {
         keep(DRAFT, &form.to_text());
     }
+}
+
+pub(crate) fn load_invite() -> Option<LatestInvite> {
+    serde_json::from_str(&load(INVITE)?).ok()
+}
+
+pub(crate) fn save_invite(invite: &LatestInvite) {
+    keep(
+        INVITE,
+        &serde_json::to_string(invite).expect("an invite always serializes"),
+    );
 }
 
 pub(crate) fn forget_all() {

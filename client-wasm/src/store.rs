@@ -1,10 +1,13 @@
 //! The reactive wrapper through which views read the state.
 
+use std::time::Duration;
+
 use leptos::prelude::*;
 use shared::time::UnixMillis;
 
 use crate::api::CallError;
 use crate::browser;
+use crate::invite::LatestInvite;
 use crate::state::{Event, Key, State};
 use crate::storage;
 use crate::subscription::Subscription;
@@ -13,14 +16,18 @@ use crate::subscription::Subscription;
 pub(crate) struct Store {
     state: RwSignal<State>,
     now: RwSignal<UnixMillis>,
+    invite: RwSignal<Option<LatestInvite>>,
     subscription: StoredValue<Option<Subscription>, LocalStorage>,
 }
 
 impl Store {
     pub(crate) fn new() -> Self {
+        let now = RwSignal::new(browser::now());
+        set_interval(move || now.set(browser::now()), Duration::from_secs(1));
         Self {
             state: RwSignal::new(State::default()),
-            now: RwSignal::new(browser::now()),
+            now,
+            invite: RwSignal::new(storage::load_invite()),
             subscription: StoredValue::new_local(None),
         }
     }
@@ -44,7 +51,7 @@ impl Store {
         T: PartialEq + Send + Sync + 'static,
     {
         Memo::new(move |_| {
-            let now = self.now.get().max(browser::now());
+            let now = self.now();
             self.state.with(|state| part(state, now))
         })
     }
@@ -58,9 +65,19 @@ impl Store {
         self.peek(|state| state.key().cloned())
     }
 
-    /// Advances the clock of [`Self::select_at`]. Called once a second.
-    pub(crate) fn tick(self) {
-        self.now.set(browser::now());
+    /// Returns this device's time, and updates the calling view once a second.
+    pub(crate) fn now(self) -> UnixMillis {
+        self.now.get().max(browser::now())
+    }
+
+    /// Returns the invite that this tab created last, and subscribes the calling view to it.
+    pub(crate) fn invite(self) -> Option<LatestInvite> {
+        self.invite.get()
+    }
+
+    pub(crate) fn set_invite(self, invite: LatestInvite) {
+        storage::save_invite(&invite);
+        self.invite.set(Some(invite));
     }
 
     /// Replaces the job subscription, which cancels the previous one.
@@ -93,6 +110,7 @@ impl Store {
 
     pub(crate) fn sign_out(self) {
         storage::forget_all();
+        self.invite.set(None);
         self.subscription.set_value(None);
         self.apply(Event::SignedOut);
     }

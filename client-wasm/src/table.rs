@@ -28,6 +28,8 @@ pub struct Table {
     pub first: Option<String>,
     /// The server's notes on how it parsed the file.
     pub notes: Vec<String>,
+    /// The options of `cluster map` that give the same items.
+    pub options: Vec<(&'static str, String)>,
 }
 
 impl Table {
@@ -61,7 +63,30 @@ impl Table {
             first: view.sample.first().map(|item| item.get().to_owned()),
             name: name.to_owned(),
             notes: view.notes,
+            options: vec![("input", name.to_owned())],
         }
+    }
+
+    /// Builds the preview of a grid with these `NAME=VALUES`.
+    pub fn of_grid(view: DatasetView, definitions: Vec<String>) -> Self {
+        let names = Vec::from_iter(view.columns.iter().map(|it| it.name.as_str())).join(" × ");
+        Self {
+            summary: format!(
+                "{} in the grid of {names}.",
+                format::counted(view.items, "item")
+            ),
+            options: definitions.into_iter().map(|it| ("grid", it)).collect(),
+            ..Self::of(view, &format!("{names} grid"))
+        }
+    }
+
+    /// Returns a grid's definition, with a line for each parameter.
+    pub fn grid(&self) -> Option<String> {
+        let lines = self
+            .options
+            .iter()
+            .map(|(name, value)| (*name == "grid").then_some(value.as_str()));
+        Some(lines.collect::<Option<Vec<_>>>()?.join("\n"))
     }
 
     /// Whether the items are the files of a directory, whose name ends in a slash.

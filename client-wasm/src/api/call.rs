@@ -1,13 +1,26 @@
 //! Makes one request to the server's API, by calling the JavaScript function `sendRequest` in `pages/requests.js`.
 
-use js_sys::{Error, Object, Reflect};
+use std::cell::Cell;
+
+use js_sys::{Date, Error, Object, Reflect};
 use serde::de::DeserializeOwned;
+use shared::time::UnixMillis;
 use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{AbortSignal, RequestInit, Response};
 
 use crate::lazy::try_lazy;
 use crate::state::Key;
+
+thread_local! {
+    /// The server's clock minus this device's, in milliseconds.
+    static CLOCK_OFFSET: Cell<i64> = const { Cell::new(0) };
+}
+
+/// Converts a time of this device, whose clock may be a day off, to the server's. It is accurate to a second.
+pub(crate) fn server_time(local: UnixMillis) -> UnixMillis {
+    UnixMillis(local.0.saturating_add_signed(CLOCK_OFFSET.get()))
+}
 
 #[derive(Debug)]
 pub(crate) enum CallError {
@@ -82,7 +95,7 @@ pub(super) async fn send(
     body: Option<Body>,
 ) -> Result<Response, CallError> {
     let method = if body.is_some() { "POST" } else { "GET" };
-    send_as(method, caller, path, body).await
+    send_as(method, caller, path, body, None).await
 }
 
 pub(super) async fn send_as(
@@ -90,21 +103,29 @@ pub(super) async fn send_as(
     caller: Caller<'_>,
     path: &str,
     body: Option<Body>,
+    header: Option<(&str, &str)>,
 ) -> Result<Response, CallError> {
     let init = RequestInit::new();
     init.set_signal(caller.signal.as_ref());
     init.set_method(method);
-    if let Some(Body { value, kind }) = body {
-        init.set_body(&value);
-        if let Some(kind) = kind {
-            let headers = Object::new();
-            Reflect::set(&headers, &"content-type".into(), &kind.into()).map_err(error_from)?;
-            init.set_headers(&headers);
-        }
+    let headers = Object::new();
+    let content_type = body
+        .as_ref()
+        .and_then(|it| Some(("content-type", it.kind?)));
+    for (name, value) in header.into_iter().chain(content_type) {
+        Reflect::set(&headers, &name.into(), &value.into()).map_err(error_from)?;
+    }
+    init.set_headers(&headers);
+    if let Some(body) = body {
+        init.set_body(&body.value);
     }
     let arguments = [caller.key.0.as_str().into(), path.into(), init.into()];
     let response = try_lazy("sendRequest", &arguments).await;
-    response.map(JsCast::unchecked_into).map_err(error_from)
+    let response: Response = response.map_err(error_from)?.unchecked_into();
+    if let Ok(Some(date)) = response.headers().get("date") {
+        CLOCK_OFFSET.set((Date::parse(&date) - Date::now()) as i64);
+    }
+    Ok(response)
 }
 
 /// Converts an exception of the JavaScript function `sendRequest` into a `CallError`. An exception with an HTTP status
@@ -121,7 +142,7 @@ fn error_from(thrown: JsValue) -> CallError {
     }
 }
 
-async fn text_of(response: &Response) -> Option<String> {
+pub(super) async fn text_of(response: &Response) -> Option<String> {
     let text = JsFuture::from(response.text().ok()?).await.ok()?;
     text.as_string()
 }

@@ -1,6 +1,6 @@
 //! File uploads and result downloads.
 
-use shared::api::{DatasetView, FilePieces, FileStored, PIECES_CONTENT_TYPE};
+use shared::api::{DatasetItems, DatasetView, FilePieces, FileStored, PIECES_CONTENT_TYPE};
 use shared::ids::JobId;
 use web_sys::{Blob, File, Response};
 
@@ -8,6 +8,7 @@ use super::call::{Body, CallError, fetch_text, parse_response, send};
 use crate::backoff::Backoff;
 use crate::browser;
 use crate::state::Key;
+use crate::sweep::Axis;
 
 /// Larger files are uploaded in chunks of this size, so that a broken connection loses only one chunk.
 const CHUNK_BYTES: f64 = 16.0 * 1024.0 * 1024.0;
@@ -18,6 +19,7 @@ const TRIES: usize = 6;
 pub(crate) async fn upload_file(
     key: &Key,
     file: &File,
+    options: &[(&str, String)],
     progress: impl Fn(u64),
 ) -> Result<DatasetView, CallError> {
     let size = file.size();
@@ -41,7 +43,9 @@ pub(crate) async fn upload_file(
             kind: Some(PIECES_CONTENT_TYPE),
         }
     };
-    let path = format!("api/datasets?format={}", format_of(&file.name()));
+    let mut query = vec![("format", format_of(&file.name()))];
+    query.extend(options.iter().map(|(name, value)| (*name, value.as_str())));
+    let path = format!("api/datasets{}", browser::query(&query));
     parse_response(&fetch_text(key.into(), &path, Some(body)).await?)
 }
 
@@ -73,6 +77,33 @@ fn bytes(blob: &Blob) -> Body {
 /// Fetches the format, columns and sample of a dataset.
 pub(crate) async fn dataset(key: &Key, id: &str) -> Result<DatasetView, CallError> {
     parse_response(&fetch_text(key.into(), &format!("api/datasets/{id}"), None).await?)
+}
+
+/// Creates a dataset from each parameter's `NAME=VALUES`.
+pub(crate) async fn create_grid(
+    key: &Key,
+    definitions: &[String],
+) -> Result<DatasetView, CallError> {
+    let body = Body {
+        value: definitions.join("\n").into(),
+        kind: None,
+    };
+    parse_response(&fetch_text(key.into(), "api/datasets?format=grid", Some(body)).await?)
+}
+
+/// Downloads all items of a grid, and returns its parameters.
+pub(crate) async fn grid_axes(key: &Key, grid: &DatasetView) -> Result<Vec<Axis>, CallError> {
+    let (mut items, mut next) = (Vec::new(), Some(0));
+    while let Some(from) = next {
+        let path = format!(
+            "api/datasets/{}/items?from={from}&limit=10000",
+            grid.dataset
+        );
+        let page: DatasetItems = parse_response(&fetch_text(key.into(), &path, None).await?)?;
+        items.extend(page.items);
+        next = page.next;
+    }
+    Ok(Axis::all_of(&items))
 }
 
 /// Guesses the dataset format from a file name.

@@ -5,21 +5,16 @@ use leptos::prelude::*;
 
 use crate::api::Submission;
 use crate::components::busy::busy_button;
-use crate::components::field::{Fields, FormErrors};
+use crate::components::field::Fields;
 use crate::components::submission::submit;
 use crate::form::Field;
-use crate::inputs::Inputs;
 use crate::store::Store;
 
 #[component]
 pub(crate) fn AddForm() -> impl IntoView {
     let store = expect_context::<Store>();
     let is_busy = RwSignal::new(false);
-    let fields = Fields {
-        typed: expect_context::<Inputs>(),
-        errors: FormErrors::default(),
-        error_id: "add-error",
-    };
+    let fields = Fields::new("add-error");
     let send = move |event: SubmitEvent| {
         event.prevent_default();
         submit(Submission::Add, store, fields, is_busy);

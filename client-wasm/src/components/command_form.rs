@@ -1,42 +1,58 @@
-//! The fields for a compiled program that runs for each item.
+//! The fields for a compiled program and, if it runs for each item, for its command line.
 
 use leptos::prelude::*;
 use leptos::task::spawn_local;
 
 use crate::api;
 use crate::browser;
+use crate::components::elements::{el, labelled};
 use crate::components::field::{Fields, flag};
 use crate::form::Field;
+use crate::storage;
 use crate::store::Store;
 
-const FILE: &str = "item-program-file";
-
-pub(crate) fn command_fields(store: Store, fields: Fields) -> AnyView {
-    let program = fields.typed.field(Field::ItemProgram);
+/// Renders the file input `id`, which uploads a program and names it in `field`.
+pub(crate) fn program_file(
+    store: Store,
+    fields: Fields,
+    field: Field,
+    id: &'static str,
+) -> AnyView {
+    let program = fields.typed.field(field);
     let upload = move |_| {
-        let Some((file, key)) = browser::chosen_file(FILE).zip(store.key()) else {
+        let Some((file, key)) = browser::chosen_file(id).zip(store.key()) else {
             return;
         };
         program.set(String::new());
         fields.errors.clear();
         spawn_local(async move {
             let uploaded = api::upload_chunk(&key, &file).await;
-            if browser::chosen_file(FILE).is_some_and(|latest| latest != file) {
+            if browser::chosen_file(id).is_some_and(|latest| latest != file) {
                 return;
             }
             match uploaded {
                 Ok(hash) => program.set(format!("{} {hash}", file.name())),
                 Err(error) => fields.errors.set_general(store.failed(error)),
             }
+            storage::save_draft(&fields.typed.peek());
         });
     };
+    labelled(
+        id,
+        "A .wasm file for WASI preview 1",
+        el("input")
+            .set("type", "file")
+            .set("accept", ".wasm")
+            .on("change", upload),
+    )
+    .view()
+}
+
+pub(crate) fn command_fields(store: Store, fields: Fields) -> AnyView {
     let reads_json = flag(move || fields.typed.field(Field::Stdin).with(|it| it == "json"));
     view! {
         <div class="row">
-            <div>
-                <label for=FILE prop:textContent="A .wasm file for WASI preview 1"></label>
-                <input id=FILE type="file" accept=".wasm" on:change=upload/>
-            </div>
+            {program_file(store, fields, Field::ItemProgram, "item-program-file")}
             {fields.line(Field::ItemProgram, "Compiled program: a stored file", "")}
             {fields.choice(Field::Stdin, "Standard input", &[
                 ("", "is empty"),

@@ -4,15 +4,17 @@
 
 mod attributes;
 
+use std::sync::Arc;
+
 use leptos::attr::any_attribute::{AnyAttribute, IntoAnyAttribute};
 use leptos::attr::custom::custom_attribute;
 use leptos::prelude::*;
 use leptos::tachys::html::property::prop;
-use leptos::{ev, html};
+use leptos::{ev, html, svg};
 
 use attributes::Attributes;
 
-use crate::components::field::Text;
+use crate::components::field::{Text, dynamic, flag, text};
 
 pub(crate) struct Element {
     tag: String,
@@ -53,6 +55,28 @@ impl Element {
         self.with(name, prop(name, value).into_any_attr())
     }
 
+    /// Binds a boolean property, such as `checked`. Browsers read the empty string as false.
+    pub(crate) fn live_switch(
+        self,
+        name: &'static str,
+        is_on: impl Fn() -> bool + Send + Sync + 'static,
+    ) -> Self {
+        self.live_property(
+            name,
+            text(move || Some(if is_on() { "on" } else { "" }.into())),
+        )
+    }
+
+    pub(crate) fn shown_if(self, is_shown: impl Fn() -> bool + Send + Sync + 'static) -> Self {
+        self.live("hidden", flag(move || !is_shown()))
+    }
+
+    /// Binds a link's address, and hides the link while it has none.
+    pub(crate) fn leading_to(self, address: Text) -> Self {
+        self.live("href", address)
+            .shown_if(move || address.with(Option::is_some))
+    }
+
     /// Sets the property, because the page's CSP forbids the attribute.
     pub(crate) fn style(self, css: String) -> Self {
         self.with("style", prop("style", css).into_any_attr())
@@ -89,7 +113,22 @@ impl Element {
         children.into_iter().fold(self, Self::child)
     }
 
+    pub(crate) fn optional(self, child: Option<Self>) -> Self {
+        child.into_iter().fold(self, Self::child)
+    }
+
     pub(crate) fn view(self) -> AnyView {
+        // These need the namespace of SVG.
+        match self.tag.as_str() {
+            "SVG" => {
+                return svg::svg()
+                    .add_any_attr(self.attributes)
+                    .child(self.children)
+                    .into_any();
+            }
+            "PATH" => return svg::path().add_any_attr(self.attributes).into_any(),
+            _ => {}
+        }
         let element = html::custom(self.tag);
         match self.text {
             Some(text) => element
@@ -121,6 +160,75 @@ pub(crate) fn titled(title: &str) -> Element {
     el("section")
         .set("aria-labelledby", "view-title")
         .child(heading)
+}
+
+/// Starts a section with a heading, which may have a control beside it.
+pub(crate) fn card(id: &str, title: &str, control: Option<Element>) -> Element {
+    let heading = el("div.heading")
+        .child(el(&format!("h2#{id}-title")).text(title))
+        .optional(control);
+    el("section")
+        .set("id", id)
+        .set("aria-labelledby", format!("{id}-title"))
+        .child(heading)
+}
+
+pub(crate) fn fold(selector: &str, summary: &str) -> Element {
+    el(selector).child(el("summary").text(summary))
+}
+
+/// Starts a region that the keyboard can scroll.
+pub(crate) fn scrolling(selector: &str, label: &str) -> Element {
+    el(selector)
+        .set("tabindex", "0")
+        .set("role", "region")
+        .set("aria-label", label)
+}
+
+/// Like [`scrolling`], for a text that is no landmark of the page.
+pub(crate) fn block(selector: &str, label: &str) -> Element {
+    el(selector)
+        .set("tabindex", "0")
+        .set("role", "group")
+        .set("aria-label", label)
+}
+
+pub(crate) fn labelled(id: &str, label: &str, input: Element) -> Element {
+    el("div")
+        .child(el("label").set("for", id).text(label))
+        .child(input.set("id", id))
+}
+
+pub(crate) fn option(value: &str, label: &str) -> Element {
+    el("option").set("value", value).text(label)
+}
+
+/// Renders a view once each time that `is_shown` becomes true.
+pub(crate) fn when(
+    is_shown: impl Fn() -> bool + Send + Sync + 'static,
+    render: impl Fn() -> Element + Send + 'static,
+) -> AnyView {
+    let is_shown = flag(is_shown);
+    dynamic(move || is_shown.get().map(|_| untrack(&render).view()))
+}
+
+/// Renders a view once for each distinct key, and moves it when the keys change.
+pub(crate) fn keyed(
+    keys: impl Fn() -> Option<Vec<String>> + Send + 'static,
+    render: impl Fn(String) -> Option<AnyView> + Send + Sync + 'static,
+) -> AnyView {
+    keyed_list(
+        Box::new(move || keys().unwrap_or_default()),
+        Arc::new(render),
+    )
+}
+
+/// Takes boxed closures, so that `For` is instantiated only once.
+fn keyed_list(
+    keys: Box<dyn Fn() -> Vec<String> + Send>,
+    render: Arc<dyn Fn(String) -> Option<AnyView> + Send + Sync>,
+) -> AnyView {
+    view! { <For each=keys key=String::clone children=move |key| render(key)/> }.into_any()
 }
 
 pub(crate) fn alert(error: Text) -> Element {

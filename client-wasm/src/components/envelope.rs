@@ -5,6 +5,7 @@ use shared::api::RunEnvelope;
 
 use crate::format;
 use crate::json;
+use crate::results::NOTHING_RETURNED;
 use crate::state::Collected;
 use crate::status_text;
 
@@ -102,10 +103,17 @@ pub(crate) fn collected_view(collected: &Collected) -> AnyView {
             format::grouped(known)
         )
     };
+    let is_empty = known > 0
+        && collected
+            .rows
+            .iter()
+            .all(|it| it.ok && it.return_value.is_none());
+    let note = is_empty.then(|| hint(NOTHING_RETURNED.to_owned()));
     let rows: Vec<AnyView> = collected.rows.iter().enumerate().map(row).collect();
     view! {
         <h3 prop:textContent="Results"></h3>
         {hint(summary)}
+        {note}
         <div id="result" class="rows">{rows}</div>
     }
     .into_any()

@@ -2,10 +2,17 @@
 //!
 //! Views are type-erased (`AnyView`) and dynamic values are a [`Text`], so that all fields share one instantiation.
 
-use leptos::prelude::*;
+use std::time::Duration;
 
+use leptos::prelude::*;
+use leptos::task::spawn_local;
+
+use crate::api::CallError;
 use crate::form::{Field, FieldError};
 use crate::inputs::Inputs;
+use crate::store::Store;
+
+const TYPING_PAUSE: Duration = Duration::from_millis(400);
 
 /// A reactive string; `None` removes the element's text or attribute.
 pub(crate) type Text = Memo<Option<String>>;
@@ -36,13 +43,25 @@ pub(crate) fn dynamic(render: impl Fn() -> Option<AnyView> + Send + 'static) -> 
     render.into_any()
 }
 
+/// Calls `then` after each pause in the changes of `typed`.
+pub(crate) fn after_typing(typed: RwSignal<String>, then: impl Fn() + Copy + 'static) {
+    Effect::new(move |earlier: Option<()>| {
+        typed.track();
+        if earlier.is_some()
+            && let Ok(timer) = set_timeout_with_handle(then, TYPING_PAUSE)
+        {
+            on_cleanup(move || timer.clear());
+        }
+    });
+}
+
 /// The current error of a form: a message, and the field that it concerns, if any.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct FormErrors(RwSignal<Option<(Option<Field>, String)>>);
 
 impl FormErrors {
     pub(crate) fn clear(self) {
-        self.0.set(None);
+        self.0.try_set(None);
     }
 
     pub(crate) fn set_field(self, error: FieldError) {
@@ -52,6 +71,26 @@ impl FormErrors {
     /// Sets or clears an error that concerns no field. Does nothing if the form is no longer shown.
     pub(crate) fn set_general(self, why: Option<String>) {
         self.0.try_set(why.map(|why| (None, why)));
+    }
+
+    /// Starts `action` unless an earlier one still runs, and shows its error.
+    pub(crate) fn attempt(
+        self,
+        store: Store,
+        is_busy: RwSignal<bool>,
+        action: impl Future<Output = Result<(), CallError>> + 'static,
+    ) {
+        if is_busy.get_untracked() {
+            return;
+        }
+        is_busy.set(true);
+        self.clear();
+        spawn_local(async move {
+            if let Err(error) = action.await {
+                self.set_general(store.failed(error));
+            }
+            is_busy.try_set(false);
+        });
     }
 
     /// Returns the error that concerns no field.
@@ -87,6 +126,14 @@ pub(crate) struct Fields {
 }
 
 impl Fields {
+    pub(crate) fn new(error_id: &'static str) -> Self {
+        Self {
+            typed: expect_context(),
+            errors: FormErrors::default(),
+            error_id,
+        }
+    }
+
     /// Renders a single-line text input.
     pub(crate) fn line(self, field: Field, label: &'static str, hint: &'static str) -> AnyView {
         let input = view! {

@@ -6,56 +6,43 @@ use leptos::ev::{DragEvent, SubmitEvent};
 use leptos::prelude::*;
 use leptos::task::spawn_local;
 use shared::api::{Language, RunEnvelope};
-use web_sys::File;
 
-use crate::api::{self, Submission};
+use crate::api::Submission;
 use crate::browser;
 use crate::components::audience::{audience_fields, audience_notice};
 use crate::components::busy::busy_button;
 use crate::components::code_field::code_field;
 use crate::components::command_form::command_fields;
 use crate::components::envelope::{Position, run_view};
-use crate::components::field::{Fields, FormErrors, flag, text};
+use crate::components::field::{Fields, flag, text};
+use crate::components::input_form::{FILE, input_fields, take_file};
 use crate::components::kept::kept;
+use crate::components::reducer_form::reducer_fields;
 use crate::components::submission::{over_items, submit};
+use crate::components::terminal::equivalent_commands;
 use crate::form::{Field, item_example};
-use crate::inputs::Inputs;
-use crate::local_run::run_item;
+use crate::local_run::run_shard;
 use crate::storage;
 use crate::store::Store;
 use crate::table::Table;
 
-/// The id of the file input.
-const FILE: &str = "file";
-
 #[component]
-pub(crate) fn FileForm() -> impl IntoView {
+pub(crate) fn FileForm(fields: Fields) -> impl IntoView {
     let store = expect_context::<Store>();
-    let typed = expect_context::<Inputs>();
+    let typed = fields.typed;
     let is_busy = RwSignal::new(false);
-    let fields = Fields {
-        typed,
-        errors: FormErrors::default(),
-        error_id: "file-error",
-    };
-    let take = move || {
-        if let Some(file) = browser::chosen_file(FILE) {
-            spawn_local(send(store, fields, file));
-        }
-    };
     let drop = move |event: DragEvent| {
         event.prevent_default();
         browser::take_dropped(&event, FILE);
-        take();
+        take_file(store, fields);
     };
     let on_submit = move |event: SubmitEvent| {
         event.prevent_default();
-        submit(Submission::Items, store, fields, is_busy);
+        // Enter in a reading option submits the form while the file is read again.
+        if typed.table.with_untracked(Option::is_some) {
+            submit(Submission::Items, store, fields, is_busy);
+        }
     };
-    let state = text(move || {
-        let table = typed.table.get();
-        Some(table.map_or_else(|| typed.upload_status.get(), |table| table.summary.clone()))
-    });
     let chosen = move || {
         typed
             .table
@@ -70,49 +57,10 @@ pub(crate) fn FileForm() -> impl IntoView {
             on:change=move |_| storage::save_draft(&typed.peek())
             novalidate
         >
-            <label for=FILE>"A file, chosen or dropped here: a table (CSV, Excel), JSON or lines of text"</label>
-            <input
-                id=FILE
-                type="file"
-                aria-describedby="file-state file-error"
-                on:click=move |_| browser::forget_file(FILE)
-                on:change=move |_| take()
-            />
-            <div prop:id="directory-field"></div>
-            <p class="hint" id="file-state" role="status" prop:textContent=state></p>
+            {input_fields(store, fields).view()}
             {chosen}
             {fields.general_error()}
         </form>
-    }
-}
-
-/// Uploads `file` as a dataset. The result is dropped if the user has chosen another input meanwhile.
-async fn send(store: Store, fields: Fields, file: File) {
-    let upload_status = fields.typed.upload_status;
-    let Some(key) = store.key() else { return };
-    let name = file.name();
-    let sending = format!("Sending {name} …");
-    fields.typed.clear_input();
-    let choice = fields.typed.choice();
-    let is_current = || fields.typed.choice() == choice;
-    fields.errors.clear();
-    upload_status.set(sending.clone());
-    let sent = api::upload_file(&key, &file, |percent| {
-        if is_current() {
-            upload_status.set(format!("{sending} {percent} %"));
-        }
-    })
-    .await;
-    if !is_current() {
-        return;
-    }
-    upload_status.set(String::new());
-    match sent {
-        Ok(view) => fields
-            .typed
-            .table
-            .set(Some(Arc::new(Table::of(view, &name)))),
-        Err(error) => fields.errors.set_general(store.failed(error)),
     }
 }
 
@@ -135,7 +83,7 @@ fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) 
         is_trying.set(true);
         fields.errors.clear();
         spawn_local(async move {
-            let tried = run_item(&request, &item, &key).await;
+            let tried = run_shard(request.into(), 0, Some(&item), &key).await;
             fields.errors.set_general(tried.as_ref().err().cloned());
             run.try_set(tried.ok().map(Arc::new));
             is_trying.try_set(false);
@@ -152,13 +100,25 @@ fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) 
     });
     let label = match table.is_directory() {
         true => "Script: gets item, with the name and the file, and index, its number from 0",
+        false if table.grid().is_some() => {
+            "Script: gets item, with a value of each parameter, and index, its number from 0"
+        }
         false => "Script: gets item, a row of the file, and index, its number from 0",
     };
     let is_compiled = flag(move || fields.typed.draft().item_language() == Language::Wasm);
     let is_source = flag(move || is_compiled.with(Option::is_none));
     let is_command = flag(move || fields.typed.draft().is_command());
     let has_no_gpu = flag(move || fields.typed.draft().item_language() != Language::Javascript);
-    let needs_gpu = !fields.typed.peek()[Field::ItemGpu].is_empty();
+    let is_special = [Field::ItemGpu, Field::ItemMaxFailures]
+        .iter()
+        .any(|&it| !fields.typed.peek()[it].is_empty());
+    let (dataset, name) = (table.id.clone(), table.name.clone());
+    let request = text(move || fields.typed.draft().over_items(&dataset, &name).ok());
+    let commands = equivalent_commands(
+        ["item-commands", "map-command", "map-curl"],
+        request,
+        table.options.clone(),
+    );
     view! {
         {notes}
         {preview(table)}
@@ -171,6 +131,10 @@ fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) 
         </div>
         <div hidden=is_source>{command_fields(store, fields)}</div>
         {kept(fields)}
+        <div class="row dense">
+            {fields.line(Field::ItemName, "Name of the job", "")}
+            {reducer_fields(fields, Field::ItemReducer, Submission::Items)}
+        </div>
         {audience_fields(fields, Submission::Items)}
         {audience_notice(fields)}
         <div class="actions">
@@ -186,10 +150,14 @@ fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) 
                 run.get().map(|run| run_view(&run, Position::Row))
             }}
         </div>
-        <details class="fold" id="item-more" open=needs_gpu hidden=has_no_gpu>
+        <details class="fold" id="item-more" open=is_special>
             <summary prop:textContent="More settings"></summary>
-            <div class="row">{fields.gpu(Field::ItemGpu)}</div>
+            <div class="row">
+                {fields.line(Field::ItemMaxFailures, "Failed items that end the job", "")}
+                <div hidden=has_no_gpu>{fields.gpu(Field::ItemGpu)}</div>
+            </div>
         </details>
+        {commands.view()}
     }
     .into_any()
 }
@@ -207,7 +175,7 @@ fn preview(table: &Table) -> AnyView {
     });
     let (head, rows) = (row(head.collect()), rows.collect::<Vec<_>>());
     view! {
-        <div class="scroll" tabindex="0" role="region" aria-label="First items of the file">
+        <div class="scroll" tabindex="0" role="region" aria-label="First items">
             <table id="sample">
                 <thead>{head}</thead>
                 <tbody>{rows}</tbody>

@@ -6,11 +6,13 @@ use shared::group::GroupName;
 use shared::time::UnixMillis;
 
 use crate::browser;
-use crate::components::elements::el;
-use crate::components::field::{flag, text};
+use crate::components::console::console;
+use crate::components::elements::{el, when};
+use crate::components::field::{dynamic, flag, text};
 use crate::components::job_actions::JobActions;
 use crate::components::outcome::{OutcomeView, totals_view};
 use crate::components::part::part;
+use crate::components::results::{all_results, selected_results};
 use crate::form;
 use crate::format;
 use crate::job_stats::JobStats;
@@ -94,6 +96,7 @@ fn ActiveJob() -> impl IntoView {
         let has_console = matches!(job.outcome.as_deref(), Some(Outcome::Run(_)));
         (!has_console).then(|| job.id.to_string())
     });
+    let selects = store.select(|state| state.job.as_ref()?.selects().then(String::new));
     let packages = store.select(|state| status_text::packages(state.job.as_ref()?.packages()));
     let script = store.select(|state| {
         let id = state.job.as_ref()?.state.as_ref()?.session_id.as_ref()?;
@@ -131,9 +134,10 @@ fn ActiveJob() -> impl IntoView {
             </div>
         }.into_any())}
         {move || pictured.get().map(|id| part("picture", id))}
-        {move || listed.get().map(|id| part("results", id))}
+        {dynamic(move || Some(all_results(listed.get()?.parse().ok()?).view()))}
+        {when(move || selects.with(Option::is_some), selected_results)}
         <OutcomeView/>
-        {move || printing.get().map(|id| part("output", id))}
+        {dynamic(move || Some(console(printing.get()?.parse().ok()?).view()))}
     }
 }
 
@@ -153,7 +157,10 @@ fn audience(state: &State) -> Option<String> {
 
 /// Returns the partial aggregate, which is shown until the final result has arrived.
 fn partial(state: &State) -> Option<Totals> {
-    let job = state.job.as_ref().filter(|job| job.outcome.is_none())?;
+    let job = state
+        .job
+        .as_ref()
+        .filter(|job| job.outcome.is_none() && !job.selects())?;
     let partial = job.state.as_ref()?.partial.as_ref()?;
     (partial.completed_shards > 0).then(|| Totals::of(partial, job.is_about_pi()))
 }

@@ -6,9 +6,9 @@ use leptos::prelude::*;
 use crate::api::Submission;
 use crate::browser;
 use crate::components::add_form::AddForm;
-use crate::components::field::{flag, text, truth};
+use crate::components::field::{Fields, flag, text, truth};
 use crate::components::file_form::FileForm;
-use crate::components::part::part;
+use crate::components::gallery::Gallery;
 use crate::components::script_form::ScriptFormView;
 use crate::inputs::Inputs;
 
@@ -18,7 +18,7 @@ impl Submission {
     const fn label(self) -> &'static str {
         match self {
             Self::Script => "Script",
-            Self::Items => "File",
+            Self::Items => "File or grid",
             Self::Add => "Add two numbers",
         }
     }
@@ -52,6 +52,8 @@ impl Submission {
 #[component]
 pub(crate) fn NewJob() -> impl IntoView {
     let kind = expect_context::<Inputs>().kind;
+    let (script, items) = (Fields::new("form-error"), Fields::new("file-error"));
+    let gallery = Gallery::new(script, items);
     let choose = move |chosen: Submission| {
         kind.set(chosen);
         browser::focus(chosen.tab_id());
@@ -101,13 +103,13 @@ pub(crate) fn NewJob() -> impl IntoView {
         <section id="new" aria-labelledby="new-job">
             <h2 id="new-job" tabindex="-1" prop:textContent="New job"></h2>
             <div class="studio">
-                {part("new", String::new())}
+                {gallery.view()}
                 <div>
                     <div class="tabs" role="tablist" aria-label="Kind of job">
                         {Vec::from(Submission::ALL.map(tab))}
                     </div>
-                    {panel(Submission::Script, view! { <ScriptFormView/> }.into_any())}
-                    {panel(Submission::Items, view! { <FileForm/> }.into_any())}
+                    {panel(Submission::Script, view! { <ScriptFormView fields=script gallery/> }.into_any())}
+                    {panel(Submission::Items, view! { <FileForm fields=items/> }.into_any())}
                     {panel(Submission::Add, view! { <AddForm/> }.into_any())}
                 </div>
             </div>

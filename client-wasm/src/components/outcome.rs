@@ -23,7 +23,15 @@ impl PartialEq for Same {
 #[component]
 pub(crate) fn OutcomeView() -> impl IntoView {
     let store = expect_context::<Store>();
-    let outcome = store.select(|state| state.job.as_ref()?.outcome.clone().map(Same));
+    let outcome = store.select(|state| {
+        state
+            .job
+            .as_ref()
+            .filter(|it| !it.selects())?
+            .outcome
+            .clone()
+            .map(Same)
+    });
     move || {
         let Same(outcome) = outcome.get()?;
         let is_about_pi =
@@ -53,7 +61,7 @@ fn shown(outcome: &Outcome, is_about_pi: bool) -> AnyView {
             .into_any()
         }
         Outcome::Collected(collected) => collected_view(collected),
-        // The `results` part (JavaScript) shows these as they arrive.
+        // `results::all_results` shows these as they arrive.
         Outcome::Items => ().into_any(),
     }
 }

@@ -1,11 +1,11 @@
-//! Views that JavaScript renders (`pages/parts.js`), loaded when first shown.
+//! Elements that scripts fill, because they need browser facilities: pictures and the directory picker.
 
-use js_sys::{Array, Function, Reflect};
 use leptos::prelude::*;
-use wasm_bindgen::{JsCast, JsValue};
+use wasm_bindgen::JsValue;
 use web_sys::{AbortController, HtmlElement};
 
 use crate::browser;
+use crate::lazy::spawn_lazy;
 use crate::store::Store;
 
 /// A mounted JavaScript view. Dropping it aborts the view and empties its element, which the next part may reuse.
@@ -23,8 +23,11 @@ impl Drop for Shown {
 
 /// Mounts the JavaScript view `name`. `about` is its argument, usually a job id.
 pub(crate) fn part(name: &'static str, about: String) -> AnyView {
+    part_with_id(format!("part-{name}"), name, about)
+}
+
+pub(crate) fn part_with_id(id: String, name: &'static str, about: String) -> AnyView {
     let store = expect_context::<Store>();
-    let id = format!("part-{name}");
     let shown = StoredValue::new_local(None);
     let element_id = id.clone();
     Effect::new(move |_| {
@@ -36,11 +39,16 @@ pub(crate) fn part(name: &'static str, about: String) -> AnyView {
 }
 
 fn begin(name: &str, root: HtmlElement, key: &str, about: &str) -> Result<Shown, JsValue> {
-    let global = js_sys::global();
-    let show: Function = Reflect::get(&global, &"showPart".into())?.dyn_into()?;
     let ends = AbortController::new()?;
-    let signal = ends.signal();
-    let arguments = Array::of5(&name.into(), &root, &key.into(), &about.into(), &signal);
-    show.apply(&global, &arguments)?;
+    spawn_lazy(
+        "showPart",
+        vec![
+            name.into(),
+            (&root).into(),
+            key.into(),
+            about.into(),
+            ends.signal().into(),
+        ],
+    );
     Ok(Shown { root, ends })
 }

@@ -2,6 +2,7 @@
 
 use leptos::ev::{KeyboardEvent, SubmitEvent};
 use leptos::prelude::*;
+use leptos::task::spawn_local;
 use shared::api::Language;
 
 use crate::api::Submission;
@@ -9,27 +10,39 @@ use crate::browser;
 use crate::components::audience::{audience_fields, audience_notice};
 use crate::components::busy::busy_button;
 use crate::components::code_field::code_field;
-use crate::components::field::{Fields, FormErrors, flag, text};
-use crate::components::form_exports;
+use crate::components::command_form::program_file;
+use crate::components::elements::{el, fold};
+use crate::components::field::{Fields, after_typing, flag, text};
+use crate::components::gallery::Gallery;
 use crate::components::kept::kept;
+use crate::components::reducer_form::reducer_fields;
 use crate::components::submission::submit;
+use crate::components::terminal::equivalent_commands;
+use crate::components::trial::trial;
 use crate::form::{Draft, Field};
 use crate::format;
-use crate::inputs::Inputs;
+use crate::jobs;
 use crate::storage;
 use crate::store::Store;
 
+const MEANINGS: [&str; 8] = [
+    "Units are the size of the work, in whatever the program counts: samples, numbers, tiles. Each shard gets its share as units and offset: \
+     in the second argument of a JavaScript module, or as arguments in Python.",
+    "Added up, averaged: the sum or mean of the named fields over all shards. Counted: the number of shards.",
+    "Collected: each shard's result is kept, in the order of the shards. Tiles of a picture become one.",
+    "Ranked: the whole results with the greatest or least value of a field are kept.",
+    "Searched for a hit: the job ends at the first result that is neither null nor false.",
+    "The least or greatest number: only that value of the field is kept.",
+    "A histogram: how often the field lies in each of some equal parts of a range.",
+    "With both unit fields empty the program runs once, on one device.",
+];
+
 #[component]
-pub(crate) fn ScriptFormView() -> impl IntoView {
+pub(crate) fn ScriptFormView(fields: Fields, gallery: Gallery) -> impl IntoView {
     let store = expect_context::<Store>();
-    let typed = expect_context::<Inputs>();
+    let typed = fields.typed;
     let is_busy = RwSignal::new(false);
     let plan = text(move || Some(plan(&typed.draft())));
-    let fields = Fields {
-        typed,
-        errors: FormErrors::default(),
-        error_id: "form-error",
-    };
     let send = move || submit(Submission::Script, store, fields, is_busy);
     let on_submit = move |event: SubmitEvent| {
         event.prevent_default();
@@ -47,57 +60,65 @@ pub(crate) fn ScriptFormView() -> impl IntoView {
         }
     };
     let keep = move |_| storage::save_draft(&typed.peek());
-    form_exports::open(fields);
+    after_typing(typed.field(Field::Args), move || {
+        if let Err(error) = typed.peek().args(Field::Args) {
+            fields.errors.set_field(error);
+        }
+    });
+    let [try_button, tried] = trial(store, fields);
+    let request = text(move || {
+        let draft = typed.draft();
+        Some(draft.to_json(&draft.program().ok()?))
+    });
+    let commands =
+        equivalent_commands(["commands", "run-command", "run-curl"], request, Vec::new());
+    let meanings = fold("details#explained.fold", "What do units and results mean?")
+        .child(el("ul.hint").children(MEANINGS.map(|it| el("li").text(it)).into()));
     let language = text(move || Some(typed.field(Field::Language).get()));
     let is_compiled = flag(move || typed.draft().language() == Language::Wasm);
     let hint = text(move || Some(hint(typed.draft().language()).to_owned()));
     view! {
         <form on:submit=on_submit on:keydown=on_key on:input=keep on:change=keep novalidate>
-            <div class="row" id="kind">
-                {fields.choice(Field::Language, "Language", &[
-                    ("javascript", "JavaScript"),
-                    ("python", "Python"),
-                    ("wasm", "Compiled (WebAssembly)"),
-                ])}
+            <div class="row dense" id="kind">
+                <div on:change=move |_| spawn_local(gallery.offer_starter())>
+                    {fields.choice(Field::Language, "Language", &[
+                        ("javascript", "JavaScript"),
+                        ("python", "Python"),
+                        ("wasm", "Compiled (WebAssembly)"),
+                    ])}
+                </div>
                 {fields.line(Field::Name, "Name of the job", "")}
+                {fields.line(Field::TimeoutMs, "Time limit, ms (0 = none)", "")}
+                <div class="told-below">{fields.area(Field::Args, "Args (JSON)", "1")}</div>
+            </div>
+            // Above the editor, the Run bar cannot hide these from a user who replaces an example's program.
+            <div class="row dense">
+                {fields.line(Field::TotalUnits, "Total units", "")}
+                {fields.line(Field::UnitsPerShard, "Units per shard", "")}
+                {reducer_fields(fields, Field::Reducer, Submission::Script)}
             </div>
             <div class="code" hidden=is_compiled>
                 {code_field(fields, Field::Code, "Program", "14", language)}
             </div>
             <div class="row" id="compiled" hidden=flag(move || is_compiled.with(Option::is_none))>
                 {fields.line(Field::Program, "Compiled program: a stored file", "")}
+                {program_file(store, fields, Field::Program, "program-file")}
             </div>
             <p class="hint" id="code-hint" prop:textContent=hint></p>
             {kept(fields)}
-            <div class="row">
-                <div class="told-below">{fields.area(Field::Args, "Args (JSON)", "1")}</div>
-                {fields.line(Field::TimeoutMs, "Time limit, ms (0 = none)", "")}
-            </div>
-            <div class="row">
-                {fields.line(Field::TotalUnits, "Total units", "")}
-                {fields.line(Field::UnitsPerShard, "Units per shard", "")}
-                {fields.choice(Field::Reducer, "Results are", &[
-                    ("sum", "added up"),
-                    ("mean", "averaged"),
-                    ("count", "counted"),
-                    ("collect", "collected"),
-                    ("min", "the least"),
-                    ("max", "the greatest"),
-                    ("histogram", "a histogram"),
-                ])}
-                {move || reducer_field(fields)}
-            </div>
-            <p class="hint" id="plan" prop:textContent=plan></p>
             {audience_fields(fields, Submission::Script)}
             <div class="actions" id="run">
                 {audience_notice(fields)}
                 {busy_button("submit", "Run", is_busy)}
                 <span class="hint keys" prop:textContent="or Ctrl+Enter"></span>
+                {try_button.view()}
+                <p class="hint" id="plan" prop:textContent=plan></p>
                 {fields.general_error()}
             </div>
-            <div prop:id="tried" aria-live="polite"></div>
+            {tried.view()}
             {more(fields)}
-            <div prop:id="commands"></div>
+            {commands.view()}
+            {meanings.view()}
         </form>
     }
 }
@@ -116,23 +137,6 @@ fn hint(language: Language) -> &'static str {
         Language::Wasm => {
             "It reads units, offset and the args from its environment, and prints its result as JSON."
         }
-    }
-}
-
-/// Renders the inputs for the parameters of the chosen reducer.
-fn reducer_field(fields: Fields) -> AnyView {
-    match fields.typed.field(Field::Reducer).get().as_str() {
-        "collect" | "count" => ().into_any(),
-        "mean" => fields.line(Field::SumFields, "Fields to average (* = all)", ""),
-        "min" | "max" => fields.line(Field::ExtremeField, "Field to compare", ""),
-        "histogram" => vec![
-            fields.line(Field::ExtremeField, "Field to count", ""),
-            fields.line(Field::From, "From", ""),
-            fields.line(Field::To, "To", ""),
-            fields.line(Field::Bins, "Bins", ""),
-        ]
-        .into_any(),
-        _ => fields.line(Field::SumFields, "Fields to add (* = all)", ""),
     }
 }
 
@@ -167,6 +171,7 @@ fn more(fields: Fields) -> AnyView {
                     ("skip", "is left out"),
                     ("fail", "ends the job"),
                 ])}
+                {fields.line(Field::MaxFailures, "Failed shards that end the job", "")}
                 {fields.choice(Field::Speculation, "A shard that takes far too long", &[
                     ("", "goes to a second device"),
                     ("no", "stays with its device"),
@@ -186,7 +191,16 @@ fn more(fields: Fields) -> AnyView {
 fn plan(draft: &Draft) -> String {
     match (draft.is_sharded(), draft.total_shards()) {
         (false, _) => "Runs once, on one device.".to_owned(),
-        (true, Some(shards)) => format!("Runs as {}.", format::counted(shards, "shard")),
+        (true, Some(shards)) => {
+            let reducer = draft
+                .reducer(Field::Reducer)
+                .map(|it| jobs::reducer(&it))
+                .unwrap_or_default();
+            format::joined(&[
+                &format!("Runs as {}", format::counted(shards, "shard")),
+                &reducer,
+            ])
+        }
         (true, None) => "Fill in both unit fields, or neither for a single run.".to_owned(),
     }
 }

@@ -8,7 +8,7 @@ use shared::api::{Timeline, TimelineDevice};
 
 use crate::api;
 use crate::browser;
-use crate::components::elements::{Element, alert, button, el, table};
+use crate::components::elements::{Element, alert, button, el, scrolling, table};
 use crate::components::field::{FormErrors, Text, dynamic, flag, text};
 use crate::components::polled::{OFTEN, Polled, SLOWLY};
 use crate::format;
@@ -31,14 +31,7 @@ const COLUMNS: [&str; 9] = [
 /// Polls the timeline of `subject`, which is `jobs/ID` or `sessions/ID`.
 pub(crate) fn poll(subject: &str, is_over: Text) -> Polled<Timeline> {
     let delay = move || is_over.get_untracked().map_or(OFTEN, |_| SLOWLY);
-    let timeline = Polled::new(format!("api/{subject}/timeline"), delay);
-    Effect::new(move |earlier: Option<()>| {
-        is_over.with(|_| ());
-        if earlier.is_some() {
-            timeline.refresh();
-        }
-    });
-    timeline
+    Polled::new(format!("api/{subject}/timeline"), delay).following(is_over)
 }
 
 pub(crate) fn section(subject: String, timeline: Polled<Timeline>) -> Element {
@@ -150,11 +143,4 @@ fn cells(device: &TimelineDevice) -> Vec<Element> {
         cells.push(el("span").text(time.unwrap_or_else(|| "–".to_owned())));
     }
     cells
-}
-
-fn scrolling(selector: &str, label: &str) -> Element {
-    el(selector)
-        .set("tabindex", "0")
-        .set("role", "region")
-        .set("aria-label", label)
 }

@@ -77,6 +77,24 @@ pub enum Field {
     VerifyOn,
     /// A description for volunteers.
     Purpose,
+    /// The number of results that the reducers `top` and `bottom` keep.
+    Count,
+    /// The number of failed shards that ends the job; empty for no limit.
+    MaxFailures,
+    /// As [`Self::MaxFailures`], for items.
+    ItemMaxFailures,
+    /// The name of a job over items; empty to name it after its input.
+    ItemName,
+    /// As [`Self::Reducer`], for items. Both share the fields of their parameters.
+    ItemReducer,
+    /// One `NAME=VALUES` per line.
+    Grid,
+    /// Column types, as in `zip:text,price:number`.
+    Types,
+    /// `fill` to accept rows that omit their last cells.
+    Ragged,
+    /// The key of the list in a JSON object.
+    List,
 }
 
 /// The script that the form starts with.
@@ -123,7 +141,7 @@ pub fn item_example(language: &str, code: &str) -> Option<&'static str> {
 
 impl Field {
     /// All fields, in the order in which a draft is stored. New fields must go at the end.
-    pub const ALL: [Self; 39] = [
+    pub const ALL: [Self; 48] = [
         Self::Code,
         Self::Args,
         Self::TimeoutMs,
@@ -163,13 +181,26 @@ impl Field {
         Self::Private,
         Self::VerifyOn,
         Self::Purpose,
+        Self::Count,
+        Self::MaxFailures,
+        Self::ItemMaxFailures,
+        Self::ItemName,
+        Self::ItemReducer,
+        Self::Grid,
+        Self::Types,
+        Self::Ragged,
+        Self::List,
     ];
+
+    /// The options for reading a file. Their ids are their names in the API and in `cluster map`.
+    pub const READING: [Self; 3] = [Self::Types, Self::Ragged, Self::List];
 
     /// The fields that limit who runs, checks or sees a job. Both forms share them.
     pub const RESTRICTIONS: [Self; 3] = [Self::Group, Self::Private, Self::VerifyOn];
 
     /// The fields under "More settings", all empty by default.
-    pub(super) const RARE: [Self; 7] = [
+    pub(super) const RARE: [Self; 8] = [
+        Self::MaxFailures,
         Self::Gpu,
         Self::Priority,
         Self::Random,
@@ -221,6 +252,15 @@ impl Field {
             Self::Private => "private",
             Self::VerifyOn => "verify-on",
             Self::Purpose => "purpose",
+            Self::Count => "count",
+            Self::MaxFailures => "max-failures",
+            Self::ItemMaxFailures => "item-max-failures",
+            Self::ItemName => "item-name",
+            Self::ItemReducer => "item-reducer",
+            Self::Grid => "grid",
+            Self::Types => "types",
+            Self::Ragged => "ragged",
+            Self::List => "list",
         }
     }
 
@@ -238,7 +278,8 @@ impl Field {
             Self::SecondOperand => "40",
             Self::From => "0",
             Self::To => "1",
-            Self::Bins => "10",
+            Self::Bins | Self::Count => "10",
+            Self::ItemReducer => "collect",
             Self::ItemCode => ITEM_EXAMPLES[0].1,
             Self::Language | Self::ItemLanguage => "javascript",
             Self::Program
@@ -264,54 +305,34 @@ impl Field {
             | Self::Seed
             | Self::OnShardError
             | Self::Speculation
+            | Self::MaxFailures
+            | Self::ItemMaxFailures
+            | Self::ItemName
+            | Self::Grid
+            | Self::Types
+            | Self::Ragged
+            | Self::List
             | Self::AllowDowngrade => "",
         }
     }
 
     /// Whether the field asks for a numeric on-screen keyboard.
     pub const fn is_number(self) -> bool {
-        match self {
+        // `From` and `To` do not, because some numeric keyboards lack the minus sign and the decimal point.
+        matches!(
+            self,
             Self::TimeoutMs
-            | Self::TotalUnits
-            | Self::UnitsPerShard
-            | Self::Priority
-            | Self::Seed
-            | Self::FirstOperand
-            | Self::SecondOperand
-            | Self::Bins => true,
-            // Some numeric keyboards lack the minus sign and the decimal point.
-            Self::From
-            | Self::To
-            | Self::ItemCode
-            | Self::Language
-            | Self::Program
-            | Self::Name
-            | Self::Redundancy
-            | Self::ItemLanguage
-            | Self::ItemArgs
-            | Self::Kept
-            | Self::ItemProgram
-            | Self::Argv
-            | Self::Stdin
-            | Self::Env
-            | Self::OkExit
-            | Self::Collect
-            | Self::Gpu
-            | Self::ItemGpu
-            | Self::Group
-            | Self::Private
-            | Self::VerifyOn
-            | Self::Purpose
-            | Self::Code
-            | Self::Args
-            | Self::Reducer
-            | Self::SumFields
-            | Self::ExtremeField
-            | Self::Random
-            | Self::OnShardError
-            | Self::Speculation
-            | Self::AllowDowngrade => false,
-        }
+                | Self::TotalUnits
+                | Self::UnitsPerShard
+                | Self::Priority
+                | Self::Seed
+                | Self::FirstOperand
+                | Self::SecondOperand
+                | Self::Bins
+                | Self::Count
+                | Self::MaxFailures
+                | Self::ItemMaxFailures
+        )
     }
 }
 

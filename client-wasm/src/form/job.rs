@@ -96,7 +96,8 @@ impl Draft {
             let sharding = self.sharding()?;
             request.units = Some(sharding.total_units());
             request.units_per_shard = Some(sharding.units_per_shard());
-            request.reducer = Some(self.reducer()?);
+            request.reducer = Some(self.reducer(Field::Reducer)?);
+            request.max_failures = self.max_failures(Field::MaxFailures)?;
             request.on_shard_error = match self.typed(Field::OnShardError) {
                 "skip" => Some(OnShardError::Skip),
                 "fail" => Some(OnShardError::Fail),
@@ -141,21 +142,42 @@ impl Draft {
         self.language_in(Field::ItemLanguage)
     }
 
-    /// Returns the JSON body of a job over `dataset`, named after the file `name`, or the first invalid field.
+    /// Returns the JSON body of a job over `dataset`, or the first invalid field. `name` is its default name.
     pub fn over_items(&self, dataset: &str, name: &str) -> Result<String, FieldError> {
         let source = self.source([Field::ItemLanguage, Field::ItemCode, Field::ItemProgram])?;
         let command = match self.item_language() {
             Language::Wasm => self.command()?,
             Language::Javascript | Language::Python => String::new(),
         };
+        let name = Some(self.typed(Field::ItemName))
+            .filter(|it| !it.is_empty())
+            .unwrap_or(name);
         let has_args = !self.is_command() && !self.typed(Field::ItemArgs).is_empty();
         let request = RunRequest {
             args: has_args.then(|| self.args(Field::ItemArgs)).transpose()?,
             items: Some(dataset.to_owned()),
+            reducer: Some(self.reducer(Field::ItemReducer)?).filter(|it| it.name != "collect"),
+            max_failures: self.max_failures(Field::ItemMaxFailures)?,
             name: Some(name.chars().take(MAX_NAME_CHARS).collect()),
             ..source
         };
         Ok(with_fields(self.to_json(&request), &command))
+    }
+
+    /// Returns the `NAME=VALUES` of each parameter of the grid.
+    pub fn grid(&self) -> Vec<String> {
+        self[Field::Grid]
+            .lines()
+            .map(str::trim)
+            .filter(|it| !it.is_empty())
+            .map(String::from)
+            .collect()
+    }
+
+    /// Returns the name and value of each reading option that is set.
+    pub fn reading_options(&self) -> Vec<(&'static str, String)> {
+        let options = Field::READING.map(|it| (it.id(), self.typed(it).to_owned()));
+        options.into_iter().filter(|it| !it.1.is_empty()).collect()
     }
 
     /// Serializes `request`, adding the fields copied from a cloned job and the GPU requirement.
@@ -196,6 +218,20 @@ impl Draft {
         self.number(Field::TimeoutMs, text, whole)
     }
 
+    fn max_failures(&self, field: Field) -> Result<Option<u64>, FieldError> {
+        let text =
+            "The failure limit must be a whole number of at least 1. Leave it empty for no limit.";
+        self.number(field, text, |typed| whole(typed).filter(|it| *it > 0))
+    }
+
+    fn count(&self) -> Result<Parameter, FieldError> {
+        let count = whole(self.typed(Field::Count)).filter(|it| (1..=1_000).contains(it));
+        let count = count
+            .and_then(|it| (it as f64).try_into().ok())
+            .map(Parameter::Number);
+        count.ok_or_else(|| FieldError::new(Field::Count, "Keep from 1 to 1,000 results."))
+    }
+
     fn priority(&self) -> Result<Option<Priority>, FieldError> {
         let text = "The priority must be a whole number from 1 to 100.";
         self.number(Field::Priority, text, |typed| {
@@ -224,7 +260,7 @@ impl Draft {
         }
     }
 
-    fn sharding(&self) -> Result<Sharding, FieldError> {
+    pub fn sharding(&self) -> Result<Sharding, FieldError> {
         let units = |field| {
             let text = "Units must be whole numbers of at least 1. Leave both fields empty for a single run.";
             let units = whole(self.typed(field)).filter(|&units| units > 0);
@@ -234,10 +270,14 @@ impl Draft {
         Ok(Sharding::new(total, per_shard).expect("both are positive safe integers"))
     }
 
-    fn reducer(&self) -> Result<ReducerView, FieldError> {
-        let reducer = ReducerView::new(self[Field::Reducer].as_str());
+    /// Builds the reducer that `field` names.
+    pub fn reducer(&self, field: Field) -> Result<ReducerView, FieldError> {
+        let reducer = ReducerView::new(self[field].as_str());
         Ok(match reducer.name.as_str() {
-            "collect" | "count" => reducer,
+            "collect" | "count" | "first" => reducer,
+            "top" | "bottom" => reducer
+                .with("field", Parameter::Text(self.extreme_field()?))
+                .with("count", self.count()?),
             "min" | "max" => reducer.with("field", Parameter::Text(self.extreme_field()?)),
             "histogram" => reducer
                 .with("field", Parameter::Text(self.extreme_field()?))
@@ -470,6 +510,7 @@ mod tests {
             (Field::UnitsPerShard, ""),
             (Field::SumFields, " , "),
             (Field::Priority, "101"),
+            (Field::MaxFailures, "0"),
             (Field::Seed, "18446744073709551616"),
         ] {
             assert_eq!(invalid_field(&[(field, text)]), field);

@@ -74,15 +74,23 @@ pub struct Source {
 }
 
 /// Request fields that both forms show.
-const SHOWN_OF_ITEMS: [&str; 6] = ["args", "code", "items", "language", "name", "program"];
+const SHOWN_OF_ITEMS: [&str; 8] = [
+    "args",
+    "code",
+    "items",
+    "language",
+    "maxFailures",
+    "name",
+    "program",
+    "reducer",
+];
 /// Request fields that only the script form shows.
-const SHOWN: [&str; 13] = [
+const SHOWN: [&str; 12] = [
     "allowDowngrade",
     "executionModel",
     "onShardError",
     "priority",
     "random",
-    "reducer",
     "redundancy",
     "seed",
     "shardConfig",
@@ -168,6 +176,8 @@ impl Draft {
         let mut draft = Self::default();
         draft[Field::ItemCode] = parsed.typed("code");
         draft[Field::ItemArgs] = parsed.typed("args");
+        draft[Field::ItemMaxFailures] = parsed.typed("maxFailures");
+        draft.load_reducer(Field::ItemReducer, &parsed.object("reducer"));
         let language = parsed.typed("language");
         if language == "wasm" {
             draft[Field::ItemProgram] = parsed.typed("program");
@@ -179,9 +189,29 @@ impl Draft {
         draft
     }
 
+    fn load_reducer(&mut self, kind: Field, reducer: &RawFields) {
+        for (field, name) in [
+            (kind, "type"),
+            (Field::ExtremeField, "field"),
+            (Field::Count, "count"),
+            (Field::From, "from"),
+            (Field::To, "to"),
+            (Field::Bins, "bins"),
+        ] {
+            if reducer.0.contains_key(name) {
+                self[field] = reducer.typed(name);
+            }
+        }
+        if let Some(fields) = reducer.0.get("fields") {
+            let fields: Vec<String> = serde_json::from_str(fields.get()).unwrap_or_default();
+            self[Field::SumFields] = fields.join(", ");
+        }
+    }
+
     fn of_script(parsed: &RawFields) -> Option<Self> {
-        let (shards, reducer) = (parsed.object("shardConfig"), parsed.object("reducer"));
+        let shards = parsed.object("shardConfig");
         let mut draft = Self::default();
+        draft.load_reducer(Field::Reducer, &parsed.object("reducer"));
         for field in [Field::Code, Field::TotalUnits, Field::UnitsPerShard] {
             draft[field].clear();
         }
@@ -201,20 +231,12 @@ impl Draft {
             (Field::OnShardError, parsed, "onShardError"),
             (Field::Redundancy, parsed, "redundancy"),
             (Field::Name, parsed, "name"),
-            (Field::Reducer, &reducer, "type"),
-            (Field::ExtremeField, &reducer, "field"),
-            (Field::From, &reducer, "from"),
-            (Field::To, &reducer, "to"),
-            (Field::Bins, &reducer, "bins"),
+            (Field::MaxFailures, parsed, "maxFailures"),
         ] {
             let typed = raw_fields.typed(name);
             if !typed.is_empty() {
                 draft[field] = typed;
             }
-        }
-        if let Some(fields) = reducer.0.get("fields") {
-            let fields: Vec<String> = serde_json::from_str(fields.get()).unwrap_or_default();
-            draft[Field::SumFields] = fields.join(", ");
         }
         // The form represents default values as empty fields.
         for (field, usual) in [
@@ -276,6 +298,7 @@ mod tests {
             json!({"type": "histogram", "field": "x", "from": 0, "to": 2.5, "bins": 24});
         for request in [
             json!({"code": "return 1", "args": {}}),
+            json!({"code": "x", "args": {}, "units": 9, "unitsPerShard": 1, "reducer": {"type": "first"}, "maxFailures": 2}),
             json!({"code": "a\n\"b\"", "args": {"n": [1, "x"]}, "units": 95, "unitsPerShard": 10,
                 "reducer": {"type": "sum", "fields": ["a", "b"]}, "name": "A \u{e9}"}),
             json!({"code": "x", "args": {}, "units": 9, "unitsPerShard": 9, "reducer": histogram,
@@ -368,7 +391,8 @@ mod tests {
     #[test]
     fn dataset_request_round_trips_through_the_items_form() {
         let request = json!({"language": "python", "code": "def run(it): pass", "items": "ab",
-            "args": {"n": 1}, "name": "a.csv", "files": {"a.bin": "cd", "b.bin": "ef"}, "seed": "7"});
+            "args": {"n": 1}, "name": "a.csv", "files": {"a.bin": "cd", "b.bin": "ef"}, "seed": "7",
+            "reducer": {"type": "bottom", "field": "x", "count": 3}, "maxFailures": 2});
         let parsed = Draft::of_request(&request.to_string()).unwrap();
         let Source { dataset, file } = parsed.source.unwrap();
         assert_eq!(

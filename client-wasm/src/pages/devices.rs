@@ -4,7 +4,6 @@ mod admin;
 mod table;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use leptos::prelude::*;
 use shared::api::{ClusterMetrics, IsoTime, NodeList, WorkerList};
@@ -15,17 +14,15 @@ use table::Table;
 use crate::browser;
 use crate::components::elements::{Element, alert, el, link};
 use crate::components::field::{flag, text};
-use crate::components::polled::{OFTEN, Polled};
+use crate::components::polled::{OFTEN, Polled, REGULARLY};
 use crate::devices::{Row, absent, nodes, workers};
 use crate::format::counted;
 use crate::route::Route;
 
-const LIST_INTERVAL: Duration = Duration::from_secs(3);
-
 pub(crate) fn sections() -> Element {
     let metrics = Polled::<ClusterMetrics>::new("api/metrics/cluster?limit=500".into(), || OFTEN);
-    let list = Polled::<WorkerList>::new("api/workers?all=1".into(), || LIST_INTERVAL);
-    let node_list = Polled::<NodeList>::new("api/nodes".into(), || LIST_INTERVAL);
+    let list = Polled::<WorkerList>::new("api/workers?all=1".into(), || REGULARLY);
+    let node_list = Polled::<NodeList>::new("api/nodes".into(), || REGULARLY);
     let admin = Admin::of_signed_in_key(list);
     let absent = |id, title, heads, rows: fn(&WorkerList, IsoTime) -> Vec<Row>| {
         let rows = move || Some(rows(&*list.get()?, metrics.get()?.now));

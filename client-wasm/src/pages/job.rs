@@ -1,64 +1,82 @@
 //! The page of a job: its state and result, its timeline, and its shards.
 
+mod shards;
+mod sweep;
+
 use leptos::prelude::*;
-use leptos::task::spawn_local;
-use serde::Deserialize;
-use shared::api::IsoTime;
+use shared::api::JobShards;
 use shared::ids::JobId;
 
-use crate::api;
+use shards::Shards;
+
 use crate::browser;
-use crate::components::elements::el;
+use crate::components::elements::{el, when};
 use crate::components::field::dynamic;
 use crate::components::job_panel::JobPanel;
-use crate::components::part::part;
+use crate::components::polled::{OFTEN, Polled, SLOWLY};
 use crate::components::timeline;
 use crate::state::{Event, JobEvent};
 use crate::store::Store;
 
 pub(super) fn page(id: JobId) -> AnyView {
     let store = expect_context::<Store>();
-    let has_shards = store.select(|state| state.job.as_ref()?.shards().map(|_| String::new()));
-    let has_program = store.select(|state| state.job.as_ref()?.is_script().then(String::new));
+    // Just after navigation, the state may still have the previous job.
+    let program = store.select(|state| {
+        Some(
+            state
+                .job
+                .as_ref()
+                .filter(|it| it.is_script())?
+                .id
+                .to_string(),
+        )
+    });
+    let details =
+        dynamic(move || (program.get()? == id.to_string()).then(|| untrack(|| details(store, id))));
     el("main#job")
         .child(view! { <JobPanel/> }.into_any())
-        .child(dynamic(move || {
-            has_program.get().map(|_| job_timeline(store, id))
-        }))
-        .child(dynamic(move || {
-            has_shards.get().map(|_| part("shards", id.to_string()))
-        }))
+        .child(details)
         .view()
 }
 
-fn job_timeline(store: Store, id: JobId) -> AnyView {
+fn details(store: Store, id: JobId) -> AnyView {
     let subject = format!("jobs/{id}");
     let is_over = store.select(|state| state.job.as_ref()?.is_over().then(String::new));
-    let polled = timeline::poll(&subject, is_over);
+    let timeline = timeline::poll(&subject, is_over);
+    let shards = store
+        .peek(|state| state.job.as_ref()?.shards())
+        .map(|_| Shards {
+            id,
+            timeline,
+            polled: Polled::new(format!("api/{subject}/shards"), move || {
+                is_over.get().map_or(OFTEN, |_| SLOWLY)
+            })
+            .following(is_over),
+            job_error: store.select(|state| state.job.as_ref()?.state.as_ref()?.error.clone()),
+        });
     Effect::new(move |_| {
-        let has_ended = is_over.with(Option::is_some);
-        if has_ended && store.peek(|state| state.job.as_ref()?.shards()).is_some() {
-            spawn_local(async move { timed(store, id, stored_duration(store, id).await) });
-        } else {
-            timed(store, id, polled.get().map(|it| it.duration_ms));
-        }
+        // The job list shows the stored duration. A timeline may be shorter or missing.
+        let stored = |it: &JobShards| Some(it.ended_at?.0.since(it.created_at.0));
+        timed(
+            store,
+            id,
+            match is_over.get().and(shards) {
+                Some(shards) => shards.polled.get().as_deref().and_then(stored),
+                None => timeline.get().map(|it| it.duration_ms),
+            },
+        );
     });
-    timeline::section(subject, polled).view()
-}
-
-/// Fetches the duration that the job list shows. A job's timeline may be shorter or missing.
-async fn stored_duration(store: Store, id: JobId) -> Option<u64> {
-    #[derive(Deserialize)]
-    #[serde(rename_all = "camelCase")]
-    struct Times {
-        created_at: IsoTime,
-        ended_at: IsoTime,
-    }
-    let body = api::text(&store.key()?, &format!("api/jobs/{id}/shards"))
-        .await
-        .ok()?;
-    let times: Times = serde_json::from_str(&body).ok()?;
-    Some(times.ended_at.0.since(times.created_at.0))
+    let has_chart = store.select(|state| state.job.as_ref()?.may_have_chart().then(String::new));
+    let sections = [
+        shards.map(|it| it.errors().view()),
+        Some(when(
+            move || has_chart.with(Option::is_some),
+            sweep::section,
+        )),
+        Some(timeline::section(subject, timeline).view()),
+        shards.map(|it| it.drawings().view()),
+    ];
+    Vec::from_iter(sections.into_iter().flatten()).into_any()
 }
 
 fn timed(store: Store, id: JobId, elapsed_ms: Option<u64>) {

@@ -7,7 +7,7 @@ use shared::api::{KeyList, KeyRequest, KeyRow, KeyStorage};
 
 use crate::api;
 use crate::browser;
-use crate::components::elements::{Element, alert, button, el, table, titled};
+use crate::components::elements::{Element, alert, button, el, labelled, option, table, titled};
 use crate::components::field::{FormErrors, dynamic};
 use crate::components::polled::{Polled, SLOWLY};
 use crate::format;
@@ -61,16 +61,11 @@ pub(super) fn page() -> AnyView {
 
 impl Keys {
     fn form(self) -> Element {
-        let labelled = |id: &str, label: &str, input: Element| {
-            el("div")
-                .child(el("label").set("for", id).text(label))
-                .child(input.set("id", id))
-        };
         let name = el("input")
             .set("required", "")
             .set("autocomplete", "off")
             .set("autocapitalize", "off");
-        let roles = ROLES.map(|(role, words)| el("option").set("value", role).text(words));
+        let roles = ROLES.map(|(role, words)| option(role, words));
         el("form.row")
             .child(labelled("key-name", "Name of a user or team", name))
             .child(labelled(

@@ -2,12 +2,12 @@
 
 use leptos::prelude::*;
 
-use crate::components::elements::{el, titled};
+use crate::components::elements::{Element, alert, el, titled, when};
 use crate::components::field::flag;
 use crate::components::new_job::NewJob;
-use crate::components::part::part;
+
 use crate::inputs::Inputs;
-use crate::pages::{devices, groups, job, keys, script};
+use crate::pages::{devices, groups, home, invites, job, jobs, keys, script};
 use crate::route::Route;
 use crate::state::State;
 use crate::store::Store;
@@ -22,7 +22,7 @@ pub(crate) fn shown(route: Route) -> AnyView {
         return el("main").child(unavailable(route, why)).view();
     }
     match route {
-        Route::Home => alone("home"),
+        Route::Home => alone(home::page),
         Route::New => view! { <main><NewJob/></main> }.into_any(),
         Route::CloneJob(_) => {
             // The job replaces all fields, so they appear only once it has arrived.
@@ -42,20 +42,35 @@ pub(crate) fn shown(route: Route) -> AnyView {
             };
             view! { <main>{content}</main> }.into_any()
         }
-        Route::Jobs => alone("jobs"),
+        Route::Jobs => alone(jobs::page),
         Route::Job(id) => job::page(id),
         Route::Script(id) => script::page(id),
-        Route::Devices => el("main").child(devices::sections()).view(),
+        Route::Devices => alone(devices::sections),
         Route::Groups => groups::page(),
         Route::Keys => keys::page(),
-        Route::Invites => alone("invites"),
-        Route::Room => alone("room"),
+        Route::Invites => alone(invites::page),
+        Route::Room => alone(invites::room::page),
     }
 }
 
-/// Renders a page that consists of one JavaScript view.
-fn alone(name: &'static str) -> AnyView {
-    view! { <main>{part(name, String::new())}</main> }.into_any()
+/// Renders the content of the metrics page.
+pub(crate) fn metrics(store: Store) -> AnyView {
+    let rejection = store.select(|state| {
+        state
+            .key()
+            .is_none()
+            .then(|| "This key is no longer accepted. Reload the page.".to_owned())
+    });
+    el("div.part")
+        .child(alert(rejection))
+        .child(home::page())
+        .child(devices::sections())
+        .view()
+}
+
+/// Renders a page with elements of its own. Leptos would otherwise reuse those of the previous page, with their state.
+fn alone(page: fn() -> Element) -> AnyView {
+    el("main").child(when(|| true, page)).view()
 }
 
 fn unavailable(route: Route, why: String) -> AnyView {

@@ -2,13 +2,17 @@
 
 use std::sync::Arc;
 
-use shared::api::{ControlState, JobState, JobStatus, Members, RunJsTask, ShardCounts, TaskView};
+use shared::api::{
+    ControlState, JobState, JobStatus, Members, ReducedResult, ResultLine, RunJsTask, ShardCounts,
+    TaskView,
+};
 use shared::ids::JobId;
 use shared::throughput::{Estimate, PARTS, Throughput};
 use shared::time::{Millis, UnixMillis};
 
 use super::Outcome;
 use crate::form::is_example;
+use crate::results::Pair;
 
 #[derive(Debug, Clone)]
 pub struct FollowedJob {
@@ -284,13 +288,59 @@ impl FollowedJob {
 
     /// Whether the job runs over a dataset and keeps each item's result.
     pub fn keeps_items(&self) -> bool {
-        self.task().is_some_and(|task| task.items.is_some()) && self.keeps_results()
+        self.has_items() && self.keeps_results()
+    }
+
+    pub fn has_items(&self) -> bool {
+        self.task().is_some_and(|task| task.items.is_some())
     }
 
     /// Whether the job keeps each shard's result (the `collect` reducer).
     pub fn keeps_results(&self) -> bool {
-        let reducer = self.task().and_then(|task| task.reducer.as_ref());
-        reducer.is_some_and(|reducer| reducer.name == "collect") && !self.is_calls()
+        self.reducer_name() == Some("collect") && !self.is_calls()
+    }
+
+    /// Whether the reducer selects whole results.
+    pub fn selects(&self) -> bool {
+        matches!(self.reducer_name(), Some("top" | "bottom" | "first"))
+    }
+
+    /// Whether the job has ended with results of several items, which are charted if those form a grid.
+    pub fn may_have_chart(&self) -> bool {
+        let is_ranked = self.has_items() && matches!(self.reducer_name(), Some("top" | "bottom"));
+        self.has_results() || (is_ranked && self.has_file())
+    }
+
+    /// Returns the final aggregate, or until then the partial one.
+    pub fn reduced(&self) -> Option<&ReducedResult> {
+        match self.outcome.as_deref() {
+            Some(Outcome::Reduced(result)) => Some(result),
+            _ => self.state.as_ref()?.partial.as_ref(),
+        }
+    }
+
+    /// Returns the selected results so far, best first.
+    pub fn selected(&self) -> Vec<Pair> {
+        let selected = self
+            .reduced()
+            .into_iter()
+            .flat_map(|it| it.aggregate.selected());
+        selected
+            .map(|it| {
+                (
+                    ResultLine {
+                        index: Some(it.index),
+                        value: Some(it.value.clone()),
+                        ..ResultLine::default()
+                    },
+                    it.item.clone(),
+                )
+            })
+            .collect()
+    }
+
+    fn reducer_name(&self) -> Option<&str> {
+        Some(&self.task()?.reducer.as_ref()?.name)
     }
 
     /// Whether the job runs a program, as opposed to an addition.

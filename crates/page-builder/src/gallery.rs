@@ -69,7 +69,7 @@ pub(crate) fn add(root: &Path, assets: &mut Assets) -> Result<()> {
             let lines: Vec<&str> = lines.iter().filter_map(Value::as_str).collect();
             shown.push(json!({
                 "title": text(&entry, "title")?, "says": text(&entry, "says")?, "sign": entry["sign"],
-                "command": lines.join("\n"), "request": {},
+                "command": lines.join("\n"), "request": {}, "tag": "In a terminal",
             }));
             continue;
         }
@@ -78,6 +78,7 @@ pub(crate) fn add(root: &Path, assets: &mut Assets) -> Result<()> {
             description,
             mut request,
             input,
+            grid,
         } = header_of(&directory, &entry).with_context(|| program.to_owned())?;
         request.insert("name".into(), title.into());
         let mut card = json!({"title": title, "says": description, "sign": entry["sign"]});
@@ -111,7 +112,12 @@ pub(crate) fn add(root: &Path, assets: &mut Assets) -> Result<()> {
             // The page fills in the dataset's id after it has uploaded the file.
             request.insert("items".into(), Value::Null);
         }
+        if !grid.is_empty() {
+            card["grid"] = grid.join("\n").into();
+            request.insert("items".into(), Value::Null);
+        }
         card["request"] = request.into();
+        card["tag"] = tag(&card).into();
         shown.push(card);
     }
     // Escapes `{{` in programs, so that it is not taken for a template reference.
@@ -123,6 +129,19 @@ pub(crate) fn add(root: &Path, assets: &mut Assets) -> Result<()> {
         )
     });
     assets.add_template(LIST, text)
+}
+
+/// Names an example's kind of input, or else its language.
+fn tag(card: &Value) -> &'static str {
+    match card["request"]["language"].as_str() {
+        _ if card["grid"].is_string() => "A sweep over a grid",
+        _ if card["request"]["reducer"]["type"] == "first" => "A search",
+        _ if card["directory"].is_object() => "A directory",
+        _ if card["file"]["field"] == "file" => "A file with data",
+        Some("python") => "Python",
+        Some("wasm") => "Compiled",
+        _ => "JavaScript",
+    }
 }
 
 /// Describes a file that the page puts into the form input `field`.
@@ -155,7 +174,7 @@ fn source_of(program: &Path) -> PathBuf {
 }
 
 /// The parsed comment at the top of an example.
-#[derive(Debug, PartialEq)]
+#[derive(Debug, Default, PartialEq)]
 struct ExampleHeader {
     /// The first sentence.
     description: String,
@@ -163,6 +182,8 @@ struct ExampleHeader {
     request: Map<String, Value>,
     /// The input file or directory, relative to the repository root.
     input: Option<String>,
+    /// The `NAME=VALUES` of each `--grid`.
+    grid: Vec<String>,
 }
 
 fn header_of(directory: &Path, entry: &Value) -> Result<ExampleHeader> {
@@ -182,11 +203,9 @@ fn read(source: &str) -> Result<ExampleHeader> {
     let command = &comment[begin.context("its comment has no `cluster run …`")?..];
     let command = command.split("\n\n").next().unwrap_or_default();
     let words = shlex::split(command).context("a quote of its command is not closed")?;
-    let (request, input) = parse_options(words.get(3..).unwrap_or_default())?;
     Ok(ExampleHeader {
         description: sentence[..end].to_owned(),
-        request,
-        input,
+        ..parse_options(words.get(3..).unwrap_or_default())?
     })
 }
 
@@ -205,8 +224,9 @@ fn comment(source: &str) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// Converts options of `cluster run` and `cluster map` to request fields and the input path.
-fn parse_options(words: &[String]) -> Result<(Map<String, Value>, Option<String>)> {
+/// Converts options of `cluster run` and `cluster map` to request fields and the input.
+fn parse_options(words: &[String]) -> Result<ExampleHeader> {
+    let mut grid = Vec::new();
     let (mut request, mut args, mut input) = (Map::new(), Map::new(), None);
     ensure!(
         words.len().is_multiple_of(2),
@@ -226,6 +246,7 @@ fn parse_options(words: &[String]) -> Result<(Map<String, Value>, Option<String>
                 let value = serde_json::from_str(value).unwrap_or_else(|_| value.into());
                 args.insert(name.into(), value);
             }
+            "--grid" => grid.push(value.to_owned()),
             "--input" => input = Some(value.to_owned()),
             // The page shows the results, so output paths are ignored.
             "--output" | "--output-name" => {}
@@ -235,13 +256,22 @@ fn parse_options(words: &[String]) -> Result<(Map<String, Value>, Option<String>
     if !args.is_empty() {
         request.insert("args".into(), args.into());
     }
-    Ok((request, input))
+    Ok(ExampleHeader {
+        request,
+        input,
+        grid,
+        ..ExampleHeader::default()
+    })
 }
 
 fn reducer(typed: &str) -> Result<Value> {
     Ok(match typed.split_once(':') {
         _ if typed.starts_with('{') => serde_json::from_str(typed)?,
         Some((name @ ("min" | "max"), field)) => json!({"type": name, "field": field}),
+        Some((name @ ("top" | "bottom"), parameters)) => {
+            let (field, count) = parameters.split_once(',').unwrap_or((parameters, "1"));
+            json!({"type": name, "field": field, "count": count.parse::<u64>()?})
+        }
         Some((name, fields)) => {
             json!({"type": name, "fields": fields.split(',').collect::<Vec<_>>()})
         }
@@ -289,7 +319,9 @@ mod tests {
         for card in shown {
             let has_front = card["sign"].is_string() || card["picture"].is_string();
             assert!(has_front, "{card}");
-            let is_over_items = card["file"]["field"] == "file" || card["directory"].is_object();
+            let is_over_items = card["file"]["field"] == "file"
+                || card["directory"].is_object()
+                || card["grid"].is_string();
             assert_eq!(
                 card["request"].get("items").is_some(),
                 is_over_items,

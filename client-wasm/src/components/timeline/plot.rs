@@ -9,7 +9,7 @@ use shared::api::{LossCause, SpanKind, Timeline};
 use wasm_bindgen::JsCast;
 
 use crate::browser;
-use crate::components::elements::{Element, button, el};
+use crate::components::elements::{Element, button, el, scrolling};
 use crate::components::field::{dynamic, flag, text};
 use crate::components::polled::Polled;
 use crate::format;
@@ -51,7 +51,7 @@ pub(super) fn plot(timeline: Polled<Timeline>) -> Element {
     });
     let resizing = window_event_listener_untyped("resize", move |_| plot.measure());
     on_cleanup(|| resizing.remove());
-    let lanes = super::scrolling("div#lanes", "Slots of each device over time")
+    let lanes = scrolling("div#lanes", "Slots of each device over time")
         .on("scroll", move |_| plot.measure())
         .on("mousemove", move |event| plot.select(event.unchecked_ref()))
         .on("dblclick", move |event| {

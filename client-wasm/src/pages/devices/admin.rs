@@ -125,12 +125,7 @@ async fn request(
         "" => format!("{label} {worker}?"),
         _ => format!("{label} {name} ({worker})?"),
     };
-    let of_worker = |route| {
-        format!(
-            "{}/{route}",
-            String::from(js_sys::encode_uri_component(worker))
-        )
-    };
+    let of_worker = |route| format!("{}/{route}", browser::encoded(worker));
     let selection = json(&DeviceSelection::Workers(vec![worker.parse().ok()?]));
     let (route, warning) = match action {
         Action::Drain => ("drain", DRAIN),

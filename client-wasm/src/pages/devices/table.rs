@@ -7,7 +7,9 @@ use web_sys::{Event, FocusEvent, KeyboardEvent};
 
 use super::admin::Admin;
 use crate::browser;
-use crate::components::elements::{Element, button, el, link, table_row, table_with_body};
+use crate::components::elements::{
+    Element, button, el, keyed, link, scrolling, table_row, table_with_body,
+};
 use crate::components::field::{Text, dynamic, flag};
 use crate::devices::{Action, Piece, Row};
 use crate::route::Route;
@@ -51,19 +53,18 @@ impl Table {
 
     pub(super) fn scrollable(self, label: &str) -> Element {
         let keys = move || {
-            self.rows
-                .with(|rows| Vec::from_iter(rows.iter().map(|it| it.key.clone())))
+            Some(
+                self.rows
+                    .with(|rows| Vec::from_iter(rows.iter().map(|it| it.key.clone()))),
+            )
         };
-        let rows = view! { <For each=keys key=String::clone children=move |key| self.row(key)/> };
-        el("div.scroll")
-            .set("tabindex", "0")
-            .set("role", "region")
-            .set("aria-label", label)
+        let rows = keyed(keys, move |key| Some(self.row(key)));
+        scrolling("div.scroll", label)
             .live("hidden", self.is_empty)
             .child(table_with_body(
                 self.id,
                 self.heads,
-                el("tbody").child(rows.into_any()),
+                el("tbody").child(rows),
             ))
     }
 

@@ -27,6 +27,7 @@ mod contract_client;
 mod controls;
 mod crash;
 mod dashboard;
+mod dashboard_sweeps;
 mod described;
 mod doctor;
 mod editor;

@@ -1,0 +1,205 @@
+//! The fields that give a job its items: a file with its reading options, a directory, or a grid.
+
+use std::sync::Arc;
+
+use leptos::prelude::*;
+use leptos::task::spawn_local;
+use web_sys::File;
+
+use crate::api::{self, CallError};
+use crate::browser;
+use crate::components::elements::{Element, button, el, fold, labelled};
+use crate::components::field::{Fields, flag, text};
+use crate::components::part::part_with_id;
+use crate::form::{Field, FieldError};
+use crate::storage;
+use crate::store::Store;
+use crate::table::Table;
+
+/// The id of the file input.
+pub(crate) const FILE: &str = "file";
+const GRID_HINT: &str = "For example, shape=flat,round and angle=0..15..0.5, where 0.5 is the step. Each combination is an item.";
+
+pub(crate) fn input_fields(store: Store, fields: Fields) -> Element {
+    let typed = fields.typed;
+    let file = el("input")
+        .set("type", "file")
+        .set("aria-describedby", "file-state file-error")
+        .on("click", |_| browser::forget_file(FILE))
+        .on("change", move |_| take_file(store, fields));
+    let create = button("button#make-grid", "Use this grid", move || {
+        spawn_local(create_grid(store, fields))
+    });
+    let grid = el("div")
+        // The items must never differ from the grid that is shown.
+        .on("input", move |_| typed.clear_input())
+        .child(fields.area(
+            Field::Grid,
+            "Or a grid of parameters: one NAME=VALUES per line",
+            "2",
+        ))
+        .child(
+            el("div.row-end.below")
+                .child(el("span#grid-hint.hint").text(GRID_HINT))
+                .child(create),
+        );
+    let state = text(move || {
+        Some(
+            typed
+                .table
+                .get()
+                .map_or_else(|| typed.upload_status.get(), |table| table.summary.clone()),
+        )
+    });
+    el("div")
+        .child(
+            el("div#file-fields.row")
+                // `pages/directory-input.js` sends this event when it starts an upload.
+                .on("uploading", move |_| typed.clear_input())
+                .child(labelled(
+                    FILE,
+                    "A file, chosen or dropped: CSV, Excel, JSON or lines",
+                    file,
+                ))
+                .child(part_with_id(
+                    "directory-field".into(),
+                    "directory",
+                    String::new(),
+                )),
+        )
+        .child(grid)
+        .child(
+            el("p#file-state.hint")
+                .set("role", "status")
+                .live_text(state),
+        )
+        .child(reading_options(store, fields))
+}
+
+fn reading_options(store: Store, fields: Fields) -> Element {
+    let (file, error) = (fields.typed.file, fields.errors.text());
+    let row = el("div.row")
+        .child(fields.line(
+            Field::Types,
+            "Column types",
+            "Such as zip:text,price:number; also boolean and date.",
+        ))
+        .child(fields.choice(
+            Field::Ragged,
+            "Rows that omit their last cells",
+            &[
+                ("", "are not expected"),
+                ("fill", "are filled with empty cells"),
+            ],
+        ))
+        .child(fields.line(
+            Field::List,
+            "Key of the list in a JSON object",
+            "Such as features, or data.rows.",
+        ));
+    let was_rejected = Memo::new(move |before: Option<&bool>| {
+        (error.with(Option::is_some) && fields.typed.table.with(Option::is_none))
+            || before == Some(&true)
+    });
+    let read_again = move || {
+        if let Some(file) = file.get() {
+            fields.typed.table.set(None);
+            spawn_local(upload(store, fields, file));
+        }
+    };
+    fold(
+        "details#reading.fold",
+        "Column types and other reading options",
+    )
+    .shown_if(move || file.get().is_some_and(|it| !it.name().ends_with('/')))
+    .live("open", flag(move || was_rejected.get()))
+    .on("change", move |_| read_again())
+    .child(row)
+}
+
+/// Uploads the file that is in the file input. The reading options stay only for a new version of the same file.
+pub(crate) fn take_file(store: Store, fields: Fields) {
+    let Some(file) = browser::chosen_file(FILE) else {
+        return;
+    };
+    if fields
+        .typed
+        .file
+        .get_untracked()
+        .is_none_or(|it| it.name() != file.name())
+    {
+        Field::READING
+            .into_iter()
+            .for_each(|it| fields.typed.field(it).set(String::new()));
+    }
+    spawn_local(upload(store, fields, file));
+}
+
+/// The result is dropped if the user has chosen another input meanwhile.
+async fn upload(store: Store, fields: Fields, file: File) {
+    let (typed, Some(key)) = (fields.typed, store.key()) else {
+        return;
+    };
+    let (name, options) = (file.name(), typed.peek().reading_options());
+    let sending = format!("Sending {name} …");
+    let is_current = begin(fields, &sending);
+    typed.file.set(Some(file.clone()));
+    let progress = |percent| {
+        if is_current() {
+            typed.upload_status.set(format!("{sending} {percent} %"));
+        }
+    };
+    let response = api::upload_file(&key, &file, &options, progress).await;
+    if is_current() {
+        finish(
+            store,
+            fields,
+            response.map(|view| {
+                let mut table = Table::of(view, &name);
+                table.options.extend(options);
+                table
+            }),
+        );
+    }
+}
+
+pub(crate) async fn create_grid(store: Store, fields: Fields) {
+    let (draft, Some(key)) = (fields.typed.peek(), store.key()) else {
+        return;
+    };
+    storage::save_draft(&draft);
+    browser::forget_file(FILE);
+    let is_current = begin(fields, "Creating the grid …");
+    match api::create_grid(&key, &draft.grid()).await {
+        _ if !is_current() => {}
+        Err(CallError::Rejected { text, .. }) => {
+            fields.typed.clear_input();
+            fields.errors.set_field(FieldError {
+                field: Field::Grid,
+                text,
+            });
+        }
+        response => finish(
+            store,
+            fields,
+            response.map(|view| Table::of_grid(view, draft.grid())),
+        ),
+    }
+}
+
+/// Drops the earlier input. Returns a function that tells whether the new one is still wanted.
+fn begin(fields: Fields, status: &str) -> impl Fn() -> bool + use<> {
+    fields.typed.clear_input();
+    fields.errors.clear();
+    fields.typed.upload_status.set(status.into());
+    let choice = fields.typed.choice();
+    move || fields.typed.choice() == choice
+}
+
+fn finish(store: Store, fields: Fields, table: Result<Table, CallError>) {
+    fields.typed.upload_status.set(String::new());
+    match table {
+        Ok(table) => fields.typed.table.set(Some(Arc::new(table))),
+        Err(error) => fields.errors.set_general(store.failed(error)),
+    }
+}

@@ -1,0 +1,137 @@
+//! The card of the latest invite: its QR code, links and phrase.
+
+use leptos::prelude::*;
+use shared::group::GroupName;
+
+use crate::browser;
+use crate::components::copy::copy_button;
+use crate::components::elements::{Element, el, labelled, link, option};
+use crate::components::field::{dynamic, text};
+use crate::invite::{DAY_SEC, LatestInvite, Links};
+use crate::route::Route;
+use crate::store::Store;
+
+const ONLY_HERE: &str = "Only this computer can open this link: the server listens on localhost only, or its network address is not known. \
+    Start it with HOST=0.0.0.0, or open this page at an address that the other devices can use.";
+const WHICH_HOST: &str = "Address of this computer (try another if a device cannot open the link)";
+
+pub(super) fn card(store: Store, invite: LatestInvite) -> Element {
+    if let Some(reason) = invite.closed_reason() {
+        return el("p#invite-closed.hint")
+            .set("role", "status")
+            .text(format!("{reason} Create a new one to add devices."));
+    }
+    let (all, created) = (invite.links(), invite.created.clone());
+    let host = RwSignal::new(all[0].host().to_owned());
+    let hosts = el("select")
+        .children(all.iter().map(|it| option(it.host(), it.host())).collect())
+        .on("change", move |_| {
+            host.set(browser::value_of("invite-host"))
+        });
+    let title = match invite.label.as_str() {
+        "" => "Open this on another device".into(),
+        label => format!("Invite for {label}"),
+    };
+    let kind = if created.ttl_sec > DAY_SEC {
+        "long-lived "
+    } else {
+        ""
+    };
+    let scope = if created.group.is_some() {
+        "to this group"
+    } else {
+        "without a group"
+    };
+    el("div#invite.card")
+        .set("role", "group")
+        .set("aria-labelledby", "invite-title")
+        .child(
+            el("div.heading")
+                .child(el("h3#invite-title").text(title))
+                .child(
+                    link("a#show-room.button", browser::address(Route::Room))
+                        .text("Show to a room"),
+                ),
+        )
+        .child(
+            el("p#invite-left.hint")
+                .set("role", "timer")
+                .live_text(text(move || Some(invite.countdown(store.now())))),
+        )
+        .optional(created.group.as_ref().map(group_notice))
+        .optional((all.len() > 1).then(|| labelled("invite-host", WHICH_HOST, hosts)))
+        .child(dynamic(move || {
+            Some(
+                ways(
+                    all.iter().find(|it| it.host() == host.get())?,
+                    created.phrase_code.as_deref(),
+                )
+                .view(),
+            )
+        }))
+        .child(el("p.hint").text(format!(
+            "By default, the next {kind}invite {scope} replaces this one."
+        )))
+}
+
+pub(super) fn group_notice(group: &GroupName) -> Element {
+    el("p#invite-grants")
+        .child(el("span").text("Whoever opens this joins the group "))
+        .child(el("b").text(group.as_str()))
+        .child(el("span").text(" and gets its private jobs."))
+}
+
+pub(super) fn loopback_warning(links: &Links) -> Option<Element> {
+    links
+        .is_loopback()
+        .then(|| el("p#only-here.error").text(ONLY_HERE))
+}
+
+fn ways(links: &Links, phrase: Option<&str>) -> Element {
+    let code = links.0.invite_qr_data_url.as_ref().map(|url| {
+        el("div")
+            .child(
+                el("img#invite-qr.qr")
+                    .set("src", url)
+                    .set("alt", "QR code of the link"),
+            )
+            .child(
+                el("p").child(
+                    link("a#download-qr.button", url.clone())
+                        .set("download", "invite.png")
+                        .text("Download QR code"),
+                ),
+            )
+    });
+    let page = el("p#typed-at.hint")
+        .child(el("span").text("Volunteers type these words at "))
+        .child(el("b").text(links.page()));
+    let full = &links.0.invite_url;
+    let texts = el("div")
+        .child(copyable("invite-link", "Link", links.best()))
+        .optional(phrase.map(|it| copyable("invite-words", "Words to say aloud", it).child(page)))
+        .optional(
+            links
+                .0
+                .short_invite_url
+                .as_ref()
+                .map(|it| copyable("invite-short", "Short link to type", it)),
+        )
+        .optional((links.best() != full).then(|| copyable("invite-full", "Full link", full)));
+    el("div")
+        .optional(loopback_warning(links))
+        .child(el("div.ways").optional(code).child(texts))
+}
+
+fn copyable(id: &'static str, label: &str, value: &str) -> Element {
+    let field = el("textarea")
+        .set("id", id)
+        .set("readonly", "")
+        .set("rows", "1")
+        .set("spellcheck", "false")
+        .on("focus", move |_| browser::invoke(id, "select"))
+        .text(value);
+    el("div")
+        .child(el("label").set("for", id).text(label))
+        .child(el("div.copy").child(field).child(copy_button(id, label)))
+}

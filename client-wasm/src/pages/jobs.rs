@@ -1,0 +1,340 @@
+//! The "Jobs" view: a paginated list of jobs and scripts, with filters, search, and actions on the selected ones.
+
+use leptos::prelude::*;
+use leptos::task::spawn_local;
+use serde::de::IgnoredAny;
+use shared::api::KeyRole;
+
+use crate::api;
+use crate::browser;
+use crate::components::elements::{Element, alert, button, el, link, scrolling};
+use crate::components::field::{FormErrors, after_typing, text};
+use crate::components::job_row::{self, LiveRow};
+use crate::components::polled::{OFTEN, Polled, SLOWLY};
+use crate::format::{ago, counted, duration, grouped, joined};
+use crate::jobs::{Action, Page, Row};
+use crate::lazy::confirmed;
+use crate::route::Route;
+use crate::store::Store;
+
+const PAGE_ROWS: usize = 25;
+const HEADS: [&str; 6] = ["Job", "State", "Progress", "Devices", "Submitted", "Took"];
+const FILTERS: [(&str, &str); 6] = [
+    ("", "All"),
+    ("unfinished", "Active"),
+    ("paused", "Paused"),
+    ("done", "Done"),
+    ("failed", "Failed"),
+    ("cancelled", "Cancelled"),
+];
+
+#[derive(Clone, Copy)]
+struct Jobs {
+    store: Store,
+    /// The URL fragment, whose query has the filter, the search and the page.
+    fragment: RwSignal<String>,
+    page: Polled<Page>,
+    /// The selected rows as they were when selected. They may be on other pages.
+    selection: RwSignal<Vec<Row>>,
+    errors: FormErrors,
+}
+
+pub(super) fn page() -> Element {
+    let fragment = RwSignal::new(browser::fragment());
+    let listener = window_event_listener_untyped("hashchange", move |_| {
+        drop(fragment.try_set(browser::fragment()))
+    });
+    on_cleanup(|| listener.remove());
+    let is_filtered = move || {
+        ["q", "status"]
+            .iter()
+            .any(|it| !browser::parameter(&fragment.get(), it).is_empty())
+    };
+    let page = Polled::with(
+        move |key, _| api::job_page(key, PAGE_ROWS, fragment.get()),
+        // The server scans many jobs for a filtered list.
+        move || if is_filtered() { SLOWLY } else { 2 * OFTEN },
+    );
+    let page = page.following(text(move || Some(fragment.get())));
+    let jobs = Jobs {
+        store: expect_context(),
+        fragment,
+        page,
+        selection: RwSignal::default(),
+        errors: FormErrors::default(),
+    };
+    let is_empty = move || page.get().is_some_and(|it| it.rows.is_empty());
+    let none = text(move || {
+        is_empty().then(|| {
+            if is_filtered() {
+                "No job matches."
+            } else {
+                "No job yet."
+            }
+            .into()
+        })
+    });
+    let heading = el("div.heading")
+        .child(el("h2#jobs-title").set("tabindex", "-1").text("Jobs"))
+        .optional(
+            jobs.may_submit()
+                .then(|| link("a.button.primary", browser::address(Route::New)).text("New job")),
+        );
+    let section = el("section")
+        .set("aria-labelledby", "jobs-title")
+        .child(heading)
+        .child(jobs.filters())
+        .child(alert(jobs.errors.text()))
+        .child(jobs.action_bar())
+        .child(el("p#no-jobs.hint").live_text(none).shown_if(is_empty))
+        .child(
+            scrolling("div.scroll", "Jobs")
+                .child(jobs.table())
+                .shown_if(move || !is_empty()),
+        )
+        .child(jobs.paging());
+    el("div#part-jobs.part")
+        .live("data-stale", page.error())
+        .child(section)
+}
+
+impl Jobs {
+    fn may_submit(self) -> bool {
+        self.store.peek(|state| state.may(KeyRole::Submit))
+    }
+
+    fn parameter(self, name: &str) -> String {
+        browser::parameter(&self.fragment.get(), name)
+    }
+
+    /// Returns the list's address with one parameter changed. Another filter or search starts at the first page.
+    fn address_with(self, changed: &str, value: &str) -> String {
+        let (status, search) = (self.parameter("status"), self.parameter("q"));
+        let parameters = [("status", &*status), ("q", &search), ("after", "")];
+        browser::address(Route::Jobs)
+            + &browser::query(&parameters.map(|it| {
+                if it.0 == changed {
+                    (changed, value)
+                } else {
+                    it
+                }
+            }))
+    }
+
+    fn filters(self) -> Element {
+        let chips = FILTERS.map(|(status, label)| {
+            el("a.chip")
+                .set("data-status", status)
+                .live(
+                    "href",
+                    text(move || Some(self.address_with("status", status))),
+                )
+                .live(
+                    "aria-current",
+                    text(move || (self.parameter("status") == status).then(|| "true".into())),
+                )
+                .text(label)
+        });
+        let typed = RwSignal::new(self.parameter("q"));
+        after_typing(typed, move || {
+            let search = typed.get();
+            if search != self.parameter("q") {
+                browser::replace_url(&self.address_with("q", &search));
+                self.fragment.set(browser::fragment());
+            }
+        });
+        let search = el("input#search")
+            .set("type", "search")
+            .set("aria-label", "Search")
+            .set("placeholder", "Name or id")
+            .set("autocomplete", "off")
+            .set("spellcheck", "false")
+            .live_property("value", text(move || Some(self.parameter("q"))))
+            .on("input", move |_| typed.set(browser::value_of("search")));
+        el("div.filters")
+            .child(
+                el("nav.chips")
+                    .set("aria-label", "Which jobs")
+                    .children(chips.into()),
+            )
+            .child(search)
+    }
+
+    fn paging(self) -> Element {
+        let newest = text(move || {
+            (!self.parameter("after").is_empty()).then(|| self.address_with("after", ""))
+        });
+        let older = text(move || Some(self.address_with("after", self.page.get()?.next.as_ref()?)));
+        el("nav.actions")
+            .set("aria-label", "Pages")
+            .child(el("a.button").leading_to(newest).text("Newest"))
+            .child(el("a#older.button").leading_to(older).text("Older"))
+    }
+
+    fn table(self) -> Element {
+        let has_all =
+            move || self.has_selection() && self.shown().iter().all(|it| self.is_selected(it));
+        let all = self
+            .checkbox(has_all, move |is_on| {
+                self.selection
+                    .set(if is_on { self.shown() } else { Vec::new() })
+            })
+            .set("aria-label", "Select all on this page")
+            .live_switch("indeterminate", move || self.has_selection() && !has_all());
+        let heads = el("tr")
+            .child(el("td").child(all))
+            .children(HEADS.map(|it| el("th").set("scope", "col").text(it)).into());
+        el("table#jobs.list")
+            .child(el("thead").child(heads))
+            .child(el("tbody").child(job_row::rows(self.page, move |it| self.row(it))))
+    }
+
+    fn row(self, row: LiveRow) -> Element {
+        let checkbox = self
+            .checkbox(
+                move || self.is_selected(&row.peek()),
+                move |is_on| self.select(row.peek(), is_on),
+            )
+            .live("aria-label", row.text(|it| format!("Choose {}", it.name)));
+        let details =
+            el("span.hint.wraps").live_text(row.text(|it| joined(&[&it.details, &it.outlook])));
+        let counts = el("span")
+            .live(
+                "class",
+                row.text(|it| if it.has_failures { "error wraps" } else { "" }.into()),
+            )
+            .live_text(row.text(|it| {
+                if it.counts.is_empty() {
+                    "–"
+                } else {
+                    &it.counts
+                }
+                .into()
+            }));
+        let cell = |label: &str| el("td").set("data-label", label);
+        el("tr").children(vec![
+            el("td").child(checkbox),
+            el("td").child(row.name()).child(details),
+            el("td").child(row.state()),
+            cell("Progress").child(row.progress()).child(counts),
+            cell("Devices").live_text(row.text(|it| it.devices.map_or("–".into(), grouped))),
+            cell("Submitted").live_text(row.text(|it| ago(it.age_ms))),
+            cell("Took").live_text(row.text(|it| duration(it.took_ms))),
+        ])
+    }
+
+    fn checkbox(
+        self,
+        is_on: impl Fn() -> bool + Send + Sync + 'static,
+        set: impl Fn(bool) + 'static,
+    ) -> Element {
+        el("input")
+            .set("type", "checkbox")
+            .shown_if(move || self.may_submit())
+            .live_switch("checked", is_on)
+            .on("change", move |event| set(event_target_checked(&event)))
+    }
+
+    fn shown(self) -> Vec<Row> {
+        self.page
+            .get()
+            .map(|it| it.rows.clone())
+            .unwrap_or_default()
+    }
+
+    fn has_selection(self) -> bool {
+        !self.selection.with(Vec::is_empty)
+    }
+
+    fn is_selected(self, row: &Row) -> bool {
+        self.selection
+            .with(|rows| rows.iter().any(|it| it.path == row.path))
+    }
+
+    fn select(self, row: Row, is_on: bool) {
+        self.selection.try_update(|rows| {
+            rows.retain(|it| it.path != row.path);
+            rows.extend(is_on.then_some(row));
+        });
+    }
+
+    /// Returns the selected rows to which the key may apply `action`, in their latest known state.
+    fn targets(self, action: Action) -> Vec<Row> {
+        let shown = self.shown();
+        let latest = |row: Row| {
+            shown
+                .iter()
+                .find(|it| it.path == row.path)
+                .cloned()
+                .unwrap_or(row)
+        };
+        let applies = |row: &Row| {
+            row.actions.contains(&action)
+                && self
+                    .store
+                    .peek(|state| state.may_control(row.owner.as_ref()))
+        };
+        self.selection
+            .get()
+            .into_iter()
+            .map(latest)
+            .filter(applies)
+            .collect()
+    }
+
+    fn action_bar(self) -> Element {
+        let buttons = Action::ALL.map(|action| {
+            let [name, label] = action.names();
+            button(&format!("button#{name}-chosen"), label, move || {
+                spawn_local(self.act(action, self.targets(action)))
+            })
+            .shown_if(move || !self.targets(action).is_empty())
+        });
+        let copy = text(move || match &self.selection.get()[..] {
+            [only] => only.copy.map(browser::address),
+            _ => None,
+        });
+        let count =
+            text(move || Some(counted(self.selection.with(Vec::len) as u64, "job") + " chosen"));
+        el("div.chosen")
+            .shown_if(move || self.has_selection())
+            .child(el("p").set("role", "status").live_text(count))
+            .child(
+                el("div.actions")
+                    .child(
+                        el("a#change-chosen.button")
+                            .leading_to(copy)
+                            .text("Change and run"),
+                    )
+                    .children(buttons.into()),
+            )
+    }
+
+    async fn act(self, action: Action, rows: Vec<Row>) {
+        let [name, label] = action.names();
+        let subject = match &rows[..] {
+            [only] => only.name.clone(),
+            _ => counted(rows.len() as u64, "job"),
+        };
+        if let Some(warning) = action.warning(&rows)
+            && !confirmed(&format!("{label} {subject}?"), &warning, label).await
+        {
+            return;
+        }
+        self.errors.clear();
+        for row in rows {
+            let Some(key) = self.store.key() else { return };
+            let response = match action == Action::Delete {
+                true => api::delete(&key, &row.path).await,
+                false => api::post::<IgnoredAny>(&key, &format!("{}/{name}", row.path), "{}")
+                    .await
+                    .map(drop),
+            };
+            match response {
+                Ok(()) => self.select(row, false),
+                Err(error) => self.errors.set_general(self.store.failed(error)),
+            }
+        }
+        self.page.refresh();
+    }
+}
