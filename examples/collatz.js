@@ -1,6 +1,6 @@
 // Finds the number that takes the most steps to reach 1: halve it if it is even, else triple it and add 1.
 //
-//   cluster run examples/collatz.js --units 5000000 --units-per-shard 100000 --reducer max:steps
+//   cluster run examples/collatz.js --units 5000000 --units-per-shard 100000 --reducer top:steps
 //
 // Nobody knows whether every number reaches 1 (the Collatz conjecture).
 const { offset, units } = globalThis.__BRAIN__;
@@ -14,5 +14,4 @@ for (let start = Math.max(1, offset); start < offset + units; start++) {
   }
   if (count > steps) [steps, number] = [count, start];
 }
-console.log(`${number} takes ${steps} steps`);
 return { steps, number };

@@ -1,6 +1,6 @@
 // Searches for texts whose SHA-256 begins with as many zeros as possible, as Bitcoin miners do.
 //
-//   cluster run examples/hashes.js --units 4000000 --units-per-shard 100000 --reducer collect
+//   cluster run examples/hashes.js --units 4000000 --units-per-shard 100000 --reducer top:zeros,5
 //
 // A unit is one text, made of a word and a number. Each shard returns its best text.
 const word = args?.word ?? 'cluster';

@@ -23,8 +23,10 @@ enum Shown {
 use Shown::{Command, Picture, Text};
 
 /// Every example by its title.
-const EXAMPLES: [(&str, Shown); 18] = [
+const EXAMPLES: [(&str, Shown); 20] = [
     ("Resize photos", Text("120 × 80")),
+    ("The longest drive", Text("Greatest metres")),
+    ("A gap between primes", Text("20831323")),
     ("Ray tracer", Picture(640, 400)),
     ("Mandelbrot set", Picture(960, 640)),
     ("Order and chaos", Picture(800, 640)),
@@ -35,8 +37,8 @@ const EXAMPLES: [(&str, Shown); 18] = [
     ("Queens on a board", Text("365596")),
     ("Heads in a row", Text("below")),
     ("Price of an option", Text("6.")),
-    ("Search for zeros", Text("\"zeros\"")),
-    ("The long way to 1", Text("596")),
+    ("Search for zeros", Text("\t00000")),
+    ("The long way to 1", Text("596\t3732423")),
     ("A single run", Text("3.14")),
     ("Scores for customers", Text("advice")),
     ("Embed texts", Command("cluster map embed.ts")),

@@ -144,7 +144,7 @@ async fn keyboard_only_user_runs_an_example_and_reopens_its_job() -> Result<()> 
     press_button(&page, "#to-new").await?;
     page.wait_until("document.querySelectorAll('#gallery button').length > 8")
         .await?;
-    press_button(&page, "#gallery li:nth-child(6) button").await?;
+    press_button(&page, "#gallery li:nth-child(8) button").await?;
     page.wait_until("document.querySelector('#name').value === 'Pi'")
         .await?;
     reach(&page, "#units-per-shard").await?;
