@@ -180,6 +180,11 @@ pub fn dask_directory(target: &Path) -> PathBuf {
     target.join("dask")
 }
 
+/// Returns the conda environment that has Trunk.
+pub fn trunk_directory(target: &Path) -> PathBuf {
+    target.join("trunk-tool")
+}
+
 /// The directory in `target` for a newer Caddy than Debian's, which keeps sockets across a reload.
 pub fn newer_caddy_directory(target: &Path) -> PathBuf {
     target.join("newer-caddy")

@@ -30,7 +30,6 @@ mod source;
 mod test;
 mod tidy;
 mod tools;
-mod trunk;
 mod vectors;
 mod wasm;
 mod webkit;
@@ -95,8 +94,6 @@ enum Command {
     Deny(deny::Args),
     /// Build the binaries twice, in different directories, and compare them byte for byte.
     Reproduce,
-    /// Check that Trunk.toml, for page development, still builds; Trunk must be installed.
-    Trunk,
 }
 
 fn main() -> Result<()> {
@@ -123,6 +120,5 @@ fn main() -> Result<()> {
         Command::Tidy => tidy::run(),
         Command::Deny(args) => deny::run(&args),
         Command::Reproduce => reproduce::run(),
-        Command::Trunk => trunk::run(),
     }
 }

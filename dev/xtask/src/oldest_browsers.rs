@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use devenv::BrowserKind;
 use devenv::artifacts::venv_program;
 
@@ -32,15 +32,7 @@ pub(crate) fn ensure_chromium() -> Result<()> {
 pub(crate) fn ensure_firefox() -> Result<()> {
     let kind = BrowserKind::OldestFirefox;
     let directory = kind.directory()?;
-    tools::ensure_directory(&directory, FIREFOX, || {
-        ensure!(
-            tools::is_installed("micromamba"),
-            "install micromamba, which fetches the old Firefox"
-        );
-        // micromamba refuses a directory that it has not created.
-        std::fs::remove_dir(&directory)?;
-        tools::create_conda_environment(&directory, FIREFOX)
-    })?;
+    tools::ensure_conda_package(&directory, FIREFOX)?;
     let mut firefox = Command::new(kind.find().context("the package has no Firefox")?);
     ensure_libraries(firefox.arg("--version"), &["libdbus-glib-1-2"])
 }

@@ -197,6 +197,19 @@ pub(crate) fn ensure_python_program(
     Ok(path)
 }
 
+/// Installs a package from conda-forge into `directory`, unless it is there.
+pub(crate) fn ensure_conda_package(directory: &Path, package: &str) -> Result<()> {
+    ensure_directory(directory, package, || {
+        ensure!(
+            is_installed("micromamba"),
+            "install micromamba, which fetches {package}"
+        );
+        // micromamba refuses a directory that it has not created.
+        std::fs::remove_dir(directory)?;
+        create_conda_environment(directory, package)
+    })
+}
+
 /// Installs a package from conda-forge into a new directory.
 pub(crate) fn create_conda_environment(directory: &Path, package: &str) -> Result<()> {
     run(&mut conda_creation(directory, package))

@@ -78,6 +78,7 @@ mod spinning;
 mod sweeps;
 mod timeline;
 mod translated;
+mod trunk;
 mod trusted_types;
 mod tutorial;
 mod unattended;

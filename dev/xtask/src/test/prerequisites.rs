@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use build_pages::Mode;
 use devenv::BrowserKind;
-use devenv::artifacts::{PYTHON_VERSIONS, RECOMMENDED_PYTHON};
+use devenv::artifacts::{PYTHON_VERSIONS, RECOMMENDED_PYTHON, trunk_directory};
 
 use crate::{
     axe, clients, cross, deploy_matrix, interpreters, old_clients, oldest_browsers, package,
@@ -28,6 +28,8 @@ pub(super) enum Need {
     /// Every version of Python that the client is tested with.
     Interpreters,
     OldestBrowsers,
+    /// Trunk, and the unoptimised build of the pages that it continues. It precedes `Pages`, which may replace `dist/`.
+    Trunk,
     /// Debian packages that test machines install.
     Machines,
     ClientTools,
@@ -85,6 +87,11 @@ impl Need {
             Self::OldestBrowsers => {
                 oldest_browsers::ensure_chromium().and_then(|()| oldest_browsers::ensure_firefox())
             }
+            Self::Trunk => tools::ensure_conda_package(
+                &trunk_directory(&tools::target_dir()?),
+                "trunk=0.21.14",
+            )
+            .and_then(|()| wasm::build(Mode::Quick)),
             Self::Machines => deploy_matrix::prepare_usual(),
             Self::ClientTools => clients::ensure(),
             Self::OldestPython => {
