@@ -54,7 +54,7 @@ function isTooDeep(text) {
 // As much of `text` as fits in `room` bytes, as JSON.
 function quoted(text, mostChars, room, copy) {
   for (let length = mostChars; length > 0; length >>= 1) {
-    const json = stringify(excerpt(text, length, copy));
+    const json = stringify(typeof text === 'string' && text.length <= length && isShortAscii(text) ? text : excerpt(text, length, copy));
     if (json.length * 3 <= room || utf8Bytes(json) <= room) return json;
   }
   return '""';

@@ -29,7 +29,16 @@ function excerpt(text, most, copy = copyMarked) {
   return decoded(scratchBuffer, 0, copy(text, scratch, 0, most < MAX_TEXT ? most : MAX_TEXT));
 }
 
-const utf8Bytes = (text) => byteLength(encode(utf8, text));
+// Each call of an encoder or decoder allocates, which costs more than a scan of a short text.
+const MAX_SCANNED = 1024;
+
+function isShortAscii(text) {
+  if (text.length > MAX_SCANNED) return false;
+  for (let i = 0; i < text.length; i += 1) if (charCodeAt(text, i) > 0x7f) return false;
+  return true;
+}
+
+const utf8Bytes = (text) => (isShortAscii(text) ? text.length : byteLength(encode(utf8, text)));
 
 function printed(value) {
   try {
