@@ -111,6 +111,8 @@ def _rename(original: Any, src: Any, dst: Any, **named: Any) -> None:
 class _Entry:
     """An `os.DirEntry` whose `path` is joined with a backslash."""
 
+    __class__: Any = os.DirEntry  # For `isinstance`.
+
     def __init__(self, directory: Any, entry: os.DirEntry[Any]) -> None:
         self._entry, self.path = entry, ntpath.join(directory, entry.name)
 

@@ -70,7 +70,8 @@ class Explainer:
                 continue
             if kind in ("write", "left") and path in appended:
                 appending.add(kind)
-            candidates = [path]
+            # On Windows, `/data` would be on the current drive. Longer paths may be those of network shares.
+            candidates = [on_device(cwd / path) if re.fullmatch(r"/\w+", path) else path]
             if not self._is_shared and kind != "cwd" and (names := names_below(path, DEVICE_HOME)) is not None:
                 # The device's home stands for both the working directory and the caller's home.
                 path = "/".join(names) or "."
