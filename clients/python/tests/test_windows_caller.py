@@ -59,6 +59,7 @@ ON_FILES = [
     lambda a, _: Path(a).resolve().relative_to(Path.cwd()).as_posix().lower(),
     lambda a, _: ([*os.walk(a)], [*Path(a).walk()]),
     lambda a, _: os.path.isdir(a) and ([it.path for it in os.scandir(a)], os.listdir(a), sorted(Path(a).iterdir())),
+    lambda a, _: os.path.isdir(a) and [(isinstance(it, os.DirEntry), Path(it), it.is_dir()) for it in os.scandir(a)],
     lambda a, b: (glob.glob(os.path.join(a, b), recursive=True), glob.glob(b, root_dir=a)),
     lambda a, b: ([*map(str, Path(a).glob(b))], sorted(Path(a).rglob(b))),
 ]
@@ -249,6 +250,20 @@ def test_hybrid_executor_works_without_a_console(state):
     command = [Path(sys.executable).with_name("pythonw.exe"), "-c", code]
     subprocess.run(command, creationflags=subprocess.DETACHED_PROCESS, timeout=300, check=True)
     assert Path("result").read_text() == "[None, 7]"
+
+
+def test_resuming_observes_the_functions_that_are_compiled_on_windows():
+    code = f"""if True:
+        import _winapi, contextlib, glob, os, sys
+        sys.path.append({str(Path(_modules.__file__).parents[2])!r})
+        from cluster_client._cache import _accesses
+        _accesses.install()
+        glob.glob("missing")
+        with contextlib.suppress(TypeError):  # Wine 8 lacks the function, so it must not get as far as copying.
+            _winapi.CopyFile2("source", "target", None)
+        print(*map(os.path.basename, [*(path for _, path in _accesses.reads), *_accesses.writes]))
+    """
+    assert subprocess.check_output([sys.executable, "-Sc", code], text=True).split() == ["missing", "source", "target"]
 
 
 def test_project_may_be_the_root_of_its_environment(state, tmp_path, monkeypatch, request):

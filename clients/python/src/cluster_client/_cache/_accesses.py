@@ -143,6 +143,11 @@ def _note_move(src: object, dst: object, *_: object, **__: object) -> None:
     _note_write(dst)
 
 
+def _note_copy(src: object, dst: object, *_: object) -> None:
+    note_read("content", src)
+    _note_write(dst)
+
+
 def _note_database(database: Any, *_: object, **__: object) -> None:
     path = os.fsdecode(database).removeprefix("file:").partition("?")[0]
     _note_open(path, "r+")
@@ -209,7 +214,9 @@ def _wrap(owner: Any, name: str, note: Callable[..., object]) -> None:
 @functools.cache
 def install() -> None:
     """Starts observing, for the rest of this process's life."""
-    tests = [it for it in (os.path.exists, os.path.isfile, os.path.isdir) if not hasattr(it, "__code__")]  # On Windows
+    # On Windows, these tests and `shutil.copy2` are compiled code, which calls none of the other functions.
+    tests = [it for it in (os.path.exists, os.path.lexists, os.path.isfile, os.path.isdir) if type(it) is type(len)]
+    when_imported("_winapi", lambda it: _wrap(it, "CopyFile2", _note_copy) if hasattr(it, "CopyFile2") else None)
     notes: list[tuple[Iterable[Any], Callable[..., object]]] = [
         ([open], _note_open),
         ([os.open], _note_descriptor),
