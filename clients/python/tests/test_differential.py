@@ -11,6 +11,7 @@ import signal
 import subprocess
 import sys
 
+import psutil
 import pytest
 
 SEEDS, CALLS = int(os.environ.get("DIFFERENTIAL_SEEDS", 30)), 24
@@ -78,7 +79,7 @@ def parts_of(seed):
         "use": use,
         "state": state,
         "processes": 1 if state in OF_PROCESS else 2,
-        "method": draw.choice(["fork", "forkserver", "spawn"]),
+        "method": draw.choice(["spawn"] * 3 if os.name == "nt" else ["fork", "forkserver", "spawn"]),
         "chunk": draw.choice([None, None, 1, 5]),
         "effect": draw.choice(EFFECTS),
         "failing": draw.choice([None, *failures]),
@@ -100,7 +101,11 @@ def started(directory, parts, *options):
         try:
             yield script
         finally:
-            if script.returncode is None:
+            if script.returncode is None and os.name == "nt":
+                for process in [psutil.Process(script.pid), *psutil.Process(script.pid).children(recursive=True)]:
+                    with contextlib.suppress(psutil.NoSuchProcess):
+                        process.kill()
+            elif script.returncode is None:
                 os.killpg(script.pid, signal.SIGKILL)
 
 

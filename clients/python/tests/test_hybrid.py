@@ -96,6 +96,8 @@ MAPS = {
     "kind", [name if name in ("fork", "joblib") else pytest.param(name, marks=pytest.mark.slow) for name in MAPS]
 )
 def test_calls_run_both_locally_and_on_devices_and_each_prints_once(state, directory, kind):
+    if kind.startswith("fork") and os.name == "nt":
+        pytest.skip("Windows cannot fork")
     state.workers.append({"maxSlots": 1, "group": "local"})
     output, messages = run(directory, f"CALLS = 60\nwhile not helped(): print({MAPS[kind]})", "--hybrid")
     lines = [str(SQUARES[:60]), *(f"call {number}" for number in range(60))]
@@ -216,6 +218,7 @@ def test_hybrid_pools_keep_the_behaviour_of_standard_pools(state, directory):
 
 
 @pytest.mark.slow
+@pytest.mark.posix
 def test_script_can_fork_new_pools_while_device_output_is_printed(state, directory):
     body = """
         context = multiprocessing.get_context("fork")
@@ -230,6 +233,7 @@ def test_script_can_fork_new_pools_while_device_output_is_printed(state, directo
 
 
 @pytest.mark.parametrize("options", [("--hybrid",), ()])
+@pytest.mark.posix
 def test_ctrl_c_leaves_no_process_behind(state, directory, options):
     state.workers = []
     pool = "multiprocessing.Pool(2)" if options else "__import__('cluster_client').Pool(hybrid=True, local_workers=2)"
@@ -450,6 +454,7 @@ def test_call_with_a_secret_stays_local_even_if_the_script_removes_its_variable(
 
 
 @pytest.mark.parametrize("max_tasks", [None, 1])
+@pytest.mark.posix
 def test_pool_goes_on_after_its_processes_crash(state, directory, max_tasks):
     state.workers = []
     body = f"""

@@ -67,6 +67,7 @@ def resume(directory, body, definitions):
     return output, int(re.search(r"Reused (\d+) of", messages)[1]), messages
 
 
+@pytest.mark.posix
 def test_result_is_reused_until_an_input_that_its_process_has_read_changes(directory, monkeypatch):
     def write_inputs(version):
         monkeypatch.setenv("VARIABLE", version)
@@ -128,6 +129,7 @@ def test_call_that_sets_a_variable_runs_again_and_later_calls_depend_on_it(direc
     assert "results of scaled() are not kept for resuming. Reason: It changes `FACTOR`" in runs[0][2]
 
 
+@pytest.mark.posix
 def test_call_with_shared_memory_is_never_skipped(directory):
     definitions = """
         def count(_):

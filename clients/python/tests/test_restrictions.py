@@ -126,6 +126,7 @@ if __name__ == "__main__":
 
 
 @pytest.mark.parametrize("blocks", [[None, "local"], ["local", None]])
+@pytest.mark.posix
 def test_child_of_a_running_fork_server_has_the_restrictions_of_its_own_start(state, tmp_path, blocks):
     (script := tmp_path / "script.py").write_text(FORK_SERVER)
     subprocess.run([sys.executable, script, *(group or "" for group in blocks)], check=True, timeout=200)

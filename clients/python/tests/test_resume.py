@@ -110,7 +110,7 @@ def test_results_of_a_script_that_fails_in_its_last_line_are_reused(project, sta
     requests = len(state.requests)
     assert run(project, draws([0, 1, 2, 3, 4]), "--resume") == (results, "Reused 5 of 5 calls\n")
     assert len(state.requests) == requests
-    assert stat.S_IMODE((project.parent / "store" / FILE_NAME).stat().st_mode) == 0o600
+    assert stat.S_IMODE((project.parent / "store" / FILE_NAME).stat().st_mode) == 0o600 or sys.platform == "win32"
 
 
 def test_identical_calls_keep_separate_results_which_are_reused_only_with_resume(project):

@@ -10,6 +10,7 @@ from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 
 import joblib
+import pytest
 
 import cluster_client
 from cluster_client import ClusterExecutor, DeviceDiffers, Pool, replace_pools
@@ -119,6 +120,7 @@ def test_sockets_are_closed_at_exit(state):
     assert "ResourceWarning" not in output
 
 
+@pytest.mark.posix
 def test_version_has_the_release_and_the_id_of_the_sources(tmp_path):
     release, _, build = cluster_client.__version__.partition("+")
     assert f'\nversion = "{release}"' in (Path(__file__).parents[1] / "pyproject.toml").read_text()

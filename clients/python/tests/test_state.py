@@ -142,6 +142,7 @@ def local_times():
     )
 
 
+@pytest.mark.posix
 def test_time_zone_is_the_callers(real_pool, monkeypatch):
     futures, expected = [], []
     try:

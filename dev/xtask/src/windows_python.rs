@@ -45,6 +45,9 @@ pub(crate) fn ensure() -> Result<()> {
         tools::run(pip.arg(&packages).current_dir(&client))?;
         Ok(fs::remove_dir_all(packages.join("cluster_client"))?)
     })?;
+    // Wine 8 lacks this function too. `shutil` and `pathlib` can do without it.
+    let removal = "import _winapi; vars(_winapi).pop('CopyFile2', None)";
+    fs::write(packages.join("wine.pth"), removal)?;
     // The client is imported from this checkout. Wine shows the Linux file system as drive Z.
     let source = format!("Z:{}", client.join("src").display());
     Ok(fs::write(packages.join("cluster_client.pth"), source)?)
