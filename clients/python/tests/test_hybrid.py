@@ -337,11 +337,12 @@ def test_progress_bar_of_replace_pools_counts_local_calls(state, monkeypatch):
     assert texts[-1].startswith("abs() 3 of 3")
 
 
-def test_result_with_a_temporary_path_of_the_device_is_not_accepted(state, directory):
-    definitions = """
+@pytest.mark.parametrize("path", ["/tmp/device/part", r"\\tmp\device\part"])
+def test_result_with_a_temporary_path_of_the_device_is_not_accepted(state, directory, path):
+    definitions = f"""
         def scratch(number):
             pause()
-            return "/tmp/device/part" if is_device() else number
+            return {path!r} if is_device() else number
     """
     body = """
         with multiprocessing.Pool(1) as pool:

@@ -27,6 +27,8 @@ from ._unread import summary_of
 #: task again, so it is not reused in a later run.
 _FINAL_SECTIONS = frozenset(("files", "logs", "notices", "seen", "slow"))
 _RAISED = "A device raised"
+#: The start of a path in the device's temporary directory, also as JSON spells it for a Windows caller.
+_TEMPORARY_PREFIXES = [f"{DEVICE_TEMPORARY}/".replace("/", separator).encode() for separator in ("/", r"\\")]
 
 
 class Reporting(NamedTuple):
@@ -195,7 +197,7 @@ class TentativeResult:
         self.change = change[:200] if type(change) is str else None
         self.values = [value for value, _ in self._message.outcomes]
         self.has_effects = _has_effects(self._message)
-        self._has_temporary_path = f"{DEVICE_TEMPORARY}/".encode() in line["value"]
+        self._has_temporary_path = any(it in line["value"] for it in _TEMPORARY_PREFIXES)
         self.judge(is_sample=False)
         self.cpu_seconds = time.thread_time() - began
 
