@@ -43,8 +43,7 @@ impl JobStatus {
         }
     }
 
-    /// Returns the one-word status that job lists show, such as `paused`. `statusOf` in the dashboard's `words.js` uses
-    /// the same rule.
+    /// Returns the one-word status that job lists show, such as `paused`.
     pub const fn word(self, control_state: ControlState) -> &'static str {
         match (self, control_state) {
             (_, ControlState::Cancelled) => "cancelled",
