@@ -60,6 +60,10 @@ pub enum DatasetError {
     )]
     GridTooLarge { count: u64, max: u64 },
     #[error(
+        "The server has no storage for the grid's {count} items of {bytes} bytes in all; use fewer values, count through them with units, or free storage."
+    )]
+    NoRoomForGrid { count: u64, bytes: u64 },
+    #[error(
         "The file is one object of more than {max} bytes, which is the limit of an item; set list={key} to read that list's elements."
     )]
     ListInside { key: String, max: usize },
@@ -197,6 +201,7 @@ impl DatasetError {
             self,
             Self::ItemTooLarge { .. }
                 | Self::GridTooLarge { .. }
+                | Self::NoRoomForGrid { .. }
                 | Self::ListInside { .. }
                 | Self::WorkbookTooLarge { .. }
                 | Self::DecompressedTooLarge { .. }

@@ -46,7 +46,9 @@ pub(crate) fn read(
             max: max_bytes,
         });
     }
-    items.announce(count, bytes)?;
+    items
+        .announce(count, bytes)
+        .map_err(|_| DatasetError::NoRoomForGrid { count, bytes })?;
     // Only the text from the first changed value on is written again. `starts` has the offset of each parameter.
     let (mut positions, mut starts) = (vec![0; parameters.len()], vec![0; parameters.len()]);
     let (mut json, mut changed) = (Vec::new(), 0);
@@ -108,13 +110,13 @@ fn parse(text: Text<'_>) -> Result<Vec<Parameter>, DatasetError> {
         let mut prefix = vec![if parameters.is_empty() { b'{' } else { b',' }];
         write_text(name.as_bytes(), &mut prefix);
         prefix.push(b':');
+        let parsed = Values::parse(values).map_err(invalid)?;
+        let note = parsed.note(name, values);
         parameters.push(Parameter {
             name: name.to_owned(),
             prefix,
-            note: values
-                .split(',')
-                .find_map(|it| number_as_text(name, it.trim())),
-            values: Values::parse(values).map_err(invalid)?,
+            values: parsed,
+            note,
         });
     }
     match parameters.is_empty() {

@@ -953,5 +953,8 @@ fn list_inside_an_object_is_read_with_the_option_that_the_message_names() {
 fn numbers_that_arrive_as_text_get_a_note() {
     assert!(diagnostics("1\n2.5\n", &[]).contains("format=ndjson"));
     assert!(diagnostics("x=1,.5", GRID).contains(".5 of x arrives as text"));
+    for grid in ["x=0.1..0.5", "x=1-5", "x=1:5"] {
+        assert!(diagnostics(grid, GRID).contains("only one value"), "{grid}");
+    }
     assert_eq!(diagnostics("1\ntwo\n", &[]), "");
 }

@@ -121,6 +121,7 @@ fn fetch_results(
     }
     let returned = job_status::check_status(&state);
     let returned = returned.and_then(|()| run.as_ref().map(self::returned).transpose());
+    let returned = returned.and_then(|value| check_selection(&state).map(|()| value));
     let aggregate = matches!(returned, Ok(None)).then(|| aggregate_of(&state));
     if options.with_state {
         output::json(&client.job_json(job)?);
@@ -133,6 +134,22 @@ fn fetch_results(
         Some(value) => delivery::deliver_value(client, job, value, printed, destination),
         None => delivery::deliver_text(&aggregate.unwrap_or_default(), job, destination),
     }
+}
+
+/// Fails if nothing was selected while shards failed, which must not pass for "there is no answer".
+fn check_selection(state: &JobState) -> Result<(), Failure> {
+    if let Some(reduced) = state.reduced()
+        && let (AggregateView::Best(_) | AggregateView::Hit(_), Some(failed)) =
+            (&reduced.aggregate, reduced.skipped_count)
+        && reduced.aggregate.selected().is_empty()
+    {
+        let text = format!(
+            "There is no answer, and {failed} of {} shards failed",
+            reduced.total_shards
+        );
+        return Err(Failure::WithReason(Reason::ItemsFailed, text));
+    }
+    Ok(())
 }
 
 fn has_failed_shards(state: &JobState) -> bool {

@@ -90,6 +90,20 @@ impl Values {
         })
     }
 
+    /// Returns a note if the `typed` values were probably meant otherwise.
+    pub(super) fn note(&self, name: &str, typed: &str) -> Option<String> {
+        let is_like_range = typed.contains(['-', ':'])
+            && typed.split(['-', ':']).all(|it| it.parse::<f64>().is_ok());
+        if self.count() == 1 && (is_like_range || matches!(self, Self::Range { .. })) {
+            return Some(format!(
+                "The parameter {name:.40} has only one value; a range is START..STOP..STEP, and its default step is 1"
+            ));
+        }
+        typed
+            .split(',')
+            .find_map(|it| number_as_text(name, it.trim()))
+    }
+
     pub(super) fn count(&self) -> u64 {
         match self {
             Self::List(list) => list.len() as u64,

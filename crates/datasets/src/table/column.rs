@@ -262,7 +262,7 @@ impl Inference {
                     String::new()
                 });
             notes.push(format!(
-                "Column '{name}' has {} without a value, such as 'n/a', which became null{advice}",
+                "Column '{name}' has {} without a value, such as 'NA' or 'n/a', which became null{advice}",
                 counted(usize::try_from(self.missing).unwrap_or(usize::MAX), "cell")
             ));
         }

@@ -103,6 +103,8 @@ async fn search_ends_at_its_hit_and_reports_only_earlier_failures() -> Result<()
     assert_prints(&run(&net, "results last", "").await?, &hit);
     let nothing = run(&net, "map @p.js --grid n=1..9 --reducer first", "() => {}").await?;
     assert_prints(&nothing, &Value::Null);
+    let failing = run(&net, "map @p.js --grid n=1..4 --reducer first", search).await?;
+    assert_says(&failing, 4, "1 of 4 shards failed");
     net.close().await
 }
 
@@ -131,6 +133,8 @@ async fn mistakes_are_reported_and_finished_results_are_kept() -> Result<()> {
         2,
         "step of zero",
     );
+    let huge = run(&net, "map @p.js --grid a=1..20000 --grid b=1..20000", "1").await?;
+    assert_says(&huge, 2, "400000000 items");
     net.close().await
 }
 

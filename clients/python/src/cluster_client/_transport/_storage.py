@@ -189,6 +189,8 @@ class Uploads:
         for name, values in parameters.items():
             if set(name) & set("=\r\n"):
                 raise ValueError(f"The grid's name {name!r} must have no '=' and no line break")
+            if not isinstance(values, Iterable):
+                raise TypeError(f"grid[{name!r}] must be a list of values, such as [{values!r}]")
             if isinstance(values, range) and values:
                 text = f"{values[0]}..{values[-1]}..{values.step}"
             else:
