@@ -22,7 +22,7 @@ _MAX_OFFERS = 256
 #: Each job has a cost on the server and on every device, so more batches wait until this share of the slots has room.
 _REFILL_SHARE = 0.25
 #: A function's tasks do not count as trivial until devices have had none of them for this long.
-_QUEUED_SECONDS = 0.5
+_QUEUED_SECONDS = 2.0
 #: The user is told that a function has too few tasks for devices once it has run for this long.
 _FEW_TASKS_SECONDS = 5.0
 #: joblib submits tasks only on demand. It is asked to keep this many unfinished tasks for each local process, in

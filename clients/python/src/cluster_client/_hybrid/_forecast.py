@@ -30,6 +30,8 @@ MIN_TASK_SECONDS = 0.003
 _MIN_BATCH_SECONDS, _MAX_BATCH_SECONDS = 0.1, 0.45
 #: The assumed time that a batch and its result are in transit. A slower link shows as slower devices.
 _TRANSIT_SECONDS = 0.1
+#: Batches that are sent within this time may start in any order.
+_REORDER_SECONDS = 0.3
 #: Until a function has a measured duration, a local task of it must have run this long before devices get any, because
 #: a shorter time may be only process start-up.
 _UNMEASURED_SECONDS = 1.0
@@ -92,11 +94,11 @@ class Slots(Generic[_K]):
     def finish(self, key: _K, now: float) -> float | None:
         """Removes a finished task, and returns its estimated run time.
 
-        Tasks that were added at the same instant may really start in any order. The first of them to finish is
+        Tasks that were added almost together may really start in any order. The first of them to finish is
         therefore assumed to be the one that started first.
         """
-        batch = self._added_at.get(key)
-        first = next((other for other in self.running if self._added_at[other] == batch), key)
+        batch = self._added_at.get(key, math.inf)
+        first = next((other for other in self.running if abs(self._added_at[other] - batch) < _REORDER_SECONDS), key)
         if first != key:
             swapped = {first: key, key: first}
             self.running = {swapped.get(other, other): began for other, began in self.running.items()}

@@ -278,11 +278,7 @@ class SharedQueue:
 
     def _may_wait_for(self, attempt: Attempt, now: float) -> bool:
         since = now if attempt.awaited_since is None else attempt.awaited_since
-        if (
-            attempt.check
-            and attempt.check.has_passed
-            and now < attempt.overdue_at <= since + attempt.function.saved_seconds
-        ):
+        if now < attempt.overdue_at <= since + attempt.function.saved_seconds:
             attempt.awaited_since = since
             return True
         return False

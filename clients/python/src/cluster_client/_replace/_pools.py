@@ -93,6 +93,9 @@ class _TaskQueueGate:
         self._markers = threading.Semaphore(_MAX_MARKERS)
         self._is_marker = itertools.cycle([False] * (_MARKER_STRIDE * pool._processes - 1) + [True])
         self._ended_tasks = 0
+        #: The outcomes that other threads have for the result thread, and whether it was told of them.
+        self._outcomes: deque[tuple[int, int, tuple[bool, Any]]] = deque()
+        self._is_signalled = False
         with self._feed_lock:
             shared.open(pool._processes, self._feed, self.has_ended)
         threading.Thread(target=self._read_inputs, name="cluster-pool-input", daemon=True).start()
@@ -121,22 +124,31 @@ class _TaskQueueGate:
 
     def _end_marker(self, job: int, index: int, key: int, outcome: tuple[bool, Any]) -> None:
         self._markers.release()
-        self._set_result(job, index, outcome, key)
-
-    def _set_result(self, job: int, index: int, outcome: tuple[bool, Any], key: int, _: object = None) -> None:
         del self._jobs[key]
+        self._set_result(job, index, outcome)
+
+    def _set_results(self, key: int, _: object) -> None:
+        del self._jobs[key]
+        self._is_signalled = False
+        for _ in range(len(self._outcomes)):
+            self._set_result(*self._outcomes.popleft())
+
+    def _set_result(self, job: int, index: int, outcome: tuple[bool, Any]) -> None:
         if (result := self._jobs.get(job)) is not None:
             result._set(index, outcome)
 
     def complete(self, job: int, index: int, outcome: tuple[bool, Any]) -> None:
         """Gives the pool a task's outcome in its result thread, where the program's callbacks run one at a time."""
-        if not self.has_ended():
-            key = self._expect(self._set_result, job, index, outcome)
-            if threading.current_thread() is self._result_thread:
-                self._feed()  # The callback may be slow.
-                self._set_result(job, index, outcome, key)
-            else:
-                self._results.put((key, key, None))
+        if self.has_ended():
+            return
+        if threading.current_thread() is self._result_thread:
+            self._feed()  # The callback may be slow.
+            self._set_result(job, index, outcome)
+            return
+        self._outcomes.append((job, index, outcome))
+        if not self._is_signalled:  # One message through the pipe serves a whole batch.
+            self._is_signalled, key = True, self._expect(self._set_results)
+            self._results.put((key, key, None))
 
     # Tasks
 
@@ -189,7 +201,7 @@ class _TaskQueueGate:
                 calls = calls_in(*task[2:])
                 function = shared.run.function(calls.chunk.function)
                 if was_refused := not was_refused and shared.is_trivial(function, len(calls.chunk.items)):
-                    self._wait_until(lambda: not shared.queue.waiting)
+                    self._wait_until(partial(self._is_decided, function, len(calls.chunk.items)))
                     tasks.put_back(task)
                     self._tasks.put((self._trivial_tasks(tasks, is_returned := threading.Event()), None))
                     is_ready = is_returned.is_set
@@ -205,11 +217,17 @@ class _TaskQueueGate:
             if not self._wait_until(is_ready):
                 return
 
+    def _is_decided(self, function: Function, calls: int) -> bool:
+        """A trivial task must not overtake those in the shared queue, but joins them if devices begin to take them."""
+        return not (self._shared.queue.waiting and self._shared.is_trivial(function, calls))
+
     def _has_space(self, function: Function, tasks: _TaskInput) -> bool:
         return not self._shared.queue.is_full(function, is_eager=tasks.is_single)
 
     def _wait_until(self, is_ready: Callable[[], object]) -> bool:
         """Keeps the processes busy meanwhile. Returns False if the pool has ended."""
+        if self._shared.queue.forecast.local.is_full and is_ready():  # The next result will feed the processes.
+            return not self.has_ended()
         self._read_condition = is_ready
         while not self.has_ended():
             self._may_read.clear()
