@@ -152,7 +152,7 @@ async fn dashboard_maps_python_and_reruns_a_cloned_job() -> Result<()> {
     page.click("#run-items").await?;
     let is_other = format!(
         "document.querySelector('#job-id')?.innerText !== '{first}' && {is_done}\
-         ?.querySelector('.mono').innerText === '38'"
+         ?.querySelector('.mono').innerText === '38.0'"
     );
     page.wait_until_within(JOB_LIMIT, &is_other).await?;
     assert_eq!(page.text("#job-packages").await?, "Python packages: greet.");
