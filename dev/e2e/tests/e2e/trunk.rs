@@ -88,7 +88,8 @@ async fn trunk_serves_a_working_dashboard_and_reloads_an_edited_view() -> Result
     go(&page, "home").await?;
     shows(&page, "#recent-title", "Latest jobs").await?;
     page.check_console(&[])?;
-    tab.check_console(&[])?;
+    // Trunk's proxy drops the subprotocol, so the device has fallen back to HTTP.
+    tab.check_console(&["Sec-WebSocket-Protocol"])?;
 
     edit(
         &copy.path().join("client-wasm/src/pages/home.rs"),
