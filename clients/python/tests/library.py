@@ -1,7 +1,7 @@
 """The source of `acme`, a library without an adapter. Its classes from `Label` on act on their attributes."""
 
 LIBRARY = """
-import codecs, collections, dataclasses, os, re, types
+import codecs, collections, dataclasses, functools, os, re, types
 from codecs import open as load
 
 class Table(dict):
@@ -146,6 +146,11 @@ class Handle:
     def sum(self, **_):
         return open(self.name)
     _repr_html_ = read
+
+class Graph:
+    @functools.cached_property
+    def nodes(self):
+        return Bag()
 
 class Restores(dict):
     def __setstate__(self, state): ...

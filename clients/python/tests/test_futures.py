@@ -298,16 +298,23 @@ def test_a_result_file_must_match_its_hash(state):
     assert "does not match its hash" in str(ClusterExecutor().submit(square, 1).exception())
 
 
-def script(tmp_path, body):
+def script(tmp_path, body, *through):
     path = tmp_path / "script.py"
     path.write_text(f"from cluster_client import ClusterExecutor\n{body}\n", "utf-8")
-    return subprocess.Popen([sys.executable, path], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    return subprocess.Popen([sys.executable, *through, path], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
 
 
 def test_a_program_waits_for_its_calls_at_exit(state, tmp_path):
     python = script(tmp_path, "ClusterExecutor().submit(print, 'apple')")
     assert python.communicate(timeout=60) == ("apple\n", "")
     assert state.jobs[0].status == "done"
+
+
+def test_a_script_that_fails_during_a_map_shows_only_its_own_traceback(state, tmp_path):
+    body = "import multiprocessing\npool = multiprocessing.Pool(2)\npool.map_async(abs, range(6))\n{}['own']"
+    state.permits = 0
+    errors = script(tmp_path, body, "-m", "cluster_client", "run").communicate(timeout=60)[1]
+    assert errors.count("Traceback") == 1 and "KeyError: 'own'" in errors, errors
 
 
 def test_submit_in_an_exit_handler_raises(state, tmp_path):

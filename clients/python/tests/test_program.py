@@ -252,6 +252,11 @@ def logged() -> str:
     return LOG.readline()
 
 
+def test_the_advice_for_a_file_open_for_writing_is_to_return_its_text(tmp_path):
+    with (tmp_path / "log").open("wb") as log, pytest.raises(CannotTravel, match="Return what the function would"):
+        packed(lambda: log.write(b"a"), Mode.CLUSTER)
+
+
 def test_unpicklable_value_is_named_in_the_error() -> None:
     lock = threading.Lock()
     local = LOG

@@ -22,7 +22,7 @@ from environment import offered
 
 from cluster_client import CannotTravel, Cluster, ClusterError, ClusterExecutor, DeviceDiffers
 from cluster_client._codec._decoder import loads
-from cluster_client._codec._encoder import dumps
+from cluster_client._codec._encoder import Encoder, dumps
 from cluster_client._codec._format import Unsupported
 from cluster_client._codec._registry import Policy
 from cluster_client._codec._stand_ins import class_of
@@ -219,6 +219,13 @@ def test_library_class_with_a_pickling_hook_is_rejected_by_encoder_and_decoder(a
         loads(message)
     with pytest.warns(DeviceDiffers, match="its __setstate__ did not run"):
         assert type(loads(message, (), Policy([acme.Restores]))) is acme.Restores
+
+
+def test_an_admitted_class_makes_its_cached_views_again(acme):
+    graph, encoder = acme.Graph(), Encoder(admitted=["Graph"])
+    graph.name = type(graph.nodes).__name__
+    back = loads(encoder.message(encoder.attempt(graph)), (), Policy([acme.Graph]))
+    assert vars(back) == {"name": "Bag"} and type(back.nodes) is acme.Bag
 
 
 def test_stand_in_names_the_remedy_for_each_difference(acme):
