@@ -108,6 +108,7 @@ class Function:
             else:
                 raise TypeError(
                     f'`{self.name}` wants `{name}`, which is neither in the args nor one of {", ".join(SHARD)}, job'
+                    + has_item * f'; `{self.item}` gets the whole item, so a column is `{self.item}["{name}"]`'
                 )
             if parameter.kind is parameter.KEYWORD_ONLY:
                 named[name] = value
