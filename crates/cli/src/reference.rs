@@ -21,7 +21,8 @@ Commands that talk to a server take its address and your API key:
 
 fn page() -> String {
     let common = ServerArgs::augment_args(Command::new("any"));
-    let mut page = HEAD.to_owned() + &arguments(&common, |_| true);
+    let mut page = HEAD.to_owned() + &list(&arguments(&common, |_| true));
+    let mut of_map = Vec::new();
     for command in Cli::command().get_subcommands() {
         let about = text(command.get_about());
         let example = text(command.get_after_help());
@@ -34,24 +35,44 @@ fn page() -> String {
             "\n## {}\n\n{about}.\n\n```sh\n{example}\n```\n",
             command.get_name()
         );
-        let arguments = arguments(command, is_own);
-        if !arguments.is_empty() {
-            page += &format!("\n{arguments}");
+        let (as_in_map, own): (Vec<_>, Vec<_>) = arguments(command, is_own)
+            .into_iter()
+            .partition(|argument| of_map.contains(argument));
+        if !own.is_empty() {
+            page += &format!("\n{}", list(&own));
+        }
+        if !as_in_map.is_empty() {
+            let names: Vec<_> = as_in_map.into_iter().map(|it| it.name).collect();
+            page += &format!("\nAs in [`map`](#map): `{}`.\n", names.join("`, `"));
+        }
+        if command.get_name() == "map" {
+            of_map = own;
         }
     }
     page
 }
 
-fn arguments(command: &Command, is_shown: impl Fn(&Arg) -> bool) -> String {
+#[derive(PartialEq)]
+struct Argument {
+    name: String,
+    help: String,
+}
+
+fn arguments(command: &Command, is_shown: impl Fn(&Arg) -> bool) -> Vec<Argument> {
     let shown = command.get_arguments().filter(|arg| is_shown(arg));
-    let line = |arg: &Arg| {
-        let name = match arg.get_long() {
+    let argument = |arg: &Arg| Argument {
+        name: match arg.get_long() {
             Some(long) => format!("--{long}"),
             None => arg.get_id().as_str().to_uppercase(),
-        };
-        format!("- `{name}`: {}\n", text(arg.get_help()))
+        },
+        help: text(arg.get_help()),
     };
-    shown.map(line).collect()
+    shown.map(argument).collect()
+}
+
+fn list(arguments: &[Argument]) -> String {
+    let line = |Argument { name, help }: &Argument| format!("- `{name}`: {help}\n");
+    arguments.iter().map(line).collect()
 }
 
 fn text(text: Option<&clap::builder::StyledStr>) -> String {
