@@ -21,8 +21,9 @@ const echoInline: Results = (job, response) => {
 async function start(t: TestContext, key = KEY): Promise<{ cluster: Cluster; asked: MockRequest[]; warnings: string[] }> {
   const warnings: string[] = [];
   t.mock.method(console, 'warn', (text: string) => warnings.push(text));
+  const stored = { jobId: 'job', dataset: 'dataset', notes: [] };
   const { address, asked } = await broken(t, echoInline, ({ path }, response) => {
-    if (path === '/api/jobs/run' || path === '/api/datasets') json(response, { jobId: 'job', dataset: 'dataset' });
+    if (path === '/api/jobs/run' || path === '/api/datasets') json(response, stored);
   });
   return { cluster: new Cluster(address, { key }), asked, warnings };
 }
