@@ -36,20 +36,20 @@ pub(super) fn usual() -> &'static [Reducer] {
 /// Folds results, and asserts that their order does not matter and that a rejected result leaves the state unchanged.
 pub(super) fn fold(reducer: &Reducer, results: &[ShardResult]) {
     let is_short = results.len() < 16;
-    let folded = |results: &mut dyn Iterator<Item = &ShardResult>| {
+    let folded = |results: &mut dyn Iterator<Item = (usize, &ShardResult)>| {
         let mut state = reducer.initial();
         let mut is_whole = true;
-        for result in results {
+        for (shard, result) in results {
             let before = is_short.then(|| state.clone());
-            if reducer.fold(&mut state, 0, result).is_err() {
+            if reducer.fold(&mut state, shard as u64, result).is_err() {
                 assert!(before.is_none_or(|before| before == state));
                 is_whole = false;
             }
         }
         (state, is_whole)
     };
-    let (state, is_whole) = folded(&mut results.iter());
-    let (reversed, _) = folded(&mut results.iter().rev());
+    let (state, is_whole) = folded(&mut results.iter().enumerate());
+    let (reversed, _) = folded(&mut results.iter().enumerate().rev());
     assert!(state == reversed || !is_whole, "{reducer:?}");
     let _ = reducer.aggregate(&state);
     let stored = postcard::to_stdvec(&state).expect("states can be written");
@@ -87,6 +87,8 @@ fn seeds() -> Vec<Vec<u8>> {
         "{\"type\":\"min\",\"field\":\"x\"}\n{\"x\":1}\n-3\n{\"x\":5e-324}",
         "{\"type\":\"mean\",\"fields\":[\"a\",\"b\"]}\n{\"a\":1,\"b\":9007199254740993}",
         "{\"type\":\"count\"}\nnull\n1",
+        "{\"type\":\"first\"}\nnull\nfalse\n0\n{\"x\":1}",
+        "{\"type\":\"top\",\"field\":\"x\",\"count\":2}\n{\"x\":0}\n{\"x\":-0.0}\n{\"x\":0,\"y\":1}\n7",
         "{\"type\":\"collect\"}\n\"x\"\n[1]",
         "{\"type\":\"histogram\",\"field\":\"x\",\"from\":0,\"to\":1,\"bins\":10}\n{\"x\":0.5}\n{\"x\":7}",
     ])
