@@ -18,7 +18,7 @@ use crate::sources::EDITOR;
 /// Each page's limit on the Brotli bytes of a first visit. The worker's includes its sandbox.
 const BUDGETS: [(&str, &[&str], usize); 2] = [
     ("worker page", &["worker.html", "sandbox.html"], 400_000),
-    ("client page", &["client.html"], 550_000),
+    ("client page", &["client.html"], 480_000),
 ];
 
 /// Brotli bytes that the editor may add to the dashboard's first view.
@@ -222,7 +222,7 @@ mod tests {
         let strict = Mode::WithinBudget;
         check_budgets(&pages, &sizes(100_000, 100_000), strict).unwrap();
         check_budgets(&pages, &sizes(400_000, 100_000), strict).unwrap_err();
-        check_budgets(&pages, &sizes(100_000, 550_000), strict).unwrap_err();
+        check_budgets(&pages, &sizes(100_000, 480_000), strict).unwrap_err();
         check_budgets(&pages, &sizes(900_000, 900_000), Mode::Small).unwrap();
     }
 
