@@ -117,15 +117,10 @@ fn tiles(metrics: Polled<ClusterMetrics>, jobs: Polled<Page>) -> Element {
     });
     let active = tile("jobs-going", "Jobs", |it| {
         let counters = it.runtime.counters;
-        // The API counts cancelled jobs as failed too.
-        let failed = counters.failed.saturating_sub(counters.cancelled_parents);
         [
             grouped(counters.running + counters.queued) + " active",
-            format!(
-                "{} done, {} failed",
-                grouped(counters.done),
-                grouped(failed)
-            ),
+            // `done` includes jobs whose shards all failed, so only the list can tell the outcomes apart.
+            grouped(counters.done + counters.failed) + " ended",
         ]
     });
     let raised = text(move || {
