@@ -23,7 +23,7 @@ const REDUCERS: &[(&str, &str)] = &[
 pub(crate) fn reducer_fields(fields: Fields, reducer: Field, form: Submission) -> AnyView {
     let inputs = dynamic(move || {
         let inputs = parameters(&fields.typed.field(reducer).get()).iter();
-        // Each input is built anew, because one that is updated in place would stay bound to its earlier field.
+        // Each input is built again, because one that is updated in place would stay bound to its earlier field.
         let inputs =
             inputs.map(|&(field, label)| dynamic(move || Some(fields.line(field, label, ""))));
         (fields.typed.kind.get() == form).then(|| Vec::from_iter(inputs).into_any())

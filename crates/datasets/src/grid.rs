@@ -25,7 +25,7 @@ struct Parameter {
     note: Option<String>,
 }
 
-/// The last parameter varies fastest. No item is generated unless the sink has room for all.
+/// The last parameter varies fastest. No item is generated unless the sink has capacity for all.
 pub(crate) fn read(
     text: Text<'_>,
     max_bytes: u64,

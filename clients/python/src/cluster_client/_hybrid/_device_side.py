@@ -19,7 +19,7 @@ from ._work import Attempt, Sendable, State, Work
 
 #: At most this many batches are sent to devices before results are read again, as each takes 1 to 2 ms to pack.
 _MAX_OFFERS = 256
-#: Each job has a cost on the server and on every device, so more batches wait until this share of the slots has room.
+#: Each job has a cost on the server and on every device, so more batches wait until this share of the slots is free.
 _REFILL_SHARE = 0.25
 #: A function's tasks do not count as trivial until devices have had none of them for this long.
 _QUEUED_SECONDS = 2.0
@@ -103,8 +103,8 @@ class DeviceSide:
         queue, forecast = self._queue, self._queue.forecast
         offers: list[Attempt] = []
         with queue.lock:
-            now, room = self._host.now(), self._limit() - len(forecast.remote)
-            if room <= 0 or (forecast.remote.is_full and room < _REFILL_SHARE * forecast.remote.capacity):
+            now, free = self._host.now(), self._limit() - len(forecast.remote)
+            if free <= 0 or (forecast.remote.is_full and free < _REFILL_SHARE * forecast.remote.capacity):
                 return
             for batch in forecast.offers(self._worth_sending(queue.unassigned(), now), len(queue.waiting), now):
                 attempt = Attempt(batch)
@@ -116,7 +116,7 @@ class DeviceSide:
                     queue.move(work, State.OFFERED)
                 forecast.remote.add(attempt, now)
                 offers.append(attempt)
-                if len(offers) == min(room, _MAX_OFFERS):
+                if len(offers) == min(free, _MAX_OFFERS):
                     self._host.wake()
                     break
         for attempt in offers:
