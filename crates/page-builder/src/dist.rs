@@ -18,7 +18,7 @@ use crate::sources::EDITOR;
 /// Each page's limit on the Brotli bytes of a first visit. The worker's includes its sandbox.
 const BUDGETS: [(&str, &[&str], usize); 2] = [
     ("worker page", &["worker.html", "sandbox.html"], 400_000),
-    ("client page", &["client.html"], 480_000),
+    ("dashboard", &["client.html"], 480_000),
 ];
 
 /// Brotli bytes that the editor may add to the dashboard's first view.
