@@ -48,7 +48,7 @@ pub(super) fn page() -> String {
                 "| `{}` | {} | {} | {default} |\n",
                 setting.name,
                 setting.help,
-                setting.expected(),
+                setting.expected().trim_start_matches("an integer from "),
             ));
         }
     }
