@@ -22,7 +22,8 @@ pub const TARGET: &str = "wasm";
 /// The npm program. On Windows it is a batch file, which `Command` finds only by its full name.
 pub const NPM: &str = if cfg!(windows) { "npm.cmd" } else { "npm" };
 
-const BUILDER: &str = "page-builder";
+/// The package and the program that builds the pages.
+pub const BUILDER: &str = "page-builder";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
@@ -123,12 +124,11 @@ pub fn for_release(root: &Path, target: &Path) -> Result<PathBuf, BuildError> {
     Ok(dist)
 }
 
-/// Builds the pages unless they are up to date. Output goes to stderr.
+/// Compiles the page builder in the request's target directory, and calls [`build_with`].
 pub fn build(request: &BuildRequest<'_>) -> Result<(), BuildError> {
     if !has_wasm_target()? {
         return Err(BuildError::NoTarget);
     }
-    let _one_at_a_time = lock(request.target).map_err(BuildError::Directory)?;
     let host = host()?;
     // The builder must run on the host, even if the server is cross-compiled.
     let mut compile = inner_cargo();
@@ -139,9 +139,15 @@ pub fn build(request: &BuildRequest<'_>) -> Result<(), BuildError> {
         // Debug info would only slow down the build.
         .env("CARGO_PROFILE_DEV_DEBUG", "0");
     run("compiling the page builder", request.root, &mut compile)?;
-    // `cargo run` would not pass the outer cargo's jobserver on to the compilers of the pages.
     let directory = request.target.join(host).join("debug");
-    let mut build = Command::new(directory.join(BUILDER));
+    build_with(&directory.join(BUILDER), request)
+}
+
+/// Builds the pages with the program `builder`, unless they are up to date. Output goes to stderr.
+pub fn build_with(builder: &Path, request: &BuildRequest<'_>) -> Result<(), BuildError> {
+    let _one_at_a_time = lock(request.target).map_err(BuildError::Directory)?;
+    // `cargo run` would not pass the outer cargo's jobserver on to the compilers of the pages.
+    let mut build = Command::new(builder);
     build
         .arg(request.target)
         .arg(request.dist)

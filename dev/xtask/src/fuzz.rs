@@ -99,11 +99,7 @@ fn build(target: &Path) -> Result<()> {
         "opt-level=2",
         "debug=false",
         "incremental=false",
-        "package.'*'.debug-assertions=false",
-        // rust-embed reads the pages from disk only with debug assertions, and must agree with the server.
-        "package.rust-embed.debug-assertions=true",
-        "package.rust-embed-impl.debug-assertions=true",
-        "package.rust-embed-utils.debug-assertions=true",
+        "package.'*'.overflow-checks=true",
     ];
     for setting in all.into_iter().chain(unused.iter().map(String::as_str)) {
         cargo.arg(format!("--config=profile.dev.{setting}"));

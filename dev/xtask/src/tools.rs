@@ -37,6 +37,14 @@ pub(crate) fn cargo<S: AsRef<OsStr>>(arguments: impl IntoIterator<Item = S>) -> 
     Ok(command)
 }
 
+/// The command for a development build of `programs`. It selects the whole workspace, so that dependencies have the
+/// same features for every program, and compile once.
+pub(crate) fn cargo_build(programs: &[&str]) -> Result<Command> {
+    let mut command = cargo(["build", "--locked", "--workspace"])?;
+    command.args(programs.iter().map(|name| format!("--bin={name}")));
+    Ok(command)
+}
+
 /// Makes the package managers that `command` starts cache their downloads in the target directory.
 pub(crate) fn cache_downloads(command: &mut Command) -> Result<&mut Command> {
     let downloads = target_dir()?.join("downloads");

@@ -4,8 +4,8 @@
 //! dist`. Release binaries embed their own; see `server/build.rs`.
 
 use anyhow::Result;
-use build_pages::{BuildRequest, Mode};
-use devenv::artifacts::wasm_check_directory;
+use build_pages::{BUILDER, BuildRequest, Mode};
+use devenv::artifacts::{executable, wasm_check_directory};
 
 use crate::tools;
 
@@ -25,20 +25,22 @@ pub(crate) fn run(args: &Args) -> Result<()> {
 
 /// Builds `dist/`, unless it is up to date.
 pub(crate) fn build(mode: Mode) -> Result<()> {
-    tools::ensure_wasm_target()?;
-    let root = tools::root();
-    build_pages::build(&BuildRequest {
-        root: &root,
-        target: &tools::target_dir()?.join(build_pages::TARGET),
-        dist: &root.join("dist"),
-        mode,
-    })?;
-    Ok(())
+    build_beside(mode, || Ok(()))
 }
 
 /// Builds `dist/` while another build runs. Each has long steps that use only one core.
 pub(crate) fn build_beside<T>(mode: Mode, other: impl FnOnce() -> Result<T>) -> Result<T> {
-    tools::beside(|| build(mode), other)
+    tools::ensure_wasm_target()?;
+    tools::run(&mut tools::cargo_build(&[BUILDER])?)?;
+    let (root, target) = (tools::root(), tools::target_dir()?);
+    let builder = executable(&target.join("debug"), BUILDER);
+    let request = BuildRequest {
+        root: &root,
+        target: &target.join(build_pages::TARGET),
+        dist: &root.join("dist"),
+        mode,
+    };
+    tools::beside(|| Ok(build_pages::build_with(&builder, &request)?), other)
 }
 
 /// Builds the programs of `shared/wasm-check`. They enable features of `shared` that the pages must not contain, so
