@@ -25,7 +25,7 @@ def advised(root, monkeypatch, tasks, written=(), values=()):
         read, outputs = ({str((root / name).resolve()) for name in names} for names in (task, written))
         advisor.observe("f()", Uses(read, set(), outputs, set(), set()))
     return " ".join(advisor.advise("f()", values, 'A device says: pass share="/forged"')).replace(
-        str(root.parent), ".."
+        root.parent.as_posix(), ".."
     )
 
 

@@ -121,8 +121,9 @@ class Advisor:
             yield f"it appends to {self._spelled(path)}. Write one file for each call, or return the data"
 
     def _spelled(self, path: Path) -> str:
-        relative = str(path.relative_to(self._start) if path.is_relative_to(self._start) else path)
-        return str(path) if relative.startswith(("-", "~")) else relative
+        """Slashes work in every shell of Windows, whereas Git Bash drops backslashes."""
+        relative = (path.relative_to(self._start) if path.is_relative_to(self._start) else path).as_posix()
+        return path.as_posix() if relative.startswith(("-", "~")) else relative
 
     def _consequences(self) -> str:
         added = self._added
