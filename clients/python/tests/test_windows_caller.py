@@ -7,7 +7,7 @@ import fnmatch
 import glob
 import gzip
 import io
-import logging
+import logging.handlers
 import os
 import random
 import shutil
@@ -20,6 +20,7 @@ import tempfile
 import threading
 import uuid
 import zipfile
+import zoneinfo
 from multiprocessing import Pool
 from os.path import basename
 from pathlib import Path, PurePath
@@ -170,7 +171,14 @@ def places():
 
 def dates():
     day = datetime.datetime(2024, 1, 5, 7, 8)
-    return day.strftime("%#d.%#m.%Y %#H:%M %%#d %#B"), f"{day:%#j}"
+    return day.strftime("%#d.%#m.%Y %#H:%M %%#d %#B"), f"{day:%#j}", zoneinfo.ZoneInfo("Asia/Tokyo").utcoffset(day)
+
+
+def log_records():
+    logger, handler = logging.Logger("own"), logging.handlers.BufferingHandler(9)
+    logger.addHandler(handler)
+    logger.warning("here")
+    return [(it.pathname, it.filename, it.module, it.funcName, it.lineno) for it in handler.buffer]
 
 
 def libraries():
@@ -188,7 +196,16 @@ def libraries():
 
 @pytest.mark.parametrize(
     "task",
-    [text_files, copies, archives, database, places, dates, pytest.param(libraries, marks=pytest.mark.scientific)],
+    [
+        text_files,
+        copies,
+        archives,
+        database,
+        places,
+        dates,
+        log_records,
+        pytest.param(libraries, marks=pytest.mark.scientific),
+    ],
 )
 def test_ordinary_task_gives_the_same_values_and_files(sharing, task):
     def taken():

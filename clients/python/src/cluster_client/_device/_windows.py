@@ -14,6 +14,7 @@ import contextlib
 import errno
 import functools
 import io
+import logging
 import ntpath
 import os
 import pathlib
@@ -220,6 +221,8 @@ def install(ansi: int, oem: int) -> None:
         if callable(function := getattr(ntpath, name)) and function is not getattr(posixpath, name):
             setattr(path, name, _either(name))
     vars(os).update(path=path, sep="\\", altsep="/", pathsep=";", linesep="\r\n", devnull="nul")
+    # `logging` is already imported, and finds a record's caller by comparing normalised paths with this one.
+    vars(logging)["_srcfile"] = path.normcase(logging.addLevelName.__code__.co_filename)
 
     library: Any = pathlib
     library.PurePath.parser, library.WindowsPath.as_uri = ntpath, _as_uri
