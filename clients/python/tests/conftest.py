@@ -36,6 +36,8 @@ def pytest_collection_modifyitems(items):
             item.add_marker(pytest.mark.device)
         if os.name == "nt" and item.get_closest_marker("posix"):
             item.add_marker(pytest.mark.skip(reason="needs a POSIX system"))
+        if "PIP_NO_INDEX" in os.environ and item.get_closest_marker("package_index"):
+            item.add_marker(pytest.mark.skip(reason="needs a package index"))
 
 
 @pytest.fixture(autouse=True, scope="session")

@@ -211,6 +211,7 @@ def test_large_arguments_and_constants(cluster: Cluster) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.package_index
 def test_files_and_packages(cluster: Cluster) -> None:
     def found(name: str) -> Any:
         import networkx

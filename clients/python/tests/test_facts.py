@@ -75,14 +75,26 @@ def test_integers_arrive_with_their_local_type_and_values(science):
             *(narrow, narrow * 2, wide.astype("int32"), np.ones(2, np.uint32), np.int32(1), frame["a"].to_numpy()),
             np.array(["2020"], "M8[D]").astype(int),
             *(np.repeat([5, 6], wide), np.choose(wide, [7, 8, 9]), pd.Series(np.arange(2))),
-            *(np.random.RandomState(1).randint(it, size=3) for it in (9, 2**32 - 1, sys.maxsize)),
-            *(np.random.RandomState(1).choice(2**40, 2), np.random.SeedSequence(1).generate_state(2)),
+            *(np.random.default_rng(1).integers(9, size=3), np.random.SeedSequence(1).generate_state(2)),
         ]
 
     arguments = np.array([1, 2], np.int32), np.array([1, 2]), pd.DataFrame({"a": np.ones(2, np.int32)})
     here, there = compute(*arguments), science.submit(compute, *arguments).result()
     assert [(it.dtype, it.tolist()) for it in there] == [(it.dtype, it.tolist()) for it in here]
     assert science.submit(lambda: np.ones(1, "<i4")).result().dtype == np.int32
+
+
+def test_legacy_generator_draws_the_local_integers(science):
+    import numpy as np
+
+    def draw(limits):
+        state = np.random.RandomState(1)
+        return [*(state.randint(it, size=3) for it in limits), *(state.choice(it, 2) for it in limits)]
+
+    # It draws a C `long`, which has 32 bits on Windows.
+    limits = [9, 2**31 - 1] if os.name == "nt" else [9, 2**32 - 1, 2**40, sys.maxsize]
+    there = science.submit(draw, limits).result()
+    assert [(it.dtype, it.tolist()) for it in there] == [(np.int64, it.tolist()) for it in draw(limits)]
 
 
 def test_remaining_limits_of_32_bits_are_named(science, real_pool):

@@ -148,7 +148,7 @@ def test_output_that_runs_code_warns_once_without_a_group(state, root, name):
             with pytest.raises(UntrustedOutput):
                 write(pool, name, **options)
         assert not (root / "out" / name).exists()
-        with pytest.warns(UntrustedOutput, match=name) as caught:
+        with pytest.warns(UntrustedOutput, match=name.replace("/", ".")) as caught:
             write(pool, name)
         assert caught[0].filename == __file__
         write(pool, "second.pkl")

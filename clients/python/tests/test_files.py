@@ -309,7 +309,7 @@ def test_calls_do_not_silently_find_leftovers(sharing):
     assert list(pool.map(lambda _: (append("log"), read("log"))[1], range(3), chunksize=3)) == ["+"] * 3
     with warned() as texts:
         assert list(pool.map(lambda _: read(unpacked()), range(2), chunksize=2)) == ["weights"] * 2
-    assert any("model/weights" in it and "earlier call" in it for it in texts)
+    assert any(os.path.normpath("model/weights") in it and "earlier call" in it for it in texts)
 
 
 @pytest.mark.slow
@@ -320,7 +320,7 @@ def test_calls_do_not_silently_find_changed_job_files(sharing):
     with warned() as texts:
         pool = sharing(session="test-files-plain")
         list(pool.map(change_and_read, range(2), chunksize=2, files={"counts": b"1"}))
-    assert any("/data/counts" in it and "earlier call" in it for it in texts)
+    assert any(os.path.normpath("/data/counts") in it and "earlier call" in it for it in texts)
 
 
 def prepare():

@@ -406,6 +406,7 @@ def test_other_version_of_an_indirect_dependency_is_reported(site, user, version
     assert ["acme-core is 1.1" in it for it in session.warnings] == [True]
 
 
+@pytest.mark.posix  # The process that stands in for a device must spell `/site-packages/` as devices do.
 def test_installed_version_that_fails_on_devices_points_to_the_servers(site, state):
     site.install("acme", {"acme.py": "import os\nos.only_at_the_caller"})
     state.packages = [{"name": "acme", "version": "2", "imports": ["acme"]}]

@@ -326,7 +326,7 @@ def test_namespaces_stay_separate(pool):
         lambda: (Counter().add(), LAST > 0),
         lambda: (Path(__file__).name, __doc__, Path(helper_text.__file__).name),
     )
-    assert pool.submit(lambda: __file__).result() == Path(__file__).as_posix()
+    assert pool.submit(lambda: __file__).result() == __file__
 
 
 def test_dynamically_created_modules_are_sent(tmp_path, monkeypatch):

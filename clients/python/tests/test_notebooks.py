@@ -16,7 +16,7 @@ def executed(book, account, directory, monkeypatch):
 
     monkeypatch.setenv("CLUSTER_HOST", account["url"])
     monkeypatch.setenv("CLIENT_API_KEY", account["key"])
-    kernel = AsyncKernelManager(transport="ipc", ip=str(directory / "kernel"))
+    kernel = AsyncKernelManager(**{} if os.name == "nt" else {"transport": "ipc", "ip": str(directory / "kernel")})
     return nbclient.NotebookClient(book, km=kernel, timeout=600).execute(cleanup_kc=True)
 
 

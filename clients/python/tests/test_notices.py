@@ -50,7 +50,8 @@ def test_env_sends_only_the_named_variables(state, monkeypatch):
             monkeypatch.setenv("SCALE", value)
             futures.append(pool.submit(read, "SCALE"))
         assert [it.result() for it in futures] == ["1", "2"]
-        assert list(pool.map(read, ["LONG"], env={"LONG": (long := os.urandom(20_000).hex())})) == [long]
+        long = base64.b64encode(os.urandom(20_000)).decode()  # Windows allows 32,767 characters.
+        assert list(pool.map(read, ["LONG"], env={"LONG": long})) == [long]
         monkeypatch.delenv("SCALE")
         assert list(pool.map(read, ["SCALE", "LONG"])) == [None, None]
     assert messages == []
@@ -82,7 +83,8 @@ def read_by_all_routes():
 
 
 def test_each_unsent_variable_is_named_once(account, monkeypatch):
-    names = ["BY_BYTES", "BY_DEFAULT", "BY_EXPANSION", "BY_GET", "BY_GETENV", "BY_IN", "BY_POP", "BY_TEMPLATE", "HOME"]
+    names = ["BY_BYTES", "BY_DEFAULT", "BY_EXPANSION", "BY_GET", "BY_GETENV", "BY_IN", "BY_POP", "BY_TEMPLATE"]
+    names.append("USERPROFILE" if os.name == "nt" else "HOME")
     with ClusterExecutor(1, **account, progress=False) as pool:
         pool.submit(abs, 1).result()  # A device on this machine must not inherit the variables.
         for name in *names, "ASSIGNED", "TEMP", "APP_A", "APP_B", "DIRECT":

@@ -1,6 +1,5 @@
 """Packages: those that the server offers, and wheels that pip finds in a directory that stands for an index."""
 
-import os
 import re
 import warnings
 import zipfile
@@ -127,7 +126,7 @@ def test_another_version_is_reported_once_before_anything_is_sent(state, kind, m
 
 
 @pytest.mark.slow
-@pytest.mark.skipif("PIP_NO_INDEX" in os.environ, reason="needs a package index")
+@pytest.mark.package_index
 def test_pip_finds_compiled_wheels_for_browsers():
     """Asks the index that pip is set up for."""
     _, wheels = Finder(ApiClient()).find(["pydantic-core"])

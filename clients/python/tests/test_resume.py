@@ -315,7 +315,8 @@ os._exit(0)
 
 def test_exit_with_an_error_gives_the_command_that_resumes(project):
     _, errors = run(project, draws([1]) + "sys.exit('failed')", "--env", "A=b c", status=1)
-    assert "-m cluster_client run --resume --env 'A=b c' sweep.py\n" in errors
+    quote = '"' if os.name == "nt" else "'"
+    assert f"-m cluster_client run --resume --env {quote}A=b c{quote} sweep.py\n" in errors
 
 
 def test_seeded_chunk_is_reused_whole_or_not_at_all(project):
@@ -490,7 +491,7 @@ def replace_directory(path):
     [
         (damage_header, "not a database"),
         (execute("PRAGMA user_version = 3"), "newer version"),
-        (replace_directory, "File exists"),
+        (replace_directory, "WinError 183" if os.name == "nt" else "File exists"),
     ],
 )
 def test_unusable_store_gives_one_note_and_the_script_computes(project, change, reason):

@@ -108,7 +108,7 @@ mod windows_python {
     #[tokio::test(flavor = "multi_thread")]
     async fn short_python_tests_pass_under_wine() -> Result<()> {
         let wine = Wine::new()?;
-        let mut tests = pytest_in(&wine, "platform")?;
+        let mut tests = pytest_in(wine.python(None)?, "platform");
         // Importing the other files would take half a minute.
         let files = ["platform", "windows_caller", "file_guards"];
         tests.args(files.map(|name| format!("tests/test_{name}.py")));
@@ -122,17 +122,22 @@ mod windows_python {
         #[tokio::test(flavor = "multi_thread")]
         async fn python_client_suite_passes_under_wine() -> Result<()> {
             let wine = Wine::for_rust_programs()?;
-            let tests = pytest_in(&wine, "not (platform or faults or interpreters)")?;
+            let programs = artifacts::windows_program("cluster")?.with_file_name("");
+            let mut tests = pytest_in(
+                wine.python(Some(programs))?,
+                "not (platform or faults or interpreters)",
+            );
+            // Each seed starts a dozen processes, which takes half a minute.
+            tests.env("DIFFERENTIAL_SEEDS", "6");
             pass_with_workers(tests, Some(PackageMirror::scientific()?), None).await
         }
     }
 
-    fn pytest_in(wine: &Wine, markers: &str) -> Result<Command> {
-        let mut pytest = wine.python(None)?;
-        pytest
+    fn pytest_in(mut python: Command, markers: &str) -> Command {
+        python
             .args(["-m", "pytest", "-m", markers])
             .current_dir(artifacts::root().join("clients/python"));
-        Ok(pytest)
+        python
     }
 }
 
