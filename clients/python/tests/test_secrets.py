@@ -98,7 +98,7 @@ def test_the_key_is_masked_in_a_shared_file(state, tmp_path_factory, caught):
     state.forged = {"error": {"type": "Error", "message": "only the upload matters"}}
     with ClusterExecutor(share=file) as pool:
         assert "only the upload" in str(pool.submit(echo, file).exception())
-    assert f"KEY={MASK}\nSCALE=3\n".encode() in state.files.values()
+    assert f"KEY={MASK}{os.linesep}SCALE=3{os.linesep}".encode() in state.files.values()
     assert server.KEY.encode() not in stored(state)
     assert f"The file {file} contains your API key" in texts(caught, DeviceDiffers)[0]
 
