@@ -14,6 +14,7 @@ const uncurry = (method) => apply(Function.prototype.bind, Function.prototype.ca
 const getter = (owner, name) => uncurry(getOwnPropertyDescriptor(owner, name).get);
 
 const AsyncFunction = (async () => {}).constructor;
+const NativeFunction = Function;
 const { freeze, keys } = Object;
 const { imul, random: nativeRandom, round } = Math;
 const MathObject = Math;
