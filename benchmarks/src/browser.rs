@@ -137,7 +137,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let mut figures = vec![verification::run(setting).await?];
     let cluster = Cluster::start(setting).await?;
     figures.extend(rate::run(setting, &cluster).await?);
-    figures.extend(efficiency::run(setting, &cluster).await?);
+    figures.extend(efficiency::run(setting, &cluster, 97.0).await?);
     figures.push(errors::run(setting, &cluster).await?);
     figures.extend(page::run(setting, &cluster).await?);
     figures.extend(politeness::run(setting, &cluster).await?);
@@ -147,7 +147,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
 
 pub(crate) async fn run_oldest(setting: &Setting) -> Result<Vec<Figure>> {
     let cluster = Cluster::start_with(setting, BrowserKind::OldestChromium, 1, None).await?;
-    let mut figures = efficiency::run(setting, &cluster).await?;
+    let mut figures = efficiency::run(setting, &cluster, 95.0).await?;
     figures.push(errors::run(setting, &cluster).await?);
     cluster.close().await?;
     Ok(figures)

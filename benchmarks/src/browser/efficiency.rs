@@ -40,7 +40,8 @@ const PLAIN: &str = "async (code, slots, shards) => {
     return seconds;
 }";
 
-pub(super) async fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figure>> {
+/// `goal` is a percentage.
+pub(super) async fn run(setting: &Setting, cluster: &Cluster, goal: f64) -> Result<Vec<Figure>> {
     let slots = slots(cluster)?;
     // Many shards per slot reduce the effect of one device finishing before the other.
     let shards = setting.pick(16, 1);
@@ -71,7 +72,7 @@ pub(super) async fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figu
     Ok(vec![
         Figure::baseline("shards of a second in plain workers", "s", alone),
         Figure::low("the same shards in the cluster", "s", together),
-        Figure::high("speed of plain workers that is left", "%", shares).goal(97.0),
+        Figure::high("speed of plain workers that is left", "%", shares).goal(goal),
     ])
 }
 
