@@ -178,7 +178,7 @@ def log_records():
     logger, handler = logging.Logger("own"), logging.handlers.BufferingHandler(9)
     logger.addHandler(handler)
     logger.warning("here")
-    return [(it.pathname, it.filename, it.module, it.funcName, it.lineno) for it in handler.buffer]
+    return [(it.filename, it.module, it.funcName, it.lineno) for it in handler.buffer]
 
 
 def libraries():
