@@ -124,11 +124,12 @@ pub fn for_release(root: &Path, target: &Path) -> Result<PathBuf, BuildError> {
     Ok(dist)
 }
 
-/// Compiles the page builder in the request's target directory, and calls [`build_with`].
+/// Compiles the page builder in the request's target directory, and then works like [`build_with`].
 pub fn build(request: &BuildRequest<'_>) -> Result<(), BuildError> {
     if !has_wasm_target()? {
         return Err(BuildError::NoTarget);
     }
+    let _one_at_a_time = lock(request.target).map_err(BuildError::Directory)?;
     let host = host()?;
     // The builder must run on the host, even if the server is cross-compiled.
     let mut compile = inner_cargo();
@@ -140,12 +141,16 @@ pub fn build(request: &BuildRequest<'_>) -> Result<(), BuildError> {
         .env("CARGO_PROFILE_DEV_DEBUG", "0");
     run("compiling the page builder", request.root, &mut compile)?;
     let directory = request.target.join(host).join("debug");
-    build_with(&directory.join(BUILDER), request)
+    run_builder(&directory.join(BUILDER), request)
 }
 
 /// Builds the pages with the program `builder`, unless they are up to date. Output goes to stderr.
 pub fn build_with(builder: &Path, request: &BuildRequest<'_>) -> Result<(), BuildError> {
     let _one_at_a_time = lock(request.target).map_err(BuildError::Directory)?;
+    run_builder(builder, request)
+}
+
+fn run_builder(builder: &Path, request: &BuildRequest<'_>) -> Result<(), BuildError> {
     // `cargo run` would not pass the outer cargo's jobserver on to the compilers of the pages.
     let mut build = Command::new(builder);
     build
