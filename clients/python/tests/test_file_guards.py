@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shutil
 import sys
 import time
@@ -148,7 +149,7 @@ def test_output_that_runs_code_warns_once_without_a_group(state, root, name):
             with pytest.raises(UntrustedOutput):
                 write(pool, name, **options)
         assert not (root / "out" / name).exists()
-        with pytest.warns(UntrustedOutput, match=name.replace("/", ".")) as caught:
+        with pytest.warns(UntrustedOutput, match=re.escape(os.path.normpath(name))) as caught:
             write(pool, name)
         assert caught[0].filename == __file__
         write(pool, "second.pkl")

@@ -2,6 +2,7 @@
 
 import contextlib
 import dataclasses
+import os
 import random
 import re
 import sys
@@ -167,7 +168,7 @@ def test_progress_goes_to_a_log_file_as_lines(tmp_path, monkeypatch):
         progress = Progress("f()", 4, lambda: State(1), is_shown=None)
         until(lambda: log.stat().st_size)
         progress.close()
-    assert re.match(rb"\d\d:\d\d:\d\d f\(\) 1 of 4 .* left\r?\n", log.read_bytes())
+    assert re.match(rb"\d\d:\d\d:\d\d f\(\) 1 of 4 .* left" + os.linesep.encode(), log.read_bytes())
     assert not progress.is_visible
 
 
