@@ -33,7 +33,12 @@ LOOPS = {
     Scenario("an initializer for each round", 4, 160, 0.5, 0.7): "with_initializers",
 }
 if IS_BRIEF:
-    LOOPS = {it._replace(rounds=1, calls=4, seconds=0.01, goal=0): loop for it, loop in LOOPS.items()}
+    # The smoke test's Python has only the standard library.
+    LOOPS = {
+        it._replace(rounds=1, calls=4, seconds=0.01, goal=0): loop
+        for it, loop in LOOPS.items()
+        if loop != "with_joblib"
+    }
 
 
 def measure(scenarios: list[Scenario], url: str) -> list[dict[str, object]]:
