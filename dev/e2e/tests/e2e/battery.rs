@@ -87,15 +87,17 @@ async fn battery(kind: BrowserKind, includes: fn(&Case) -> bool) -> Result<()> {
         MAIN_CASES.len()
     );
     let programs: Vec<Case> = cases.iter().filter_map(Case::as_program).collect();
-    let queue = Mutex::new(
-        cases
-            .into_iter()
-            .chain(programs)
-            .filter(includes)
-            // This browser cannot run Python.
-            .filter(|it| !(it.is_python && kind == BrowserKind::OldestChromium))
-            .collect::<VecDeque<_>>(),
-    );
+    let mut cases: Vec<Case> = cases
+        .into_iter()
+        .chain(programs)
+        .filter(includes)
+        // This browser cannot run Python.
+        .filter(|it| !(it.is_python && kind == BrowserKind::OldestChromium))
+        .collect();
+    // On two cores, Firefox 115 starts no asynchronous WebAssembly compilation while it optimises Python's module in
+    // the background. A JavaScript case could spend its whole time limit waiting for that.
+    cases.sort_by_key(|it| it.is_python);
+    let queue = Mutex::new(VecDeque::from(cases));
     let tabs = (0..TABS).map(async |_| {
         let server = HostileServer::start(pages.base()).await?;
         let mut range = Range::open(&browser, server).await?;
