@@ -54,6 +54,10 @@ impl Scheduler {
                     .set_if_earlier(Timer::Browsers(id), self.now.plus(REVIEW_MS));
             }
             if let Some(delta) = closed.delta {
+                // A search ends when its batch is closed, after the changed jobs were requeued.
+                if delta.end.is_some() {
+                    self.queues.reposition_job(job, false);
+                }
                 self.outbox.persist(delta);
             }
             self.outbox
