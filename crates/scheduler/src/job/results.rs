@@ -81,7 +81,8 @@ impl Job {
             return self.defer_disposition(session, attempt, Disposition::Stale);
         }
         if slot.is_tracked && !self.pending_shards.is_open(slot.shard) {
-            return self.defer_disposition(session, attempt, Disposition::Duplicate);
+            // The shard is completed, or it was dropped after a search's hit.
+            return self.dispose_repeated(session, attempt, slot);
         }
         let by = Holder { session, attempt };
         if self
@@ -303,7 +304,7 @@ impl Job {
         self.batch.verdicts.extend(verdicts);
     }
 
-    /// Disposes of a repeated result for an attempt that is already settled or over.
+    /// Disposes of a result whose attempt or shard is already settled or over.
     pub(crate) fn dispose_repeated(
         &mut self,
         session: WorkerSessionId,
