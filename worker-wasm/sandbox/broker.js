@@ -8,6 +8,8 @@
   const EXECUTOR = 'data:text/javascript;base64,' + btoa({{trampoline}});
   // Time for which an interpreter stays fast without an executor, in milliseconds.
   const KEEP_COMPILED_MS = 300_000;
+  // Time for the browser to report a blocked script, in milliseconds.
+  const VIOLATION_LIMIT_MS = 3000;
   const executors = new Map();
   let control = null;
   let compiled = null;
@@ -33,13 +35,24 @@
     };
   }
 
-  function spawn({ id, isProbe, port }) {
+  // Resolves with whether the browser reports that its policy has stopped a script from the server. A failure to load
+  // would prove nothing, because the request could have been lost on its way.
+  const probePolicy = () => new Promise((resolve) => {
+    document.addEventListener('securitypolicyviolation', (event) => {
+      if (event.effectiveDirective.startsWith('script-src') && event.disposition !== 'report') resolve(true);
+    });
+    setTimeout(resolve, VIOLATION_LIMIT_MS, false);
+    document.head.append(Object.assign(document.createElement('script'), { src: 'probe?policy' }));
+  });
+
+  async function spawn({ id, isProbe, port }) {
     try {
       const worker = new Worker(EXECUTOR);
       executors.set(id, worker);
       reportDeath(id, worker);
       holdCompiled(worker);
-      worker.postMessage({ isProbe, server: isProbe ? new URL('.', location.href).href : null }, [port]);
+      const probing = isProbe ? { server: new URL('.', location.href).href, hasPolicy: await probePolicy() } : null;
+      worker.postMessage({ isProbe, ...probing }, [port]);
     } catch (error) {
       say({ type: 'died', id, reason: String(error).slice(0, 200) });
     }

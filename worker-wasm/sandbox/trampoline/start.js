@@ -5,13 +5,14 @@ function open(answers) {
   const left = harden().map((name) => '\t-' + name).join('');
   addListener(port, 'message', receive);
   startPort(port);
-  post(port, 'ready' + left + answers.map(probeField).join(''));
+  post(port, 'ready' + left + Object.entries(answers).map(probeField).join(''));
 }
 
 addEventListener('message', function init(event) {
   stopPropagation(event);
   removeListener(G, 'message', init);
   [port] = eventPorts(event);
-  if (eventData(event).isProbe) probe(eventData(event).server).then(open);
-  else open([]);
+  const { isProbe, server, hasPolicy } = eventData(event);
+  if (isProbe) probe(server, hasPolicy).then(open);
+  else open({});
 });
