@@ -10,7 +10,8 @@ const LINE_FEED = 10;
 // How far from the end of a write its last line feed is looked for.
 const LINE_FEED_SEARCH_BYTES = 4096;
 
-const lenientUtf8 = new TextDecoder();
+// In Safari 16 to 18, a decoder throws once it has decoded 2 GB in all, so none is kept.
+const decodeLeniently = (/** @type {Uint8Array} */ bytes) => new TextDecoder().decode(bytes);
 // A deterministic job replaces `performance.now` by a counter, which the log must not advance.
 const realTime = Performance.prototype.now.bind(performance);
 
@@ -19,19 +20,19 @@ const realTime = Performance.prototype.now.bind(performance);
  * @param {Uint8Array} bytes
  */
 function readableText(bytes) {
-  const decoded = lenientUtf8.decode(bytes);
+  const decoded = decodeLeniently(bytes);
   if (!decoded.includes('\ufffd')) return decoded;
   let [text, start] = ['', 0];
   for (let at = 0; at < bytes.length; ) {
     const length = sequenceLength(bytes, at);
     if (length === 0) {
-      if (at > start) text += lenientUtf8.decode(bytes.subarray(start, at));
+      if (at > start) text += decodeLeniently(bytes.subarray(start, at));
       text += `\\x${bytes[at].toString(16)}`;
       start = at + 1;
     }
     at += length || 1;
   }
-  return text + lenientUtf8.decode(bytes.subarray(start));
+  return text + decodeLeniently(bytes.subarray(start));
 }
 
 /**

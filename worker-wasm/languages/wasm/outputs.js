@@ -117,7 +117,7 @@ function uncollectedNote(paths, invocation) {
  */
 function exactText(stream) {
   try {
-    return stream.size === 0 ? '' : strictUtf8.decode(stream.content());
+    return stream.size === 0 ? '' : decodeStrictly(stream.content());
   } catch {
     return null;
   }

@@ -12,7 +12,8 @@ const STDERR_FULL = `the program wrote more than ${MAX_STDERR_BYTES / 2 ** 20} M
 // Reused by every shard, because a small program would spend much of its time allocating it.
 const stdoutBuffer = new Uint8Array(64 * 1024);
 const utf8Encoder = new TextEncoder();
-const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+// In Safari 16 to 18, a decoder throws once it has decoded 2 GB in all, so none is kept.
+const decodeStrictly = (/** @type {Uint8Array} */ bytes) => new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
 
 class Descriptor {
   position = 0;
@@ -133,7 +134,7 @@ class WasiProcess {
     const bytes = this.slice(at, length).slice();
     if (bytes.includes(0)) throw Errno.INVAL;
     try {
-      return strictUtf8.decode(bytes);
+      return decodeStrictly(bytes);
     } catch {
       throw Errno.ILSEQ;
     }

@@ -3,8 +3,26 @@
 const MAX_TEXT = 4096;
 const scratch = new Codes(MAX_TEXT);
 const scratchBuffer = scratch.buffer;
+// In Safari 16 to 18, a decoder throws once it has decoded 2 GB in all.
+const MAX_DECODED_BYTES = 1e9;
+const Decoder = TextDecoder;
+
+// Returns the function that decodes a typed array in this encoding.
+function decoderOf(encoding, ignoreBOM) {
+  let decoder = null;
+  let total = 0;
+  return (view) => {
+    total += byteLength(view);
+    if (decoder === null || total > MAX_DECODED_BYTES) {
+      decoder = new Decoder(encoding, { __proto__: null, ignoreBOM });
+      total = byteLength(view);
+    }
+    return decode(decoder, view);
+  };
+}
+
 // Replaces lone surrogates, so that what it makes can be decoded as UTF-8 text anywhere.
-const utf16 = new TextDecoder('utf-16le', { ignoreBOM: true });
+const decodeUtf16 = decoderOf('utf-16le', true);
 const utf8 = new TextEncoder();
 
 function copyCodes(text, into, at, most) {
@@ -22,7 +40,7 @@ function copyMarked(text, into, at, most) {
   return length + 1;
 }
 
-const decoded = (buffer, at, length) => decode(utf16, new Codes(buffer, at * 2, length));
+const decoded = (buffer, at, length) => decodeUtf16(new Codes(buffer, at * 2, length));
 
 // The first `most` characters, well formed, and without a reference to the whole.
 function excerpt(text, most, copy = copyMarked) {

@@ -4,7 +4,7 @@
 // sent is an error to them. Scripts get what `JSON.stringify` makes of it, and a note.
 
 // A character for each byte is what the native function takes.
-const toBase64 = (bytes) => textToBase64(decode(utf16, new Codes(bytes)));
+const toBase64 = (bytes) => textToBase64(decodeUtf16(new Codes(bytes)));
 
 // Stored files come as blobs, which take no memory here. WebKit lets no executor read one, so there they come as buffers.
 function isBuffer(file) {
@@ -22,14 +22,14 @@ function bytesIn(file, from, to) {
   return new Bytes(new Bytes(file, from, (to ?? bufferLength(file)) - from));
 }
 
-const DECODERS = { __proto__: null, 0xfffe: new TextDecoder('utf-16le'), 0xfeff: new TextDecoder('utf-16be'), 0: new TextDecoder() };
+const DECODERS = { __proto__: null, 0xfffe: decoderOf('utf-16le'), 0xfeff: decoderOf('utf-16be'), 0: decoderOf('utf-8') };
 
 // In UTF-8, unless a byte order mark says otherwise.
 function textIn(file, from, to) {
   if (isPacked(file)) return textIn(file.pack, file.from + from, endInPack(file, to));
   if (!isBuffer(file)) return readText(reader, sliceFile(file, from, to));
   const bytes = bytesIn(file, from, to);
-  return decode(DECODERS[(bytes[0] << 8) | bytes[1]] ?? DECODERS[0], bytes);
+  return (DECODERS[(bytes[0] << 8) | bytes[1]] ?? DECODERS[0])(bytes);
 }
 
 // A stored file as job code reads it.
