@@ -82,28 +82,31 @@ function callHandler(target, handler, event) {
  * @type {(owner: object, types: string) => void}
  */
 function defineHandlers(owner, types) {
+  // JavaScriptCore gives an accessor no receiver if it is used as a global variable.
+  const targetOf = (/** @type {EventTarget | undefined} */ receiver) => receiver ?? G;
   for (const type of types.split(' ')) {
     /** @type {WeakMap<EventTarget, { handler: unknown, listener: EventListener }>} */
     const slots = new WeakMap();
     defineProperty(owner, 'on' + type, {
       configurable: true,
       enumerable: true,
-      /** @this {EventTarget} */
+      /** @this {EventTarget | undefined} */
       get() {
-        return slots.get(this)?.handler ?? null;
+        return slots.get(targetOf(this))?.handler ?? null;
       },
-      /** @this {EventTarget} */
+      /** @this {EventTarget | undefined} */
       set(handler) {
-        const slot = slots.get(this);
+        const target = targetOf(this);
+        const slot = slots.get(target);
         if (Object(handler) !== handler) {
-          if (slot) unlisten(this, type, slot.listener);
-          slots.delete(this);
+          if (slot) unlisten(target, type, slot.listener);
+          slots.delete(target);
         } else if (slot) {
           slot.handler = handler;
         } else {
-          const listener = (/** @type {Event} */ event) => callHandler(this, slots.get(this)?.handler, event);
-          slots.set(this, { handler, listener });
-          listen(this, type, listener);
+          const listener = (/** @type {Event} */ event) => callHandler(target, slots.get(target)?.handler, event);
+          slots.set(target, { handler, listener });
+          listen(target, type, listener);
         }
       },
     });
