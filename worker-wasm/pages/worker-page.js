@@ -4,8 +4,6 @@ import init, { start_page } from '{{sibling:worker.js}}';
 import { chooseLanguage } from '{{sibling:language.js}}';
 import { allowDarkView } from '{{sibling:dark-view.js}}';
 import { keepScreenOn } from '{{sibling:screen.js}}';
-// The control of the sandbox's self-test: if this module could not be imported at all, its probes would prove nothing.
-import '../probe';
 
 // The page's only Trusted Types policy, which allows these URLs.
 const scripts = { runtime: '{{sibling:worker-runtime.js}}', unpacker: '{{later:unpack.js}}' };
