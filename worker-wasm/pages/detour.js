@@ -4,16 +4,20 @@
 const LENGTH_BYTES = 4;
 // A proxy that holds answers back lets nothing through this way either.
 const PATIENCE_MS = 10000;
+// A WebSocket may neither open nor close.
+const OPEN_LIMIT_MS = 3000;
 
 // Whether a WebSocket opens after all: the server may just have been away.
 const isOpen = (url, protocol) =>
   new Promise((done) => {
     const socket = new WebSocket(url, protocol);
-    socket.onclose = () => done(false);
-    socket.onopen = () => {
-      done(true);
+    const end = (hasOpened) => {
+      done(hasOpened);
       socket.close();
     };
+    socket.onclose = () => done(false);
+    socket.onopen = () => end(true);
+    setTimeout(end, OPEN_LIMIT_MS, false);
   });
 
 function framed(frame) {

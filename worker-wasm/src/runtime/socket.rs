@@ -9,8 +9,18 @@ use web_sys::{BinaryType, MessageEvent, WebSocket};
 
 use super::event::{Emit, Event, SocketEvent};
 
+/// The time after which a WebSocket that has neither opened nor closed counts as closed, in milliseconds. Safari 26 and
+/// some filters leave it so. With the backoff and the second try in `pages/detour.js`, the fallback starts within 15 s.
+const OPEN_LIMIT_MS: u32 = 8000;
+
 #[wasm_bindgen]
 extern "C" {
+    #[wasm_bindgen(js_name = setTimeout)]
+    fn set_timeout(handler: &Closure<dyn FnMut()>, ms: u32) -> i32;
+
+    #[wasm_bindgen(js_name = clearTimeout)]
+    fn clear_timeout(timer: i32);
+
     /// Defined in the runtime's bootstrap script: an HTTP fallback with a WebSocket's interface, for networks that
     /// block WebSockets.
     fn detour(url: &str, protocol: &str) -> WebSocket;
@@ -23,6 +33,8 @@ pub(super) struct Socket {
     _opened: Closure<dyn FnMut()>,
     _closed: Closure<dyn FnMut()>,
     _message: Closure<dyn FnMut(MessageEvent)>,
+    /// The timer of [`OPEN_LIMIT_MS`], and its handler. The fallback has limits of its own.
+    open_timer: Option<(i32, Closure<dyn FnMut()>)>,
 }
 
 impl Socket {
@@ -35,6 +47,15 @@ impl Socket {
         socket.set_binary_type(BinaryType::Arraybuffer);
         let opened = plain(emit, || SocketEvent::Opened);
         let closed = plain(emit, || SocketEvent::Closed);
+        let open_timer = (!takes_detour).then(|| {
+            let (socket, emit) = (socket.clone(), Rc::clone(emit));
+            let give_up = Closure::new(move || {
+                if socket.ready_state() == WebSocket::CONNECTING {
+                    emit(Event::Socket(SocketEvent::Closed));
+                }
+            });
+            (set_timeout(&give_up, OPEN_LIMIT_MS), give_up)
+        });
         let emit = Rc::clone(emit);
         let message = Closure::new(move |event: MessageEvent| {
             // A text message becomes an empty frame, which is just as invalid in the protocol.
@@ -50,6 +71,7 @@ impl Socket {
             _opened: opened,
             _closed: closed,
             _message: message,
+            open_timer,
         })
     }
 
@@ -61,6 +83,9 @@ impl Socket {
 
 impl Drop for Socket {
     fn drop(&mut self) {
+        if let Some((timer, _)) = self.open_timer {
+            clear_timeout(timer);
+        }
         self.socket.set_onopen(None);
         self.socket.set_onclose(None);
         self.socket.set_onmessage(None);
