@@ -39,7 +39,8 @@ pub struct Browser {
 }
 
 impl Browser {
-    /// Recognises a `User-Agent` string. Nothing of the untrusted text is kept but a number.
+    /// Recognises a `User-Agent` string; `None` also if it does not tell the engine's version. Nothing of the untrusted text is
+    /// kept but a number.
     pub fn from_user_agent(user_agent: &str) -> Option<Self> {
         let after = |mark: &str| {
             let (_, rest) = user_agent.split_once(mark)?;
@@ -48,10 +49,21 @@ impl Browser {
         };
         let (engine, major) = if let Some(major) = after("Chrome/") {
             (Engine::Chromium, major)
-        } else if user_agent.contains("AppleWebKit/") {
+        } else if is_webkit(user_agent) {
             // Other browsers on iOS state only the system's version, which Safari has frozen at 18.
-            let versions = ["Version/", "iPhone OS ", "CPU OS "].map(after);
-            (Engine::Safari, versions.into_iter().flatten().max()?)
+            let marks: &[&str] = if user_agent.contains("FxiOS/") {
+                // Firefox claims iOS 18 on every system.
+                &[]
+            } else if user_agent.contains("CriOS/") {
+                // Chrome claims `Version/11.1.1` when it asks for desktop pages, as it does on an iPad.
+                &["iPhone OS ", "CPU OS "]
+            } else {
+                &["Version/", "iPhone OS ", "CPU OS "]
+            };
+            (
+                Engine::Safari,
+                marks.iter().copied().filter_map(after).max()?,
+            )
         } else {
             (Engine::Firefox, after("Firefox/")?)
         };
@@ -68,6 +80,11 @@ impl Browser {
             Engine::Safari => 140 + 12 * (major - 26),
         }
     }
+}
+
+/// Whether a `User-Agent` string is that of WebKit, as in every iOS browser. Chromium has `AppleWebKit` in its own too.
+pub fn is_webkit(user_agent: &str) -> bool {
+    user_agent.contains("AppleWebKit/") && !user_agent.contains("Chrome/")
 }
 
 impl fmt::Display for Browser {
@@ -169,8 +186,7 @@ Chromium 95|(Linux; Android 5.1; wv) AppleWebKit/537.36 (KHTML, like Gecko) Vers
 Firefox 115|(Windows NT 6.1; rv:109.0) Gecko/20100101 Firefox/115.0
 Safari 15|(Macintosh; Intel Mac OS X 10_15_7) AppleWebKit/605.1.15 (KHTML, like Gecko) Version/15.6.1 Safari/605.1.15
 Safari 26|(iPhone; CPU iPhone OS 18_6 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) Version/26.0 Mobile/15E148 Safari/604.1
-Safari 15|(iPhone; CPU iPhone OS 15_8 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) CriOS/125.0.6422.80 Mobile/15E148 Safari/604.1
-Safari 16|(iPad; CPU OS 16_7 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) FxiOS/130.0 Mobile/15E148 Safari/605.1.15";
+Safari 15|(iPhone; CPU iPhone OS 15_8 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) CriOS/125.0.6422.80 Mobile/15E148 Safari/604.1";
 
     #[test]
     fn a_user_agent_yields_the_version_of_its_engine() {
@@ -179,6 +195,17 @@ Safari 16|(iPad; CPU OS 16_7 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Ge
             let browser = Browser::from_user_agent(&format!("Mozilla/5.0 {rest}")).unwrap();
             assert_eq!(serde_json::to_value(browser).unwrap(), expected);
             assert_eq!(expected.parse(), Ok(browser));
+        }
+    }
+
+    #[test]
+    fn frozen_versions_of_ios_browsers_are_unknown() {
+        for user_agent in [
+            "(Macintosh; Intel Mac OS X 10_15_7) AppleWebKit/605.1.15 (KHTML, like Gecko) CriOS/156 Version/11.1.1 Safari/605.1.15",
+            "(iPhone; CPU iPhone OS 18_7 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko) FxiOS/146.0 Mobile/15E148 Safari/604.1",
+        ] {
+            assert!(is_webkit(user_agent));
+            assert_eq!(Browser::from_user_agent(user_agent), None, "{user_agent}");
         }
     }
 

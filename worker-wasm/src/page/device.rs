@@ -1,7 +1,7 @@
 //! Device facts that the browser reports. Each may be missing.
 
 use js_sys::{Date, Function, Promise, Reflect};
-use shared::browser::Browser;
+use shared::browser::{self, Browser, Engine};
 use shared::wire::DeviceFacts;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
@@ -88,14 +88,35 @@ pub(super) fn may_be_in_app_browser(window: &Window) -> bool {
     is_one_of(&window.navigator(), &["; wv)", "iPhone", "iPad"])
 }
 
-/// Whether the engine is WebKit, as in every iOS browser. Chromium has `AppleWebKit` in its user agent too.
 pub(super) fn is_webkit(window: &Window) -> bool {
-    let navigator = window.navigator();
-    is_one_of(&navigator, &["AppleWebKit"]) && !is_one_of(&navigator, &["Chrome/"])
+    text(&window.navigator(), "userAgent", 512).is_some_and(|it| browser::is_webkit(&it))
 }
 
+/// Versions of Safari, each with the path of a function that came only with the next one.
+const SAFARI_LACKS: [(u16, &str); 3] = [
+    (15, "Array.prototype.toSorted"),
+    (16, "URL.canParse"),
+    (17, "document.startViewTransition"),
+];
+
+/// Returns the browser. An old WebKit is dated by its features, because browsers on iOS misstate its version.
 pub(super) fn browser(window: &Window) -> Option<Browser> {
-    Browser::from_user_agent(&text(&window.navigator(), "userAgent", 512)?)
+    let lacks = |path: &str| {
+        let found = path
+            .split('.')
+            .try_fold(JsValue::from(window), |object, name| {
+                property(&object, name)
+            });
+        found.is_none()
+    };
+    let dated = SAFARI_LACKS.into_iter().find(|(_, path)| lacks(path));
+    match dated.filter(|_| is_webkit(window)) {
+        Some((major, _)) => Some(Browser {
+            engine: Engine::Safari,
+            major,
+        }),
+        None => Browser::from_user_agent(&text(&window.navigator(), "userAgent", 512)?),
+    }
 }
 
 /// Whether the browser is known to get no more security updates.

@@ -8,7 +8,7 @@ use shared::browser::{Browser, Engine};
 
 use crate::net::proxy::Authority;
 
-use crate::net::user_agent::claimed_browser;
+use crate::net::user_agent::oldest_possible_browser;
 
 /// Policy of the frame whose only content is an inline video.
 pub(super) const OF_SCREEN: HeaderValue = HeaderValue::from_static(
@@ -59,7 +59,7 @@ pub(super) fn of_sandbox(html: &str) -> HeaderValue {
 
 /// Adds `policy` to a response, in the terms that the requesting browser understands.
 pub(super) fn set(response: &mut HeaderMap, policy: HeaderValue, request: &HeaderMap) {
-    let browser = claimed_browser(request);
+    let browser = oldest_possible_browser(request);
     let adapted =
         browser.and_then(|it| for_old_browser(policy.to_str().ok()?, it)?.try_into().ok());
     if adapted.is_some() {
@@ -133,6 +133,23 @@ mod tests {
             adapted(sandbox, "Safari 15")
                 .unwrap()
                 .contains("frame-src 'none'; child-src data:; connect-src 'none'")
+        );
+    }
+
+    #[test]
+    fn webkit_of_unknown_version_gets_the_policy_of_the_oldest() {
+        let chrome_on_ipad = "AppleWebKit/605.1.15 CriOS/125 Version/11.1.1 Safari/605.1.15";
+        let request =
+            HeaderMap::from_iter([(header::USER_AGENT, HeaderValue::from_static(chrome_on_ipad))]);
+        let mut response = HeaderMap::new();
+        set(
+            &mut response,
+            HeaderValue::from_static("script-src 'wasm-unsafe-eval'"),
+            &request,
+        );
+        assert_eq!(
+            response[header::CONTENT_SECURITY_POLICY],
+            "script-src 'unsafe-eval'"
         );
     }
 
