@@ -45,14 +45,14 @@
     document.head.append(Object.assign(document.createElement('script'), { src: 'probe?policy' }));
   });
 
-  async function spawn({ id, isProbe, port }) {
+  async function spawn({ id, isProbe, guardsImports, port }) {
     try {
       const worker = new Worker(EXECUTOR);
       executors.set(id, worker);
       reportDeath(id, worker);
       holdCompiled(worker);
       const probing = isProbe ? { server: new URL('.', location.href).href, hasPolicy: await probePolicy() } : null;
-      worker.postMessage({ isProbe, ...probing }, [port]);
+      worker.postMessage({ isProbe, guardsImports, ...probing }, [port]);
     } catch (error) {
       say({ type: 'died', id, reason: String(error).slice(0, 200) });
     }

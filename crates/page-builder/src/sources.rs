@@ -27,7 +27,7 @@ const RUNTIME_PARTS: [&str; 2] = ["file-cache.js", "transfers.js"];
 /// The sources of the iframe in which job code runs.
 const SANDBOX_DIR: &str = "worker-wasm/sandbox";
 /// The scripts that run before job code. They are concatenated into one function, so each may use the earlier ones.
-const TRAMPOLINE: [&str; 41] = [
+const TRAMPOLINE: [&str; 42] = [
     "primordials",
     "polyfills",
     "text",
@@ -53,6 +53,7 @@ const TRAMPOLINE: [&str; 41] = [
     "traps",
     "web",
     "recovery",
+    "import-guard",
     "compile",
     "languages",
     "shard",

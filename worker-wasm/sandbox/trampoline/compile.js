@@ -11,8 +11,8 @@ const PARAMETERS = 'args,console';
 // better there: by a tenth in Chromium 90.
 function compile(parameters, code, before = '', after = '') {
   const source = '"use strict";' + before + '\n' + code + '\n' + after + '//# sourceURL=' + JOB_FILE;
-  if (indexOf(code, 'await') >= 0) return new AsyncFunction(parameters, source);
-  const run = new NativeFunction(parameters, source);
+  if (indexOf(code, 'await') >= 0) return new AsyncFunctionCompiler(parameters, source);
+  const run = new FunctionCompiler(parameters, source);
   return async (first, second) => run(first, second);
 }
 

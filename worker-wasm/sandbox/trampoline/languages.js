@@ -24,7 +24,7 @@ const isUnsupported = (error) => /^(Compile|Link|Syntax|Reference|Type)Error/.te
 async function startRuntime(shared, mayCache) {
   const pack = job.files[1];
   const begin = 8 + +textIn(pack, 0, 8);
-  const start = new AsyncFunction('pack,host', '"use strict";\n' + textIn(pack, 8, begin));
+  const start = new AsyncFunctionCompiler('pack,host', '"use strict";\n' + textIn(pack, 8, begin));
   const caches = filesOf(job.caches ?? []);
   const host = {
     console: freshConsole(),

@@ -15,8 +15,8 @@ const IDENTIFIER = /^[a-zA-Z_$\u0080-\uffff]/;
 
 /**
  * Returns the tokens outside all braces, brackets and parentheses (these included), and the offsets of `import` in
- * `import(...)` and `import.meta`. For scripts, also the words outside all function bodies, and those that are assigned
- * to anywhere.
+ * `import(...)` and `import.meta` and of `eval` in a direct call. For scripts, also the words outside all function
+ * bodies, and those that are assigned to anywhere.
  * @param {string} code
  */
 function scanSource(code) {
@@ -24,6 +24,8 @@ function scanSource(code) {
   const top = [];
   /** @type {Set<number>} */
   const imports = new Set();
+  /** @type {Set<number>} */
+  const evals = new Set();
   /** @type {Set<string>} */
   const outer = new Set();
   /** @type {Set<string>} */
@@ -41,10 +43,16 @@ function scanSource(code) {
     let text = match(TOKEN, code)?.[1] ?? '';
     end = TOKEN.lastIndex;
     const at = end - text.length;
-    // `import() {` defines a method.
-    if (text === '{' && closedCall >= 0 && !code.slice(previousAt, at).includes('\n')) imports.delete(closedCall);
+    // `import() {` and `eval() {` define a method.
+    if (text === '{' && closedCall >= 0 && !code.slice(previousAt, at).includes('\n')) {
+      imports.delete(closedCall);
+      evals.delete(closedCall);
+    }
     closedCall = -1;
     if (previous === 'import' && (text === '(' || text === '.')) imports.add(previousAt);
+    if (previous === 'eval' && text === '(') evals.add(previousAt);
+    // `(eval)(code)` is a direct call too.
+    if (previous === '(' && text === 'eval' && /^\s*\)[\s)]*\(/.test(code.slice(end))) evals.add(at);
     const closed = text === ')' || text === ']' || text === '}' ? brackets.pop() : undefined;
     if (previous === '.' && IDENTIFIER.test(text)) text = '.' + text;
     if (brackets.length === 0) top.push({ text, at });
@@ -60,7 +68,7 @@ function scanSource(code) {
     } else if (text === '(' || text === '[' || text === '{') {
       brackets.push([previous, text, previousAt]);
     } else if (text === ')' && closed !== undefined) {
-      if (closed[0] === 'import') closedCall = closed[2];
+      if (closed[0] === 'import' || closed[0] === 'eval') closedCall = closed[2];
       if (BEFORE_CONDITION.test(closed[0])) text = ';';
     } else if (text === '/' && BEFORE_REGEXP.test(previous)) {
       REGEXP_REST.lastIndex = end;
@@ -69,7 +77,7 @@ function scanSource(code) {
     previous = text;
     previousAt = at;
   }
-  return { top, imports, outer, assigned };
+  return { top, imports, evals, outer, assigned };
 }
 
 /** @typedef {[from: number, to: number, text: string]} Edit */

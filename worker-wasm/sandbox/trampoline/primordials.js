@@ -13,8 +13,10 @@ const { apply, defineProperty, deleteProperty, getOwnPropertyDescriptor, getProt
 const uncurry = (method) => apply(Function.prototype.bind, Function.prototype.call, [method]);
 const getter = (owner, name) => uncurry(getOwnPropertyDescriptor(owner, name).get);
 
-const AsyncFunction = (async () => {}).constructor;
-const NativeFunction = Function;
+// The functions that compile text. `import-guard.js` may replace them before job code runs.
+let AsyncFunctionCompiler = (async () => {}).constructor;
+let FunctionCompiler = Function;
+let globalEval = eval;
 const { freeze, keys } = Object;
 const { imul, random: nativeRandom, round } = Math;
 const MathObject = Math;

@@ -16,7 +16,6 @@
  * @property {Set<number>} scripts Indices into `loadedScripts`.
  */
 
-const globalEval = eval;
 // A lookup through `with` takes a hundred times as long as that of a variable, so these are looked up once for each file.
 const HOT_GLOBALS = ('undefined NaN Infinity Math Array Object Number String BigInt Map Set isNaN isFinite DataView Int8Array '
   + 'Uint8Array Int16Array Uint16Array Int32Array Uint32Array Float32Array Float64Array').split(' ');

@@ -107,8 +107,14 @@ async function probe(server, hasPolicy) {
   return results;
 }
 
-// Called after `harden`. A probe that the browser did not block is reported as `deleted` if job code cannot repeat it.
-function probeField([name, result]) {
-  const isDeleted = result !== 'blocked' && name in ENTRY_POINTS && !(ENTRY_POINTS[name] in G);
-  return '\t+' + name + ' ' + (isDeleted ? 'deleted' : result);
+// The guard makes up for an engine that has the policy but does not apply it to `import()`, never for a missing policy.
+const needsImportGuard = (results) => results.policy === 'blocked' && keys(IMPORT_PROBES).some((name) => results[name] !== 'blocked');
+
+// Called after `harden`. A probe that the browser did not block is `deleted` or `guarded` if job code cannot repeat it.
+function verdictOf(name, result) {
+  if (result === 'blocked') return result;
+  if (name in ENTRY_POINTS && !(ENTRY_POINTS[name] in G)) return 'deleted';
+  return name in IMPORT_PROBES && isImportGuarded() ? 'guarded' : result;
 }
+
+const probeField = ([name, result]) => '\t+' + name + ' ' + verdictOf(name, result);

@@ -31,6 +31,7 @@ enum BrokerCommand {
     Spawn {
         id: u32,
         is_probe: bool,
+        guards_imports: bool,
         #[serde(with = "serde_wasm_bindgen::preserve")]
         port: MessagePort,
     },
@@ -55,6 +56,16 @@ enum BrokerMessage {
         id: u32,
         reason: String,
     },
+}
+
+/// The kind of executor to start.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ExecutorKind {
+    /// It runs the self-test, which decides the kind of all later executors.
+    Probe,
+    Plain,
+    /// It has the guard of `sandbox/trampoline/import-guard.js`.
+    ImportGuarded,
 }
 
 /// A port with its message listener. Dropping it closes the port.
@@ -167,7 +178,7 @@ impl Sandbox {
     }
 
     /// Asks the frame to start an executor.
-    pub(super) fn spawn(&mut self, id: ExecutorId, is_probe: bool) {
+    pub(super) fn spawn(&mut self, id: ExecutorId, kind: ExecutorKind) {
         let channel = MessageChannel::new().expect_throw("workers have message channels");
         let emit = Rc::clone(&self.emit);
         let listener = PortListener::on(channel.port1(), move |event| {
@@ -187,7 +198,8 @@ impl Sandbox {
         let port = channel.port2();
         let command = BrokerCommand::Spawn {
             id: id.0,
-            is_probe,
+            is_probe: kind == ExecutorKind::Probe,
+            guards_imports: kind == ExecutorKind::ImportGuarded,
             port: port.clone(),
         };
         self.command(&command, &[port]);

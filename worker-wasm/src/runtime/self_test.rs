@@ -12,6 +12,7 @@ use shared::time::Millis;
 use shared::wire::{ResultStatus, ShardResult};
 
 use super::report::{ReadyReport, Report};
+use super::sandbox::ExecutorKind;
 use super::work::{JobPayload, Shard};
 use crate::messages::SelfTestOutcome;
 
@@ -61,9 +62,10 @@ pub(crate) struct SelfTest {
     is_second_run: bool,
     probes: usize,
     open: Vec<String>,
-    /// Probes that the browser let through, but whose global is deleted. They do not fail the test, and only complete
-    /// the report of a failure.
-    deleted: Vec<String>,
+    /// Probes that the browser did not block, but that job code cannot repeat. They do not fail the test, and only
+    /// complete the report of a failure.
+    closed: Vec<String>,
+    executor_kind: ExecutorKind,
 }
 
 impl SelfTest {
@@ -75,12 +77,18 @@ impl SelfTest {
             is_second_run: false,
             probes: 0,
             open: Vec::new(),
-            deleted: Vec::new(),
+            closed: Vec::new(),
+            executor_kind: ExecutorKind::Plain,
         }
     }
 
     pub(crate) fn is_over(&self) -> bool {
         self.stage == Stage::Over
+    }
+
+    /// The kind of executor for which the test's outcome holds.
+    pub(crate) const fn executor_kind(&self) -> ExecutorKind {
+        self.executor_kind
     }
 
     /// Records that the frame has loaded. `leaks` are its probes that were not blocked.
@@ -154,7 +162,11 @@ impl SelfTest {
         for (name, result) in &ready.probes {
             match result.as_str() {
                 "blocked" => {}
-                "deleted" => self.deleted.push(format!("{name}: deleted")),
+                "deleted" => self.closed.push(format!("{name}: deleted")),
+                "guarded" => {
+                    self.executor_kind = ExecutorKind::ImportGuarded;
+                    self.closed.push(format!("{name}: guarded"));
+                }
                 _ => self.open.push(format!("{name}: {result}")),
             }
         }
@@ -193,7 +205,7 @@ impl SelfTest {
                 probes: u16::try_from(self.probes).unwrap_or(u16::MAX),
             }
         } else {
-            self.open.append(&mut self.deleted);
+            self.open.append(&mut self.closed);
             SelfTestOutcome::Failed(std::mem::take(&mut self.open))
         })
     }
@@ -292,6 +304,28 @@ mod tests {
             check(CLEAN),
         );
         let report = vec!["import: open".into(), "eventSource: deleted".into()];
+        assert_eq!(step, Step::Done(SelfTestOutcome::Failed(report)));
+    }
+
+    #[test]
+    fn later_executors_get_the_import_guard_only_if_a_probe_needed_it() {
+        for (result, kind) in [
+            ("blocked", ExecutorKind::Plain),
+            ("guarded", ExecutorKind::ImportGuarded),
+        ] {
+            let mut test = SelfTest::new(Millis(0));
+            test.frame_opened(Millis(0), &[]);
+            test.reported(ready(&[("import", result)], &[]));
+            let passed = SelfTestOutcome::Passed { probes: 26 };
+            assert_eq!(test.reported(check(CLEAN)), Step::Done(passed));
+            assert_eq!(test.executor_kind(), kind);
+        }
+    }
+
+    #[test]
+    fn failed_request_without_evidence_fails_the_self_test() {
+        let step = run(&[], ready(&[("import", "unproven")], &[]), check(CLEAN));
+        let report = vec!["import: unproven".into()];
         assert_eq!(step, Step::Done(SelfTestOutcome::Failed(report)));
     }
 

@@ -13,6 +13,7 @@ use crate::runtime::features;
 use crate::runtime::heartbeat::Heartbeat;
 use crate::runtime::pool::{Command, ExecutorId};
 use crate::runtime::report;
+use crate::runtime::sandbox::ExecutorKind;
 use crate::runtime::self_test::Step;
 use crate::runtime::work::{Message, Purpose, Work};
 
@@ -93,7 +94,7 @@ impl Runtime {
         match step {
             Step::Wait => {}
             Step::Reframe => self.replace_frame(),
-            Step::Spawn => self.sandbox.spawn(PROBE, true),
+            Step::Spawn => self.sandbox.spawn(PROBE, ExecutorKind::Probe),
             Step::Post { payload, rows } => {
                 let payload = Some(payload);
                 self.sandbox.post(
@@ -119,7 +120,7 @@ impl Runtime {
 
     pub(super) fn execute(&mut self, now: Reading, command: Command) {
         match command {
-            Command::Spawn(id) => self.sandbox.spawn(id, false),
+            Command::Spawn(id) => self.sandbox.spawn(id, self.self_test.executor_kind()),
             Command::Kill(id) => {
                 self.gpu.terminated(now.mono, id);
                 self.sandbox.kill(id);

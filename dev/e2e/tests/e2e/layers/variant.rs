@@ -37,7 +37,7 @@ pub(super) const SHIPPED: Variant = Variant {
 /// Edits that make the self-test always pass.
 const BROKER_WITHOUT_SELF_TEST: &[Edit] = &[("doors: openDoors()", "doors: []")];
 const TRAMPOLINE_WITHOUT_SELF_TEST: &[Edit] = &[
-    ("(isDeleted ? 'deleted' : result)", "'blocked'"),
+    ("' ' + verdictOf(name, result)", "' blocked'"),
     (
         "const left = harden().map((name) => '\\t-' + name).join('');",
         "const left = ''; harden();",
@@ -110,7 +110,8 @@ impl Served {
         let text = page.text("body").await?;
         let list = text.split_once("For a report: ");
         let list = list.and_then(|(_, rest)| rest.split_once('.'));
-        page.close().await?;
+        // Old WebKit has only this tab, and would end with it.
+        page.goto("about:blank").await?;
         Ok(list.map(|(list, _)| list.to_owned()))
     }
 }
