@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use build_pages::{BuildError, python_client_modules};
 
 /// Source paths of the pages, relative to the repository.
-const SOURCES: [&str; 14] = [
+const SOURCES: [&str; 15] = [
     "Cargo.lock",
     "Cargo.toml",
     "client-wasm",
@@ -18,6 +18,7 @@ const SOURCES: [&str; 14] = [
     "shared",
     "worker-wasm/Cargo.toml",
     "worker-wasm/languages",
+    "worker-wasm/libm",
     "worker-wasm/pages",
     "worker-wasm/sandbox",
     "worker-wasm/src",

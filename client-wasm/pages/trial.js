@@ -224,12 +224,30 @@ export const withKnown = (body) => {
 };
 
 /**
- * Gives a body of `POST /api/jobs/run` the time zone in which its trial runs, unless it has one.
+ * Gives a body of `POST /api/jobs/run` the time zone and the locale in which its trial runs, unless it has them.
  * @param {string} body
  */
-export const withTimeZone = (body) => {
-  const { timeZone } = Intl.DateTimeFormat().resolvedOptions();
-  return timeZone && !JSON.parse(body).timeZone ? `${body.slice(0, -1)},"timeZone":"${timeZone}"}` : body;
+export const withLocalSettings = (body) => {
+  const asked = JSON.parse(body);
+  const missing = Object.entries(localSettings(asked)).filter(([name, value]) => value && !asked[name]);
+  return `${body.slice(0, -1)}${missing.map(([name, value]) => `,"${name}":"${value}"`).join('')}}`;
+};
+
+/** This browser's defaults for a job. Only JavaScript programs have a locale. */
+const localSettings = ({ language = 'javascript' }) => {
+  const { timeZone, locale } = Intl.DateTimeFormat().resolvedOptions();
+  return language === 'javascript' ? { timeZone, locale } : { timeZone };
+};
+
+/**
+ * Returns the settings that end a job's file list (`shared/src/spec/program.rs`). A trial's result matters only if the
+ * job is checked, which the server can require, so a trial always has the `Math` of checked jobs.
+ * @param {any} asked
+ */
+const settingLines = (asked) => {
+  const { timeZone, locale } = { ...localSettings(asked), ...asked };
+  const settings = Object.entries({ zone: timeZone, locale, math: 'libm' });
+  return settings.filter(([, value]) => value).map(([name, value]) => `${name} ${value}\n`).join('');
 };
 
 /**
@@ -260,7 +278,7 @@ export const runShard = async (request, { shard = 0, item, key, longestMs = TRIA
       totalUnits,
       seed: Number(BigInt.asUintN(53, BigInt(seed ?? 1))),
       isSeeded: seed !== null,
-      fileList: asked.timeZone ? `zone ${asked.timeZone}` : '',
+      fileList: settingLines(asked),
       hidesTime: asked.deterministic === true,
       needsGpu: asked.requires?.gpu === true,
       budget: MAX_RESULT_BYTES,

@@ -6,12 +6,13 @@ use shared::ids::Digest32;
 use crate::json::{self, Object, plain};
 
 /// Fields whose option has the same name, in kebab case.
-const SAME: [&str; 22] = [
+const SAME: [&str; 23] = [
     "argv0",
     "checkRate",
     "deterministic",
     "gpu",
     "group",
+    "locale",
     "maxFailures",
     "memoryMb",
     "name",

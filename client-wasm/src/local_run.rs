@@ -91,9 +91,10 @@ pub(crate) async fn with_known(body: String) -> String {
     known.and_then(|it| it.as_string()).unwrap_or(body)
 }
 
-pub(crate) async fn with_time_zone(body: String) -> String {
-    let zoned = call_lazy("withTimeZone", &[body.as_str().into()]).await;
-    zoned.and_then(|it| it.as_string()).unwrap_or(body)
+/// Adds this browser's time zone and locale to a job's body, unless it names its own.
+pub(crate) async fn with_local_settings(body: String) -> String {
+    let completed = call_lazy("withLocalSettings", &[body.as_str().into()]).await;
+    completed.and_then(|it| it.as_string()).unwrap_or(body)
 }
 
 /// Adds the server's packages that a Python program imports to its job's body.

@@ -21,7 +21,7 @@ pub use crate::spec::kinds::{Operands, RunJs};
 pub use crate::spec::policy::{OnShardError, Policy, Priority};
 pub use crate::spec::program::{
     Data, InlineItems, JobFile, PROGRAM_FILE, Program, RUNTIME_FILE, Runtimes, WHEELS,
-    files_of_items, is_zone_name, names_files, read_file_list,
+    files_of_items, is_locale_tag, is_zone_name, names_files, read_file_list,
 };
 pub use crate::spec::redundancy::{CheckRule, KnownResult, Redundancy};
 pub use crate::spec::resources::SCRIPT_MEMORY_MB;

@@ -9,7 +9,7 @@ use crate::browser;
 use crate::components::field::Fields;
 use crate::form::{Field, FieldError, PROGRAMS};
 use crate::inputs::Inputs;
-use crate::local_run::{compile_error, with_known, with_packages, with_time_zone};
+use crate::local_run::{compile_error, with_known, with_local_settings, with_packages};
 use crate::navigation;
 use crate::store::Store;
 
@@ -57,7 +57,7 @@ pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: Rw
             Some(Language::Javascript | Language::Wasm) | None => body,
         };
         let body = match path {
-            PROGRAMS => with_time_zone(body).await,
+            PROGRAMS => with_local_settings(body).await,
             _ => body,
         };
         match api::submit(&key, path, &body).await {

@@ -53,6 +53,8 @@ export interface JobOptions extends AccessOptions {
   readonly deterministic?: boolean;
   /** The time zone of local times, such as `Europe/Berlin`. By default, this machine's. */
   readonly timeZone?: string;
+  /** The default locale of `Intl`, `toLocaleString` and `localeCompare`, such as `de-DE`. By default, this machine's. */
+  readonly locale?: string;
   /** Arguments of a WASI command, with placeholders such as `{in}` and `{out}`. */
   readonly argv?: readonly string[];
   /** The name that a WASI program gets as its first argument. */

@@ -33,7 +33,8 @@ export class Draft {
     this.#http = http;
     this.#signal = signal;
     http.secrets.allow(Object.values(fields.env ?? {}));
-    this.#fields = { ...fields, timeZone: fields.timeZone ?? Intl.DateTimeFormat().resolvedOptions().timeZone };
+    const { timeZone, locale } = Intl.DateTimeFormat().resolvedOptions();
+    this.#fields = { ...fields, timeZone: fields.timeZone ?? timeZone, locale: fields.locale ?? locale };
   }
 
   /** Returns a submission with further fields. It can be called any number of times. */

@@ -44,9 +44,11 @@ fn main() -> Result<()> {
 
 fn build(root: &Path, target: &Path, dist: &Path, mode: Mode) -> Result<()> {
     let programs = compile::programs(root, target, mode)?;
+    let math = compile::math(root, target)?;
     let bundles = bundles::make(root, target, mode)?;
     let licences = licences::render(root)?;
-    let stamp = dist::Stamp::of(&programs, &bundles, &licences, root, dist, mode)?;
+    let modules = [&programs[..], &[("math", math.clone())]].concat();
+    let stamp = dist::Stamp::of(&modules, &bundles, &licences, root, dist, mode)?;
     if stamp.matches(dist)? {
         println!("{} is up to date", dist.display());
         return Ok(());
@@ -55,7 +57,7 @@ fn build(root: &Path, target: &Path, dist: &Path, mode: Mode) -> Result<()> {
     for (name, file) in &programs {
         bind::add_program(name, file, &mut assets, &target.join("bound"))?;
     }
-    let pages = sources::pages(root, &mut assets, &licences)?;
+    let pages = sources::pages(root, &mut assets, &licences, &std::fs::read(math)?)?;
     let sizes = dist::write(dist, &pages, &mut assets, &bundles, mode)?;
     if mode != Mode::Quick {
         dist::check_budgets(&pages, &sizes, mode)?;

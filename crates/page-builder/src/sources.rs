@@ -7,6 +7,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
 
 use crate::assets::{Assets, Page};
 use crate::compact::{Syntax, compact};
@@ -27,7 +29,7 @@ const RUNTIME_PARTS: [&str; 2] = ["file-cache.js", "transfers.js"];
 /// The sources of the iframe in which job code runs.
 const SANDBOX_DIR: &str = "worker-wasm/sandbox";
 /// The scripts that run before job code. They are concatenated into one function, so each may use the earlier ones.
-const TRAMPOLINE: [&str; 42] = [
+const TRAMPOLINE: [&str; 44] = [
     "primordials",
     "polyfills",
     "text",
@@ -37,6 +39,8 @@ const TRAMPOLINE: [&str; 42] = [
     "random",
     "clock",
     "time-zone",
+    "locale",
+    "math",
     "gpu",
     "guards",
     "module-syntax",
@@ -118,11 +122,12 @@ pub(crate) fn collect(root: &Path, runtimes: &str) -> Result<Assets> {
     Ok(assets)
 }
 
-/// Returns the pages by file name, with their references resolved.
+/// Returns the pages by file name, with their references resolved. `math` is the module that the sandbox embeds.
 pub(crate) fn pages(
     root: &Path,
     assets: &mut Assets,
     licences: &str,
+    math: &[u8],
 ) -> Result<Vec<(String, Page)>> {
     let mut pages = Vec::new();
     for directory in PAGE_DIRS {
@@ -140,18 +145,19 @@ pub(crate) fn pages(
     }
     pages.push((
         "sandbox.html".into(),
-        sandbox(&root.join(SANDBOX_DIR), assets)?,
+        sandbox(&root.join(SANDBOX_DIR), assets, math)?,
     ));
     Ok(pages)
 }
 
-fn sandbox(directory: &Path, assets: &mut Assets) -> Result<Page> {
+fn sandbox(directory: &Path, assets: &mut Assets, math: &[u8]) -> Result<Page> {
     let mut trampoline = String::from("(() => {\n'use strict';\n");
     for name in TRAMPOLINE {
         trampoline += &read_compact(&directory.join(format!("trampoline/{name}.js")))?;
     }
     // Without a name, each frame of a stack trace would repeat the script's `data:` URL, which is its whole text.
     trampoline += "})();\n//# sourceURL=sandbox";
+    let trampoline = substitute(&trampoline, "{{libm}}", &BASE64.encode(math))?;
     // The trampoline is embedded as text, which compresses well. The broker passes it to `btoa`, so it must be ASCII.
     ensure!(trampoline.is_ascii(), "the trampoline is not all ASCII");
     let trampoline = serde_json::to_string(&trampoline)?;
@@ -232,11 +238,12 @@ mod tests {
         for name in TRAMPOLINE {
             write(&format!("trampoline/{name}.js"), "// what it does\n");
         }
+        write("trampoline/math.js", "'{{libm}}'\n");
         write("trampoline/start.js", "\"it's\"\n");
-        let page = sandbox(directory.path(), &mut Assets::default()).unwrap();
+        let page = sandbox(directory.path(), &mut Assets::default(), b"\0asm").unwrap();
         assert_eq!(
             page.html,
-            "<script>const T = \"(() => {\\n'use strict';\\n\\\"it's\\\"\\n})();\\n//# sourceURL=sandbox\", U = {{}};</script>"
+            "<script>const T = \"(() => {\\n'use strict';\\n'AGFzbQ=='\\n\\\"it's\\\"\\n})();\\n//# sourceURL=sandbox\", U = {{}};</script>"
         );
     }
 
@@ -250,6 +257,7 @@ mod tests {
         for name in TRAMPOLINE {
             write(&format!("trampoline/{name}.js"), "");
         }
+        write("trampoline/math.js", "'{{libm}}'");
         for (script, is_fine) in [
             ("1", true),
             ("'</script>'", false),
@@ -258,7 +266,7 @@ mod tests {
             ("`// text`", true),
         ] {
             write("trampoline/text.js", script);
-            let page = sandbox(directory.path(), &mut Assets::default());
+            let page = sandbox(directory.path(), &mut Assets::default(), &[]);
             assert_eq!(page.is_ok(), is_fine, "{script}");
         }
     }

@@ -165,6 +165,9 @@ pub struct RunRequest {
     /// The IANA name of the program's time zone; defaults to each device's own.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,
+    /// The default locale of a JavaScript program, as a BCP 47 tag; defaults to `en-US`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub locale: Option<String>,
     /// Whether random numbers follow from the item instead of its index.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seed_by_item: Option<bool>,

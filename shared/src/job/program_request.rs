@@ -21,12 +21,13 @@ use crate::plan::{Plan, RandomMode, Sharding};
 use crate::reduce::Reducer;
 use crate::spec::policy::OnShardError;
 use crate::spec::program::{
-    Data, InlineItems, JobFile, PROGRAM_FILE, Program, WHEELS, files_of_items, is_zone_name,
+    Data, InlineItems, JobFile, PROGRAM_FILE, Program, WHEELS, files_of_items, is_locale_tag,
+    is_zone_name,
 };
 use crate::spec::redundancy::{CheckRule, KnownResult, Redundancy};
 
 /// Every field that a request may have.
-const FIELDS: [&str; 41] = [
+const FIELDS: [&str; 42] = [
     "allowDowngrade",
     "args",
     "argv",
@@ -41,6 +42,7 @@ const FIELDS: [&str; 41] = [
     "items",
     "knownResults",
     "language",
+    "locale",
     "maxFailures",
     "name",
     "okExit",
@@ -169,6 +171,8 @@ pub enum ProgramRequestError {
     Session,
     #[error("timeZone must be an IANA name, such as Europe/Berlin.")]
     TimeZone,
+    #[error("locale must be a language tag, such as en-US or de-DE.")]
+    Locale,
     #[error(transparent)]
     Requires(#[from] RequiresError),
     #[error("onShardError must be 'record', 'fold', 'fail' or 'skip'.")]
@@ -210,6 +214,7 @@ pub struct ProgramRequest {
     known: Vec<KnownResult>,
     session: Option<String>,
     time_zone: Option<String>,
+    locale: Option<String>,
     memory_mb: Option<u32>,
     features: FeatureSet,
     inline_items: Option<InlineItems>,
@@ -298,6 +303,7 @@ impl ProgramRequest {
             redundancy,
             session: read_session(fields)?,
             time_zone: read_time_zone(fields)?,
+            locale: read_locale(fields)?,
             memory_mb,
             features,
             inline_items,
@@ -375,6 +381,7 @@ impl ProgramRequest {
             known: self.known,
             session: self.session,
             time_zone: self.time_zone,
+            locale: self.locale,
             memory_mb: self.memory_mb,
             features: self.features,
             inline_items: self.inline_items,
@@ -514,6 +521,14 @@ fn read_time_zone(fields: &Fields) -> Result<Option<String>, ProgramRequestError
         name.map(str::to_owned).ok_or(ProgramRequestError::TimeZone)
     };
     given(fields, "timeZone").map(read).transpose()
+}
+
+fn read_locale(fields: &Fields) -> Result<Option<String>, ProgramRequestError> {
+    let read = |value: &Value| {
+        let tag = value.as_str().filter(|it| is_locale_tag(it));
+        tag.map(str::to_owned).ok_or(ProgramRequestError::Locale)
+    };
+    given(fields, "locale").map(read).transpose()
 }
 
 fn read_items(fields: &Fields) -> Result<Option<DatasetId>, ProgramRequestError> {

@@ -32,6 +32,8 @@ pub struct Program {
     pub session: Option<String>,
     /// The IANA name of the zone of local time; `None` for each device's own.
     pub time_zone: Option<String>,
+    /// The BCP 47 tag of a JavaScript program's default locale; `None` for `en-US`.
+    pub locale: Option<String>,
     /// The memory that a device must have for one shard, in MB.
     pub memory_mb: Option<u32>,
     /// The features that a device must have.
@@ -130,9 +132,7 @@ impl Program {
         owner: &str,
         runtime: Option<JobFile>,
     ) -> Option<Digest32> {
-        let is_reproducible =
-            self.redundancy.rule != CheckRule::None || self.run.random.is_deterministic();
-        let session = self.session.as_ref().filter(|_| !is_reproducible)?;
+        let session = self.session.as_ref().filter(|_| !self.is_reproducible())?;
         let wheels = self
             .files
             .iter()
@@ -145,21 +145,40 @@ impl Program {
         if self.run.access != Access::default() {
             identity.extend(postcard::to_stdvec(&self.run.access).expect("names serialise"));
         }
-        identity.extend(self.time_zone.iter().flat_map(|it| it.bytes()));
+        identity.extend(self.settings().bytes());
         Some(Digest32::of(&identity))
     }
 
     /// Formats the file list for workers: one `HASH BYTES NAME` line per file, with `runtime` first, and then
-    /// `zone NAME` for a time zone. Returns `None` if it is empty.
+    /// the lines of `settings`. Returns `None` if it is empty.
     pub fn file_list(&self, runtime: Option<JobFile>) -> Option<SharedText> {
         let runtime = runtime.iter().map(|file| (RUNTIME_FILE, file));
         let own = self.files.iter().map(|(name, file)| (name.as_str(), file));
         let lines = runtime
             .chain(own)
             .map(|(name, file)| format!("{} {} {name}\n", file.hash, file.bytes));
-        let zone = self.time_zone.iter().map(|name| format!("zone {name}\n"));
-        let list: String = lines.chain(zone).collect();
+        let list: String = lines.chain([self.settings()]).collect();
         (!list.is_empty()).then(|| list.into())
+    }
+
+    /// Whether a shard must give the same result whenever and wherever it runs.
+    fn is_reproducible(&self) -> bool {
+        self.redundancy.rule != CheckRule::None || self.run.random.is_deterministic()
+    }
+
+    /// Formats what an executor applies once, before any job code runs: the lines `zone NAME`, `locale TAG` and
+    /// `math libm`, as far as the job has them.
+    fn settings(&self) -> String {
+        let has_portable_math = self.language == Language::Javascript && self.is_reproducible();
+        let settings = [
+            ("zone", self.time_zone.as_deref()),
+            ("locale", self.locale.as_deref()),
+            ("math", has_portable_math.then_some("libm")),
+        ];
+        let lines = settings.into_iter();
+        lines
+            .filter_map(|(name, value)| Some(format!("{name} {}\n", value?)))
+            .collect()
     }
 }
 
@@ -167,6 +186,19 @@ impl Program {
 pub fn is_zone_name(name: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"/_+-:".contains(&byte);
     (1..=64).contains(&name.len()) && name.bytes().all(is_allowed)
+}
+
+/// Whether `tag` has the form of a BCP 47 language tag, such as `de-DE`. Only devices know whether it exists.
+pub fn is_locale_tag(tag: &str) -> bool {
+    let mut subtags = tag.split('-');
+    let language = subtags.next().unwrap_or_default();
+    let is_subtag = |it: &str| {
+        (1..=8).contains(&it.len()) && it.bytes().all(|byte| byte.is_ascii_alphanumeric())
+    };
+    tag.len() <= 64
+        && (2..=3).contains(&language.len())
+        && language.bytes().all(|byte| byte.is_ascii_alphabetic())
+        && subtags.all(is_subtag)
 }
 
 /// Returns the files in the output of [`Program::file_list`], skipping other lines.

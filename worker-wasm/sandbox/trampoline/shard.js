@@ -29,7 +29,12 @@ async function load(message, hasItems) {
   isForeign = job.files[0] === RUNTIME;
   linesWritten = 0;
   keepsLines = true;
-  if (isFirst) installTimeZone(job.fileList ?? '');
+  if (isFirst) {
+    const fileList = job.fileList ?? '';
+    installTimeZone(fileList);
+    if (!isForeign) installLocale(fileList);
+    installMath(fileList);
+  }
   if (job.hidesTime) hideTime();
   if (isForeign) {
     await awaitable(loadForeign(hasItems, isFirst));

@@ -22,8 +22,7 @@ let jobTimeZone;
 function installTimeZone(fileList) {
   const timeZone = (jobTimeZone = ZONE_LINE.exec(fileList)?.[1]);
   if (timeZone === undefined || timeZone === Intl.DateTimeFormat().resolvedOptions().timeZone) return;
-  const withName = zoneFormat(timeZone, { timeZoneName: 'long' });
-  replaceDate(zoneOffsets(timeZone), (time) => withName(time).split(', ')[1]);
+  replaceDate(zoneOffsets(timeZone));
 
   /** @type {(given: any[]) => unknown[]} */
   const zoned = ([locales, options]) => [locales, { __proto__: options, timeZone: options?.timeZone ?? timeZone }];
@@ -92,8 +91,8 @@ function zoneOffsets(timeZone) {
   };
 }
 
-/** @type {(offsetAt: (time: number) => number, nameAt: (time: number) => string) => void} */
-function replaceDate(offsetAt, nameAt) {
+/** @type {(offsetAt: (time: number) => number) => void} */
+function replaceDate(offsetAt) {
   const Native = Date;
   /** @type {Record<string, (this: any, ...given: any[]) => any>} */
   const methods = /** @type {any} */ (Native.prototype);
@@ -123,7 +122,8 @@ function replaceDate(offsetAt, nameAt) {
     if (Number.isNaN(time)) return 'Invalid Date';
     const [weekday, day, month, year, clock] = shifted(this).toUTCString().split(/,? /);
     const offset = new Native(Math.abs(offsetAt(time))).toISOString().slice(11, 16).replace(':', '');
-    const zone = `GMT${offsetAt(time) < 0 ? '-' : '+'}${offset} (${nameAt(time)})`;
+    // `locale.js` adds the zone's name.
+    const zone = `GMT${offsetAt(time) < 0 ? '-' : '+'}${offset}`;
     return [weekday, month, day, year, clock, zone].slice(from, to).join(' ');
   };
   Object.assign(methods, { toString: words(0, 6), toDateString: words(0, 4), toTimeString: words(4, 6) });

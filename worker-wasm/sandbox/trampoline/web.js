@@ -21,7 +21,7 @@ const nativeCreateImageBitmap = G.createImageBitmap?.bind(G);
 // The same on every device, so that results are reproducible and reveal nothing about the volunteer.
 const NAVIGATOR = {
   appCodeName: 'Mozilla', appName: 'Netscape', appVersion: '5.0 (compatible; Cluster)', userAgent: 'Mozilla/5.0 (compatible; Cluster)',
-  product: 'Gecko', platform: '', language: 'en-US', languages: freeze(['en-US']), onLine: true,
+  product: 'Gecko', platform: '', onLine: true,
 };
 // These globals change with the job or the shard, so workers read the program's.
 const SHARD_GLOBALS = ['item', 'index', 'args', 'files', 'job', '__BRAIN__'];
@@ -88,7 +88,7 @@ function defineWebGlobals() {
     defineProperty(WorkerLocation.prototype, name, { ...getOwnPropertyDescriptor(URL.prototype, name), set() {} });
   }
   class WorkerNavigator {}
-  jobNavigator = freeze(Object.assign(new WorkerNavigator(), NAVIGATOR, jobNavigator));
+  jobNavigator = freeze(Object.assign(new WorkerNavigator(), NAVIGATOR, { language: jobLocale, languages: freeze([jobLocale]) }, jobNavigator));
   const common = { ...DATA_CLASSES, ...connectionGlobals(), WorkerLocation, createImageBitmap: decodeImage };
   for (const [name, value] of Object.entries(common)) define(G, name, value, true);
   URL.createObjectURL = /** @type {any} */ (createObjectUrl);

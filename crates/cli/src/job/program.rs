@@ -3,6 +3,7 @@
 mod args;
 mod command;
 mod job_files;
+mod locale;
 mod packs;
 mod python;
 mod reducer;
@@ -70,6 +71,9 @@ pub(crate) struct ProgramArgs {
     /// Time zone of the program's local times, such as Europe/Berlin [default: this machine's]
     #[arg(long, value_name = "NAME")]
     time_zone: Option<String>,
+    /// Locale in which a JavaScript program formats and sorts, such as de-DE [default: this machine's]
+    #[arg(long, value_name = "TAG")]
+    locale: Option<String>,
     /// Use a virtual clock, so that results do not depend on the real time
     #[arg(long)]
     deterministic: bool,
@@ -140,6 +144,11 @@ impl Program {
         )?;
         args.options.apply(&mut program.request)?;
         program.read_code(path)?;
+        program.request.locale = match &args.locale {
+            Some(text) => Some(locale::read(text)?),
+            None if program.request.language.is_none() => locale::local(),
+            None => None,
+        };
         args.command.apply(&mut program.request)?;
         program.read_files(&args.file)?;
         for package in &args.package {

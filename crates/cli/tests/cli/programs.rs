@@ -20,6 +20,7 @@ fn command(directory: &Path, args: &[&str]) -> Command {
         .env_clear()
         .env("HOME", directory)
         .env("TZ", "Asia/Tokyo")
+        .env("LC_ALL", "ja_JP.UTF-8")
         .stdin(Stdio::null());
     command
 }
@@ -291,7 +292,7 @@ fn map_uploads_input_and_survives_a_broken_results_stream() {
         serde_json::from_slice(&server.requests("post /api/jobs/run")[0].body).unwrap();
     assert_eq!(
         run,
-        json!({"code": "return item.zip", "args": {"n": 2}, "items": DATASET, "name": "score.js", "timeZone": "Asia/Tokyo"})
+        json!({"code": "return item.zip", "args": {"n": 2}, "items": DATASET, "name": "score.js", "timeZone": "Asia/Tokyo", "locale": "ja-JP"})
     );
 }
 

@@ -59,6 +59,7 @@ fn job_with(dataset: DatasetId, file: Digest32) -> NewJob {
     let program = Program {
         session: None,
         time_zone: None,
+        locale: None,
         memory_mb: None,
         features: Default::default(),
         inline_items: None,

@@ -70,6 +70,8 @@ pub(super) struct Program {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     time_zone: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    locale: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     memory_mb: Option<u32>,
     /// Bit 0 is the GPU, followed by the WebAssembly features in their order.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -246,6 +248,7 @@ impl From<&job::Program> for Program {
             known: known.collect(),
             session: program.session.clone(),
             time_zone: program.time_zone.clone(),
+            locale: program.locale.clone(),
             memory_mb: program.memory_mb,
             features: Some(program.features.0).filter(|bits| *bits != 0),
             inline_items: program.inline_items.as_ref().map(|it| it.0.as_str().into()),
@@ -282,6 +285,7 @@ impl TryFrom<Program> for job::Program {
             known: known.collect(),
             session: program.session,
             time_zone: program.time_zone,
+            locale: program.locale,
             memory_mb: program.memory_mb,
             features: job::FeatureSet(program.features.unwrap_or(0)),
             inline_items: program.inline_items.map(|it| job::InlineItems(it.into())),

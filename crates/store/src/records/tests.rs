@@ -52,6 +52,7 @@ fn program() -> Program {
     Program {
         session: None,
         time_zone: None,
+        locale: None,
         memory_mb: None,
         features: Default::default(),
         inline_items: None,

@@ -82,6 +82,7 @@ fn of_program(program: &Program) -> RunRequest {
     }
     RunRequest {
         time_zone: program.time_zone.clone(),
+        locale: program.locale.clone(),
         language: Some(program.language),
         name: Some(program.name.clone()),
         requires: Some(Requires {

@@ -230,6 +230,9 @@ fn seed_by_item_and_reuse_need_a_dataset() {
             "reuse must",
         ),
         (json!({"timeZone": "UTC\nx"}), "timeZone must"),
+        (json!({"locale": "de\nmath libm"}), "locale must"),
+        (json!({"locale": "de_DE.UTF-8"}), "locale must"),
+        (json!({"locale": "german"}), "locale must"),
         (json!({"reuse": {"job": id}}), "reuse must"),
     ] {
         let error = with(invalid).unwrap_err();

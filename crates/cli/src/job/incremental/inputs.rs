@@ -15,8 +15,9 @@ pub(super) struct Inputs {
     arguments: String,
     files: String,
     options: String,
-    // Records of earlier releases lack these two.
+    // Records of earlier releases lack these three.
     time_zone: Option<String>,
+    locale: Option<String>,
     runtime: Option<String>,
 }
 
@@ -33,6 +34,7 @@ impl Inputs {
             files: hash(&program.own_files()),
             options: hash(&(&it.seed, it.random, it.deterministic, gpu)),
             time_zone: it.time_zone.clone(),
+            locale: Some(it.locale.as_deref().unwrap_or("en-US").to_owned()),
             runtime: it.language.and_then(|it| runtime_of(it, client)),
         }
     }
@@ -52,6 +54,10 @@ impl Inputs {
             (
                 earlier.time_zone.is_some() && self.time_zone != earlier.time_zone,
                 "the time zone has changed",
+            ),
+            (
+                earlier.locale.is_some() && self.locale != earlier.locale,
+                "the locale has changed",
             ),
             (
                 self.runtime != earlier.runtime,

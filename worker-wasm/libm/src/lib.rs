@@ -1,0 +1,49 @@
+//! The functions of `Math` that engines may round differently, as a WebAssembly module without imports.
+//!
+//! `worker-wasm/sandbox/trampoline/math.js` installs them, and `worker-wasm/sandbox/math.test.mjs` has their tests.
+
+/// Exports functions under their names with the prefix `math_`, since the plain names belong to the C library.
+macro_rules! export {
+    ($($name:ident($($argument:ident),+) = $function:path;)+) => {$(
+        #[unsafe(export_name = concat!("math_", stringify!($name)))]
+        pub extern "C" fn $name($($argument: f64),+) -> f64 {
+            let result = $function($($argument),+);
+            // The bits of a computed NaN depend on the CPU, and some engines pass them on.
+            if result.is_nan() { f64::NAN } else { result }
+        }
+    )+};
+}
+
+export! {
+    acos(x) = libm::acos;
+    acosh(x) = libm::acosh;
+    asin(x) = libm::asin;
+    asinh(x) = libm::asinh;
+    atan(x) = libm::atan;
+    atan2(y, x) = libm::atan2;
+    atanh(x) = libm::atanh;
+    cbrt(x) = libm::cbrt;
+    cos(x) = libm::cos;
+    cosh(x) = libm::cosh;
+    exp(x) = libm::exp;
+    expm1(x) = libm::expm1;
+    hypot(x, y) = libm::hypot;
+    log(x) = libm::log;
+    log10(x) = libm::log10;
+    log1p(x) = libm::log1p;
+    log2(x) = libm::log2;
+    pow(x, y) = javascript_pow;
+    sin(x) = libm::sin;
+    sinh(x) = libm::sinh;
+    tan(x) = libm::tan;
+    tanh(x) = libm::tanh;
+}
+
+/// JavaScript has NaN where C has 1: for a base of ±1 and an exponent that is not finite.
+fn javascript_pow(base: f64, exponent: f64) -> f64 {
+    if base.abs() == 1.0 && !exponent.is_finite() {
+        f64::NAN
+    } else {
+        libm::pow(base, exponent)
+    }
+}

@@ -1,0 +1,53 @@
+// The emulated locale against an engine that really has it.
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import fs from 'node:fs';
+import { test } from 'node:test';
+
+const SOURCE = ['time-zone', 'locale'].map((name) => fs.readFileSync(new URL(`trampoline/${name}.js`, import.meta.url), 'utf8')).join('');
+
+function observe() {
+  const date = new Date(1720000000000);
+  const names = () => ['Zoe', 'Åsa', 'ılık', 'Adam', 'Ida', 'Ähre'];
+  const seen = [String(date), date.toTimeString(), `${new Date(NaN)}`, Date().replace(/.*\(/, ''), date instanceof Date];
+  seen.push(names().sort((a, b) => a.localeCompare(b)), 'a2'.localeCompare('a10', undefined, { numeric: true }), 'a'.localeCompare());
+  seen.push('Iı'.toLocaleLowerCase(), 'i'.toLocaleUpperCase([]), 'i'.toLocaleUpperCase('tr'));
+  // None of these but the last two names a locale that the engine has.
+  for (const locales of [undefined, [], 'default', 'tlh', ['tlh'], ['tlh', 'fr'], new Intl.Locale('ja')]) {
+    seen.push((1234.5).toLocaleString(locales), 1234567n.toLocaleString(locales), [1234.5, date].toLocaleString(locales));
+    seen.push(Float64Array.of(1234.5).toLocaleString(locales), date.toLocaleDateString(locales, { month: 'long' }), date.toLocaleTimeString(locales));
+    seen.push(names().sort(Intl.Collator(locales).compare), new Intl.ListFormat(locales).format(['a', 'b']));
+    seen.push(new Intl.RelativeTimeFormat(locales).format(-1, 'day'), new Intl.PluralRules(locales).select(0));
+    seen.push(new Intl.DisplayNames(locales, { type: 'region' }).of('FR'), new (class extends Intl.NumberFormat {})(locales).format(0.5));
+    seen.push(new (new Intl.DateTimeFormat('fr').constructor)(locales).format(date));
+  }
+  for (const invalid of [null, 'not a tag']) {
+    try {
+      (1).toLocaleString(invalid);
+    } catch (error) {
+      seen.push(error.name);
+    }
+  }
+  return seen;
+}
+
+function run(deviceLocale, deviceZone, list, code) {
+  const setup = list === null ? '' : `${SOURCE};installTimeZone(${JSON.stringify(list)});installLocale(${JSON.stringify(list)});`;
+  const input = `'use strict';${setup};console.log(JSON.stringify(${code}))`;
+  const env = { ...process.env, LC_ALL: `${deviceLocale.replace('-', '_')}.UTF-8`, TZ: deviceZone };
+  return JSON.parse(execFileSync(process.execPath, [], { input, env, encoding: 'utf8', stdio: 'pipe' }));
+}
+
+for (const [locale, line] of [['en-US', ''], ['sv-SE', 'locale sv-SE\n'], ['tr-TR', 'locale tr-TR\n']]) {
+  test(`a German device formats and sorts as in ${locale}`, () => {
+    const expected = run(locale, 'Europe/Berlin', null, `(${observe})()`);
+    for (const deviceZone of ['Europe/Berlin', 'Asia/Tokyo']) {
+      assert.deepEqual(run('de-DE', deviceZone, `zone Europe/Berlin\n${line}`, `(${observe})()`), expected);
+    }
+  });
+}
+
+test('an unknown locale fails only the programs that use it', () => {
+  assert.equal(run('de-DE', 'UTC', 'locale tlh\n', '(1234.5).toLocaleString("en")'), '1,234.5');
+  assert.throws(() => run('de-DE', 'UTC', 'locale tlh\n', '(1).toLocaleString()'), /does not know the locale tlh; set --locale/);
+});

@@ -1,0 +1,38 @@
+// The `Math` of checked jobs against the engine's own. It needs the built pages, which contain the module.
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import { test } from 'node:test';
+import vm from 'node:vm';
+
+const PAGE = new URL('../../dist/sandbox.html', import.meta.url);
+const skip = !fs.existsSync(PAGE) && 'the pages are not built: run `cargo xtask wasm --dev`';
+
+function portableMath() {
+  const [, module] = /const LIBM = '([^']+)'/.exec(fs.readFileSync(PAGE, 'utf8'));
+  const source = fs.readFileSync(new URL('trampoline/math.js', import.meta.url), 'utf8').replace('{{libm}}', module);
+  const primordials = { Bytes: Uint8Array, base64ToText: atob, charCodeAt: (text, at) => text.charCodeAt(at) };
+  return vm.runInNewContext(`'use strict';${source};installMath('zone UTC\\nmath libm\\n');Math`, primordials);
+}
+
+const EXACT = 'abs ceil clz32 f16round floor fround imul max min random round sign sqrt sumPrecise trunc'.split(' ');
+const ROUNDED = Object.getOwnPropertyNames(Math).filter((name) => typeof Math[name] === 'function' && !EXACT.includes(name));
+const VALUES = [0, -0, 1, -1, 0.5, -0.3, 2, 3, -7, 10, 709, 1e22, 1e200, -1e-200, 5e-324, Infinity, -Infinity, NaN, undefined, null, '2', 'x', [3]];
+
+test('each function that engines may round is replaced, and has the special values of the standard', { skip }, () => {
+  const portable = portableMath();
+  for (const name of ROUNDED) {
+    assert.doesNotMatch(String(portable[name]), /native code/, name);
+    assert.deepEqual([portable[name].name, portable[name].length], [name, Math[name].length]);
+    assert.throws(() => portable[name](1n), { name: 'TypeError' });
+    for (const given of [[], ...VALUES.flatMap((x) => [[x], ...VALUES.flatMap((y) => [[x, y], [x, y, x]])])]) {
+      const [found, expected] = [portable[name](...given), Math[name](...given)];
+      const isClose = expected !== 0 && Math.abs(found / expected - 1) < 1e-15;
+      assert.ok(Object.is(found, expected) || isClose, `${name}(${given}) is ${found}, not ${expected}`);
+    }
+  }
+});
+
+test('results that have an exact value get it', { skip }, () => {
+  const { cbrt, hypot, log10, log2, pow } = portableMath();
+  assert.deepEqual([cbrt(27), hypot(3, 4), hypot(2, 3, 6), log10(1000), log2(2 ** 29), pow(10, 22), pow(-2, 53)], [3, 5, 7, 3, 29, 1e22, -(2 ** 53)]);
+});
