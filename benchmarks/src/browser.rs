@@ -5,6 +5,7 @@
 
 mod efficiency;
 mod errors;
+mod math;
 mod page;
 mod politeness;
 mod rate;
@@ -141,6 +142,13 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     figures.push(errors::run(setting, &cluster).await?);
     figures.extend(page::run(setting, &cluster).await?);
     figures.extend(politeness::run(setting, &cluster).await?);
+    cluster.close().await?;
+    Ok(figures)
+}
+
+pub(crate) async fn run_math(setting: &Setting) -> Result<Vec<Figure>> {
+    let cluster = Cluster::start_with(setting, BrowserKind::Chromium, 1, None).await?;
+    let figures = math::run(setting, &cluster).await?;
     cluster.close().await?;
     Ok(figures)
 }

@@ -111,6 +111,8 @@ enum Part {
     Browser,
     /// The efficiency of the oldest supported Chromium.
     Oldest,
+    /// The `Math` of checked jobs, against the engine's own.
+    Math,
     /// The timeline of a million shards on 1,000 devices: its size, and the time to open it.
     Timeline,
     /// People's data: on its way in, to the devices, and back.
@@ -147,6 +149,7 @@ impl Part {
             Self::Restart => restart::run(setting).await,
             Self::Browser => browser::run(setting).await,
             Self::Oldest => browser::run_oldest(setting).await,
+            Self::Math => browser::run_math(setting).await,
             Self::Timeline => timeline::run(setting).await,
             Self::Data => data::run(setting).await,
             Self::Languages => languages::run(setting).await,
