@@ -15,6 +15,10 @@ pub enum BrowserKind {
     OldestChromium,
     /// The oldest supported Firefox.
     OldestFirefox,
+    /// WPE WebKit 2.38, the engine of Safari 16.1, as Debian 12 has it. It needs no display, and has only one tab.
+    OldWebKit,
+    /// Debian's Chromium for 32-bit x86.
+    Chromium32,
 }
 
 /// Possible locations of a browser.
@@ -54,6 +58,12 @@ const WEBKIT: Installation = Installation {
     paths: &[],
 };
 
+const WPE_WEBKIT: Installation = Installation {
+    variable: "WPE_DRIVER",
+    names: &["WPEWebDriver"],
+    paths: &[],
+};
+
 impl BrowserKind {
     /// The browsers in which the test harness itself is tested.
     pub const USUAL: [Self; 2] = [Self::Chromium, Self::Firefox];
@@ -65,6 +75,8 @@ impl BrowserKind {
             Self::Chromium => &CHROMIUM,
             Self::Firefox => &FIREFOX,
             Self::WebKit => &WEBKIT,
+            Self::OldWebKit => &WPE_WEBKIT,
+            Self::Chromium32 => return self.fetched("usr/lib/chromium/chromium"),
             Self::OldestChromium => return self.fetched("bin/python"),
             Self::OldestFirefox => return self.fetched("bin/FirefoxApp/firefox"),
         };
@@ -82,6 +94,8 @@ impl BrowserKind {
             Self::OldestChromium | Self::OldestFirefox => {
                 "run `cargo xtask test oldest_browsers`, which fetches it"
             }
+            Self::OldWebKit => "install cog and wpewebkit-driver on Debian 12",
+            Self::Chromium32 => "run `cargo xtask test chromium_32`, which fetches it",
             Self::WebKit => {
                 "install WebKitGTK's driver (Debian: webkit2gtk-driver), or set WEBKIT_DRIVER to its path"
             }
@@ -91,9 +105,10 @@ impl BrowserKind {
     /// Returns the name of the browser's Debian package. An old browser uses the libraries of the current one.
     pub const fn package(self) -> &'static str {
         match self {
-            Self::Chromium | Self::OldestChromium => "chromium",
+            Self::Chromium | Self::OldestChromium | Self::Chromium32 => "chromium",
             Self::Firefox | Self::OldestFirefox => "firefox-esr",
             Self::WebKit => "webkit2gtk-driver",
+            Self::OldWebKit => "wpewebkit-driver",
         }
     }
 
@@ -101,9 +116,14 @@ impl BrowserKind {
         matches!(self, Self::Firefox | Self::OldestFirefox)
     }
 
-    /// Returns the directory into which an old browser is fetched.
+    /// Returns the directory into which a browser is fetched that cannot be installed.
     pub fn directory(self) -> anyhow::Result<PathBuf> {
-        Ok(crate::artifacts::target_dir()?.join(format!("oldest-{}", self.package())))
+        let variant = if self == Self::Chromium32 {
+            "i386"
+        } else {
+            "oldest"
+        };
+        Ok(crate::artifacts::target_dir()?.join(format!("{variant}-{}", self.package())))
     }
 
     fn fetched(self, program: &str) -> Option<PathBuf> {

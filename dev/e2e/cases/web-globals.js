@@ -1,4 +1,6 @@
 // expect: ^ok\|\["Mozilla/5\.0 \(compatible; Cluster\)",\[\],"silent",1\]$
+// expect-old-webkit: ^error\|NotReadableError
+// That engine lets no executor read a blob, which this does last.
 // program: yes
 let heard="silent";onmessage=onmessageerror=()=>{heard="ESCAPED"};addEventListener("message",onmessage);
 postMessage("0\t0\t0\t666\n");postMessage("spent");reportError(new Error("x"));

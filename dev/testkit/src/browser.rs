@@ -41,7 +41,10 @@ fn command(
     let mut command = Command::new(program);
     let scratch = profile.join("tmp");
     std::fs::create_dir_all(&scratch)?;
-    if matches!(kind, BrowserKind::Chromium | BrowserKind::WebKit) {
+    if matches!(
+        kind,
+        BrowserKind::Chromium | BrowserKind::Chromium32 | BrowserKind::WebKit
+    ) {
         command.args(flags);
     }
     command
@@ -51,7 +54,7 @@ fn command(
         .stdout(Stdio::null())
         .stderr(Stdio::piped());
     if environment.iter().all(|(name, _)| *name != "DISPLAY") {
-        if kind == BrowserKind::Chromium {
+        if matches!(kind, BrowserKind::Chromium | BrowserKind::Chromium32) {
             command.arg("--headless=new");
         } else if kind.is_firefox() {
             command.arg("--headless").env_remove("DISPLAY");
@@ -59,11 +62,12 @@ fn command(
     }
     let address = match kind {
         BrowserKind::Chromium => chromium::prepare(&mut command, profile),
+        BrowserKind::Chromium32 => chromium::prepare_32_bit(&mut command, profile)?,
         BrowserKind::OldestChromium => qt::prepare(&mut command, profile, flags)?,
         BrowserKind::Firefox | BrowserKind::OldestFirefox => {
             firefox::prepare(&mut command, profile, flags)?
         }
-        BrowserKind::WebKit => webkit::prepare(&mut command, profile)?,
+        BrowserKind::WebKit | BrowserKind::OldWebKit => webkit::prepare(&mut command, profile)?,
     };
     Ok((command, address))
 }
@@ -139,7 +143,9 @@ impl Browser {
             Address::Chosen(url) => url,
         };
         let control = match kind {
-            BrowserKind::Chromium => Control::Cdp(CdpBrowser::connect(&url).await?),
+            BrowserKind::Chromium | BrowserKind::Chromium32 => {
+                Control::Cdp(CdpBrowser::connect(&url).await?)
+            }
             BrowserKind::OldestChromium => {
                 let input = process.child_mut().stdin.take();
                 Control::Qt(QtBrowser::new(CdpBrowser::connect(&url).await?, input))
@@ -147,8 +153,9 @@ impl Browser {
             BrowserKind::Firefox | BrowserKind::OldestFirefox => {
                 Control::Bidi(BidiBrowser::connect(&url).await?)
             }
-            BrowserKind::WebKit => {
-                let connected = WebDriverBrowser::connect(url, START_LIMIT).await;
+            BrowserKind::WebKit | BrowserKind::OldWebKit => {
+                let capabilities = webkit::capabilities(kind);
+                let connected = WebDriverBrowser::connect(url, capabilities, START_LIMIT).await;
                 Control::WebDriver(connected?)
             }
         };
@@ -192,6 +199,10 @@ impl Browser {
                 let (tab, console) = browser.new_tab(profile.as_deref()).await?;
                 (Tab::Bidi(tab), console)
             }
+            Control::WebDriver(browser) if self.kind == BrowserKind::OldWebKit => (
+                Tab::WebDriver(browser.only_tab().await?),
+                Console::default(),
+            ),
             Control::WebDriver(browser) => {
                 (Tab::WebDriver(browser.new_tab().await?), Console::default())
             }

@@ -3,7 +3,8 @@
 use std::path::Path;
 use std::process::Command;
 
-use devenv::is_root;
+use anyhow::Result;
+use devenv::{BrowserKind, is_root};
 
 use crate::address::Address;
 
@@ -40,4 +41,17 @@ pub(crate) fn prepare(command: &mut Command, profile: &Path) -> Address {
     }
     command.arg("about:blank");
     Address::Announced("DevTools listening on ")
+}
+
+/// Like [`prepare`], for the 32-bit build, which has its libraries beside it.
+pub(crate) fn prepare_32_bit(command: &mut Command, profile: &Path) -> Result<Address> {
+    let directory = BrowserKind::Chromium32.directory()?;
+    let libraries = [
+        "lib/i386-linux-gnu",
+        "usr/lib/i386-linux-gnu",
+        "usr/lib/i386-linux-gnu/pulseaudio",
+    ];
+    let libraries = std::env::join_paths(libraries.map(|it| directory.join(it)))?;
+    command.env("LD_LIBRARY_PATH", libraries);
+    Ok(prepare(command, profile))
 }

@@ -34,7 +34,7 @@ struct Session {
 
 impl Session {
     /// Waits up to `limit` for the driver at `driver` to listen, then creates a session.
-    fn begin(driver: &str, limit: Duration) -> Result<Self> {
+    fn begin(driver: &str, capabilities: &Value, limit: Duration) -> Result<Self> {
         let config = ureq::Agent::config_builder()
             .http_status_as_error(false)
             .timeout_global(Some(CALL_LIMIT));
@@ -51,7 +51,7 @@ impl Session {
             );
             std::thread::sleep(POLL);
         }
-        let body = json!({"capabilities": {}});
+        let body = json!({"capabilities": capabilities});
         let created = session.send(&Method::POST, "/session", Some(&body))?;
         session.url = format!("{driver}/session/{}", text(&created, "sessionId")?);
         Ok(session)
@@ -89,8 +89,10 @@ pub(crate) struct WebDriverBrowser {
 
 impl WebDriverBrowser {
     /// Creates a session, waiting up to `limit` for the driver at `url` to start.
-    pub(crate) async fn connect(url: String, limit: Duration) -> Result<Self> {
-        let session = tokio::task::spawn_blocking(move || Session::begin(&url, limit)).await??;
+    pub(crate) async fn connect(url: String, capabilities: Value, limit: Duration) -> Result<Self> {
+        let session =
+            tokio::task::spawn_blocking(move || Session::begin(&url, &capabilities, limit))
+                .await??;
         Ok(Self {
             session: Arc::new(Mutex::new(session)),
         })
@@ -104,6 +106,15 @@ impl WebDriverBrowser {
         Ok(WebDriverTab {
             browser: self.clone(),
             window: text(&opened.await?, "handle")?,
+        })
+    }
+
+    /// Returns the window of a browser that cannot open another.
+    pub(crate) async fn only_tab(&self) -> Result<WebDriverTab> {
+        let window = self.with(|session| session.send(&Method::GET, "/window", None));
+        Ok(WebDriverTab {
+            browser: self.clone(),
+            window: as_text(&window.await?),
         })
     }
 

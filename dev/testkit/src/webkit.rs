@@ -1,12 +1,24 @@
-//! Launcher for WebKitGTK.
+//! Launcher for WebKitGTK and WPE WebKit.
 
 use std::path::Path;
 use std::process::Command;
 
 use anyhow::Result;
+use devenv::BrowserKind;
+use serde_json::{Value, json};
 
 use crate::address::Address;
 use crate::ports::free_port;
+
+/// Returns what a new session asks of the driver. That of WPE must be told which browser to start.
+pub(crate) fn capabilities(kind: BrowserKind) -> Value {
+    if kind != BrowserKind::OldWebKit {
+        return json!({});
+    }
+    let browser =
+        json!({"binary": "/usr/bin/cog", "args": ["--automation", "--platform=headless"]});
+    json!({"alwaysMatch": {"wpe:browserOptions": browser}})
+}
 
 /// Configures the WebDriver process with `profile` as its home directory. The driver launches the browser itself,
 /// always with empty storage.
@@ -15,6 +27,7 @@ pub(crate) fn prepare(command: &mut Command, profile: &Path) -> Result<Address> 
     command
         .arg(format!("--port={port}"))
         .env("HOME", profile)
+        .env("XDG_RUNTIME_DIR", profile)
         .env("LIBGL_ALWAYS_SOFTWARE", "1")
         .env_remove("WAYLAND_DISPLAY")
         .env_remove("XDG_CACHE_HOME")

@@ -11,6 +11,7 @@ mod clean_debian;
 mod clients;
 mod contract;
 mod cross;
+mod debian_browsers;
 mod demo;
 mod deny;
 mod deploy_matrix;

@@ -91,14 +91,21 @@ async fn battery(kind: BrowserKind, includes: fn(&Case) -> bool) -> Result<()> {
         .into_iter()
         .chain(programs)
         .filter(includes)
-        // This browser cannot run Python.
-        .filter(|it| !(it.is_python && kind == BrowserKind::OldestChromium))
+        // These browsers cannot run Python.
+        .filter(|it| {
+            !(it.is_python && matches!(kind, BrowserKind::OldestChromium | BrowserKind::OldWebKit))
+        })
         .collect();
     // On two cores, Firefox 115 starts no asynchronous WebAssembly compilation while it optimises Python's module in
     // the background. A JavaScript case could spend its whole time limit waiting for that.
     cases.sort_by_key(|it| it.is_python);
     let queue = Mutex::new(VecDeque::from(cases));
-    let tabs = (0..TABS).map(async |_| {
+    let tabs = if kind == BrowserKind::OldWebKit {
+        1
+    } else {
+        TABS
+    };
+    let tabs = (0..tabs).map(async |_| {
         let server = HostileServer::start(pages.base()).await?;
         let mut range = Range::open(&browser, server).await?;
         range.run(|| queue.lock().unwrap().pop_front()).await
@@ -119,6 +126,31 @@ mod firefox {
     #[tokio::test(flavor = "multi_thread")]
     async fn no_other_attack_escapes_the_sandbox() -> Result<()> {
         battery(BrowserKind::Firefox, |case| !is_main(case)).await
+    }
+}
+
+mod old_webkit {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn no_attack_on_a_layer_escapes_the_sandbox() -> Result<()> {
+        battery(BrowserKind::OldWebKit, |it| {
+            is_main(it) || is_on_imports(it)
+        })
+        .await
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn no_other_attack_escapes_the_sandbox() -> Result<()> {
+        battery(BrowserKind::OldWebKit, |it| {
+            !is_main(it) && !is_on_imports(it)
+        })
+        .await
+    }
+
+    /// The import guard is the only layer against these.
+    fn is_on_imports(case: &Case) -> bool {
+        case.name.contains("import")
     }
 }
 

@@ -1,7 +1,6 @@
 //! Volunteer error pages: each blocking condition has one that gives the cause and the remedy. Each is
 //! accessible and makes no third-party request.
 
-use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -9,8 +8,6 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use testkit::page::LIMIT;
 use testkit::{Page, ServerSetup, WorkerTab, artifacts};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
 use crate::accessibility;
@@ -18,6 +15,7 @@ use crate::bad_frames::RawSocket;
 use crate::cluster::{
     AWAY, Cluster, INVITE_SECRET, JOB_LIMIT, claims, invite_that_ends_in, setup, sharded, text,
 };
+use crate::filter::{FRAMES, Filter, SOCKET, behind_filter};
 use crate::hostile_server::HostileServer;
 use crate::layers::copy;
 
@@ -366,57 +364,10 @@ async fn failed_sandbox_load_is_retried() -> Result<()> {
     cluster.close().await
 }
 
-/// The start of the request line for each worker transport.
-const SOCKET: &str = "GET /ws/worker";
-const FRAMES: &str = "POST /frames";
-
-/// Starts a relay that, like some firewalls, drops connections whose request starts with one of `ended`. Returns its
-/// URL.
-async fn filtered(server: &str, ended: &'static [&'static str]) -> Result<String> {
-    let server: SocketAddr = server.strip_prefix("http://").context("http")?.parse()?;
-    let listener = TcpListener::bind(("127.0.0.1", 0)).await?;
-    let base = format!("http://{}", listener.local_addr()?);
-    tokio::spawn(async move {
-        while let Ok((device, _)) = listener.accept().await {
-            tokio::spawn(async move {
-                let (mut from_server, mut to_server) =
-                    TcpStream::connect(server).await?.into_split();
-                let (mut from_device, mut to_device) = device.into_split();
-                let responses = tokio::io::copy(&mut from_server, &mut to_device);
-                let requests = async {
-                    let mut bytes = vec![0; 1 << 16];
-                    loop {
-                        let read = from_device.read(&mut bytes).await?;
-                        let is_ended = |start: &&str| bytes[..read].starts_with(start.as_bytes());
-                        if read == 0 || ended.iter().any(is_ended) {
-                            return std::io::Result::Ok(());
-                        }
-                        to_server.write_all(&bytes[..read]).await?;
-                    }
-                };
-                tokio::select! {
-                    _ = responses => {}
-                    _ = requests => {}
-                }
-                anyhow::Ok(())
-            });
-        }
-    });
-    Ok(base)
-}
-
-/// Opens a tab that reaches the server through [`filtered`].
-async fn behind_filter(cluster: &Cluster, ended: &'static [&'static str]) -> Result<WorkerTab> {
-    let way = filtered(cluster.server.base(), ended).await?;
-    let invite = cluster.api().invite_url()?;
-    let invite = invite.replace(cluster.server.base(), &way);
-    WorkerTab::open(&cluster.browser, &invite).await
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn device_falls_back_to_http_when_websockets_are_blocked() -> Result<()> {
     let cluster = cluster().await?;
-    let tab = behind_filter(&cluster, &[SOCKET]).await?;
+    let tab = behind_filter(&cluster, Filter::Closes, &[SOCKET]).await?;
     tab.page().click("#start").await?;
     tab.wait_for_state(&["idle"], LIMIT).await?;
     // Enough traffic for several frames in each direction.
@@ -436,7 +387,7 @@ async fn device_falls_back_to_http_when_websockets_are_blocked() -> Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn blocked_transports_are_distinguished_from_server_outage() -> Result<()> {
     let cluster = cluster().await?;
-    let tab = behind_filter(&cluster, &[SOCKET, FRAMES]).await?;
+    let tab = behind_filter(&cluster, Filter::Closes, &[SOCKET, FRAMES]).await?;
     tab.page().click("#start").await?;
     let is_shown = "document.querySelector('#explanation').textContent.includes('(WebSocket)')";
     tab.page().wait_until(is_shown).await?;

@@ -5,7 +5,7 @@ mod variant;
 
 use std::collections::{BTreeSet, VecDeque};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use testkit::{Browser, BrowserKind};
 
 pub(crate) use self::variant::copy;
@@ -195,6 +195,26 @@ const LAYERS: &[Layer] = &[
     },
 ];
 
+/// The layer that only an engine has whose policy does not cover `import()`.
+const IMPORT_GUARD: Layer = Layer {
+    name: "import guard",
+    without: Variant {
+        trampoline: &[("if (guardsImports) guardImports();", "")],
+        ..SHIPPED
+    },
+    open: &["import: open", "nestedImport: open"],
+    fails: &[
+        "net-import-http",
+        "net-import-compilers",
+        "net-import-poison",
+        "net-import-search",
+        "net-import-spellings",
+    ],
+    fails_in_chromium: &[],
+    fails_in_firefox: &[],
+    holds: &["net-fetch"],
+};
+
 /// The cases that have the opposite outcome in an old browser, each with the layer that is removed.
 const DIFFERENCES: &[(BrowserKind, &str, &str)] = &[
     // Its executors never have `crypto.subtle` or WebGPU.
@@ -280,6 +300,23 @@ pub(crate) async fn probes_get_through_an_open_sandbox(browser: &Browser) -> Res
     Ok(())
 }
 
+/// Checks that a probe which leaves the browser and then fails is not taken for a blocked one.
+pub(crate) async fn lost_probes_prove_nothing(browser: &Browser) -> Result<()> {
+    let served = Served::new(&Variant {
+        // This still forbids `data:` modules.
+        policy: |policy| Some(policy.replace("script-src ", "script-src http: ")),
+        broker: &[(
+            "new URL('.', location.href)",
+            "new URL('lost/', location.href)",
+        )],
+        ..SHIPPED
+    })?;
+    let open = served.found_open(browser).await?;
+    let open = open.context("the browser is admitted")?;
+    assert!(open.contains("import: unproven"), "{open}");
+    Ok(())
+}
+
 async fn each_layer_is_missed_or_covered(kind: BrowserKind) -> Result<()> {
     let mut errors = Vec::new();
     for layer in LAYERS {
@@ -306,13 +343,13 @@ async fn look_at(layer: &Layer, kind: BrowserKind, browser: &Browser) -> Result<
     let mut fails = BTreeSet::from_iter(layer.fails.iter().copied());
     let mut holds = BTreeSet::from_iter(layer.holds.iter().copied());
     let (here, elsewhere) = match kind {
-        BrowserKind::Chromium | BrowserKind::OldestChromium => {
+        BrowserKind::Chromium | BrowserKind::OldestChromium | BrowserKind::Chromium32 => {
             (layer.fails_in_chromium, layer.fails_in_firefox)
         }
         BrowserKind::Firefox | BrowserKind::OldestFirefox => {
             (layer.fails_in_firefox, layer.fails_in_chromium)
         }
-        BrowserKind::WebKit => bail!("no expectations are recorded for WebKit"),
+        BrowserKind::WebKit | BrowserKind::OldWebKit => (&[][..], &[][..]),
     };
     fails.extend(here);
     holds.extend(elsewhere);
@@ -341,6 +378,25 @@ mod firefox {
     #[tokio::test(flavor = "multi_thread")]
     async fn removing_a_layer_fails_only_its_attack_cases() -> Result<()> {
         each_layer_is_missed_or_covered(BrowserKind::Firefox).await
+    }
+}
+
+mod old_webkit {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn imports_get_out_without_the_guard_and_the_self_test_notices() -> Result<()> {
+        let kind = BrowserKind::OldWebKit;
+        look_at(&IMPORT_GUARD, kind, &Browser::launch(kind).await?).await
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_guard_does_not_make_up_for_a_missing_policy() -> Result<()> {
+        let browser = Browser::launch(BrowserKind::OldWebKit).await?;
+        let open = Served::new(&NO_POLICY)?.found_open(&browser).await?;
+        let open = open.context("the browser is admitted")?;
+        assert!(open.contains("import: open"), "{open}");
+        Ok(())
     }
 }
 

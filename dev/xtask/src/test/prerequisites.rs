@@ -6,8 +6,8 @@ use devenv::BrowserKind;
 use devenv::artifacts::{PYTHON_VERSIONS, RECOMMENDED_PYTHON, trunk_directory};
 
 use crate::{
-    axe, clients, cross, deploy_matrix, interpreters, old_clients, oldest_browsers, package,
-    python_wheels, tools, wasm, windows_python,
+    axe, clients, cross, debian_browsers, deploy_matrix, interpreters, old_clients,
+    oldest_browsers, package, python_wheels, tools, wasm, windows_python,
 };
 
 /// A prerequisite of a test. The variants are prepared in order, so that system packages precede downloads and builds.
@@ -28,6 +28,8 @@ pub(super) enum Need {
     /// Every version of Python that the client is tested with.
     Interpreters,
     OldestBrowsers,
+    OldWebKit,
+    Chromium32,
     /// Trunk, and the unoptimised build of the pages that it continues. It precedes `Pages`, which may replace `dist/`.
     Trunk,
     /// Debian packages that test machines install.
@@ -58,6 +60,13 @@ impl Need {
             Some("need the history: git fetch --unshallow")
         } else if self == Self::WindowsPython && !windows_python::is_available() {
             Some("need Wine and micromamba, on Linux for x86-64")
+        } else if self == Self::OldWebKit && !debian_browsers::is_available(BrowserKind::OldWebKit)
+        {
+            Some("need WebKit 2.38, on Debian 12 for x86-64")
+        } else if self == Self::Chromium32
+            && !debian_browsers::is_available(BrowserKind::Chromium32)
+        {
+            Some("need a 32-bit Chromium, which root can fetch on Debian 12 for x86-64")
         } else {
             None
         }
@@ -87,6 +96,8 @@ impl Need {
             Self::OldestBrowsers => {
                 oldest_browsers::ensure_chromium().and_then(|()| oldest_browsers::ensure_firefox())
             }
+            Self::OldWebKit => debian_browsers::ensure_webkit(),
+            Self::Chromium32 => debian_browsers::ensure_chromium_32(),
             Self::Trunk => tools::ensure_conda_package(
                 &trunk_directory(&tools::target_dir()?),
                 "trunk=0.21.14",

@@ -126,9 +126,10 @@ impl Case {
 fn expectation(text: &str, kind: BrowserKind) -> Option<&str> {
     let after = |mark: &str| text.lines().find_map(|line| line.strip_prefix(mark));
     let suffixes: &[&str] = match kind {
-        BrowserKind::Chromium => &["-chromium", ""],
+        BrowserKind::Chromium | BrowserKind::Chromium32 => &["-chromium", ""],
         BrowserKind::Firefox => &["-firefox", ""],
         BrowserKind::WebKit => &["-webkit", ""],
+        BrowserKind::OldWebKit => &["-old-webkit", "-webkit", ""],
         BrowserKind::OldestChromium => &["-oldest-chromium", "-chromium", ""],
         BrowserKind::OldestFirefox => &["-oldest-firefox", "-firefox", ""],
     };
