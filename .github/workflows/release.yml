@@ -116,8 +116,9 @@ jobs:
           PYTHON_PACKAGES_URL: "off"
       - name: Run the Python client's short tests
         if: runner.os != 'Linux'
+        # Windows has no time zone database, so `zoneinfo` needs tzdata.
         run: |
-          python -m pip install pytest joblib
+          python -m pip install pytest joblib tzdata
           python dev/e2e/tests/package/platform_tests.py
       - name: Run numpy and scikit-learn from the package CDN
         run: python dev/e2e/tests/package/scientific.py
