@@ -81,7 +81,7 @@ def test_chunks_are_replaced_by_single_calls_when_slow_calls_are_frequent(state,
 
 def test_device_stops_splitting_the_chunks_of_a_job_after_repeated_splits(monkeypatch):
     monkeypatch.setattr(_chunks, "monotonic", itertools.count().__next__)
-    made = [len(list(_chunks.Chunk("abcd", {"maySplit": job}))) for job in "xxxxxy"]
+    made = [len(list(_chunks.ItemCalls("abcd", {"maySplit": job}))) for job in "xxxxxy"]
     assert made == [1, 1, 1, 4, 4, 1]
 
 

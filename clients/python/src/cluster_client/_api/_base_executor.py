@@ -27,7 +27,7 @@ from .._errors import CannotTravel, ClusterError
 from .._pickling._program import Packed, name_of
 from .._transport import _restrictions
 from .._transport._groups import merged
-from ._map import Mapped, Plan
+from ._map import Mapped, MapPlan
 
 #: Fields that belong to one kind of redundancy, and do not carry over to another.
 _REDUNDANCY_FIELDS = ("quorum", "checkRate")
@@ -227,7 +227,7 @@ class BaseExecutor(Executor, ABC):
         sending = self._sending(options)
         sending.is_kept = name_of(function) not in self._mapped
         self._mapped.add(name_of(function))
-        plan = Plan(
+        plan = MapPlan(
             function,
             self._tasks(sending),
             _length(iterables),

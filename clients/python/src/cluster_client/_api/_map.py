@@ -40,7 +40,7 @@ _Unsent = CannotTravel | Task
 
 
 @dataclass(frozen=True)
-class Plan:
+class MapPlan:
     """The parts of a `map` that its executor provides."""
 
     function: Callable[..., Any]
@@ -59,7 +59,7 @@ class Plan:
     has_own_seed: bool
 
 
-class _Chunk(NamedTuple):
+class _MapTask(NamedTuple):
     #: An error stands for a call that could not be sent.
     task: Task | ClusterError
     calls: int
@@ -68,7 +68,7 @@ class _Chunk(NamedTuple):
 class Mapped:
     """The calls of a `map` that are submitted and not yet returned."""
 
-    def __init__(self, route: Route, plan: Plan, arguments: Iterator[tuple[Any, ...]]) -> None:
+    def __init__(self, route: Route, plan: MapPlan, arguments: Iterator[tuple[Any, ...]]) -> None:
         self._route, self._plan, self._tasks = route, plan, plan.tasks
         self._sending = plan.tasks.sending
         self._arguments: Iterator[tuple[Any, ...]] | None = arguments
@@ -86,7 +86,7 @@ class Mapped:
         #: How many calls the last batch was short of its planned size, for example because the input iterator was slow.
         #: A seeded map submits exactly that many next, so that its chunk boundaries do not depend on timing.
         self._missing = 0
-        self._chunks: deque[_Chunk] = deque()
+        self._chunks: deque[_MapTask] = deque()
         #: The next batch is submitted when fewer chunks than this are left.
         self._low_water = 0
         self._packed = self._finished = 0
@@ -216,14 +216,14 @@ class Mapped:
         mention_hybrid(numbered)
         return numbered
 
-    def _alone(self, arguments: tuple[Any, ...], number: int) -> _Chunk:
+    def _alone(self, arguments: tuple[Any, ...], number: int) -> _MapTask:
         try:
             packer = self._tasks.packer(self._plan.function)
             return self._chunked(packer, [packer.call(arguments, {})], 1)[0]
         except CannotTravel as error:
-            return _Chunk(self._unsent(arguments, error, number), 1)
+            return _MapTask(self._unsent(arguments, error, number), 1)
 
-    def _chunked(self, packer: Packer, calls: Sequence[Part | _Unsent], length: int) -> list[_Chunk]:
+    def _chunked(self, packer: Packer, calls: Sequence[Part | _Unsent], length: int) -> list[_MapTask]:
         definitions = packer.definitions()
         self._tasks.check(definitions)
         if definitions.needs.uses_job:  # Progress and checkpoints belong to a shard.
@@ -248,12 +248,12 @@ class Mapped:
                     length = min(longest, -(-(len(calls) - position) // shares)) if position >= shares else 1
             group.append(call)
             size += weight
-        chunks: list[_Chunk] = []
+        chunks: list[_MapTask] = []
         for parts in groups:
-            chunks += self._chunks_of(definitions, parts) if isinstance(parts, list) else [_Chunk(parts, 1)]
+            chunks += self._chunks_of(definitions, parts) if isinstance(parts, list) else [_MapTask(parts, 1)]
         return chunks
 
-    def _chunks_of(self, definitions: Packed, parts: Sequence[Part]) -> list[_Chunk]:
+    def _chunks_of(self, definitions: Packed, parts: Sequence[Part]) -> list[_MapTask]:
         """Creates one chunk for these calls.
 
         If the shared files that they need cannot be attached, it creates one chunk for each call instead, so that only
@@ -267,8 +267,8 @@ class Mapped:
         single = partial(_single, self._tasks, self._name, definitions, parts, stream) if is_divisible else None
         task = self._tasks.task(self._name, definitions, parts, stream, None, single)
         if single and sending.repeats_failed_chunks and task.done():
-            return [_Chunk(single(position), 1) for position in range(calls)]
-        return [_Chunk(task, calls)]
+            return [_MapTask(single(position), 1) for position in range(calls)]
+        return [_MapTask(task, calls)]
 
     def results(self) -> Iterator[Any]:
         """Yields the values in order. A call's exception is raised, and cancels the other calls, as closing does."""
@@ -329,7 +329,7 @@ def failed(error: BaseException) -> futures.Future[Any]:
     return future
 
 
-def _abandon(route: Route, chunks: deque[_Chunk]) -> None:
+def _abandon(route: Route, chunks: deque[_MapTask]) -> None:
     tasks = [it.task for it in chunks if isinstance(it.task, Task)]
     chunks.clear()
     route.abandon(tasks)

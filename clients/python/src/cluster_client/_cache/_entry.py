@@ -16,7 +16,7 @@ from typing import Any
 from .._calls._exact import ExactTasks
 from .._device._state import Monitor
 from .._errors import ClusterError, OutOfTime
-from .._files._snapshot import Snapshot as SharedFiles
+from .._files._snapshot import SharedFiles
 from .._pickling._definitions import named
 from .._pickling._modules import is_own
 from .._results._reading import ExactReader

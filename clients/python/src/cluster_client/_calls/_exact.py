@@ -29,7 +29,7 @@ from ._packing import ExactPacker, Packer
 from ._request import Request
 from ._seeds import RandomStream
 from ._sending import Sending
-from ._snapshot import Snapshot
+from ._snapshot import ProcessSettings
 
 _MAX_FROZEN = 16
 _MAX_REUSED_BYTES = 1 << 20
@@ -100,7 +100,7 @@ class ExactTasks:
         """
         self.sending, self.pool, self._is_strict = sending, pool, is_strict or pool.is_hybrid
         self._options = options = sending.options
-        self.state, self._origin = Snapshot(options.variables, pool.generation), Origin.here()
+        self.state, self._origin = ProcessSettings(options.variables, pool.generation), Origin.here()
         has_data, has_group = bool(options.files), group_of(options.fields) is not None
         self.files = Submission(pool.sharing, sending.uploads, pool.warned.notices, has_data, has_group)
         self.directory = working_directory()

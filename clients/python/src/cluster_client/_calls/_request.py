@@ -11,7 +11,7 @@ from .._support._task import Blob, Outcome, Part
 from .._transport._results import Line
 from ._seeds import RandomStream
 from ._sending import Sending
-from ._snapshot import Snapshot
+from ._snapshot import ProcessSettings
 
 
 class Request(NamedTuple):
@@ -25,7 +25,7 @@ class Request(NamedTuple):
     #: `state` is a snapshot of the submitting process's settings, which only a `ClusterExecutor` sends.
     #: `session` overrides the client's session name, which selects the interpreters on devices. Tasks share a
     #: job only if both are equal.
-    state: Snapshot | None = None
+    state: ProcessSettings | None = None
     session: str | None = None
     #: For the options `share=` and `outputs=`: the listing of the shared files, and those files that are sent along.
     attachment: Part | None = None

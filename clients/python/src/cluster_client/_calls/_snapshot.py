@@ -64,7 +64,7 @@ class _Reading:
         self.problems.append((module, f"{text}. If calls depend on that, set it in initializer="))
 
 
-class Snapshot:
+class ProcessSettings:
     """The settings of the user's process, such as its time zone and warning filters, pickled for devices to apply."""
 
     def __init__(self, variables: Variables, generation: int = 0) -> None:

@@ -22,7 +22,7 @@ _MAX_JOBS = 256
 _streaks: dict[str, int] = {}
 
 
-class Chunk:
+class ItemCalls:
     """The function calls that a device gets as one job item. Iterating over them may stop early after a slow call."""
 
     def __init__(self, calls: Sequence[Any], args: Mapping[str, Any]) -> None:

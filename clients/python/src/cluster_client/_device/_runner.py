@@ -29,7 +29,7 @@ from .. import _adapters, _current  # noqa: F401 (fills the registry)
 from .._codec._encoder import Encoder, dumps, types_to_admit
 from .._codec._format import Unsupported
 from . import _batches, _facts, _lookups, _notices, _pickled, _random
-from ._chunks import Chunk
+from ._chunks import ItemCalls
 from ._concern import Concern, Item
 from ._environment import Environment
 from ._files import files
@@ -237,7 +237,7 @@ def _run_calls(
         return Encoder(), values, dict.fromkeys(range(len(calls)), (stage, error, _traceback(error)))
     encoder = Encoder(classes, item.args.get("types", ()), references)
     failures: dict[int, Any] = dict.fromkeys(range(len(calls)))
-    chunk = Chunk(calls, item.args)
+    chunk = ItemCalls(calls, item.args)
     for position, call in chunk:
         del failures[position]
         if item.again:
@@ -324,7 +324,7 @@ def _run_json(function: Any, calls: Sequence[Any], args: dict[str, Any]) -> list
     """
     values: list[Any] = []
     errors: dict[str, Any] = {}
-    chunk = Chunk(calls, args)
+    chunk = ItemCalls(calls, args)
     for position, call in chunk:
         arguments, named = json.loads(call, object_hook=_revived) if isinstance(call, bytes) else call
         try:

@@ -13,7 +13,7 @@ from .._calls._environment import Variables
 from .._calls._facts import windows_code_pages
 from .._calls._futures import Task
 from .._calls._sending import Sending
-from .._calls._snapshot import Snapshot
+from .._calls._snapshot import ProcessSettings
 from .._pickling._modules import Needs
 from .._pickling._program import SOURCES_FILE, Packed, program, sources
 from .._support._task import Blob
@@ -50,7 +50,7 @@ class Batch:
         self._bytes = self._upload_bytes = self._uploads = 0
         self._numbers: dict[str, int] = {}
         self._entries: list[tuple[str, str | None]] = []
-        self._in_files: list[Packed | Snapshot] = []
+        self._in_files: list[Packed | ProcessSettings] = []
         self._needs = Needs()
         self._latest: Packed | None = None
         self._remaining = max_args_bytes - _ARGS_RESERVE
@@ -108,8 +108,8 @@ class Batch:
         self.tasks.append(task)
         return True
 
-    def _entry(self, content: Packed | Snapshot) -> tuple[str, str | None]:
-        if not isinstance(content, Snapshot):
+    def _entry(self, content: Packed | ProcessSettings) -> tuple[str, str | None]:
+        if not isinstance(content, ProcessSettings):
             self._needs.update(content.needs)
         self._remaining -= _ENTRY_BYTES
         if len(content.payload) > min(self._inline_bytes, self._remaining * 3 // 4):

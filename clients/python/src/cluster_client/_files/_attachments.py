@@ -12,7 +12,7 @@ from .._errors import ClusterError
 from .._support._task import Blob
 from .._transport._storage import Uploads
 from ._report import Shortage, malformed
-from ._snapshot import Snapshot
+from ._snapshot import SharedFiles
 
 # The limit for the attachments of one item, which are in a device's memory together.
 _MAX_BYTES = 1 << 30
@@ -33,7 +33,7 @@ class Attachments:
         self._named, self._name = named, name
         self._attempts = 1
 
-    def extend(self, shortage: Shortage, snapshot: Snapshot) -> None:
+    def extend(self, shortage: Shortage, snapshot: SharedFiles) -> None:
         """Adds the files that a device asks for. These can only be shared ones, and each only once."""
         if not shortage.needed or any(it in self._paths or it not in snapshot.files for it in shortage.needed):
             raise malformed()
@@ -57,7 +57,7 @@ class Attachments:
                 break
             self._paths[path] = None
 
-    def _following(self, shortage: Shortage, snapshot: Snapshot) -> Iterator[str]:
+    def _following(self, shortage: Shortage, snapshot: SharedFiles) -> Iterator[str]:
         """The files that a loop would probably read next."""
         last = shortage.needed[-1]
         if last in self._named:
@@ -72,7 +72,7 @@ class Attachments:
             return after
         return chain((f"{directory}/{it}" for it in listed.names), after)
 
-    def packed(self, snapshot: Snapshot, uploads: Uploads) -> tuple[dict[str, Any], list[Blob]]:
+    def packed(self, snapshot: SharedFiles, uploads: Uploads) -> tuple[dict[str, Any], list[Blob]]:
         """Returns the item's `files` and `bundles` fields, and the blobs that these name."""
         files = {it: snapshot.files[it] for it in self._paths if it in snapshot.files and snapshot.files[it].size}
         if (size := sum(it.size for it in files.values())) > _MAX_BYTES:

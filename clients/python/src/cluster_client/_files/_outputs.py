@@ -19,7 +19,7 @@ from typing import Any, NamedTuple
 from .._errors import CannotTravel, ClusterError
 from .._pickling._modules import package_directories
 from ._paths import Root, home, is_hidden, is_link, names_below, on_device, shown
-from ._snapshot import Snapshot
+from ._snapshot import SharedFiles
 
 # The limits for the outputs of one item. Directories count as files.
 MAX_BYTES, MAX_FILES = 256 << 20, 10_000
@@ -173,7 +173,12 @@ class Outputs:
         return local, status
 
     def write(
-        self, outputs: list[Output], snapshot: Snapshot | None, name: str, limit: int, warn: Callable[[str], Any] | None
+        self,
+        outputs: list[Output],
+        snapshot: SharedFiles | None,
+        name: str,
+        limit: int,
+        warn: Callable[[str], Any] | None,
     ) -> int:
         """Writes the output files of one call to disk, each atomically.
 
@@ -233,7 +238,7 @@ class Outputs:
                 return
             yield parent
 
-    def _is_new(self, output: Output, local: Path, status: os.stat_result | None, snapshot: Snapshot | None) -> bool:
+    def _is_new(self, output: Output, local: Path, status: os.stat_result | None, snapshot: SharedFiles | None) -> bool:
         if any(it.real == local for it in self.roots) and output.content is not None:
             raise _OutputError("outputs= names directories, not files. Name the directory around it")
         if status is None:

@@ -29,7 +29,7 @@ from ._contents import Copies
 from ._messages import Explainer
 from ._outputs import MAX_FILES, Outputs
 from ._paths import IGNORES_CASE, Paths, home, link_of, named_in, names_below, on_device, roots_of, shown
-from ._snapshot import Snapshot
+from ._snapshot import SharedFiles
 
 # If a call names more shared files than this, it probably reads only some, so none is attached in advance.
 _MAX_NAMED = 16
@@ -66,18 +66,18 @@ class Sharing:
         self.reveals_home = any(it.real.is_relative_to(self.home) for it in roots)
         self._lock = threading.Lock()
         self._copies = Copies()
-        self._snapshot: Snapshot | None = None
+        self._snapshot: SharedFiles | None = None
         self._next_scan = 0.0
         self._skipped: set[Path] = set()
         self._subdirectories: tuple[float, list[Path]] = 0.0, []
 
-    def snapshot(self, *, is_forced: bool = False) -> tuple[Snapshot, bool]:
+    def snapshot(self, *, is_forced: bool = False) -> tuple[SharedFiles, bool]:
         """The shared files, and whether all of them were examined just now."""
         with self._lock:
             begin, previous = time.monotonic(), self._snapshot
             if previous and not is_forced and previous.count > _FEW_ENTRIES and begin < self._next_scan:
                 return previous, False
-            snapshot = self._snapshot = Snapshot(self.roots, self._copies, previous)
+            snapshot = self._snapshot = SharedFiles(self.roots, self._copies, previous)
             self._next_scan = begin + (time.monotonic() - begin) * _SCAN_PAUSE
             skipped = [it for it in snapshot.skipped.items() if it[0] not in self._skipped]
             self._skipped = set(snapshot.skipped)
@@ -156,7 +156,7 @@ class Submission:
             with contextlib.suppress(ClusterError):  # Attaching the files reports it.
                 self.state(names)
 
-    def files_among(self, names: Iterable[str], snapshot: Snapshot) -> list[str]:
+    def files_among(self, names: Iterable[str], snapshot: SharedFiles) -> list[str]:
         """Returns the shared files that these strings name, by path or by a unique base name."""
         keys = ((self.sharing.key_of(it, self.cwd), it) for it in names) if snapshot.files else ()
         found = (key if key in snapshot.files else snapshot.by_name.get(name) for key, name in keys)
@@ -172,7 +172,7 @@ class Submission:
 
 
 class _State(NamedTuple):
-    snapshot: Snapshot
+    snapshot: SharedFiles
     # Whether all files were examined for this submission. If not, `submitted` is its time, in nanoseconds.
     is_exact: bool
     submitted: int
@@ -287,7 +287,7 @@ class ItemFiles:
         return True
 
     @property
-    def snapshot(self) -> Snapshot | None:
+    def snapshot(self) -> SharedFiles | None:
         """The shared files that the device has got."""
         return self._state.snapshot if self._state else None
 

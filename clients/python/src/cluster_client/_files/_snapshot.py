@@ -38,10 +38,10 @@ class Directory:
         return True
 
 
-class Snapshot:
+class SharedFiles:
     """The shared files and directories at one moment, by their paths on devices."""
 
-    def __init__(self, roots: Sequence[Root], copies: Copies, previous: Snapshot | None) -> None:
+    def __init__(self, roots: Sequence[Root], copies: Copies, previous: SharedFiles | None) -> None:
         """Reads the files that have changed since `previous`."""
         self.files: dict[str, SharedFile] = {}
         self.directories: dict[str, Directory] = {}
@@ -156,7 +156,7 @@ class Snapshot:
         parent = posixpath.dirname(key)
         return (self.change_of(parent) if parent != key else None) or 0
 
-    def changed_after(self, moment: int, earlier: Snapshot) -> frozenset[str]:
+    def changed_after(self, moment: int, earlier: SharedFiles) -> frozenset[str]:
         """The files and directories that differ from an earlier snapshot, and may have changed after `moment`."""
         changed: dict[str, SharedFile | Directory] = {
             key: it for key, it in self.files.items() if it is not earlier.files.get(key)

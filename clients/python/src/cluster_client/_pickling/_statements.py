@@ -27,7 +27,7 @@ from .._errors import CannotTravel
 from . import _definitions, _effects, _libraries, _modules, _names, _source
 from ._program import Packed
 
-#: Settings that devices get anyway (see `Snapshot`), and statements that only concern this machine.
+#: Settings that devices get anyway (see `ProcessSettings`), and statements that only concern this machine.
 _IRRELEVANT = re.compile(
     r"""(atexit|cluster_client|concurrent|contextlib|faulthandler|gc|logging|multiprocessing|signal|threading|warnings)\b
     | decimal\.(get|set|local)context | time\.tzset | locale\.setlocale | os\.(environb?|putenv|unsetenv)\b
