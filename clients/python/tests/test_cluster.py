@@ -273,7 +273,7 @@ def test_a_call_that_never_ends_shows_its_output_and_progress(capsys: pytest.Cap
         pool.submit(endless)
         try:
             until(lambda: capsys.readouterr().out == "started\n")
-            until(lambda: pool._dispatcher.activity(pool._submitting)[0] == pytest.approx(0.25, abs=0.01))
+            until(lambda: pool._dispatcher.activity(pool._jobs.submitting())[0] == pytest.approx(0.25, abs=0.01))
             job = Cluster().job(*pool._dispatcher._jobs)
             assert next(job.logs(follow=True)) == next(job.logs()) == LogLine(1, 0, "[log] started")
         finally:

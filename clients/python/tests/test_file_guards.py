@@ -349,7 +349,7 @@ def test_large_arguments_are_not_searched_for_paths_without_share(state, root):
     state.forged, work = forged(), []
     with ClusterExecutor(outputs="out") as pool:
         for count in 100, 1_000:
-            packer, words = pool._tasks(pool._submitting).packer(len), [f"word {it}" for it in range(count)]
+            packer, words = pool._tasks(pool._jobs.submitting()).packer(len), [f"word {it}" for it in range(count)]
             with hostile.measured(10**6, traces_memory=False) as measured:
                 part = packer.call((words, "last"), {})
             work.append(measured.calls)

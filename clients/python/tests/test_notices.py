@@ -249,7 +249,7 @@ def test_explicit_requests_for_floating_point_warnings_are_announced(real_pool, 
 
     errors = [science.submit(request, it).exception() for it in ("mode", "error", "message", "defaults", "other")]
     assert ["np.isfinite" in str(vars(it).get("__notes__")) for it in errors] == [True] * 3 + [False] * 2
-    monkeypatch.setattr(science._pool_state.warned, "texts", set())
+    monkeypatch.setattr(science._context.pool.warned, "texts", set())
     with np.errstate(all="warn"), pytest.warns(DeviceDiffers, match=r"^Devices cannot detect"):
         science.submit(np.zeros, 1).result()
 

@@ -157,8 +157,10 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         batch, calls = joblib_batch(func.items, (self.nesting_level or 0) + 1)
         token = CAN_RUN_LOCALLY.set(True)
         try:
-            if not self._executor._is_hybrid:
-                check_scikit_learn(self._executor._submitting, functools.partial(self._definitions, batch, calls))
+            if not self._executor._hybrid_run:
+                check_scikit_learn(
+                    self._executor._jobs.submitting(), functools.partial(self._definitions, batch, calls)
+                )
             future = self._executor.submit(batch, calls)
         # Raised in a callback of joblib, the error would be lost, and `Parallel` would hang.
         except Exception as error:
@@ -193,7 +195,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         self.reset_batch_stats()
 
     def _definitions(self, batch: Callable[..., Any], calls: object) -> Packed:
-        packer = self._executor._tasks(self._executor._submitting).packer(batch)
+        packer = self._executor._tasks(self._executor._jobs.submitting()).packer(batch)
         packer.call((calls,), {})
         return packer.definitions()
 
@@ -209,7 +211,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
                 result = future.result()
             except Exception as error:
                 reason = error if isinstance(error, CannotTravel) else missing_module_note(error)
-                if batch is None or reason is None or self._executor._is_hybrid:
+                if batch is None or reason is None or self._executor._hybrid_run:
                     raise
                 self._follow(self._fall_back(batch, str(reason)), outcome, None)
                 return

@@ -17,9 +17,7 @@ from .._calls._environment import Variables
 from .._calls._futures import Submitted, Task
 from .._calls._packing import Packer
 from .._calls._route import Route, TaskFactory
-from .._calls._seeds import Seeds
-from .._calls._sending import Files, Options, Sending
-from .._calls._task_limit import TaskLimit
+from .._calls._sending import Files, MapProgress, Options, Sending
 from .._codec._exceptions import printable
 from .._dispatch._connection import Connection
 from .._dispatch._dispatcher import Dispatcher
@@ -27,10 +25,9 @@ from .._errors import CannotTravel, ClusterError
 from .._pickling._program import Packed, name_of
 from .._transport import _restrictions
 from .._transport._groups import merged
+from ._context import JobContext, in_camel_case
 from ._map import Mapped, MapPlan
 
-#: Fields that belong to one kind of redundancy, and do not carry over to another.
-_REDUNDANCY_FIELDS = ("quorum", "checkRate")
 #: Libraries that hand out work keep at least this many calls submitted, so that joining devices find some.
 _MIN_PARALLELISM = 4
 _SLOTS_SECONDS = 10.0
@@ -43,12 +40,6 @@ class BaseExecutor(Executor, ABC):
     #: (`Cluster`). If so, the client also shows what calls print, and sends devices the pure-Python packages
     #: that are installed here.
     _is_exact = False
-    _task_limit: TaskLimit | None = None
-    #: Whether `shutdown()` and interpreter exit wait for the submitted calls to finish.
-    _awaits_calls = True
-    #: Whether the executor has `hybrid=True`, and so runs calls in local processes as well as on devices. It must then
-    #: keep working while the server is unreachable.
-    _is_hybrid = False
     # The default `chunksize` of `map`. None lets it grow with the number of calls.
     _chunksize: int | None = None
 
@@ -63,23 +54,27 @@ class BaseExecutor(Executor, ABC):
         max_in_flight: int | None = None,
         initializer: Packed | None = None,
         variables: Variables | None = None,
+        *,
+        needs_server: bool = True,
     ) -> None:
-        fields = merged({"session": uuid.uuid4().hex}, _camel(fields))
-        self._connection = Connection(url, key, fields["session"], is_exact=self._is_exact, is_optional=self._is_hybrid)
+        """Without `needs_server`, the executor must keep working while the server is unreachable."""
+        fields = merged({"session": uuid.uuid4().hex}, in_camel_case(fields))
+        self._connection = Connection(
+            url, key, fields["session"], is_exact=self._is_exact, is_optional=not needs_server
+        )
         self._api = self._connection.api
         fields = _restrictions.inherited(self.url, fields)
-        self._check_restrictions(fields)
+        self._options = Options(packages, files, fields, initializer, variables or {})
+        self._jobs = JobContext(self._connection, self._options, max_in_flight, needs_server)
+        self._jobs.check_restrictions(fields)
         self._dispatcher = Dispatcher(self._connection, max_in_flight, shows_output=self._is_exact)
         self._route: Route = self._dispatcher
-        self._options = Options(packages, files, fields, initializer, variables or {})
         self._progress, self._max_in_flight = progress, max_in_flight
         #: The names of the functions passed to `map` so far. Only the first `map` of a function marks a job to stay in
         #: the server's job list.
         self._mapped: set[str] = set()
         self._slots = (0, -_SLOTS_SECONDS)
         self._is_shut = False
-        self._seeds = Seeds()
-        self._submissions: tuple[object, Sending] | None = None
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}({self.url!r})"
@@ -141,37 +136,6 @@ class BaseExecutor(Executor, ABC):
         if self._is_shut:
             raise RuntimeError("cannot schedule new futures after shutdown")
 
-    def _fields_with(self, fields: Mapping[str, Any]) -> dict[str, Any]:
-        """Merges `fields` over the client's defaults, and checks the restrictions. Call this before any upload."""
-        common = self._options.fields
-        if "redundancy" in fields:
-            common = {name: value for name, value in common.items() if name not in _REDUNDANCY_FIELDS}
-        combined = _restrictions.inherited(self.url, merged(common, _camel(fields)))
-        self._check_restrictions(combined)
-        return combined
-
-    def _check_restrictions(self, fields: Mapping[str, Any]) -> None:
-        self._connection.guard.check_options(fields)
-        if not self._is_hybrid:
-            self._connection.guard.check_with_server(fields)
-
-    @property
-    def _submitting(self) -> Sending:
-        """The job settings that all `submit` calls of this executor share.
-
-        They are rebuilt when `replace_pools` changes the device group or the privacy that it imposes on the process.
-        """
-        restrictions = _restrictions.current()
-        if self._submissions is None or self._submissions[0] != restrictions:
-            options = dataclasses.replace(self._options, files=dict(self._options.files), fields=self._fields_with({}))
-            self._submissions = restrictions, self._sending(options)
-        return self._submissions[1]
-
-    def _sending(self, options: Options) -> Sending:
-        sending = Sending(self._connection.finder, self._connection.uploads, options, self._task_limit)
-        sending.is_awaited = self._awaits_calls
-        return sending
-
     def _submit(
         self,
         tasks: TaskFactory,
@@ -189,7 +153,7 @@ class BaseExecutor(Executor, ABC):
             self._route.submit([local])
             return local
         tasks.check(definitions)
-        streams = self._seeds.streams(self._options.fields)
+        streams = self._jobs.seeds.streams(self._options.fields)
         task = tasks.task(
             packer.name, definitions, (packer.callee, call), next(streams) if streams else None, submitted
         )
@@ -208,6 +172,9 @@ class BaseExecutor(Executor, ABC):
         progress: bool | None,
         fields: Mapping[str, Any],
         variables: Variables | None = None,
+        *,
+        is_awaited: bool = True,
+        repeats_failed_chunks: bool = True,
     ) -> Mapped:
         self._check_open()
         until = None if timeout is None else time.monotonic() + timeout
@@ -220,36 +187,34 @@ class BaseExecutor(Executor, ABC):
         options = Options(
             self._options.packages if packages is None else packages,
             dict(self._options.files if files is None else files),
-            self._fields_with(fields),
+            self._jobs.fields_with(fields),
             self._options.initializer,
             self._options.variables if variables is None else variables,
         )
-        sending = self._sending(options)
-        sending.is_kept = name_of(function) not in self._mapped
+        chunksize = chunksize or self._chunksize
+        # Seeded random numbers follow the chunks, and devices that check each other must run the same calls.
+        has_fixed_chunks = chunksize or not options.is_captured or options.fields.keys() & {"seed", "deterministic"}
+        sending = dataclasses.replace(
+            self._jobs.sending(options),
+            is_awaited=is_awaited and self._jobs.awaits_calls,
+            may_split=not has_fixed_chunks,
+            repeats_failed_chunks=repeats_failed_chunks,
+            progress=MapProgress(keeps_first_job=name_of(function) not in self._mapped),
+        )
         self._mapped.add(name_of(function))
         plan = MapPlan(
             function,
             self._tasks(sending),
             _length(iterables),
-            chunksize or self._chunksize,
+            chunksize,
             buffersize,
             until,
             self._progress if progress is None else progress,
             lambda: self._max_workers,
-            self._seeds,
+            self._jobs.seeds,
             "seed" in fields,
         )
         return Mapped(self._route, plan, zip(*iterables))
-
-
-def _camel(fields: Mapping[str, Any]) -> dict[str, Any]:
-    """Converts field names to the API's camel case, such as `timeout_ms` to `timeoutMs`."""
-    renamed = {}
-    for name, value in fields.items():
-        first, *others = name.split("_")
-        is_nested = name == "requires" and isinstance(value, Mapping)
-        renamed[first + "".join(map(str.capitalize, others))] = _camel(value) if is_nested else value
-    return renamed
 
 
 def _length(iterables: Sequence[Iterable[Any]]) -> int | None:

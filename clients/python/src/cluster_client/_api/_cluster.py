@@ -62,7 +62,7 @@ class Cluster(BaseExecutor):
         """Calls a function on some device. Raises `CannotTravel` if the function or an argument cannot be sent."""
         self._check_open()
         packer = JsonPacker(fn, self._recent.packed(fn), self._uploads, self._warned)
-        future = self._submit(self._tasks(self._submitting), packer, args, kwargs, Submitted())
+        future = self._submit(self._tasks(self._jobs.submitting()), packer, args, kwargs, Submitted())
         self._recent.submitted(future)
         return future
 
@@ -84,7 +84,9 @@ class Cluster(BaseExecutor):
         thousands. `buffersize` limits the chunks that are submitted ahead of the reader.
         `options` are fields of a submission, such as `priority=10` or `timeout_ms=5000`.
         """
-        mapped = self._map(fn, iterables, timeout, chunksize, buffersize, packages, files, progress, options)
+        mapped = self._map(
+            fn, iterables, timeout, chunksize, buffersize, packages, files, progress, options, is_awaited=False
+        )
         mapped.start_lazily(self._dispatcher)
         return mapped.results()
 
@@ -114,7 +116,7 @@ class Cluster(BaseExecutor):
         `options` are further fields of a submission, such as `on_shard_error="skip"` or `timeout_ms=5000`.
         """
         self._check_open()
-        fields = self._fields_with(options)
+        fields = self._jobs.fields_with(options)
         path = Path(program)
         blobs: list[Blob] = []
 
@@ -175,7 +177,7 @@ class Cluster(BaseExecutor):
         """
         # Called only for its checks: it raises if `replace_pools` has restricted this process to a device group of
         # another server, so that the dataset is not uploaded to this one.
-        self._fields_with({})
+        self._jobs.fields_with({})
         return self._uploads.dataset(source, {name: str(value) for name, value in reading.items()})
 
 

@@ -12,16 +12,18 @@ from concurrent.futures import Future
 from functools import partial
 from pathlib import Path
 from types import BuiltinFunctionType, CodeType, FrameType, FunctionType
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypeVar
 
-from .._cache._cache import Resume, cache_for
+from .._cache._cache import Keeping, ResultCache, Resume, store_for
 from .._cache._entry import Lookup
 from .._cache._inputs import initializer_of
+from .._cache._policy import DEVICES_ONLY, with_local_processes
 from .._cache._route import CachedRoute
 from .._cache._tasks import CachedTasks
 from .._calls._environment import Env, variables_of
 from .._calls._exact import ExactTasks, PoolState
 from .._calls._futures import CallFuture, Submitted
+from .._calls._route import ReusableFactory
 from .._calls._sending import Files, Sending
 from .._calls._task_limit import TaskLimit
 from .._codec import _registry
@@ -39,6 +41,7 @@ from .._support._display import notebook
 from .._support._options import ExecutorOptions, MapOptions
 from .._transport._script import stem_of
 from ._base_executor import BaseExecutor
+from ._context import ExecutorContext
 from ._map import Mapped
 
 if TYPE_CHECKING:
@@ -90,7 +93,7 @@ class ClusterExecutor(BaseExecutor):
     #: `replace_pools` creates, because it reports once for all of them.
     _reports_reuse = True
     _hybrid_route: HybridRoute | None = None
-    _latest_tasks: tuple[object, ExactTasks] | None = None
+    _latest_tasks: tuple[object, ReusableFactory] | None = None
 
     def __init__(
         self,
@@ -127,14 +130,11 @@ class ClusterExecutor(BaseExecutor):
         if max_tasks_per_child is not None and max_tasks_per_child <= 0:
             raise ValueError("max_tasks_per_child must be >= 1")
         _check_fields(submission_fields)
-        check_counts(is_hybrid=hybrid, local_workers=local_workers, compare=compare)
+        check_counts(hybrid=hybrid, local_workers=local_workers, compare=compare)
         if hybrid:
             check_options({**submission_fields, "files": files, "max_tasks_per_child": max_tasks_per_child})
         variables, initargs = variables_of(env), tuple(initargs)
-        self._is_hybrid = hybrid
-        self._pool_state = PoolState(
-            Sharing(share, outputs, initargs), is_hybrid=hybrid, is_compared=hybrid and compare
-        )
+        pool = PoolState(Sharing(share, outputs, initargs), can_run_locally=hybrid, is_compared=hybrid and compare)
         prepared = None
         try:
             if initializer is not None:
@@ -143,40 +143,64 @@ class ClusterExecutor(BaseExecutor):
             if not hybrid:
                 mention_hybrid(error)
                 raise
-            self._pool_state.refusal = error
+            pool.refusal = error
         stem = stem_of(submission_fields.get("session")) or uuid.uuid4().hex
         self._session_prefix = f"{stem}-{uuid.uuid4().hex[:12]}"
         fields = {**submission_fields, **({"session": self._session_prefix} if max_tasks_per_child else {})}
-        super().__init__(url, key, packages or (), files or {}, progress, fields, max_workers, prepared, variables)
-        self._cache = cache_for(resume, self._api)
-        self._hashed_initializer = initializer_of(initializer, initargs) if self._cache else None
+        super().__init__(
+            url,
+            key,
+            packages or (),
+            files or {},
+            progress,
+            fields,
+            max_workers,
+            prepared,
+            variables,
+            needs_server=not hybrid,
+        )
+        self._context = ExecutorContext(self._jobs, pool)
         self._api.limit_retries(retry_seconds)
-        self._task_limit = TaskLimit(self._session_prefix, max_tasks_per_child) if max_tasks_per_child else None
-        self._chunksize = max_tasks_per_child and 1
+        if max_tasks_per_child:
+            self._jobs.task_limit = TaskLimit(self._session_prefix, max_tasks_per_child)
+            self._chunksize = 1
+        store = store_for(resume)
+        policy = DEVICES_ONLY
         if hybrid:
-            self._hybrid_run = HybridRun(self._connection, self._dispatcher, self._options.fields, compares=compare)
-            self._start_hybrid(local_workers, initializer, initargs)
-        if self._cache:
-            self._route = CachedRoute(self._route, self._connection.script)
+            run = self._start_hybrid(local_workers, initializer, initargs, compare=compare)
+            policy = with_local_processes(run.is_reachable)
+        self._hashed_initializer = None
+        if store:
+            self._hashed_initializer = initializer_of(initializer, initargs)
+            self._start_cache(ResultCache(store, self._api, policy, reuses=resume is not Keeping.ONLY))
 
-    def _new_session(self) -> str:
-        """Names a session with interpreters of its own, which the server counts as part of the same script."""
-        return f"{stem_of(self._options.fields['session'])}-{uuid.uuid4().hex[:12]}"
-
-    def _start_hybrid(self, processes: int | None, initializer: Callable[..., object] | None, initargs: Any) -> None:
+    def _start_hybrid(
+        self, processes: int | None, initializer: Callable[..., object] | None, initargs: Any, *, compare: bool
+    ) -> HybridRun:
+        run = HybridRun(self._connection, self._dispatcher, self._options.fields, compares=compare)
         try:
-            self._route = route = HybridRoute(self._hybrid_run, processes, self._max_in_flight, initializer, initargs)
+            route = HybridRoute(run, processes, self._max_in_flight, initializer, initargs)
         except BaseException:
-            self._hybrid_run.close()
+            run.close()
             raise
-        self._hybrid_route = route
         route.close_with(self)
-        if self._cache:
-            self._cache.before_report = self._hybrid_run.count_bypassed
+        self._context.hybrid_run = run
+        self._route = self._hybrid_route = route
+        return run
+
+    def _start_cache(self, cache: ResultCache) -> None:
+        self._context.use_cache(cache)
+        self._route = CachedRoute(self._route, self._connection.script)
+        if self._hybrid_run:
+            cache.before_report = self._hybrid_run.count_bypassed
+
+    @property
+    def _hybrid_run(self) -> HybridRun | None:
+        return self._context.hybrid_run
 
     @property
     def _max_workers(self) -> int:
-        if self._hybrid_route and not self._max_in_flight:
+        if self._hybrid_route and self._hybrid_run and not self._max_in_flight:
             return 2 * (self._hybrid_route.processes + (self._hybrid_run.slots or 0)) + _SPARE_HYBRID_CALLS
         return super()._max_workers
 
@@ -216,15 +240,15 @@ class ClusterExecutor(BaseExecutor):
         A device gets `chunksize` calls at a time: by default one, and more where there are thousands.
         """
         _check_fields(submission_fields)
-        if self._is_hybrid:
+        if self._hybrid_run:
             check_options({**submission_fields, "files": files})
         variables = None if env is None else variables_of(env)
         mapped = self._map(
             fn, iterables, timeout, chunksize, buffersize, packages, files, progress, submission_fields, variables
         )
         mapped.start()
-        if self._cache and not buffersize and notebook():  # There, an executor often stays open.
-            self._cache.report()
+        if self._context.cache and not buffersize and notebook():  # There, an executor often stays open.
+            self._context.cache.report()
         failures = self._failures(fn)
         for chunk in mapped.chunks():
             failures.watch(chunk, is_chunk=True)
@@ -235,8 +259,8 @@ class ClusterExecutor(BaseExecutor):
         super().shutdown(wait, cancel_futures=cancel_futures)
         if self._hybrid_route:
             self._hybrid_route.end_when_idle()
-        if self._cache and self._reports_reuse:
-            self._cache.report()
+        if self._context.cache and self._reports_reuse:
+            self._context.cache.report()
         if sys.exc_info()[1] is None:  # Otherwise the program is probably about to show one of them.
             _unread.report(self._session_prefix)
 
@@ -245,7 +269,7 @@ class ClusterExecutor(BaseExecutor):
 
     def compare(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Comparison:
         """Runs a call on a device and on this machine, and reports the first difference between the results."""
-        if self._is_hybrid:
+        if self._hybrid_run:
             raise ValueError("compare() needs an executor without hybrid=True, whose calls always run on a device")
         remote = self.submit(fn, *args, **kwargs)
         arguments, named = copy.deepcopy((args, kwargs))
@@ -259,7 +283,7 @@ class ClusterExecutor(BaseExecutor):
         Repeated `submit` calls from the same place, as in a loop, reuse one task factory for as long as the process's
         settings stay the same.
         """
-        sending, latest, self._latest_tasks = self._submitting, self._latest_tasks, None
+        sending, latest, self._latest_tasks = self._jobs.submitting(), self._latest_tasks, None
         place = threading.get_ident(), CAN_RUN_LOCALLY.get(), len(sys.modules), _call_stack()
         # Cache the task factory only for plain functions. Other callables may hold large data, which the
         # cache would keep alive.
@@ -271,14 +295,12 @@ class ClusterExecutor(BaseExecutor):
             self._latest_tasks = key, tasks
         return future
 
-    def _tasks(self, sending: Sending) -> ExactTasks:
-        tasks = (HybridTasks if self._is_hybrid else ExactTasks)(
-            sending, self._pool_state, is_strict=CAN_RUN_LOCALLY.get()
-        )
-        if self._cache is None:
+    def _tasks(self, sending: Sending) -> ReusableFactory:
+        factory = HybridTasks if self._hybrid_run else ExactTasks
+        tasks = factory(sending, self._context.pool, is_strict=CAN_RUN_LOCALLY.get())
+        if self._context.cache is None:
             return tasks
-        is_reachable = self._hybrid_run.is_reachable if self._is_hybrid else lambda: True
-        return cast("ExactTasks", CachedTasks(Lookup(self._cache, tasks, self._hashed_initializer, is_reachable)))
+        return CachedTasks(Lookup(self._context.cache, tasks, self._hashed_initializer))
 
     def _map(self, *arguments: Any, **named: Any) -> Mapped:
         try:
@@ -286,6 +308,11 @@ class ClusterExecutor(BaseExecutor):
         except CannotTravel as error:
             mention_hybrid(error)
             raise
+
+
+def context_of(executor: ClusterExecutor) -> ExecutorContext:
+    """Gives other layers the state that they share with an executor, whose own attributes are a public interface."""
+    return executor._context
 
 
 def _call_stack() -> list[tuple[CodeType, int]]:

@@ -75,11 +75,7 @@ class Mapped:
         self._packer = self._tasks.packer(plan.function)
         self._tasks.check(self._packer.definitions())
         self._name = self._packer.name
-        # Seeded random numbers follow the chunks, and devices that check each other must run the same calls.
         options = self._sending.options
-        is_fixed = not options.is_captured or options.fields.keys() & {"seed", "deterministic"}
-        self._sending.may_split = not (plan.chunksize or is_fixed)
-        self._sending.repeats_failed_chunks = True
         self._size = _FIRST_CALLS if plan.count is None else min(max(plan.count, 1), _MAX_CALLS)
         self._is_seeded = seed_of(options.fields) is not None
         self._streams = None if plan.has_own_seed else plan.seeds.streams(options.fields)
@@ -106,7 +102,7 @@ class Mapped:
 
     def start_lazily(self, dispatcher: Dispatcher) -> None:
         """Submits the first batch, and raises if that fails. Calls are cancelled when this object is freed."""
-        self._fails_alone = self._sending.is_awaited = False
+        self._fails_alone = False
         weakref.finalize(self, _abandon, self._route, self._chunks).atexit = False
         try:
             self._refill()
@@ -117,9 +113,8 @@ class Mapped:
             raise
 
     def submit(self, arguments: Iterable[tuple[Any, ...]]) -> list[futures.Future[list[Outcome]]]:
-        """Submits these calls, and returns the futures of their chunks. The program does not wait for them at exit."""
-        self._arguments, self._sending.is_awaited = iter(arguments), False
-        self._sending.repeats_failed_chunks = False
+        """Submits these calls, and returns the futures of their chunks."""
+        self._arguments = iter(arguments)
         self.start()
         chunks: list[futures.Future[list[Outcome]]] = []
         while self._chunks:
@@ -143,7 +138,8 @@ class Mapped:
     def progress(self) -> Progress:
         """Starts a progress bar, which the caller must close."""
         progress = Progress(self._name, self._plan.count, self._state, is_shown=self._plan.is_shown)
-        self._sending.has_bar = progress.is_visible
+        if progress.is_visible:
+            self._sending.progress.show_bar()
         return progress
 
     def _refill(self) -> None:
@@ -308,7 +304,8 @@ class Mapped:
 
     def _state(self) -> State:
         ahead = sum(it.calls for it in self._chunks.copy() if isinstance(it.task, Task) and it.task.done())
-        return State(self._finished + ahead + self._sending.ended_in_split_chunks, *self._route.activity(self._sending))
+        ahead += self._sending.progress.ended_in_split_chunks
+        return State(self._finished + ahead, *self._route.activity(self._sending))
 
 
 def _single(

@@ -62,7 +62,7 @@ class Pool(standard.Pool):
             **options,
         )
         # Unlike an executor, a pool is terminated when the program ends.
-        self._executor._awaits_calls = False
+        self._executor._jobs.awaits_calls = False
         #: Guards the state, and all results.
         self._changed = threading.Condition()
         self._unfinished = 0
@@ -236,7 +236,9 @@ class Pool(standard.Pool):
         self._post(partial(result.finish, (None, error)))
 
     def _mapped(self, func: Callable[..., Any], items: Iterable[Any], chunksize: int | None) -> Mapped:
-        return self._executor._map(func, [items], None, chunksize, None, None, None, None, {})
+        return self._executor._map(
+            func, [items], None, chunksize, None, None, None, None, {}, repeats_failed_chunks=False
+        )
 
     def _start_map(
         self,

@@ -24,6 +24,7 @@ from .._transport._api import ApiClient
 from ._fingerprint import Fingerprint, fingerprint_of
 from ._inputs import Scope, digest_of
 from ._left_jobs import LeftJobs
+from ._policy import ReusePolicy
 from ._store import Index, Store, default_directory
 
 _MAX_REASONS, _MAX_FINGERPRINTS = 3, 256
@@ -67,14 +68,18 @@ if sys.platform != "win32":
     os.register_at_fork(after_in_child=_after_fork)
 
 
-def cache_for(resume: Resume | None, api: ApiClient) -> ResultCache | None:
+def store_for(resume: Resume | None) -> Store | None:
+    """Returns the store that the option `resume=` names, or None if no results are kept."""
     if not isinstance(resume, bool | str | os.PathLike | Keeping | None) or resume == "":
         raise TypeError(f"resume must be True, False or a directory, not {resume!r}")
     if not resume or _is_forked:
         return None
-    directory = (Path(resume).expanduser() if isinstance(resume, str | os.PathLike) else default_directory()).resolve()
+    if isinstance(resume, str | os.PathLike):
+        directory = Path(resume).expanduser().resolve()
+    else:
+        directory = default_directory().resolve()
     with _lock:
-        return ResultCache(_stores.setdefault(directory, Store(directory)), api, reuses=resume is not Keeping.ONLY)
+        return _stores.setdefault(directory, Store(directory))
 
 
 def _note_not_kept(function: str, reason: str, seconds: float) -> None:
@@ -99,7 +104,8 @@ class ResultCache:
     Besides results, those are the open jobs (as a `JobJournal`), and the server's packages (as an `OfferMemory`).
     """
 
-    def __init__(self, store: Store, api: ApiClient, *, reuses: bool) -> None:
+    def __init__(self, store: Store, api: ApiClient, policy: ReusePolicy, *, reuses: bool) -> None:
+        self.policy = policy
         self.store, self.api, self.reuses, self.statements = store, api, reuses, Statements()
         #: The stored results of the scopes so far. A key is removed when a call gets it, so it is used once.
         self.index: Index = {}
@@ -136,7 +142,7 @@ class ResultCache:
             known = self._fingerprints[key] = fingerprint_of(definitions)
         return known
 
-    def begin(self, function: str, scope: Scope, *, is_hybrid: bool) -> None:
+    def begin(self, function: str, scope: Scope) -> None:
         """Registers a scope before its first call. When resuming, also takes over the jobs of killed runs."""
         with _lock:
             if scope.digest in self._begun_scopes:
@@ -144,7 +150,9 @@ class ResultCache:
             self._begun_scopes.add(scope.digest)
             if self.reuses:
                 if (place := (self.store, self.api.http.url)) not in _left_jobs:
-                    _left_jobs[place] = LeftJobs(self.store, self.api, self._program_path, is_patient=not is_hybrid)
+                    _left_jobs[place] = LeftJobs(
+                        self.store, self.api, self._program_path, is_patient=self.policy.waits_for_left_jobs
+                    )
                 self.left_jobs = _left_jobs[place]
                 self.index.update(index := self.store.index(scope.digest))
                 self._stored_functions.update([function] if index else ())

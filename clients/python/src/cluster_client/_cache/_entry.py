@@ -9,7 +9,7 @@ import logging
 import pickle
 import sys
 from collections import defaultdict
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -45,12 +45,13 @@ _MAX_SCOPES, _MAX_ROWS = 64, 8
 class Lookup:
     """The cache as the calls of one pool, `submit` or `map` see it, with the settings of `tasks`."""
 
-    def __init__(
-        self, cache: ResultCache, tasks: ExactTasks, initializer: Initializer, is_reachable: Callable[[], bool]
-    ) -> None:
-        """`is_reachable` tells whether the server may be asked for its packages."""
-        self.cache, self.tasks, self._initializer, self._is_reachable = cache, tasks, initializer, is_reachable
-        tasks.sending.journal = tasks.sending.finder.memory = cache
+    def __init__(self, cache: ResultCache, tasks: ExactTasks, initializer: Initializer) -> None:
+        self.cache, self.tasks, self._initializer, self._is_reachable = (
+            cache,
+            tasks,
+            initializer,
+            cache.policy.can_ask_server,
+        )
         self.trust = conditions_of(tasks.sending.options.fields, cache.api.http.url)
         self._scopes: dict[Hashable, Scope] = {}
         self._rows: dict[int, Any] = {}
@@ -94,7 +95,7 @@ class Lookup:
         if len(self._scopes) >= _MAX_SCOPES:
             self._scopes.clear()
         self._scopes[key] = scope
-        self.cache.begin(name, scope, is_hybrid=self.tasks.pool.is_hybrid)
+        self.cache.begin(name, scope)
         return scope
 
     def condition(self, name: str, scope: Scope, shared: SharedFiles | None = None) -> str:
@@ -122,7 +123,9 @@ class Lookup:
             reason = f"devices computed {name} without your configuration of a library"
         for condition in conditions:
             kind = condition.partition("=")[0]
-            is_checked = kind in (_SHARED, _PATHS) or (kind == _LOCAL_PACKAGES and (is_local or pool.is_hybrid))
+            is_checked = kind in (_SHARED, _PATHS) or (
+                kind == _LOCAL_PACKAGES and (is_local or self.cache.policy.must_match_this_machine)
+            )
             try:
                 if (is_checked or (kind == _PACKAGES and self._is_reachable())) and self.condition(
                     kind, scope
@@ -162,7 +165,11 @@ class Lookup:
             ),
         )
         return reader.read_again(
-            message, calls, wanted, is_batch=_BATCH in label.conditions, is_strict=self.tasks.pool.is_hybrid
+            message,
+            calls,
+            wanted,
+            is_batch=_BATCH in label.conditions,
+            is_strict=self.cache.policy.must_match_this_machine,
         )
 
     def _replay(

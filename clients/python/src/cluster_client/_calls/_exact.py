@@ -78,7 +78,8 @@ class PoolState:
     #: Whether this is a standard process pool that `replace_pools` has redirected to the cluster. It may then belong to
     #: a library that unpickles the results, which is unsafe for results from devices.
     is_replaced: bool = False
-    is_hybrid: bool = False
+    #: Whether a local process takes over the calls that devices cannot run exactly.
+    can_run_locally: bool = False
     #: Whether hybrid mode checks devices' results against local ones. If so, the client omits the warnings about
     #: possible differences that it derives from the user's source code.
     is_compared: bool = False
@@ -98,7 +99,7 @@ class ExactTasks:
 
         It rejects a device's result that contains library objects whose methods would be disabled here for safety.
         """
-        self.sending, self.pool, self._is_strict = sending, pool, is_strict or pool.is_hybrid
+        self.sending, self.pool, self._is_strict = sending, pool, is_strict or pool.can_run_locally
         self._options = options = sending.options
         self.state, self._origin = ProcessSettings(options.variables, pool.generation), Origin.here()
         has_data, has_group = bool(options.files), group_of(options.fields) is not None
@@ -186,7 +187,15 @@ class ExactTasks:
             task.add_done_callback(reader.files.release)
         return task
 
-    def attempt(self, name: str, definitions: Packed, parts: Sequence[Part], listener: Listener | None) -> Task:
+    def attempt(
+        self,
+        name: str,
+        definitions: Packed,
+        parts: Sequence[Part],
+        listener: Listener | None,
+        *,
+        needs_other_machine: bool,
+    ) -> Task:
         """Creates a task that tries calls on a device in hybrid mode, where a local process may run them too.
 
         Its result is a `TentativeResult`, which can still be discarded. Raises `CannotTravel` if the calls must stay
@@ -198,7 +207,8 @@ class ExactTasks:
             raise CannotTravel(problem)
         self._warn_of_differences(definitions)
         reader = self.reader(name, definitions, parts)
-        request = self._request(name, definitions, parts, reader.files)._replace(sending=self.sending.tentative)
+        sending = self.sending.for_attempts(needs_other_machine=needs_other_machine)
+        request = self._request(name, definitions, parts, reader.files)._replace(sending=sending)
         reader.listener = listener
         return Task(request, TentativeReader(reader), Submitted())
 
@@ -248,7 +258,7 @@ class ExactTasks:
         references = [reference for code in codes for reference in code.references]
         # In results, library objects of unapproved classes have their methods disabled, except the ordinary methods of
         # these packages. Hybrid mode names none, because it can run the call locally to get the real object.
-        packages = frozenset() if self.pool.is_hybrid else _packages_of(codes)
+        packages = frozenset() if self.pool.can_run_locally else _packages_of(codes)
         policy = _registry.Policy(self._options.result_types, packages, self._is_strict, references)
         source_paths = {file: path for code in reversed(codes) for file, path in code.source_paths.items()}
         classes = [kind for code in codes for kind in code.classes]

@@ -55,6 +55,17 @@ class TaskFactory(Protocol):
         """Returns the total size of the files from `share=` whose paths appear in a call's arguments."""
 
 
+class ReusableFactory(TaskFactory, Protocol):
+    """A task factory that may serve several consecutive `submit` calls."""
+
+    @property
+    def is_reusable(self) -> bool:
+        """Whether it may be kept for a later `submit`."""
+
+    def is_current(self) -> bool:
+        """Whether a new factory would make the same tasks."""
+
+
 class Route(Protocol):
     """Runs submitted tasks, on devices or also locally, and completes each task's future exactly once."""
 

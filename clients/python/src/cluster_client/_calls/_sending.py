@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any, Protocol
@@ -63,42 +62,88 @@ class JobJournal(Protocol):
     def retired(self, job: str) -> None: ...
 
 
+class MapProgress:
+    """The little that changes while the tasks of one `map` run. The map and the dispatcher share it."""
+
+    def __init__(self, *, keeps_first_job: bool = False) -> None:
+        """With `keeps_first_job`, the first job stays in the server's job list."""
+        self._keeps_next_job = keeps_first_job
+        self._was_slow = False
+        self._has_bar = False
+        self._ended_in_split_chunks = 0
+
+    def take_kept_job(self) -> bool:
+        """Returns whether the job that was just accepted stays in the server's job list."""
+        is_kept = self._keeps_next_job
+        self._keeps_next_job = False
+        return is_kept
+
+    def note_slow_job(self) -> bool:
+        """Records that a job was cancelled to split its slow chunks. Returns whether that has happened before."""
+        was_slow = self._was_slow
+        self._was_slow = True
+        return was_slow
+
+    def show_bar(self) -> None:
+        self._has_bar = True
+
+    @property
+    def has_bar(self) -> bool:
+        """Whether a progress bar shows why the tasks wait."""
+        return self._has_bar
+
+    def count_split_calls(self, ended: int) -> None:
+        self._ended_in_split_chunks += ended
+
+    @property
+    def ended_in_split_chunks(self) -> int:
+        """The number of finished calls in unfinished chunks that are being rerun call by call."""
+        return self._ended_in_split_chunks
+
+
+@dataclass(frozen=True, eq=False)
 class Sending:
-    """The options and the mutable state of a group of tasks that may be batched into the same server job.
+    """The options of a group of tasks that may be batched into the same server job.
 
     Each `map` has its own instance, and all `submit` calls of a client share one.
     """
 
-    def __init__(self, finder: Finder, uploads: Uploads, options: Options, task_limit: TaskLimit | None = None) -> None:
-        self.finder, self.uploads, self.options, self.task_limit = finder, uploads, options, task_limit
-        self.is_private = is_private(options.fields)
-        #: Whether the next job stays in the server's job list.
-        self.is_kept = False
-        #: Whether `shutdown` and the end of the program wait for the tasks.
-        self.is_awaited = True
-        #: Whether a progress bar shows why the tasks wait.
-        self.has_bar = False
-        #: Whether a device may stop a chunk after a slow call, and hand back the remaining calls without running them.
-        self.may_split = False
-        #: Whether a chunk of calls that fails as a whole is retried one call at a time, so that its good calls succeed.
-        self.repeats_failed_chunks = False
-        #: Whether a job of this `map` was already cancelled once, in order to resubmit its slow chunks as single calls.
-        self.was_slow = False
-        #: For the progress bar: the number of finished calls in unfinished chunks that are being rerun call by call.
-        self.ended_in_split_chunks = 0
-        #: Whether to keep the tasks from the browser that `cluster up` starts on the server's machine.
-        #: Hybrid mode sets this.
-        self.needs_other_machine = False
-        self.watches_state = False
-        self.journal: JobJournal | None = None
-        self._fixed = {name: uploads.blob(it) for name, it in options.files.items() if not isinstance(it, str | Path)}
+    finder: Finder
+    uploads: Uploads
+    options: Options
+    task_limit: TaskLimit | None = None
+    journal: JobJournal | None = None
+    #: Whether `shutdown` and the end of the program wait for the tasks.
+    is_awaited: bool = True
+    #: Whether a device may stop a chunk after a slow call, and hand back the remaining calls without running them.
+    may_split: bool = False
+    #: Whether a chunk of calls that fails as a whole is retried one call at a time, so that its good calls succeed.
+    repeats_failed_chunks: bool = False
+    #: Whether to keep the tasks from the browser that `cluster up` starts on the server's machine.
+    needs_other_machine: bool = False
+    #: Whether devices report the state that calls leave behind.
+    watches_state: bool = False
+    progress: MapProgress = field(default_factory=MapProgress)
+    #: The blobs of those `files` that were given as bytes. Copies share them, so that each is hashed once.
+    _fixed: dict[str, Blob] = field(default_factory=dict)
+    _for_attempts: dict[bool, Sending] = field(default_factory=dict, init=False)
+
+    def __post_init__(self) -> None:
+        for name, content in self.options.files.items():
+            if name not in self._fixed and not isinstance(content, str | Path):
+                self._fixed[name] = self.uploads.blob(content)
 
     @cached_property
-    def tentative(self) -> Sending:
-        """A copy for the attempts of a hybrid run, in which devices run whole chunks and report leftover state."""
-        twin = copy.copy(self)
-        twin.may_split, twin.watches_state = False, True
-        return twin
+    def is_private(self) -> bool:
+        return is_private(self.options.fields)
+
+    def for_attempts(self, *, needs_other_machine: bool) -> Sending:
+        """Returns the variant for a hybrid run's attempts, in which devices run whole chunks and report state."""
+        if needs_other_machine not in self._for_attempts:
+            self._for_attempts[needs_other_machine] = replace(
+                self, may_split=False, watches_state=True, needs_other_machine=needs_other_machine
+            )
+        return self._for_attempts[needs_other_machine]
 
     def files(self) -> dict[str, Blob]:
         """Returns the blobs for `files=`, with their current content."""

@@ -47,7 +47,7 @@ class AcceptedJob:
         self.has_chunks, self.is_replaced = any(task.single for task in batch.tasks), False
         #: The tasks that are not done, including those whose results are being read.
         self.open = set(batch.tasks)
-        self._is_kept, batch.sending.is_kept = batch.sending.is_kept, False
+        self._is_kept = batch.sending.progress.take_kept_job()
         self.begin = time.monotonic()
         self.size = len(batch.tasks)
         self.seq = self.started = self.result_bytes = 0

@@ -467,15 +467,15 @@ class Dispatcher:
             with self._lock:
                 outcomes[position] = single.result()[0] if error is None else (None, error)
                 del singles[position]
-                chunk.sending.ended_in_split_chunks += 1
+                chunk.sending.progress.count_split_calls(1)
                 if singles:
                     return
-                chunk.sending.ended_in_split_chunks -= len(outcomes)
+                chunk.sending.progress.count_split_calls(-len(outcomes))
             chunk.complete(outcomes)
 
         self._detach(chunk)
         with self._lock:
-            chunk.sending.ended_in_split_chunks += len(outcomes) - len(singles)
+            chunk.sending.progress.count_split_calls(len(outcomes) - len(singles))
         for position, single in list(singles.items()):
             single.add_done_callback(partial(fill, position))
             if self._is_cancelling:
@@ -521,8 +521,8 @@ class Dispatcher:
         """
         calls_to_split = 0
         if job.is_replaced:
-            calls_to_split = sys.maxsize if job.sending.was_slow else _FIRST_SPLIT_CALLS
-            job.sending.was_slow = True
+            was_slow = job.sending.progress.note_slow_job()
+            calls_to_split = sys.maxsize if was_slow else _FIRST_SPLIT_CALLS
         # The chunks that stay whole go into a job of their own. If they shared one with the slow single calls, devices
         # would report that job as slow, and these chunks would be split too.
         needs_own_job = job.is_replaced

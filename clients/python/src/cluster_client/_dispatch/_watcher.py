@@ -68,6 +68,6 @@ class Watcher:
     def _report(self, jobs: Sequence[AcceptedJob]) -> None:
         waits: dict[str, str] = {}
         for job in jobs:
-            if (reason := job.lasting_wait()) and not job.sending.has_bar:
+            if (reason := job.lasting_wait()) and not job.sending.progress.has_bar:
                 waits.setdefault(reason, job.name)
         self._reporter.report(waits)

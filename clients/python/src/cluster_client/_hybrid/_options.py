@@ -22,7 +22,10 @@ _EXCLUDED_FOR_REPLACED = {
 
 def check_options(options: Mapping[str, Any], *, is_replacing: bool = False) -> None:
     """Raises `ValueError` for an option that cannot be used with `hybrid=True`."""
-    for name, remedy in (_EXCLUDED | (_EXCLUDED_FOR_REPLACED if is_replacing else {})).items():
+    excluded = _EXCLUDED
+    if is_replacing:
+        excluded = _EXCLUDED | _EXCLUDED_FOR_REPLACED
+    for name, remedy in excluded.items():
         value = options.get(name)
         if value or (name == "seed" and value is not None):
             raise ValueError(f"{name}= cannot be used together with hybrid=True. {remedy}")
@@ -33,12 +36,13 @@ def check_options(options: Mapping[str, Any], *, is_replacing: bool = False) -> 
         )
 
 
-def check_counts(*, is_hybrid: object, local_workers: object, compare: object) -> None:
+def check_counts(*, hybrid: object, local_workers: object, compare: object) -> None:
     """Raises `ValueError` if `local_workers` is not a positive integer, or if an option needs `hybrid=True`.
 
     The options that need it are `local_workers=` and `compare=False`.
     """
-    if not is_hybrid and (local_workers is not None or not compare):
-        raise ValueError(f"{'compare=False' if local_workers is None else 'local_workers='} needs hybrid=True")
+    if not hybrid and (local_workers is not None or not compare):
+        option = "compare=False" if local_workers is None else "local_workers="
+        raise ValueError(f"{option} needs hybrid=True")
     if local_workers is not None and (type(local_workers) is not int or local_workers < 1):
         raise ValueError(f"local_workers= must be an integer of at least 1, not {local_workers!r}")

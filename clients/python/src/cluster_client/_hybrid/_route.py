@@ -99,9 +99,16 @@ class HybridTasks(ExactTasks):
         task.unpacked = partial(self.function, *arguments, **named), error
         return task
 
-    def sendable(self, request: Request, listener: Listener | None) -> Sendable:
+    def sendable(self, request: Request, listener: Listener | None, *, needs_other_machine: bool) -> Sendable:
         super().check(request.definitions)
-        new_attempt = partial(self.attempt, request.name, request.definitions, request.parts, listener)
+        new_attempt = partial(
+            self.attempt,
+            request.name,
+            request.definitions,
+            request.parts,
+            listener,
+            needs_other_machine=needs_other_machine,
+        )
         return Sendable(identities_of(request.definitions), None, new_attempt)
 
 
@@ -146,11 +153,12 @@ class _Work(Work):
     def pack(self, others: Sequence[_Work] = ()) -> Sendable:
         if self.unpacked:
             raise self.unpacked[1]
-        self._run.prepare(self.request.sending)
+        self._run.confirm_options(self.request.sending)
         works = [self, *takewhile(self._goes_with, others)]
         calls = [*fitting(work.request.parts[1:] for work in works)]
         request = self.request._replace(parts=[self.request.parts[0], *chain.from_iterable(calls)])
-        return self.factory.sendable(request, self.listener)._replace(tasks=len(calls))
+        sendable = self.factory.sendable(request, self.listener, needs_other_machine=self._run.needs_other_machine)
+        return sendable._replace(tasks=len(calls))
 
     def _goes_with(self, other: _Work) -> bool:
         """A listener follows the calls of only one task, so a task with one goes by itself."""

@@ -110,13 +110,14 @@ class HybridRun:
         self.fleet.wait_until_known((self._began_at or 0) + _CLOSING_SECONDS - self.now())
         return self.fleet.is_reachable
 
-    def prepare(self, sending: Sending) -> None:
-        """Prepares tasks for sending: has the server confirm that it supports their device group and privacy options.
-
-        Also excludes a browser that the server runs on this machine, which would compete with the local processes.
-        """
+    def confirm_options(self, sending: Sending) -> None:
+        """Has the server confirm that it supports the device group and privacy options of tasks that will be sent."""
         self.connection.guard.check_with_server(sending.options.fields)
-        sending.needs_other_machine = self.fleet.has_own_browser
+
+    @property
+    def needs_other_machine(self) -> bool:
+        """Whether the server runs a browser on this machine, which would compete with the local processes."""
+        return self.fleet.has_own_browser
 
     # The methods that each pool's task queue calls, as declared by the protocol `Host` in `_queue.py`
 

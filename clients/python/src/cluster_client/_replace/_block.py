@@ -34,13 +34,21 @@ def replace_pools(**options: Any) -> Iterator[None]:
 
 def begin(options: dict[str, Any]) -> Replacement:
     """Replaces the pools from now on."""
-    if (outer := active[-1] if active else None) and outer.restriction and "url" not in options:
-        options = {name: outer.options[name] for name in ("url", "key") if name in outer.options} | options
-    if outer and outer.is_hybrid:
-        options = {name: outer.options[name] for name in ("hybrid", "compare") if name in outer.options} | options
+    if active:
+        options = _inherited(active[-1], options) | options
     replacement = Replacement(options)
     if replacement.restriction:
         _restrictions.begin(replacement.restriction)
     active.append(replacement)
     _hooks.install()
     return replacement
+
+
+def _inherited(outer: Replacement, options: dict[str, Any]) -> dict[str, Any]:
+    """Returns the options that a block with `options` takes from the block around it."""
+    names = []
+    if outer.restriction and "url" not in options:
+        names += ["url", "key"]
+    if outer.is_hybrid:
+        names += ["hybrid", "compare"]
+    return {name: outer.options[name] for name in names if name in outer.options}

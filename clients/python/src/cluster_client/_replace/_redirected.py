@@ -5,7 +5,6 @@ from __future__ import annotations
 import functools
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Executor, ProcessPoolExecutor
-from dataclasses import replace
 from typing import Any
 
 from .._api._executor import ClusterExecutor
@@ -17,11 +16,14 @@ from .._errors import RanLocally
 from .._processes._pool import LocalPool
 from .._results._unpickling import ResultIsPickle
 from .._support._notices import Origin
+from .._support._task import Outcome
 from ._replacement import active
 from ._shared_pool import generations
 
 
 class RedirectedExecutor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[misc, unused-ignore]
+    _reports_reuse = False
+
     def __init__(
         self,
         max_workers: int | None = None,
@@ -34,24 +36,24 @@ class RedirectedExecutor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[
         if max_workers is not None and max_workers <= 0:
             raise ValueError("max_workers must be greater than 0")
         block = active[-1]
-        options: dict[str, Any] = block.options | (
-            {} if initializer is None else {"initializer": initializer, "initargs": initargs}
-        )
-        options |= {} if max_tasks_per_child is None else {"max_tasks_per_child": max_tasks_per_child}
-        # An initializer may have configured libraries, which the next pool must not inherit.
-        self._warm = [] if options.get("initializer") else block.warm
+        options = block.options.copy()
+        if initializer is not None:
+            options |= {"initializer": initializer, "initargs": initargs}
+        if max_tasks_per_child is not None:
+            options["max_tasks_per_child"] = max_tasks_per_child
+        self._warm = block.warm
+        if options.get("initializer"):  # It may configure libraries, which the next pool must not inherit.
+            self._warm = []
         try:
             session = self._warm.pop()
         except IndexError:
-            session = block.executor._new_session()
-        super().__init__(**options | {"session": options.get("session", session)})
-        block.has_pools, first = True, block.executor
-        self._connection.finder, self._seeds = first._connection.finder, first._seeds
-        self._cache, self._reports_reuse = first._cache, False
-        sharing = self._pool_state.sharing
-        self._pool_state = replace(first._pool_state, sharing=sharing, generation=next(generations), frozen={})
+            session = block.context.jobs.new_session()
+        options.setdefault("session", session)
+        super().__init__(**options)
+        block.has_pools = True
+        self._context.join(block.context, next(generations))
         self._local = LocalPool(functools.partial(_LocalExecutor, max_workers, mp_context))
-        self._dispatcher.run_locally = functools.partial(_run_locally, self._local, self._pool_state.warned)
+        self._dispatcher.run_locally = functools.partial(_run_locally, self._local, self._context.pool.warned)
 
     def map(self, fn: Callable[..., Any], *iterables: Iterable[Any], **options: Any) -> Iterator[Any]:
         if "submit" in vars(self):  # tqdm wraps it to count the calls of the standard `map`.
@@ -82,13 +84,15 @@ def _run_locally(pool: LocalPool, warned: Warned, task: Task, request: Request) 
     if text not in warned.texts:
         warned.texts.add(text)
         Origin.here().issue(RanLocally(text))
+
+    def on_end(outcomes: list[Outcome], error: BaseException | None, _: str | None) -> None:
+        if error:
+            task.fail(error)
+        else:
+            task.complete(outcomes)
+
     if task.start():
-        pool.run(
-            task,
-            request,
-            working_directory(),
-            lambda outcomes, error, _: task.fail(error) if error else task.complete(outcomes),
-        )
+        pool.run(task, request, working_directory(), on_end)
 
 
 class RedirectedPool(Pool):

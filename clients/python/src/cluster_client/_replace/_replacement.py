@@ -7,7 +7,7 @@ import os
 from pathlib import Path
 from typing import Any
 
-from .._api._executor import ClusterExecutor
+from .._api._executor import ClusterExecutor, context_of
 from .._calls._seeds import Seeds
 from .._files._paths import roots_of
 from .._hybrid._bar import RunBar
@@ -32,24 +32,33 @@ class Replacement:
         if isinstance(options.get("resume"), str | os.PathLike) and options["resume"]:
             options = options | {"resume": Path(options["resume"]).expanduser().absolute()}
         self.options: dict[str, Any] = {"progress": False, **options, **paths}
+        executor_options = self.options.copy()
         # A hybrid block uses the program's own processes, so it must not need loky to count the cores.
-        sized: Any = {"local_workers": 1} if options.get("hybrid") and options.get("local_workers") is None else {}
+        if options.get("hybrid") and options.get("local_workers") is None:
+            executor_options["local_workers"] = 1
         #: Serves joblib, and rejects wrong options before the program starts.
-        self.executor = ClusterExecutor(**self.options | sized)
-        self.executor._pool_state.is_replaced = True
-        self.restriction = _restrictions.Restriction.of(self.executor.url, self.executor._options.fields)
-        self.is_hybrid = self.executor._is_hybrid
-        if self.is_hybrid and self.options["progress"]:
-            self.executor._hybrid_run.bar = RunBar()
+        self.executor = ClusterExecutor(**executor_options)
+        self.context = context_of(self.executor)
+        self.context.pool.is_replaced = True
+        fields = self.context.jobs.options.fields
+        self.restriction = _restrictions.Restriction.of(self.executor.url, fields)
+        if self.context.hybrid_run and self.options["progress"]:
+            self.context.hybrid_run.bar = RunBar()
         self.process = os.getpid()
         #: The sessions of pools that have shut down. Many programs open a pool for each step.
         self.warm: list[str] = []
-        self.has_pools, first = False, self.executor._options.fields["session"]
-        self._sessions = Sessions(first, self.executor._new_session, is_named="session" in options)
+        self.has_pools = False
+        self._sessions = Sessions(fields["session"], self.context.jobs.new_session, is_named="session" in options)
+
+    @property
+    def is_hybrid(self) -> bool:
+        return self.context.hybrid_run is not None
 
     def share(self, initializer: tuple[Any, Any], pickler: Any, *, sends_globals: bool = False) -> SharedPool:
-        shared = SharedPool(self.executor, self.options, self._sessions, initializer, sends_globals=sends_globals)
-        self.has_pools, shared.pickler, shared.advisor = True, pickler, self.advisor
+        shared = SharedPool(self.context, self.options, self._sessions, initializer, sends_globals=sends_globals)
+        shared.pickler = pickler
+        shared.advisor = self.advisor
+        self.has_pools = True
         return shared
 
 
@@ -58,9 +67,12 @@ active: list[Replacement] = []
 
 def current() -> Replacement | None:
     """Returns the innermost block. A forked child lacks its threads: it gets a new one, or none if that is hybrid."""
-    if active and (block := active[-1]).process != os.getpid():
+    if not active:
+        return None
+    block = active[-1]
+    if block.process != os.getpid():
         if block.is_hybrid:
             return None
         Replacement.__init__(block, block.options)
-        block.executor._seeds = Seeds(repr(multiprocessing.current_process()._identity).encode())
-    return active[-1] if active else None
+        block.context.jobs.seeds = Seeds(repr(multiprocessing.current_process()._identity).encode())
+    return block

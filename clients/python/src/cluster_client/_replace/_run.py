@@ -166,7 +166,8 @@ def _command(given: argparse.Namespace, added: dict[str, Any]) -> str:
 
 
 def _note_kept_results(replacement: Replacement, given: argparse.Namespace) -> None:
-    if (cache := replacement.executor._cache) is None or replacement.process != os.getpid():
+    cache = replacement.context.cache
+    if cache is None or replacement.process != os.getpid():
         return
     cache.store.collect()
     flags = _join(["--resume", *_flags(vars(given) | {"resume": None})])
@@ -177,7 +178,7 @@ def _note_kept_results(replacement: Replacement, given: argparse.Namespace) -> N
 
 
 def _note_unused(replacement: Replacement, name: str, process: int) -> None:
-    if process == os.getpid() and not (replacement.has_pools or replacement.executor._submissions):
+    if process == os.getpid() and not (replacement.has_pools or replacement.context.jobs.has_submitted):
         pools = "multiprocessing.Pool, ProcessPoolExecutor or joblib.Parallel with several processes"
         sys.stderr.write(f"note: no pool was replaced, because the main process of {name} opened no {pools}\n")
 

@@ -13,7 +13,7 @@ from functools import cached_property, partial
 from types import MethodType
 from typing import Any
 
-from .._api._executor import ClusterExecutor
+from .._api._context import ExecutorContext
 from .._cache._entry import Entry, Lookup
 from .._cache._fingerprint import Digest, Hasher
 from .._cache._inputs import initializer_of
@@ -51,7 +51,7 @@ class SharedPool:
 
     def __init__(
         self,
-        executor: ClusterExecutor,
+        context: ExecutorContext,
         options: dict[str, Any],
         sessions: Sessions,
         initializer: Any,
@@ -59,21 +59,29 @@ class SharedPool:
         sends_globals: bool,
     ) -> None:
         """`initializer` has the function and its arguments. With `sends_globals`, each task has the current globals."""
-        self.run, self._executor, self._options, self._cache = executor._hybrid_run, executor, options, executor._cache
-        self._initializer, self._sends_globals, self._generation = initializer, sends_globals, next(generations)
+        assert context.hybrid_run
+        self.run = context.hybrid_run
+        self._jobs = context.jobs
+        self._cache = context.cache
+        self._block_state = context.pool
+        self._options = options
+        self._initializer = initializer
+        self._sends_globals = sends_globals
+        self._generation = next(generations)
         self._sessions = sessions
         # Forked processes inherit context variables, such as decimal's precision, from the thread that opens the pool.
         self._context = contextvars.copy_context()
         self._restriction_changes = _restrictions.changes()
         self._hashing_seconds = defaultdict[Function, deque[float]](lambda: deque([0.0], maxlen=3))
-        self._fields, self._contradiction = dict(executor._options.fields), None
+        self._fields = dict(context.jobs.options.fields)
+        self._contradiction: ClusterError | None = None
         try:
-            self._fields = executor._fields_with({})
+            self._fields = context.jobs.fields_with({})
         except ClusterError as error:
             self._contradiction = error
 
     def open(self, processes: int, wake: Callable[[], None], has_ended: Callable[[], bool]) -> None:
-        self.queue = self.run.new_queue(processes, wake, has_ended, self._executor._max_in_flight)
+        self.queue = self.run.new_queue(processes, wake, has_ended, self._jobs.max_in_flight)
         self.queue.on_bypassed = self._count_skipped
 
     @property
@@ -85,7 +93,7 @@ class SharedPool:
     def _state(self) -> PoolState:
         sharing = Sharing(self._options["share"], self._options["outputs"], self._initializer[1])
         frozen: Any = None if self._sends_globals else {}
-        return replace(self._executor._pool_state, sharing=sharing, generation=self._generation, frozen=frozen)
+        return replace(self._block_state, sharing=sharing, generation=self._generation, frozen=frozen)
 
     # The cache
 
@@ -108,17 +116,15 @@ class SharedPool:
     @cached_property
     def _lookup(self) -> Lookup:
         assert self._cache
-        tasks = ExactTasks(self._executor._sending(replace(self._executor._options, fields=self._fields)), self._state)
-        return Lookup(self._cache, tasks, initializer_of(*self._initializer), self.run.is_reachable)
+        tasks = ExactTasks(self._jobs.sending(replace(self._jobs.options, fields=self._fields)), self._state)
+        return Lookup(self._cache, tasks, initializer_of(*self._initializer))
 
     def entry(self, function: Function, chunk: Chunk) -> Entry | None:
         """Gives calls their place in the cache, unless that would take a noticeable part of their time."""
-        if (cache := self._cache) is None:
+        if self._cache is None:
             return None
-        costs, seconds, began = self._hashing_seconds[function], function.local.mean or math.inf, time.thread_time()
-        may_be_slow = seconds >= SLOW_SECONDS or function.timed_tasks_due
-        is_short = seconds * len(chunk.items) < _MIN_KEPT_SECONDS or seconds < 20 * min(costs)
-        if (seconds < 2 * min(costs) if may_be_slow else is_short) and not cache.has_results(function.name):
+        began = time.thread_time()
+        if not (self._is_worth_keeping(function, len(chunk.items)) or self._cache.has_results(function.name)):
             self._count_skipped(function, len(chunk.items))
             return None
         digests: Sequence[Digest | Exception]
@@ -129,21 +135,33 @@ class SharedPool:
             except Exception as error:
                 digests = [error] * len(chunk.items)
         lookup.tasks.files.renew()
-        entry = lookup.entry(function.name, digests, None if self._sends_globals else self._generation)
-        costs.append((time.thread_time() - began) / len(digests))
+        version = None if self._sends_globals else self._generation
+        entry = lookup.entry(function.name, digests, version)
+        self._hashing_seconds[function].append((time.thread_time() - began) / len(digests))
         return entry
+
+    def _is_worth_keeping(self, function: Function, calls: int) -> bool:
+        seconds = function.local.mean or math.inf
+        hashing_seconds = min(self._hashing_seconds[function])
+        if seconds >= SLOW_SECONDS or function.timed_tasks_due:  # Slow calls may be among these.
+            return seconds >= 2 * hashing_seconds
+        return seconds * calls >= _MIN_KEPT_SECONDS and seconds >= 20 * hashing_seconds
 
     # Devices
 
     @cached_property
     def _packed_initializer(self) -> Packed | None:
-        return None if self._initializer[0] is None else packed_initializer(*self._initializer)
+        if self._initializer[0] is None:
+            return None
+        return packed_initializer(*self._initializer)
 
     def _current_sending(self) -> Sending:
-        session = self._sessions.choose(self.queue, self._initializer[0], packed := self._packed_initializer)
+        packed = self._packed_initializer
+        session = self._sessions.choose(self.queue, self._initializer[0], packed)
         if self._sending is None or self._sending.options.fields["session"] != session:
-            options = replace(self._executor._options, fields=self._fields | {"session": session}, initializer=packed)
-            self._sending = self._executor._sending(options)
+            options = replace(self._jobs.options, fields=self._fields | {"session": session}, initializer=packed)
+            # A hybrid run leaves no jobs for a later one to pick up.
+            self._sending = replace(self._jobs.sending(options), journal=None)
         return self._sending
 
     def pack(self, calls: Iterator[Call], entry_of: Callable[[int], Entry | None], *, is_joblib: bool) -> Sendable:
@@ -157,7 +175,7 @@ class SharedPool:
             callee, args, kwargs = next(calls)
             packer = tasks.packer(callee)
             first = packer.call(args, kwargs)
-        self.run.prepare(tasks.sending)
+        self.run.confirm_options(tasks.sending)
         definitions = packer.definitions()
 
         def further() -> Iterator[list[Part]]:
@@ -165,7 +183,8 @@ class SharedPool:
                 with no_fork():
                     part = packer.call(*call[1:])
                 # Other code would need a comparison of its own.
-                if (now := packer.definitions()).key != definitions.key or not definitions.needs.covers(now.needs):
+                now = packer.definitions()
+                if now.key != definitions.key or not definitions.needs.covers(now.needs):
                     return
                 yield [part]
 
@@ -173,16 +192,27 @@ class SharedPool:
         tasks.check(definitions)
         if is_joblib:
             check_scikit_learn(tasks.sending, packer.definitions)
-        new_attempt = partial(tasks.attempt, packer.name, definitions, [packer.callee, *parts], entry_of(len(parts)))
+        new_attempt = partial(
+            tasks.attempt,
+            packer.name,
+            definitions,
+            [packer.callee, *parts],
+            entry_of(len(parts)),
+            needs_other_machine=self.run.needs_other_machine,
+        )
         return Sendable(identities_of(definitions), definitions.key, new_attempt, len(parts))
 
 
 def _is_same_callee(one: Any, other: Any) -> bool:
     """Also recognises the bound methods and partials that a loop creates again for each call."""
     if type(one) is type(other) is partial:
-        mine, theirs = (([*map(id, (*it.args, *it.keywords.values()))], [*it.keywords]) for it in (one, other))
-        return mine == theirs and _is_same_callee(one.func, other.func)
+        return _bound_arguments(one) == _bound_arguments(other) and _is_same_callee(one.func, other.func)
     return one is other or (type(one) is type(other) is MethodType and one == other)
+
+
+def _bound_arguments(function: partial[Any]) -> tuple[list[int], list[str]]:
+    values = *function.args, *function.keywords.values()
+    return [id(it) for it in values], list(function.keywords)
 
 
 def readable_calls(chunk: Chunk) -> list[Call]:
