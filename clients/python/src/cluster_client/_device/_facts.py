@@ -249,6 +249,8 @@ class Facts(Concern):
     def end_call(self, error: BaseException | None) -> None:
         if "LC_NUMERIC" in sent.get("locale", ()) and _remote.is_spelled(_LOCAL_NUMBER):
             _notices.add("fact", "locale")
+        if sent.get("maxsize", 0) > _MAXSIZE and _word_size.has_unchecked_numpy():
+            _notices.add("fact", "build")
         if error is None:
             return
         if sent.get("maxsize", 0) > _MAXSIZE and (fact := _word_size.cause_of(error)):

@@ -26,6 +26,8 @@ REPORTS = {
     "random": "exceeded the 32 bits of np.random on devices. Use np.random.default_rng(), which draws int64",
     "index": "passed int64 as indices or counts, which have 32 bits on devices. Convert them with .astype(np.intp)",
     "size": "used a length above 2**31 - 1, the limit on devices with their 32 bits. Divide the range or the data",
+    "build": "ran with an unknown build of numpy, in which an overflow of its 32-bit default integer goes unreported. "
+    "Use dtype=np.int64 where values can exceed 2**31, or the server's numpy",
 }
 #: The texts of the errors behind these reports.
 _ERRORS = {
@@ -46,6 +48,15 @@ def cause_of(error: BaseException) -> str | None:
     """The key in `REPORTS` for an error that 64 bits would probably have avoided."""
     text = error.args[0] if isinstance(error, OverflowError | ValueError | TypeError) and error.args else None
     return next((key for key, it in _ERRORS.items() if isinstance(text, str) and re.search(it, text)), None)
+
+
+def has_unchecked_numpy() -> bool:
+    """Whether numpy is imported, but the runtime could not add its overflow checks to this build.
+
+    The runtime warns of that during the import, which is usually before the first call, so no caller would see it.
+    """
+    applied = getattr(sys.modules.get("_cluster.numpy_hooks"), "applied", None)
+    return applied is not None and not applied and "numpy" in sys.modules
 
 
 def islice(iterable: Any, *bounds: Any) -> Any:
