@@ -12,7 +12,7 @@ import pytest
 from environment import COMPILED, Site
 
 from cluster_client import CannotTravel, ClusterError, ClusterExecutor, DeviceDiffers, PackageUpload
-from cluster_client.__main__ import main
+from cluster_client._command import main
 from cluster_client._device import _forks, _notices
 from cluster_client._device._concern import Item
 from cluster_client._device._imports import Imports

@@ -20,7 +20,7 @@ from test_futures import until
 
 from cluster_client import ClusterExecutor
 from cluster_client._cache import _store
-from cluster_client._cache._inputs import conditions_of
+from cluster_client._cache._conditions import trust_conditions
 from cluster_client._cache._store import FILE_NAME, LARGE_DIRECTORY, Label, Store
 from cluster_client._codec._decoder import loads
 
@@ -345,8 +345,8 @@ def test_run_with_redundancy_reuses_only_checked_results(project):
     ],
 )
 def test_result_is_reused_only_if_its_group_and_redundancy_were_at_least_as_strict(earlier, now, is_reused):
-    assert (set(conditions_of(now, "a")) <= set(conditions_of(earlier, "a"))) == is_reused
-    assert not now or not set(conditions_of(now, "a")) <= set(conditions_of(now, "another server"))
+    assert (set(trust_conditions(now, "a")) <= set(trust_conditions(earlier, "a"))) == is_reused
+    assert not now or not set(trust_conditions(now, "a")) <= set(trust_conditions(now, "another server"))
 
 
 def kill_after_submitting(project, state, script, received=0):

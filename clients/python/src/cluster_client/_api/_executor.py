@@ -193,6 +193,7 @@ class ClusterExecutor(BaseExecutor):
         self._route = CachedRoute(self._route, self._connection.script)
         if self._hybrid_run:
             cache.before_report = self._hybrid_run.count_bypassed
+            cache.expect_local_results()
 
     @property
     def _hybrid_run(self) -> HybridRun | None:

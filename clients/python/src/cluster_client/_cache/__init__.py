@@ -5,4 +5,8 @@ equal calls before it. Neither depends on chunks, or on where the call runs. A s
 which describe the place that computed it, and which the run that reuses it must accept.
 
 A `Lookup` finds stored results, and makes an `Entry` for the other calls. Execution knows that only as a `Listener`.
+
+A device has only the inputs that were sent. A local process can read anything, so it also writes a `Record` of the
+inputs that its calls were seen to use (`_observer`, `_recorder`, `_dependencies`), which a later run compares
+(`_validation`). For inputs that nothing shows, that run reports the project's changed files (`_project`, `_journal`).
 """

@@ -12,7 +12,6 @@ import threading
 import time
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Sequence
-from functools import partial
 from pathlib import Path
 
 from .._calls._futures import Task
@@ -21,13 +20,18 @@ from .._packages._resolver import Offer
 from .._pickling._statements import Statements
 from .._support._display import write_line
 from .._transport._api import ApiClient
+from . import _journal, _observer
 from ._fingerprint import Fingerprint, fingerprint_of
-from ._inputs import Scope, digest_of
+from ._inputs import Scope, describe_part, digest_of
+from ._journal import Journal
 from ._left_jobs import LeftJobs
 from ._policy import ReusePolicy
-from ._store import Index, Store, default_directory
+from ._project import ChangedFiles, project_roots
+from ._record import Record
+from ._report import Report, note_on_changed_files
+from ._store import Index, Label, Store, default_directory
 
-_MAX_REASONS, _MAX_FINGERPRINTS = 3, 256
+_MAX_FINGERPRINTS = 256
 #: The pause between two collections of the records of local processes.
 _COLLECT_SECONDS = 0.5
 #: The user is told that results are not kept once they have cost this much time.
@@ -89,13 +93,23 @@ def _note_not_kept(function: str, reason: str, seconds: float) -> None:
         write_line(f"note: results of {function} are not kept for resuming. Reason: {reason}")
 
 
-def _collect(store: Store, *, repeats: bool = False) -> None:
+def _collect(store: Store) -> None:
+    for problem in store.collect():
+        _note_not_kept(*problem)
+
+
+def _keep_collecting(store: Store) -> None:
     while True:
-        for problem in store.collect():
-            _note_not_kept(*problem)
-        if not repeats:
-            return
+        _collect(store)
+        _journal.mark_alive()
         time.sleep(_COLLECT_SECONDS)
+
+
+def _label_of(task: Task) -> Label | None:
+    entry = getattr(task.reader, "listener", None)
+    if entry is None:
+        return None
+    return next(iter(entry.labels(task.reader)), None)
 
 
 class ResultCache:
@@ -105,21 +119,35 @@ class ResultCache:
     """
 
     def __init__(self, store: Store, api: ApiClient, policy: ReusePolicy, *, reuses: bool) -> None:
+        self.store = store
+        self.api = api
         self.policy = policy
-        self.store, self.api, self.reuses, self.statements = store, api, reuses, Statements()
+        self.reuses = reuses
+        self.statements = Statements()
         #: The stored results of the scopes so far. A key is removed when a call gets it, so it is used once.
         self.index: Index = {}
         self.left_jobs: LeftJobs | None = None
+        #: None until `expect_local_results`.
+        self.journal: Journal | None = None
         #: Brings the counts of calls up to date.
         self.before_report: Callable[[], object] = bool
         self._fingerprints: dict[Hashable, Fingerprint] = {}
         self._program_path = os.path.realpath(sys.argv[0]) if sys.argv and sys.argv[0] else ""
-        self._unreported_calls = self._reused_calls = 0
+        self._roots = project_roots()
+        self._report = Report()
         self._begun_scopes: set[str] = set()
         self._stored_functions: set[str] = set()
-        self._reasons: dict[str, None] = {}
-        #: For the local results that were reused: the files that were checked, and the inputs that could not be.
-        self._checked: tuple[set[str], set[str]] | None = None
+        self._checked_code = {self._program_path}
+        #: The scan of the project since the last report, and the earlier runs that it was compared with.
+        self._scan: ChangedFiles | None = None
+        self._compared_runs: set[int] = set()
+
+    def expect_local_results(self) -> Journal:
+        """Starts the journal of the files that this run writes."""
+        if self.journal is None:
+            self.journal = _journal.begin(str(self.store.directory), self._program_path, self._roots)
+            _observer.observe_writes()
+        return self.journal
 
     def remember_offer(self, server: str, offer: Offer) -> None:
         """Saves the list of packages that a server offers, so that a later run can resume while that server is away.
@@ -130,17 +158,23 @@ class ResultCache:
         self.store.begin_scope(digest_of([server, parts]), server, _PACKAGES_RECORD_NAME, parts)
 
     def earlier_offer(self, server: str) -> Offer | None:
-        parts = self.store.earlier_parts(server, _PACKAGES_RECORD_NAME) if self.reuses else None
-        return Offer(**{field: json.loads(text) for field, text in parts.items()}) if parts else None
+        if not self.reuses:
+            return None
+        parts = self.store.earlier_parts(server, _PACKAGES_RECORD_NAME)
+        if not parts:
+            return None
+        return Offer(**{field: json.loads(text) for field, text in parts.items()})
 
     def fingerprint(self, definitions: Sequence[object], version: Hashable) -> Fingerprint:
         """Hashes code once for each `version` of its globals. Without one, the globals may change at any time."""
-        known = self._fingerprints.get(key := (version, *map(id, definitions)))
-        if not (known and (version or (known.stamp and known.stamp.is_current()))):
-            if len(self._fingerprints) >= _MAX_FINGERPRINTS:
-                self._fingerprints.clear()
-            known = self._fingerprints[key] = fingerprint_of(definitions)
-        return known
+        key = version, *map(id, definitions)
+        known = self._fingerprints.get(key)
+        if known and (version or (known.stamp and known.stamp.is_current())):
+            return known
+        if len(self._fingerprints) >= _MAX_FINGERPRINTS:
+            self._fingerprints.clear()
+        fingerprint = self._fingerprints[key] = fingerprint_of(definitions)
+        return fingerprint
 
     def begin(self, function: str, scope: Scope) -> None:
         """Registers a scope before its first call. When resuming, also takes over the jobs of killed runs."""
@@ -148,23 +182,32 @@ class ResultCache:
             if scope.digest in self._begun_scopes:
                 return
             self._begun_scopes.add(scope.digest)
+            self._checked_code.update(map(os.path.realpath, scope.sources))
             if self.reuses:
-                if (place := (self.store, self.api.http.url)) not in _left_jobs:
-                    _left_jobs[place] = LeftJobs(
-                        self.store, self.api, self._program_path, is_patient=self.policy.waits_for_left_jobs
-                    )
-                self.left_jobs = _left_jobs[place]
-                self.index.update(index := self.store.index(scope.digest))
-                self._stored_functions.update([function] if index else ())
-                if not (index or scope.digest in self.left_jobs.scopes) and len(self._reasons) < _MAX_REASONS:
-                    self.explain(self._reason_for_no_results(function, scope))
+                self._load_results(function, scope)
             self.store.begin_scope(scope.digest, self._program_path, function, scope.parts)
 
+    def _load_results(self, function: str, scope: Scope) -> None:
+        place = self.store, self.api.http.url
+        if place not in _left_jobs:
+            is_patient = self.policy.waits_for_left_jobs
+            _left_jobs[place] = LeftJobs(self.store, self.api, self._program_path, is_patient=is_patient)
+        self.left_jobs = _left_jobs[place]
+        index = self.store.index(scope.digest)
+        self.index.update(index)
+        if index:
+            self._stored_functions.add(function)
+        elif scope.digest not in self.left_jobs.scopes and self._report.takes_reasons:
+            self.explain(self._reason_for_no_results(function, scope))
+
     def _reason_for_no_results(self, function: str, scope: Scope) -> str:
-        if (earlier := self.store.earlier_parts(self._program_path, function, or_other_program=True)) is None:
+        earlier = self.store.earlier_parts(self._program_path, function, or_other_program=True)
+        if earlier is None:
             return f"no results of {function} were kept"
-        changed = [name for name, digest in scope.parts.items() if earlier.get(name) != digest]
-        return f"{changed[0]} has changed" if changed else f"no results of {function} were kept for this code and data"
+        for name, digest in scope.parts.items():
+            if earlier.get(name) != digest:
+                return f"{describe_part(name)} has changed"
+        return f"no results of {function} were kept for this code and data"
 
     def has_results(self, function: str) -> bool:
         return function in self._stored_functions and bool(self.index)
@@ -180,32 +223,49 @@ class ResultCache:
             if self.store not in _collected:
                 _collected.add(self.store)
                 threading.Thread(
-                    target=partial(_collect, self.store, repeats=True), name="cluster-records", daemon=True
+                    target=_keep_collecting, args=[self.store], name="cluster-records", daemon=True
                 ).start()
         return self.store.inbox
 
     def explain(self, reason: str) -> None:
         """Records a reason why calls are computed instead of reused, for the report."""
-        if len(self._reasons) < _MAX_REASONS:
-            self._reasons[reason] = None
+        if self._report.takes_reasons:
+            self._report.reasons[reason] = None
 
     def note_not_kept(self, function: str, reason: str, seconds: float = _NOTED_SECONDS) -> None:
         self.explain(f"the results of {function} cannot be kept")
         _note_not_kept(function, reason, seconds)
 
-    def note_checked(self, files: set[str], unchecked: set[str]) -> None:
-        checked = self._checked = self._checked or (set(), set())
-        checked[0].update(files)
-        checked[1].update(unchecked)
+    def note_reused_record(self, record: Record, checked_files: set[str], known_paths: Sequence[str]) -> None:
+        """Is called before a local result is reused. Tells the user of changed files that it may depend on unseen.
+
+        `known_paths` are those of `share`, whose content was compared, and of `outputs`.
+        """
+        with _lock:
+            report = self._report
+            report.has_local_results = True
+            report.checked_files |= checked_files
+            report.unchecked.update(record.unchecked)
+            if record.run_began in self._compared_runs:
+                return
+            self._compared_runs.add(record.run_began)
+            if self._scan is None:
+                self._scan = ChangedFiles(self.expect_local_results(), known_paths)
+            report.is_scan_complete = self._scan.is_complete
+            changed = set(self._scan.since(record.run_began, self._checked_code)) - checked_files
+            is_first = not report.changed_files
+            report.changed_files |= changed
+        if changed and is_first:
+            write_line(printable(note_on_changed_files(changed, is_scan_complete=report.is_scan_complete)))
 
     def count(self, calls: int, reused_calls: int) -> None:
         if not self.reuses:
             return
         with _lock:
-            if calls and not self._unreported_calls:
+            if calls and not self._report.calls:
                 atexit.register(self.report)
-            self._unreported_calls += calls
-            self._reused_calls += reused_calls
+            self._report.calls += calls
+            self._report.reused_calls += reused_calls
             self.store.kept_calls += reused_calls
 
     def report(self) -> None:
@@ -215,23 +275,16 @@ class ResultCache:
         self.before_report()
         _collect(self.store)
         with _lock:
-            calls, reused, reasons, checked = self._unreported_calls, self._reused_calls, self._reasons, self._checked
-            self._unreported_calls, self._reused_calls, self._reasons, self._checked = 0, 0, {}, None
+            report = self._report
+            self._report = Report()
+            self._scan = None
+            self._compared_runs.clear()
         atexit.unregister(self.report)
-        line = f"Reused {reused:,} of {calls:,} call{'s' * (calls > 1)}"
-        if reused < calls:
-            line += f". The others were computed, because {'; '.join(reasons) or 'they are new, or had not succeeded'}"
-        if checked:
-            files, unchecked = len(checked[0]), ", ".join(sorted(checked[1])[:_MAX_REASONS])
-            line += f". Checked: code, arguments and {files:,} file{'s' * (files != 1)}"
-            line += f". Not checked: {unchecked}" if unchecked else ""
-        if calls:
-            write_line(printable(line))
+        if report.calls:
+            write_line(printable(report.last_line()))
 
     def accepted(self, job: str, server: str, tasks: Sequence[Task]) -> None:
-        entries = ((getattr(task.reader, "listener", None), task.reader) for task in tasks)
-        labels = [next(iter(entry.labels(reader)), None) if entry else None for entry, reader in entries]
-        self.store.add_job(job, server, self._program_path, labels)
+        self.store.add_job(job, server, self._program_path, [*map(_label_of, tasks)])
         if self.left_jobs:
             self.left_jobs.own_job_accepted()
 

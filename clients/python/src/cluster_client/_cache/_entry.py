@@ -4,92 +4,118 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import itertools
 import json
-import logging
 import pickle
-import sys
 from collections import defaultdict
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from .._calls._exact import ExactTasks
 from .._device._state import Monitor
 from .._errors import ClusterError, OutOfTime
 from .._files._snapshot import SharedFiles
-from .._pickling._definitions import named
-from .._pickling._modules import is_own
 from .._results._reading import ExactReader
 from .._support._forking import no_fork
 from .._support._task import Outcome, Part
 from .._transport._results import Line
-from . import _keys
-from ._accesses import version_of
+from . import _captured_output, _conditions, _keys
 from ._cache import ResultCache
+from ._conditions import BATCH, CLASSES, COMPARED, LOCAL, LOCAL_PACKAGES, PACKAGES, PATHS, SHARED_FILES
 from ._fingerprint import Digest
-from ._inputs import Initializer, Scope, conditions_of, digest_of, environment, scope_of
-from ._recorder import Output, Plan, Recorder
+from ._generators import Continuation, States
+from ._globals import checksums_of
+from ._inputs import Initializer, Scope, digest_of, environment, scope_of
+from ._record import Instructions, Record
+from ._recorder import PlannedCall, Recorder
+from ._references import names_of, with_stored_references
 from ._store import NO_KEY, Label, Places
+from ._validation import check_record
+from ._versions import HASH_SEED
 
-#: The condition that makes a result safe to unpickle. It is not in the result's bytes, where a device could forge it.
-_LOCAL = "computed on this machine"
-_COMPARED, _BATCH = "compared with this machine", "one list for all calls"
-#: The names of the conditions that have the form `NAME=VALUE`.
-_PACKAGES, _LOCAL_PACKAGES, _SHARED, _PATHS = "a package", "an installed package", "a shared file", "share or outputs"
-_CLASSES = "classes"
-#: Packages that open files in compiled code.
-_COMPILED_READERS = {"cv2", "duckdb", "h5py", "netCDF4", "polars", "pyarrow", "rasterio", "soundfile", "tables"}
-_MAX_SCOPES, _MAX_ROWS = 64, 8
+_MAX_SCOPES = 64
+#: The number of decoded rows that are kept for later tasks.
+_MAX_ROWS = 8
+_continuation_numbers = itertools.count()
+
+
+class OwnProcesses(NamedTuple):
+    """Describes a program's own pool, whose processes do not get their state from the client."""
+
+    #: The result of `seeded_origins` when the pool was opened.
+    seeded_origins: Mapping[str, bytes]
+
+
+class Reused(NamedTuple):
+    """The stored result of one call."""
+
+    value: Any
+    #: The default generators that it has used, as it has left them.
+    generators: States
 
 
 class Lookup:
     """The cache as the calls of one pool, `submit` or `map` see it, with the settings of `tasks`."""
 
-    def __init__(self, cache: ResultCache, tasks: ExactTasks, initializer: Initializer) -> None:
-        self.cache, self.tasks, self._initializer, self._is_reachable = (
-            cache,
-            tasks,
-            initializer,
-            cache.policy.can_ask_server,
-        )
-        self.trust = conditions_of(tasks.sending.options.fields, cache.api.http.url)
+    def __init__(
+        self, cache: ResultCache, tasks: ExactTasks, initializer: Initializer, processes: OwnProcesses | None = None
+    ) -> None:
+        self.cache = cache
+        self.tasks = tasks
+        self.trust = _conditions.trust_conditions(tasks.sending.options.fields, cache.api.http.url)
+        #: Where the default generators must continue for the next call that is computed.
+        self.continuation: Continuation | None = None
+        self._initializer = initializer
+        self._processes = processes
+        self._inherited: dict[str, object] = {HASH_SEED: hash(HASH_SEED)}
+        if processes:
+            self._inherited.update(processes.seeded_origins)
         self._scopes: dict[Hashable, Scope] = {}
-        self._rows: dict[int, Any] = {}
+        self._rows: dict[int, Record | dict[int, Any]] = {}
 
     @functools.cached_property
-    def environment(self) -> bytes:
-        return pickle.dumps(environment())
+    def _environment(self) -> dict[str, bytes]:
+        return environment()
+
+    @functools.cached_property
+    def _pickled_environment(self) -> bytes:
+        return pickle.dumps(self._environment)
 
     def entry(self, name: str, calls: Sequence[Digest | Exception], version: Hashable, salt: bytes = b"") -> Entry:
         """Gives calls their keys, in the order of submission. For `version`, see `ResultCache.fingerprint`."""
-        scopes: list[Scope | None] = []
+        entry = Entry(self, name, [], [], [])
         known: dict[Hashable, Scope | Exception] = {}
         problem = None
         for call in calls:
             if isinstance(call, Exception):
-                scope: Scope | Exception = call
+                problem = call
+                entry.append(None, NO_KEY)
+                continue
+            identity = call.imports, *map(id, call.definitions)
+            if identity not in known:
+                known[identity] = self._scope(name, call, identity, version)
+            scope = known[identity]
+            if isinstance(scope, Exception):
+                problem = scope
+                entry.append(None, NO_KEY)
             else:
-                identity = call.imports, *map(id, call.definitions)
-                scope = known[identity] = known.get(identity) or self._scope(name, call, identity, version)
-            scopes.append(None if isinstance(scope, Exception) else scope)
-            problem = scope if isinstance(scope, Exception) else problem
+                entry.append(scope, _keys.issue(scope.digest, salt + call.hash))
         self.cache.count(len(calls), 0)
         if problem:
             self.cache.note_not_kept(name, str(problem))
-        pairs = zip(scopes, calls)
-        keys = [
-            _keys.issue(it.digest, salt + call.hash) if it and isinstance(call, Digest) else NO_KEY
-            for it, call in pairs
-        ]
-        return Entry(self, name, scopes, keys)
+        return entry
 
     def _scope(self, name: str, call: Digest, identity: Hashable, version: Hashable) -> Scope | Exception:
         try:
             with no_fork():
                 code = self.cache.fingerprint(call.definitions, version)
-                if known := self._scopes.get(key := (identity, code.code.key)):
-                    return known
+                key = identity, code.code.key
+                if key in self._scopes:
+                    return self._scopes[key]
                 scope = scope_of(call, code, self._initializer, self.tasks, self.cache.statements)
+                if self._processes:
+                    scope = scope._replace(main_globals=checksums_of(scope.variables))
         except Exception as error:
             return error
         if len(self._scopes) >= _MAX_SCOPES:
@@ -100,97 +126,130 @@ class Lookup:
 
     def condition(self, name: str, scope: Scope, shared: SharedFiles | None = None) -> str:
         """Returns the condition `name` as it holds now."""
-        files, sending = self.tasks.files, self.tasks.sending
-        value: object = scope.local_packages
-        if name == _PACKAGES:
+        files = self.tasks.files
+        sending = self.tasks.sending
+        value: object
+        if name == PACKAGES:
             value = [sending.finder.identity(sending.options.packages, it.needs) for it in scope.codes]
-        elif name == _PATHS:
-            value = files.sharing.is_used and [
-                files.cwd,
-                [it.real for it in (*files.sharing.roots, *files.sharing.outputs.roots)],
-            ]
-        elif name == _SHARED:
+        elif name == PATHS:
+            value = files.sharing.is_used and [files.cwd, self._shared_and_output_paths()]
+        elif name == SHARED_FILES:
             shared = shared or files.state(()).snapshot
             value = shared.digest, scope.reads_times and shared.manifest.hash
+        else:
+            value = scope.local_packages
         return f"{name}={digest_of(value)}"
+
+    def _shared_and_output_paths(self) -> list[str]:
+        sharing = self.tasks.files.sharing
+        return [str(it.real) for it in (*sharing.roots, *sharing.outputs.roots)]
 
     def accepts(self, name: str, scope: Scope, conditions: Sequence[str]) -> bool:
         """Whether this run may reuse a result with these conditions. If not, the cache learns the reason."""
-        is_local, pool, reason = _LOCAL in conditions, self.tasks.pool, None
-        if not (is_local or set(self.trust) <= set(conditions)):
-            reason = f"the results of {name} were obtained without this run's group or redundancy"
-        elif pool.is_compared and scope.is_configured and not (is_local or _COMPARED in conditions):
-            reason = f"devices computed {name} without your configuration of a library"
-        for condition in conditions:
-            kind = condition.partition("=")[0]
-            is_checked = kind in (_SHARED, _PATHS) or (
-                kind == _LOCAL_PACKAGES and (is_local or self.cache.policy.must_match_this_machine)
-            )
-            try:
-                if (is_checked or (kind == _PACKAGES and self._is_reachable())) and self.condition(
-                    kind, scope
-                ) != condition:
-                    reason = f"{kind} has changed"
-            except (ClusterError, OSError, OutOfTime):
-                reason = f"{kind} could not be checked"
+        reason = self._changed_condition(scope, conditions)
+        if reason is None and LOCAL not in conditions:
+            reason = self._distrust(name, scope, conditions)
         if reason:
             self.cache.explain(reason)
-        return not reason
+        return reason is None
 
-    def read(self, name: str, scope: Scope, row: int, wanted: set[int]) -> dict[int, Any]:
-        """Returns the reusable values at the positions `wanted` of a stored row, after replaying their effects."""
-        if (decoded := self._rows.pop(row, None)) is None:
-            if (stored := self.cache.store.message(row)) is None:
-                self.cache.explain("a stored result was damaged")
-                return {}
-            label, message = stored
-            if _LOCAL in label.conditions:
-                with no_fork():
-                    decoded = pickle.loads(message)
-            else:
-                decoded = self._decode(name, scope, label, message, wanted)
-        values = decoded if isinstance(decoded, dict) else self._replay(scope, wanted, *decoded)
-        if len(decoded if isinstance(decoded, dict) else decoded[2]) > len(wanted):  # Later tasks may want the rest.
-            self._rows = dict([*self._rows.items(), (row, decoded)][-_MAX_ROWS:])
-        return {position: values[position] for position in wanted if position in values}
+    def _distrust(self, name: str, scope: Scope, conditions: Sequence[str]) -> str | None:
+        """Returns the reason why this run would not accept a device's result that was obtained in this way."""
+        if not set(self.trust) <= set(conditions):
+            return f"the results of {name} were obtained without this run's group or redundancy"
+        if self.tasks.pool.is_compared and scope.is_configured and COMPARED not in conditions:
+            return f"devices computed {name} without your configuration of a library"
+        return None
 
-    def _decode(self, name: str, scope: Scope, label: Label, message: bytes, wanted: set[int]) -> dict[int, Any]:
-        reader = self.tasks.reader(name, scope.codes[0], [Part("")] * (1 + (calls := len(label.key_list()))))
-        [text] = (it.partition("=")[2] for it in label.conditions if it.startswith(f"{_CLASSES}="))
-        classes, references = json.loads(text)
-        reader.code = reader.code._replace(
-            classes=_Sent(classes, [it for code in scope.codes for it in code.classes]),
-            policy=reader.code.policy._replace(
-                references=_Sent(references, [it for code in scope.codes for it in code.references])
-            ),
-        )
-        return reader.read_again(
-            message,
-            calls,
-            wanted,
-            is_batch=_BATCH in label.conditions,
-            is_strict=self.cache.policy.must_match_this_machine,
-        )
+    def _changed_condition(self, scope: Scope, conditions: Sequence[str]) -> str | None:
+        for condition in reversed(conditions):
+            name = _conditions.name_of(condition)
+            try:
+                if self._is_checked(name, conditions) and self.condition(name, scope) != condition:
+                    return f"{_conditions.DESCRIPTIONS[name]} has changed"
+            except (ClusterError, OSError, OutOfTime):
+                return f"{_conditions.DESCRIPTIONS[name]} could not be checked"
+        return None
 
-    def _replay(
-        self, scope: Scope, wanted: set[int], versions: Any, unchecked: set[str], results: Any
-    ) -> dict[int, Any]:
-        variables, files = pickle.loads(self.environment), set()
-        for (kind, name), version in versions:
-            if kind == "variable":
-                now, subject = variables.get(name), "the directory" if name == "." else f"the variable {name}"
-            elif kind == "call":
-                now, subject = _keys.is_issued(bytes.fromhex(name)), "an earlier call that sets a variable"
-            else:
-                now, subject = version_of(kind, name), name
-                files.add(name)
-            if now != version:
-                raise ClusterError(f"{subject} has changed")
-        readers = _COMPILED_READERS.intersection(name for it in scope.codes for name in it.needs.modules)
-        self.cache.note_checked(files, unchecked | {f"what `{it}` read" for it in readers})
+    def _is_checked(self, name: str, conditions: Sequence[str]) -> bool:
+        if name == LOCAL_PACKAGES:
+            return LOCAL in conditions or self.cache.policy.must_match_this_machine
+        if name == PACKAGES:
+            return self.cache.policy.can_ask_server()
+        return name in (SHARED_FILES, PATHS)
+
+    def read(self, name: str, scope: Scope, row: int, wanted: set[int]) -> dict[int, Reused]:
+        """Returns the reusable results at the positions `wanted` of a stored row, after replaying their effects."""
+        decoded = self._rows.pop(row, None)
+        if decoded is None:
+            decoded = self._decode(name, scope, row, wanted)
+        if isinstance(decoded, Record):
+            count = len(decoded.results)
+            reused = self._replay(decoded, wanted)
+        else:
+            count = len(decoded)
+            reused = {position: Reused(decoded[position], {}) for position in wanted if position in decoded}
+        if count > len(wanted):  # Later tasks may want the rest.
+            self._rows[row] = decoded
+            self._rows = dict([*self._rows.items()][-_MAX_ROWS:])
+        return reused
+
+    def _decode(self, name: str, scope: Scope, row: int, wanted: set[int]) -> Record | dict[int, Any]:
+        """Returns a local process's record, or a device's values after replaying their effects."""
+        stored = self.cache.store.message(row)
+        if stored is None:
+            self.cache.explain("a stored result was damaged")
+            return {}
+        label, message = stored
+        if LOCAL in label.conditions:
+            with no_fork():
+                return Record.unpickled(message)
+        calls = len(label.key_list())
+        reader = self.tasks.reader(name, scope.codes[0], [Part("")] * (1 + calls))
+        names = json.loads(_conditions.value_in(label.conditions, CLASSES))
+        reader.code = with_stored_references(reader.code, names, scope.codes)
+        is_strict = self.cache.policy.must_match_this_machine
+        return reader.read_again(message, calls, wanted, is_batch=BATCH in label.conditions, is_strict=is_strict)
+
+    def _replay(self, record: Record, wanted: set[int]) -> dict[int, Reused]:
+        files = check_record(record, self._environment, self._inherited)
+        self.cache.note_reused_record(record, files, self._shared_and_output_paths())
         with no_fork():
-            _show([piece for position in sorted(wanted) for piece in results[position][1]])
-        return {position: results[position][0] for position in wanted}
+            _captured_output.replay([piece for position in sorted(wanted) for piece in record.results[position][1]])
+        return {position: Reused(record.results[position][0], record.generators) for position in wanted}
+
+    def advance_generators(self, states: States) -> None:
+        earlier = self.continuation.states if self.continuation else {}
+        self.continuation = Continuation(next(_continuation_numbers), {**earlier, **states})
+
+    def instructions(self, name: str, scope: Scope) -> Instructions | None:
+        """Tells local processes how to record the calls of a scope. Returns None if they cannot be kept."""
+        for reason in (reason for code in scope.codes for reason in code.withheld.values()):
+            self.cache.note_not_kept(name, f"{reason}, so a change to it would go unnoticed")
+            return None
+        prefix = self.cache.inbox()
+        if not (prefix and self.cache.journal):
+            return None
+        names = [LOCAL_PACKAGES]
+        if self.tasks.pool.sharing.roots:
+            names.append(SHARED_FILES)
+        try:
+            conditions = [LOCAL, *(self.condition(it, scope) for it in names)]
+        except (ClusterError, OSError, Warning):  # The shared files cannot be listed.
+            return None
+        return Instructions(
+            prefix=prefix,
+            journal=self.cache.journal,
+            function=name,
+            scope=scope.digest,
+            conditions=conditions,
+            environment=self._pickled_environment,
+            inherited=self._inherited,
+            sources=scope.sources,
+            definitions=scope.definitions,
+            main_globals=scope.main_globals,
+            reads_times=scope.reads_times,
+        )
 
 
 @dataclass(slots=True)
@@ -200,19 +259,31 @@ class Entry:
     lookup: Lookup
     name: str
     #: The scope of each call, or None if its result cannot be kept.
-    scopes: Sequence[Scope | None]
-    keys: Sequence[bytes]
+    scopes: list[Scope | None]
+    keys: list[bytes]
+    continuations: list[Continuation | None]
     #: Whether a device gets the calls as one, and returns the list of their values.
     is_batch: bool = False
 
+    def append(self, scope: Scope | None, key: bytes, continuation: Continuation | None = None) -> None:
+        self.scopes.append(scope)
+        self.keys.append(key)
+        self.continuations.append(continuation)
+
     def select(self, positions: Sequence[int]) -> Entry:
-        scopes, keys = [self.scopes[n] for n in positions], [self.keys[n] for n in positions]
-        return Entry(self.lookup, self.name, scopes, keys, self.is_batch)
+        selected = Entry(self.lookup, self.name, [], [], [], self.is_batch)
+        for n in positions:
+            selected.append(self.scopes[n], self.keys[n], self.continuations[n])
+        return selected
 
     @staticmethod
     def joined(entries: Sequence[Any]) -> Entry:
-        scopes, keys = [it for each in entries for it in each.scopes], [it for each in entries for it in each.keys]
-        return Entry(entries[0].lookup, entries[0].name, scopes, keys)
+        joined = Entry(entries[0].lookup, entries[0].name, [], [], [])
+        for entry in entries:
+            joined.scopes += entry.scopes
+            joined.keys += entry.keys
+            joined.continuations += entry.continuations
+        return joined
 
     def release(self) -> None:
         """Frees the keys of calls that were cancelled, for equal calls that follow."""
@@ -220,108 +291,99 @@ class Entry:
 
     def stored(self, places: Places | None = None, *, is_whole: bool = False) -> dict[int, Any]:
         """Returns the reusable values by position, and replays their effects. With `is_whole`, it is all or none."""
-        cache, found, needed = self.lookup.cache, dict[int, Any](), len(self.keys) * is_whole
-        places = self._places() if places is None else places
-        for row, positions in places.items() if sum(map(len, places.values())) >= needed else ():
-            scope = self.scopes[next(iter(positions.values()))]
-            assert scope
-            try:
-                values = self.lookup.read(self.name, scope, row, set(positions))
-                found.update((positions[position], value) for position, value in values.items())
-            except Exception as error:
-                cache.explain(str(error) if type(error) is ClusterError else f"a result of {self.name} no longer loads")
-        found = found if len(found) >= needed else {}
-        cache.count(0, len(found))
-        return found
+        if places is None:
+            places = self._places()
+        needed = len(self.keys) if is_whole else 0
+        found = {}
+        if sum(map(len, places.values())) >= needed:
+            found = self._read(places)
+        if len(found) < needed:
+            found = {}
+        self.lookup.cache.count(0, len(found))
+        if found or self.lookup.continuation:
+            self._continue_generators(found)
+        return {position: reused.value for position, reused in found.items()}
 
     def _places(self) -> Places:
+        index = self.lookup.cache.index
         places: Places = defaultdict(dict)
+        if not index:
+            return places
         verdicts: dict[Hashable, bool] = {}
-        for position, (scope, key) in enumerate(zip(self.scopes, self.keys) if self.lookup.cache.index else ()):
-            for row, position_in_row, conditions in self.lookup.cache.index.pop(key, ()) if scope else ():
-                assert scope
-                if (kind := (scope.digest, conditions)) not in verdicts:
+        for position, scope in enumerate(self.scopes):
+            if scope is None:
+                continue
+            for row, position_in_row, conditions in index.pop(self.keys[position], ()):
+                kind = scope.digest, conditions
+                if kind not in verdicts:
                     verdicts[kind] = self.lookup.accepts(self.name, scope, conditions)
                 if verdicts[kind]:
                     places[row][position_in_row] = position
                     break
         return places
 
+    def _read(self, places: Places) -> dict[int, Reused]:
+        found = {}
+        for row, positions in places.items():
+            scope = self.scopes[next(iter(positions.values()))]
+            assert scope
+            try:
+                for position_in_row, reused in self.lookup.read(self.name, scope, row, set(positions)).items():
+                    found[positions[position_in_row]] = reused
+            except Exception as error:
+                reason = str(error) if type(error) is ClusterError else f"a result of {self.name} no longer loads"
+                self.lookup.cache.explain(reason)
+        return found
+
+    def _continue_generators(self, found: Mapping[int, Reused]) -> None:
+        for position in range(len(self.keys)):
+            if position not in found:
+                self.continuations[position] = self.lookup.continuation
+            elif found[position].generators:
+                self.lookup.advance_generators(found[position].generators)
+
     def _distinct_scopes(self) -> list[Scope]:
         return [*{id(it): it for it in self.scopes if it}.values()]
 
-    def monitor(self) -> Monitor:
-        lookup, plans = self.lookup, {}
-        for scope in self._distinct_scopes():
-            if reason := next((reason for it in scope.codes for reason in it.withheld.values()), None):
-                lookup.cache.note_not_kept(self.name, f"{reason}, so a change to it would go unnoticed")
-            elif prefix := lookup.cache.inbox():
-                with contextlib.suppress(ClusterError, OSError, Warning):  # The shared files cannot be listed.
-                    names = [_LOCAL_PACKAGES, *[_SHARED] * bool(lookup.tasks.pool.sharing.roots)]
-                    met = [_LOCAL, *(lookup.condition(name, scope) for name in names)]
-                    sources = [path for it in scope.codes for path in it.source_paths.values()]
-                    plans[id(scope)] = Plan(
-                        prefix, self.name, scope.digest, met, lookup.environment, sources, scope.reads_times
-                    )
-        return Recorder([plans.get(id(it)) for it in self.scopes], self.keys) if plans else Monitor()
+    def monitor(self, *, is_near_end: bool = True) -> Monitor:
+        """`is_near_end` means that the process which gets these calls may get no further ones."""
+        instructions = {id(it): self.lookup.instructions(self.name, it) for it in self._distinct_scopes()}
+        if not any(instructions.values()):
+            return Monitor()
+        calls = zip(self.scopes, self.keys, self.continuations)
+        planned = [PlannedCall(instructions.get(id(scope)), key, continuation) for scope, key, continuation in calls]
+        return Recorder(planned, is_near_end)
 
     def labels(self, reader: ExactReader, failed: Sequence[int] = ()) -> list[Label]:
         """Returns the labels for a device's result: one for each scope, and none if the result must not be stored."""
-        lookup, code, labels = self.lookup, reader.code, []
-        pool, sending = lookup.tasks.pool, lookup.tasks.sending
-        if code.unpickles or not sending.finder.is_offer_current():
+        lookup = self.lookup
+        if reader.code.unpickles or not lookup.tasks.sending.finder.is_offer_current():
             return []
-        sent = json.dumps([[*map(_name_of, it)] for it in (code.classes, code.policy.references)])
-        common = [*lookup.trust, *[_COMPARED] * pool.is_compared, *[_BATCH] * self.is_batch, f"{_CLASSES}={sent}"]
+        common = [*lookup.trust, f"{CLASSES}={json.dumps(names_of(reader.code))}"]
+        if lookup.tasks.pool.is_compared:
+            common.append(COMPARED)
+        if self.is_batch:
+            common.append(BATCH)
+        labels = []
         for scope in self._distinct_scopes():
-            has_packages = bool(sending.options.packages) or any(
-                it.needs.modules or it.needs.optional for it in scope.codes
-            )
-            names = [_LOCAL_PACKAGES, _PATHS, *[_PACKAGES] * has_packages, *[_SHARED] * bool(pool.sharing.roots)]
             keys = (key if self.scopes[n] is scope and n not in failed else NO_KEY for n, key in enumerate(self.keys))
             with contextlib.suppress(ClusterError, OSError, OutOfTime):
-                met = [lookup.condition(name, scope, reader.files.snapshot) for name in names]
+                met = [lookup.condition(name, scope, reader.files.snapshot) for name in self._device_conditions(scope)]
                 labels.append(Label(scope.digest, common + met, b"".join(keys)))
         return labels
 
+    def _device_conditions(self, scope: Scope) -> list[str]:
+        tasks = self.lookup.tasks
+        names = [LOCAL_PACKAGES, PATHS]
+        if tasks.sending.options.packages or any(it.needs.modules or it.needs.optional for it in scope.codes):
+            names.append(PACKAGES)
+        if tasks.pool.sharing.roots:
+            names.append(SHARED_FILES)
+        return names
+
     def on_device_result(self, reader: ExactReader, line: Line, outcomes: Sequence[Outcome]) -> None:
         failed = [position for position, (_, error) in enumerate(outcomes) if error is not None]
-        for label in self.labels(reader, failed) if len(failed) < len(outcomes) else ():
+        if len(failed) == len(outcomes):
+            return
+        for label in self.labels(reader, failed):
             self.lookup.cache.store.keep(label, line["value"], line.get("digest"))
-
-
-class _Sent(list[Any]):
-    """The definitions to which a stored result refers by number. They are found by name, since chunks differ."""
-
-    def __init__(self, names: Sequence[str], current: Sequence[object]) -> None:
-        def find(name: str) -> object:
-            module, _, path = name.partition(":")
-            matches = [*{id(it): it for it in current if _name_of(it) == name}.values()]
-            if not (matches or is_own(module)):
-                return named(module, path.split("."))
-            return matches[0] if len(matches) == 1 else None
-
-        super().__init__(current if names == [*map(_name_of, current)] else map(find, names))
-
-    def __getitem__(self, number: Any) -> Any:
-        if (found := super().__getitem__(number)) is None:
-            raise ClusterError("it has a class or function that cannot be identified")
-        return found
-
-
-def _name_of(value: Any) -> str:
-    return f"{getattr(value, '__module__', '')}:{getattr(value, '__qualname__', '')}"
-
-
-def _show(output: Output) -> None:
-    """Replays a local call's output. Each stream gets whole texts, which other processes then do not interrupt."""
-    texts = defaultdict[str, list[str]](list)
-    for target, content in output:
-        if isinstance(target, str):
-            texts[target].append(content)
-        elif (logger := logging.getLogger(target["name"])).hasHandlers() or not content:
-            logger.handle(logging.makeLogRecord(target))
-        else:  # Only the pool's processes have handlers.
-            _show(content)
-    for name, pieces in texts.items():
-        print(end="".join(pieces), file=getattr(sys, name), flush=True)

@@ -10,7 +10,7 @@ import hashlib
 import marshal
 import pickle
 import sys
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from types import ModuleType
 from typing import Any, NamedTuple
 
@@ -67,7 +67,9 @@ class Hasher(pickle.Pickler):
                     content += marshal.dumps(value, 2)
                     continue
                 part = of(value)
-                content, definitions, imports = content + part.hash, definitions + part[1], imports | part.imports
+                content += part.hash
+                definitions += part.definitions
+                imports |= part.imports
             digests.append(Digest(content + " ".join(kwargs).encode(), definitions, imports))
         return digests
 
@@ -81,8 +83,10 @@ class Hasher(pickle.Pickler):
         return Digest(self._hash.digest(), tuple(self._definitions), frozenset(self._needs.imports))
 
     def write(self, content: Any) -> None:
-        known = self._hash_buffer if type(content) is memoryview and len(content) >= _LARGE_BYTES else None
-        self._hash.update(bytes.fromhex(known(content)) if known else hashlib.sha256(content).digest())
+        if self._hash_buffer and type(content) is memoryview and len(content) >= _LARGE_BYTES:
+            self._hash.update(bytes.fromhex(self._hash_buffer(content)))
+        else:
+            self._hash.update(hashlib.sha256(content).digest())
 
     def persistent_id(self, value: Any) -> object:
         """Removes what differs between runs: the identity of strings and tuples, and the order of sets."""
@@ -99,7 +103,8 @@ class Hasher(pickle.Pickler):
         if is_definition(value):
             self._definitions.append(value)
             return int, (len(self._definitions),)
-        if shared := _shared.explanation(value):
+        shared = _shared.explanation(value)
+        if shared:
             if shared.startswith("a lock"):
                 return str, ("a lock",)
             raise CannotTravel(f"It uses {shared.partition(',')[0]}, through which calls may change state")
@@ -112,19 +117,23 @@ class Hasher(pickle.Pickler):
 class Fingerprint(NamedTuple):
     #: The code without a payload. Its key is one hash of the code and the globals that it uses.
     code: Packed
-    #: The hashes of single functions, classes and globals by name, to tell the user what has changed.
+    #: The hashes of single functions, classes and globals by module and name, to tell the user what has changed.
     parts: Mapping[str, str]
     #: Tells whether the fingerprint is still right, if that is possible without computing it again.
     stamp: Stamp | None
+    #: The globals of each module, with the names that the code uses.
+    variables: Sequence[tuple[Mapping[str, Any], Collection[str]]]
 
 
 def fingerprint_of(definitions: Sequence[object]) -> Fingerprint:
     """Hashes functions and classes, with the code and globals that they use. Fails with one of `FAILURES`."""
     withheld = Withheld({}, attempt)
     try:
-        payload = Payload(definitions, Mode.EXECUTOR, pickler := _StablePickler(None))
+        pickler = _StablePickler(None)
+        payload = Payload(definitions, Mode.EXECUTOR, pickler)
     except FAILURES:
-        payload = Payload(definitions, Mode.EXECUTOR, pickler := _StablePickler(withheld))
+        pickler = _StablePickler(withheld)
+        payload = Payload(definitions, Mode.EXECUTOR, pickler)
     whole = hashlib.sha256(payload.finish()).hexdigest()
     for definition, namespace in pickler.code:
         name = _qualified(namespace, getattr(definition.node, "name", "lambda"))
@@ -132,7 +141,7 @@ def fingerprint_of(definitions: Sequence[object]) -> Fingerprint:
     code = Packed(b"", whole, pickler.needs, pickler.source_paths, pickler.classes, payload.code, pickler.namespaces)
     reasons = {f"{owner} {name}": f"`{name}` cannot be pickled" for owner, name in withheld.variables}
     code = code._replace(withheld=reasons, references=payload.references)
-    return Fingerprint(code, pickler.parts, payload.complete_stamp())
+    return Fingerprint(code, pickler.parts, payload.complete_stamp(), [*pickler.variables.values()])
 
 
 class _StablePickler(Pickler):
@@ -162,8 +171,10 @@ class _StablePickler(Pickler):
         return "", 0, _normalized(definition.text), definition.is_future
 
     def _bindings(self, namespace: Namespace, uses: dict[str, Any]) -> list[Call]:
+        if self.is_code_only:
+            return super()._bindings(namespace, uses)
         hashed = {}
-        for name, value in () if self.is_code_only else uses.items():
+        for name, value in uses.items():
             if isinstance(value, Call | ModuleType) or is_definition(value):
                 continue
             with contextlib.suppress(*FAILURES):
@@ -186,4 +197,4 @@ def _normalized(text: str) -> str:
 
 
 def _qualified(namespace: Mapping[str, Any], name: str) -> str:
-    return f"`{namespace.get('__name__', '__main__')}.{name}`".replace("`__main__.", "`")
+    return f"{namespace.get('__name__', '__main__')}.{name}"

@@ -16,11 +16,13 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from .._calls._exact import ExactTasks, working_directory
+from .._calls._sending import Sending
 from .._pickling import _modules
 from .._pickling._program import Packed, sources
 from .._pickling._statements import Statements, dependencies
-from ._accesses import version_of
 from ._fingerprint import Digest, Fingerprint, Hasher, fingerprint_of
+from ._globals import NO_GLOBALS, MainGlobals
+from ._record import RECORD_FORMAT
 
 #: The job options that affect where and when a call runs, but not what it returns.
 _PLACEMENT_FIELDS = frozenset(
@@ -31,13 +33,28 @@ _FACTS_OF_PROCESS = ("parent", "generation", "has_more_arguments", "arguments")
 #: The modules whose settings affect code that does not import them.
 _AMBIENT = {"os", "builtins", "sys", "time", "warnings"}
 
+#: The keys of `Scope.parts`, which are stored and must keep their spelling. The last two are followed by a name.
+_CLIENT = "client"
+_CONFIGURATION = "configuration"
+_ARGUMENTS = "arguments"
+_OPTIONS = "options"
+_CODE = "code"
+_SETTING = "setting"
+_PART_DESCRIPTIONS = {
+    _CLIENT: "the version of cluster-client",
+    _CONFIGURATION: "the configuration of a library",
+    _ARGUMENTS: "the command line",
+    _OPTIONS: "an option such as seed or files",
+}
+_SETTING_DESCRIPTIONS = {"os": "an environment variable", "builtins": "the version or locale of Python"}
+
 #: The hashes of a pool's initializer with its arguments, and of their code, or the error that prevents them.
 Initializer = tuple[Digest, Fingerprint] | Exception | None
 
 
 class Scope(NamedTuple):
     digest: str
-    #: The hash of each separate input, by its description for the user.
+    #: The hash of each separate input, which tells a later run what has changed. See `describe_part`.
     parts: Mapping[str, str]
     #: The code of the calls, and that of their initializer.
     codes: Sequence[Packed]
@@ -45,6 +62,12 @@ class Scope(NamedTuple):
     #: Whether the program has configured a library that the code uses, in a way that does not reach devices.
     is_configured: bool
     reads_times: bool
+    #: The source files of which the scope covers the used parts, and its classes and functions by module and name.
+    sources: Collection[str]
+    definitions: Collection[tuple[str, str]]
+    #: See `Fingerprint.variables`. A program's own pool also needs their checksums.
+    variables: Sequence[tuple[Mapping[str, Any], Collection[str]]]
+    main_globals: MainGlobals = NO_GLOBALS
 
 
 def initializer_of(function: object, arguments: Sequence[Any]) -> Initializer:
@@ -60,39 +83,71 @@ def initializer_of(function: object, arguments: Sequence[Any]) -> Initializer:
 def scope_of(call: Digest, code: Fingerprint, initializer: Initializer, tasks: ExactTasks, found: Statements) -> Scope:
     if isinstance(initializer, Exception):
         raise initializer.with_traceback(None)
-    hashed = [(call, code), *([initializer] if initializer else [])]
-    codes = [fingerprint.code._replace(needs=_modules.Needs()) for _, fingerprint in hashed]
-    for packed, (digest, fingerprint) in zip(codes, hashed):
-        packed.needs.update(fingerprint.code.needs)
-        for module in sorted(digest.imports):
-            packed.needs.note(module, "an argument")
+    hashed = [(call, code)]
+    if initializer:
+        hashed.append(initializer)
+    fingerprints = [fingerprint for _, fingerprint in hashed]
+    codes = [_with_needs_of_arguments(fingerprint.code, digest) for digest, fingerprint in hashed]
     text = "".join(definition.text for it in codes for definition, _ in it.code)
     packages = _with_dependencies(frozenset(name for it in codes for name in it.needs.imports | it.needs.optional))
-    sending, configuration = tasks.sending, found.affecting(codes)
-    fields = {name: it for name, it in sending.options.fields.items() if name not in _PLACEMENT_FIELDS | _TRUST_FIELDS}
-    parts = {
-        "the version of cluster-client": _client_digest(),
-        **{name: it for _, fingerprint in hashed for name, it in fingerprint.parts.items()},
+    configuration = found.affecting(codes)
+    reads_arguments = re.search(r"\bargv\b|parse_\w*args", text)
+    settings = {
         **_settings(tasks.state.payload, packages),
-        "the configuration of a library": digest_of(configuration),
-        "the command line": digest_of(re.search(r"\bargv\b|parse_\w*args", text) and sys.argv[1:]),
-        "an option such as seed or files": digest_of([fields, {name: it.hash for name, it in sending.files().items()}]),
+        _CONFIGURATION: digest_of(configuration),
+        _ARGUMENTS: digest_of(reads_arguments and sys.argv[1:]),
+        _OPTIONS: _options_digest(tasks.sending),
     }
-    # Equal calls that different children of `multiprocessing` submit must not share results.
-    process = sys.modules["multiprocessing"].current_process()._identity if "multiprocessing" in sys.modules else ()
-    named = {name: it for name, it in parts.items() if not name.startswith("`")}
-    whole = digest_of([named, [it.key for it in codes], initializer and initializer[0].hash, process])
-    return Scope(whole, parts, codes, _installation(packages), bool(configuration), bool(re.search("[mc]time", text)))
+    code_parts = {f"{_CODE}:{name}": it for fingerprint in fingerprints for name, it in fingerprint.parts.items()}
+    keys = [it.key for it in codes]
+    whole = [_client_digest(), settings, keys, initializer and initializer[0].hash, _process_identity()]
+    return Scope(
+        digest=digest_of(whole),
+        parts={_CLIENT: _client_digest(), **code_parts, **settings},
+        codes=codes,
+        local_packages=_installation(packages),
+        is_configured=bool(configuration),
+        reads_times=bool(re.search("[mc]time", text)),
+        sources={os.path.abspath(path) for it in codes for path in it.source_paths.values()},  # noqa: PTH100
+        definitions={_name_of(it) for packed in codes for it in (*packed.classes, *packed.references)},
+        variables=[it for fingerprint in fingerprints for it in fingerprint.variables],
+    )
 
 
-def conditions_of(fields: Mapping[str, Any], server: str) -> list[str]:
-    """Lists a run's trust conditions. It reuses only those results of devices that were obtained under all of them."""
-    conditions = [f"{name} {fields[name]} of {server}" for name in ("group", "verifyOn") if fields.get(name)]
-    redundancy, quorum = fields.get("redundancy", "none"), fields.get("quorum")
-    if redundancy != "none":
-        conditions.append(f"{redundancy} at the rate {fields.get('checkRate')} on {server}")
-        conditions += [f"{count} equal results" for count in range(3, quorum + 1)] if type(quorum) is int else []
-    return conditions
+def describe_part(name: str) -> str:
+    """Returns the words with which messages refer to a key of `Scope.parts`."""
+    kind, _, subject = name.partition(":")
+    if kind == _CODE:
+        return f"`{subject.removeprefix('__main__.')}`"
+    if kind == _SETTING:
+        return _SETTING_DESCRIPTIONS.get(subject, f"a setting of {subject}")
+    return _PART_DESCRIPTIONS[kind]
+
+
+def _with_needs_of_arguments(code: Packed, arguments: Digest) -> Packed:
+    needs = _modules.Needs()
+    needs.update(code.needs)
+    for module in sorted(arguments.imports):
+        needs.note(module, "an argument")
+    return code._replace(needs=needs)
+
+
+def _options_digest(sending: Sending) -> str:
+    ignored = _PLACEMENT_FIELDS | _TRUST_FIELDS
+    fields = {name: it for name, it in sending.options.fields.items() if name not in ignored}
+    files = {name: it.hash for name, it in sending.files().items()}
+    return digest_of([fields, files])
+
+
+def _process_identity() -> object:
+    """Equal calls that different children of `multiprocessing` submit must not share results."""
+    if "multiprocessing" not in sys.modules:
+        return ()
+    return sys.modules["multiprocessing"].current_process()._identity
+
+
+def _name_of(definition: object) -> tuple[str, str]:
+    return str(getattr(definition, "__module__", "")), str(getattr(definition, "__qualname__", ""))
 
 
 def environment() -> dict[str, bytes]:
@@ -107,8 +162,8 @@ def digest_of(value: object) -> str:
 
 @functools.cache
 def _client_digest() -> str:
-    """Hashes the client's own code that runs calls on devices and encodes their results."""
-    return hashlib.sha256(sources()).hexdigest()
+    """Hashes the client's own code that runs calls on devices and encodes their results, and the format of records."""
+    return digest_of([hashlib.sha256(sources()).hexdigest(), RECORD_FORMAT])
 
 
 @functools.lru_cache(maxsize=64)
@@ -127,8 +182,16 @@ def _installation(packages: frozenset[str]) -> str:
         with contextlib.suppress(AttributeError, ImportError, TypeError, ValueError):
             origin = Path(importlib.util.find_spec(name).origin)  # type: ignore[arg-type, union-attr]
             releases = sorted(it.name for it in origin.parents[1].glob(f"{name}-*.dist-info"))
-            found[name] = _modules.is_own(name) or releases or version_of("time", str(origin))
+            found[name] = _modules.is_own(name) or releases or _size_and_time(origin)
     return digest_of(found)
+
+
+def _size_and_time(path: Path) -> tuple[int, int] | None:
+    try:
+        status = path.stat()
+    except OSError:
+        return None
+    return status.st_size, status.st_mtime_ns
 
 
 @functools.lru_cache(maxsize=16)
@@ -142,5 +205,4 @@ def _settings(payload: bytes, packages: Collection[str]) -> dict[str, str]:
     settings["warnings"] = [it for it in settings.get("warnings", ()) if it[0] == "error"]
     if "logging" in settings:
         settings["logging"] = [it for it in settings["logging"].items() if not it[0][0] or _modules.is_own(it[0][0])]
-    names = {"os": "an environment variable", "builtins": "the version or locale of Python"}
-    return {names.get(name, f"a setting of {name}"): digest_of(repr(it)) for name, it in settings.items()}
+    return {f"{_SETTING}:{name}": digest_of(repr(it)) for name, it in settings.items()}

@@ -101,7 +101,7 @@ class Store:
     """
 
     def __init__(self, directory: Path) -> None:
-        self._directory, self._run_id, self._opened_at = directory, uuid.uuid4().hex, time.time()
+        self.directory, self._run_id, self._opened_at = directory, uuid.uuid4().hex, time.time()
         self._lock = threading.Lock()
         self._database: sqlite3.Connection | None = None
         #: The number of this run's calls whose results are in the store.
@@ -129,7 +129,7 @@ class Store:
                     )
 
     def _report_problem(self, problem: str) -> None:
-        write_line(f"note: further results are not kept, because {self._directory / FILE_NAME} {problem}")
+        write_line(f"note: further results are not kept, because {self.directory / FILE_NAME} {problem}")
 
     @property
     def _open_database(self) -> sqlite3.Connection:
@@ -141,8 +141,8 @@ class Store:
     def _connect(self) -> sqlite3.Connection:
         import sqlite3  # Imported only when needed, because some builds of Python lack `sqlite3`.
 
-        self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-        path = self._directory / FILE_NAME
+        self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+        path = self.directory / FILE_NAME
         # Create the database readable by its owner only. SQLite gives its journal files the same permissions.
         if not path.exists():
             path.touch(mode=0o600)
@@ -155,7 +155,7 @@ class Store:
         database.executescript("PRAGMA foreign_keys = ON; PRAGMA synchronous = NORMAL")
         database.executescript(f"PRAGMA page_size = {_PAGE_BYTES}; PRAGMA auto_vacuum = FULL")
         # WAL mode needs shared memory, so two machines with one home directory would damage the database.
-        _set_journal_mode(database, "TRUNCATE" if _is_on_network(self._directory) else "WAL")
+        _set_journal_mode(database, "TRUNCATE" if _is_on_network(self.directory) else "WAL")
         with database:
             database.execute("BEGIN IMMEDIATE")
             # Read the version again under the write lock, because another run may have migrated the database meanwhile.
@@ -169,9 +169,9 @@ class Store:
             self._delete_unlisted_files(database)
             # Under the write lock, no other run finds this file before it is locked, and takes it for a dead run's.
             self._run_lock = _lock_file(self._run_lock_file(self._run_id))
-            (self._directory / INBOX_DIRECTORY).mkdir(mode=0o700, exist_ok=True)
-            records, live = [*(self._directory / INBOX_DIRECTORY).iterdir()], self._live_runs(database)
-        self._max_bytes = min(_MAX_BYTES, self._used_bytes(database) + shutil.disk_usage(self._directory).free // 2)
+            (self.directory / INBOX_DIRECTORY).mkdir(mode=0o700, exist_ok=True)
+            records, live = [*(self.directory / INBOX_DIRECTORY).iterdir()], self._live_runs(database)
+        self._max_bytes = min(_MAX_BYTES, self._used_bytes(database) + shutil.disk_usage(self.directory).free // 2)
         self._store_records(database, [it for it in records if it.name.partition("-")[0] not in live])
         self.kept_calls = 0
         return database
@@ -244,7 +244,7 @@ class Store:
             return None
         # Write a large result's file before its row is committed, so that no row refers to a partly written file.
         if is_large:
-            (self._directory / LARGE_DIRECTORY).mkdir(mode=0o700, exist_ok=True)
+            (self.directory / LARGE_DIRECTORY).mkdir(mode=0o700, exist_ok=True)
             self._file_of(added.lastrowid).write_bytes(message)
             self._count_file_bytes(database)
         self.kept_calls += sum(key != NO_KEY for key in label.key_list())
@@ -253,12 +253,12 @@ class Store:
     @property
     def inbox(self) -> str | None:
         """The start of the paths of this run's records. SQLite cannot be used across a fork, so these are files."""
-        return None if self._is_closed or self._is_full else str(self._directory / INBOX_DIRECTORY / self._run_id)
+        return None if self._is_closed or self._is_full else str(self.directory / INBOX_DIRECTORY / self._run_id)
 
     def collect(self) -> list[tuple[str, str, float]]:
         """Stores the records of this run's processes. Returns the problems that they have left in place of results."""
         with self._reporting_errors():
-            if self._database and (paths := [*(self._directory / INBOX_DIRECTORY).glob(f"{self._run_id}-*[0-9]")]):
+            if self._database and (paths := [*(self.directory / INBOX_DIRECTORY).glob(f"{self._run_id}-*[0-9]")]):
                 return self._store_records(self._open_database, paths)
         return []
 
@@ -308,7 +308,7 @@ class Store:
         return int((pages - free) * size) + self._file_bytes
 
     def _file_of(self, number: int | None) -> Path:
-        return self._directory / LARGE_DIRECTORY / f"{number}.message"
+        return self.directory / LARGE_DIRECTORY / f"{number}.message"
 
     def _count_file_bytes(self, database: sqlite3.Connection) -> None:
         query = "SELECT total(file_bytes) FROM results WHERE file_bytes IS NOT NULL"
@@ -321,7 +321,7 @@ class Store:
         """
         rows = database.execute("SELECT id FROM results WHERE file_bytes IS NOT NULL")
         listed = {self._file_of(number) for (number,) in rows}
-        for path in set((self._directory / LARGE_DIRECTORY).glob("*.message")) - listed:
+        for path in set((self.directory / LARGE_DIRECTORY).glob("*.message")) - listed:
             with contextlib.suppress(OSError):  # On Windows, a file cannot be deleted while another run is reading it.
                 path.unlink()
         self._count_file_bytes(database)
@@ -383,7 +383,7 @@ class Store:
         return {}
 
     def _run_lock_file(self, run: str) -> Path:
-        return self._directory / f"{run}.run"
+        return self.directory / f"{run}.run"
 
     def _live_runs(self, database: sqlite3.Connection) -> dict[str, float]:
         """Returns the start time of each run that still locks its file, and deletes the files of the others."""
@@ -392,7 +392,7 @@ class Store:
         if not database.in_transaction:
             database.execute("BEGIN IMMEDIATE")
         live = {}
-        for path in self._directory.glob("*.run"):
+        for path in self.directory.glob("*.run"):
             with contextlib.suppress(OSError):
                 try:
                     _lock_file(path).close()

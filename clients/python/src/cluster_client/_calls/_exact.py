@@ -275,7 +275,9 @@ class ExactTasks:
         }
         withheld = {**initializer.withheld, **definitions.withheld} if initializer else definitions.withheld
         origin = self._origin._replace(name=name)
-        return Reporting(origin, warned.notices, kinds, withheld, self.state.logs, warned.registry)
+        return Reporting(
+            origin, warned.notices, kinds, withheld, self.state.logs, warned.registry, self.pool.is_compared
+        )
 
     def _warn_of_differences(self, definitions: Packed) -> None:
         warned = self.pool.warned

@@ -37,7 +37,7 @@ def run_batch(nesting_level: int, calls: Sequence[Call]) -> list[Any]:
 def call_each(calls: Sequence[Call], others: Sequence[Call] = ()) -> list[Any]:
     """Runs a batch. `others` are calls of the same chunk, which only show which objects are shared."""
     # An item may have several batches. Once one has left state, the monitor keeps the evidence.
-    if monitor and not monitor.change():
+    if monitor and not monitor.possible_change():
         monitor.unchanged = monitor.watch or monitor.unchanged
         monitor.begin(calls, shared_among(calls, others))
     # Several calls would read each other's checkpoints, so they get none.
@@ -65,7 +65,8 @@ class Leftovers(Concern):
             return
         for path in (left := _temporary_files() - self._files):
             path.unlink()
-        if change := "the temporary directory" if left else ended.change():
+        change = "the temporary directory" if left else ended.possible_change()
+        if change:
             item.sections["state"] = change
             item.drops_definitions = item.drops_initializer = True
         elif not (item.again or item.drops_definitions):

@@ -1,6 +1,6 @@
 """Detects the state that calls leave behind: changes to their globals, or to objects that several calls share.
 
-Devices and local processes use the same rule. `docs/HYBRID.md` lists the changes that it cannot see.
+Devices and local processes use the same rule. `docs/dev/HYBRID_RUNS.md` has its limits.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from itertools import chain, islice
 from types import BuiltinFunctionType, CellType, CodeType, FunctionType, MemberDescriptorType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
+from ._checksum import Uncomparable, checksum, is_buffer, is_shared_and_writable
 from ._variables import ATOMS, members_of
 
 #: A function, with its positional and its named arguments.
@@ -27,32 +28,67 @@ SHARED = "an object that its calls share"
 #: The number of calls, or of a large container's members, that stand for the others.
 SAMPLE = 16
 # Bounds on the work for each task: the objects visited, the members copied, and the bytes of arrays checksummed.
-_MAX_OBJECTS, _MAX_MEMBERS, _MAX_BYTES = 500, 10_000, 1 << 20
+_MAX_OBJECTS = 500
+_MAX_MEMBERS = 10_000
+_MAX_BYTES = 1 << 20
+#: The number of one container's members that are visited, and of a large array's elements that are compared.
+_MAX_FOLLOWED = 100
+_ARRAY_SAMPLES = 1_000
 _CONTAINERS = (list, tuple, dict, set, frozenset, deque)
 _CODE = (FunctionType, type, ModuleType)
 
 
 class Watch:
-    """A snapshot of the globals that the code of some calls can reach, and of the objects in `shared`."""
+    """A snapshot of the globals that the code of some calls can reach, and of the objects in `shared`.
+
+    Shared objects are always compared in full, which costs less than the pickling that has brought them here. A global
+    may be far larger, so only samples of a large one are compared, and it is listed in `sampled`.
+    """
 
     def __init__(self, calls: Sequence[Call], shared: Sequence[object]) -> None:
-        self._code, self._has_shared = _code_in(calls), bool(shared)
+        self._code = _code_in(calls)
+        self._has_shared = bool(shared)
         #: Each probe has the name of a variable, a function that reads a part of its state, and the first reading.
         self.probes: list[tuple[str, Callable[[], Sequence[Any]], Sequence[Any]]] = []
+        #: For each variable, the objects whose content the probes do not cover.
+        self.sampled: dict[str, list[Any]] = {}
+        #: The variables whose changes nothing would show, each with the reason.
+        self.uncomparable: dict[str, str] = {}
         #: The caches of `functools`, which are no state.
         self.caches: list[Any] = []
-        #: The strings among the constants and globals of the code.
+        #: The names that the code uses, and the strings among its constants and globals.
+        self.names: set[str] = set()
         self.strings: list[str] = []
-        self._members, self._bytes = _MAX_MEMBERS, _MAX_BYTES
+        self._members = _MAX_MEMBERS
+        self._bytes = _MAX_BYTES
         self._pending = {key: (f"`{it.__name__}`", it) for key, it in self._code.items()}
         self._pending |= {id(it): (SHARED, it) for it in shared}
+        self._visit_pending()
+        if SHARED in self.sampled:
+            self._probe_content(SHARED, self.sampled.pop(SHARED))
+
+    def _visit_pending(self) -> None:
         visited: set[int] = set()
-        while self._pending and len(visited) < _MAX_OBJECTS:
-            name, value = self._pending.pop(key := next(iter(self._pending)))
-            if key not in visited:
-                visited.add(key)
-                with contextlib.suppress(Exception):  # Any object may refuse to be examined.
-                    self._visit(name, value)
+        while self._pending:
+            key = next(iter(self._pending))
+            name, value = self._pending.pop(key)
+            if key in visited:
+                continue
+            visited.add(key)
+            if len(visited) > _MAX_OBJECTS and not _is(value, (*_CODE, CellType)):
+                self._sample(name, value)
+                continue
+            with contextlib.suppress(Exception):  # Any object may refuse to be examined.
+                self._visit(name, value)
+
+    def _sample(self, name: str, value: object) -> None:
+        self.sampled.setdefault(name, []).append(value)
+
+    def _probe_content(self, name: str, values: list[Any]) -> None:
+        try:
+            self._probe(name, lambda: [checksum(values, is_strict=True)])
+        except Uncomparable as error:
+            self.uncomparable[name] = str(error)
 
     def covers(self, calls: Sequence[Call], shared: Sequence[object]) -> bool:
         return not (shared or self._has_shared) and _code_in(calls).keys() == self._code.keys()
@@ -62,13 +98,18 @@ class Watch:
         return list(dict.fromkeys(name for name, read, before in self.probes if not _is_same(read, before)))
 
     def _probe(self, name: str, read: Callable[[], Sequence[Any]]) -> None:
-        self.probes.append((name, read, before := read()))
+        before = read()
+        self.probes.append((name, read, before))
         self._follow(name, before)
 
     def _follow(self, name: str, values: Sequence[Any]) -> None:
-        if not ATOMS.issuperset(map(type, values)):
-            for value in islice((it for it in values if type(it) not in ATOMS), _MAX_OBJECTS // 5):
-                self._pending.setdefault(id(value), (name, value))
+        if ATOMS.issuperset(map(type, values)):
+            return
+        objects = [it for it in values if type(it) not in ATOMS]
+        for value in objects[:_MAX_FOLLOWED]:
+            self._pending.setdefault(id(value), (name, value))
+        if len(objects) > _MAX_FOLLOWED:
+            self.sampled.setdefault(name, []).extend(objects[_MAX_FOLLOWED:])
 
     def _visit(self, name: str, value: Any) -> None:
         kind = type(value)
@@ -82,49 +123,87 @@ class Watch:
         elif kind is CellType:
             self._probe(name, lambda: members_of(value))
         elif _is(value, _CONTAINERS):
-            is_copied = len(value) <= self._members
-            self._members -= len(value) * is_copied
-            self._probe(name, (lambda: members_of(value)) if is_copied else (lambda: [len(value), *_parts(value)]))
-        elif read := self._content_reader(value):
+            self._visit_container(name, value)
+        elif is_buffer(value) or kind.__name__ in ("bytearray", "array"):
+            self._visit_buffer(name, value)
+        elif read := self._position_reader(value):
             self._probe(name, lambda: [read()])
         elif not (_is_own_class(kind) or _is(value, _CODE[1:]) or kind.__module__ == "logging"):
-            self.caches += [value] * (kind is type(_names_in))
-            if wrapped := _wrapped(value):
-                self._follow(name, wrapped)
-            elif kind.__name__.endswith("Namespace"):
-                self._follow(name, [vars(value)])
-            else:  # The private attributes of a library's object are often caches, so only generators count there.
-                public = functools.partial(_public_attributes, value)
-                self.probes.append((name, public, public()))
-                self._follow(name, [it for it in _within(value) if _generator_reader(it)])
+            self._visit_library_object(name, value)
         if _is_own_class(kind) and not _is(value, type):
             self._probe(name, lambda: [kind, *members_of(_attributes(value))])
+            if _has_library_collection_base(kind):
+                self._sample(name, value)
+
+    def _visit_container(self, name: str, value: Any) -> None:
+        if len(value) <= self._members:
+            self._members -= len(value)
+            self._probe(name, lambda: members_of(value))
+        else:
+            self._probe(name, lambda: [len(value), *_parts(value)])
+            self._sample(name, value)
+
+    def _visit_buffer(self, name: str, value: Any) -> None:
+        if is_shared_and_writable(value):
+            self.uncomparable[name] = "a writable memmap or shared memory"
+            return
+        is_array = hasattr(value, "flags")
+        is_writable = value.flags.writeable if is_array else not memoryview(value).readonly
+        if not is_writable:
+            return
+        size = value.nbytes if is_array else memoryview(value).nbytes
+        if size <= self._bytes:
+            self._bytes -= size
+            self._probe(name, lambda: [zlib.crc32(value.tobytes() if is_array else bytes(value))])
+            if is_array and value.dtype.hasobject:
+                self._sample(name, value)
+            return
+        self._sample(name, value)
+        if is_array:
+            step = value.size // _ARRAY_SAMPLES + 1
+            self._probe(name, lambda: [zlib.crc32(value.flat[::step].tobytes())])
+        else:
+            self._probe(name, lambda: [zlib.crc32(value[:_MAX_BYTES], len(value))])
+
+    def _visit_library_object(self, name: str, value: Any) -> None:
+        kind = type(value)
+        if kind is type(_names_in):
+            self.caches.append(value)
+        wrapped = _wrapped(value)
+        if wrapped:
+            self._follow(name, wrapped)
+            return
+        if kind.__name__.endswith("Namespace"):
+            self._follow(name, [vars(value)])
+            return
+        # A library's global, such as a session or a registry, often changes when it is merely used. So its content
+        # counts only if it is a collection of data, such as a frame or a graph.
+        if name == SHARED or hasattr(kind, "__len__"):
+            self._sample(name, value)
+        summary = functools.partial(_summary, value)
+        self.probes.append((name, summary, summary()))
+        self._follow(name, [it for it in _within(value) if _generator_reader(it)])
 
     def _visit_code(self, code: CodeType, namespace: dict[str, Any]) -> None:
         names, strings = _names_in(code)
+        self.names |= names
         self.strings += strings
         spaces = [namespace]
         for space in spaces:  # It grows by the program's modules that the code names.
-            for name in names & space.keys():
+            for name in sorted(names & space.keys()):
                 self._probe(f"`{name}`", functools.partial(_variable, space, name))
-                self.strings += [space[name]] * (type(space[name]) is str)
+                if type(space[name]) is str:
+                    self.strings.append(space[name])
             for name in names - space.keys():
                 self.probes.append((f"`{name}`", functools.partial(_variable, space, name), [None]))
             modules = (space.get(name, sys.modules.get(name)) for name in names)
             for other in (vars(it) for it in modules if _is(it, ModuleType) and is_own(vars(it))):
-                spaces += [other] * all(other is not it for it in spaces)
+                if all(other is not it for it in spaces):
+                    spaces.append(other)
 
-    def _content_reader(self, value: Any) -> Callable[[], object] | None:
-        """Returns a function that summarises the state of a generator, array, frame, file or iterator."""
-        kind, numpy = type(value), sys.modules.get("numpy")
-        if numpy and _is(value, numpy.ndarray):
-            step = 1 if value.nbytes <= self._bytes else value.size // 1000 + 1
-            self._bytes -= value.nbytes * (step == 1)
-            return lambda: value.flags.writeable and zlib.crc32((value.flat[::step] if step > 1 else value).tobytes())
-        if kind.__name__ in ("bytearray", "array"):
-            return lambda: zlib.crc32(value[:_MAX_BYTES], len(value))
-        if kind.__module__.startswith("pandas") and hasattr(kind, "iloc"):
-            return lambda: repr(value.shape)
+    def _position_reader(self, value: Any) -> Callable[[], object] | None:
+        """Returns a function that summarises the state of a file, iterator or random generator."""
+        kind = type(value)
         if _is(value, io.IOBase) and value not in (sys.stdout, sys.stderr):
             return lambda: value.tell()
         if hasattr(kind, "gi_frame"):
@@ -167,6 +246,12 @@ class Monitor:
         """Names a variable that the calls so far have changed. It is called at least once, after the last call."""
         return next(iter(self.watch.changes()), None) if self.watch else None
 
+    def possible_change(self) -> str | None:
+        """Like `change`, but also names a variable that cannot be compared."""
+        if self.watch is None:
+            return None
+        return self.change() or next(iter(self.watch.uncomparable), None)
+
 
 def is_plain(call: Call) -> bool:
     """Whether a call is of a bare function with numbers and strings, and so has nothing that it could share."""
@@ -184,7 +269,10 @@ def shared_among(calls: Sequence[Call], others: Sequence[Call] = ()) -> list[obj
     """Finds the objects of `calls` that a second one of them, or one of `others`, has too."""
     if len(calls) + len(others) < 2 or all(map(is_plain, calls[:SAMPLE])):
         return []
-    found = [{id(it): it for it in _within((*call[:2], *call[2].values()))} for call in (*calls[:SAMPLE], *others)]
+    found = [
+        {id(it): it for it in _within((*call[:2], *call[2].values()), _visible_parts)}
+        for call in (*calls[:SAMPLE], *others)
+    ]
     counts = Counter(chain.from_iterable(found))
     shared = {key: it for each in found[: len(found) - len(others)] for key, it in each.items() if counts[key] > 1}
     return [it for it in shared.values() if not _is(it, (*_CODE, tuple, BuiltinFunctionType))]
@@ -278,6 +366,20 @@ def _public_attributes(value: object) -> list[Any]:
     return [member for name, member in _attributes(value).items() if not name.startswith("_")]
 
 
+def _summary(value: Any) -> list[Any]:
+    """The state of a library's object that is cheap to read: its public attributes, and the shape of a table."""
+    summary = _public_attributes(value)
+    if hasattr(type(value), "shape") and hasattr(type(value), "__array__"):
+        summary.append(repr(value.shape))
+    return summary
+
+
+def _has_library_collection_base(kind: type) -> bool:
+    """Whether one of the program's classes extends a library's collection, whose content may be in compiled code."""
+    bases = (it for it in kind.__mro__ if not _is_own_class(it) and it.__module__ not in sys.stdlib_module_names)
+    return any("__len__" in vars(it) for it in bases)
+
+
 def _wrapped(value: Any) -> list[Any]:
     if _is(value, functools.partial):
         return [value.func, *value.args, *value.keywords.values()]
@@ -292,10 +394,18 @@ def _parts(value: Any) -> Iterable[Any]:
     return () if _is(value, _CODE[1:]) else _wrapped(value) or _attributes(value).values()
 
 
-def _within(value: object) -> Iterator[Any]:
+def _visible_parts(value: Any) -> Iterable[Any]:
+    """Like `_parts`, but without a library's own machinery, which may not even survive pickling by itself."""
+    if _is(value, (*_CONTAINERS, *_CODE)) or _is_own_class(type(value)) or _wrapped(value):
+        return _parts(value)
+    held = (it for it in _within(value) if it is not value)
+    return [*_public_attributes(value), *(it for it in held if _generator_reader(it) or _is_own_class(type(it)))]
+
+
+def _within(value: object, parts_of: Callable[[Any], Iterable[Any]] = _parts) -> Iterator[Any]:
     """Yields the first objects that a value contains, breadth first."""
     pending = [value]
     for member in islice(pending, 4 * SAMPLE):
         with contextlib.suppress(Exception):
-            pending += [it for it in _parts(member) if type(it) not in ATOMS]
+            pending += [it for it in parts_of(member) if type(it) not in ATOMS]
         yield member

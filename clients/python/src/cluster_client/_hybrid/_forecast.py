@@ -17,7 +17,7 @@ from functools import cache, partial
 from itertools import takewhile
 from typing import Generic, TypeVar
 
-from ._functions import CHEAP_SECONDS, Function
+from ._functions import CHEAP_SECONDS, WORTH_LOADING_SECONDS, Function
 from ._work import Attempt, Work
 
 _K = TypeVar("_K", bound=Hashable)
@@ -35,9 +35,6 @@ _REORDER_SECONDS = 0.3
 #: Until a function has a measured duration, a local task of it must have run this long before devices get any, because
 #: a shorter time may be only process start-up.
 _UNMEASURED_SECONDS = 1.0
-#: Devices must first load Python and packages, so they get a new function only if its finished and queued calls take at
-#: least this long on this machine.
-_WORTH_LOADING_SECONDS = 1.0
 #: A task is sent to a device only if it takes at least this many times the CPU time of sending it.
 _MIN_TIME_PER_OVERHEAD = 4
 #: The CPU time of sending one call to a device is assumed to be the first value, until it has been measured as often as
@@ -185,7 +182,7 @@ class Forecast:
             size, delay = min(self.batch_size(waiting[-1], now, tasks), spare), free[0] - now + _TRANSIT_SECONDS
             position, usual = len(waiting) - size, function.slowness.median()
             if usual is None:
-                if function.total_local_seconds + local_end < _WORTH_LOADING_SECONDS:
+                if function.total_local_seconds + local_end < WORTH_LOADING_SECONDS:
                     return
             elif delay + (usual if self.remote.is_full else min(function.slowness.latest)) * size * mean < local_end:
                 head_start = _HEAD_START_FACTOR * (delay + usual * size * mean)

@@ -18,6 +18,9 @@ CHEAP_SECONDS = 0.02
 #: After a task that took this long, the first number of tasks are timed even if they seem trivial, since slow ones may
 #: hide among them. The second number applies after trivial tasks have fallen behind.
 SLOW_SECONDS, _TIMED_AFTER_SLOW, _TIMED_AFTER_DELAY = 0.1, 300, 50
+#: Devices must first load Python and packages, so they get a new function only if its finished and queued calls take at
+#: least this long on this machine.
+WORTH_LOADING_SECONDS = 1.0
 #: A function is no longer sent to devices after this many failures there in a row. Calls that also raise locally do not
 #: count.
 _MAX_FAILURES = 8
@@ -76,6 +79,7 @@ class Function:
         self.overhead = Durations()
         #: The wall-clock time that the local processes have spent on the function.
         self.total_local_seconds = 0.0
+        self._has_slow_calls = False
         #: The estimated time that devices have saved by running this function. It is the budget for local processes to
         #: wait for a device's result instead of running the task themselves.
         self.saved_seconds = 0.0
@@ -112,12 +116,18 @@ class Function:
         """Output and files can be reused only for a whole batch, so calls that are worth keeping must not have any."""
         return self.has_effects is False or 2 * (self.local.mean or 0) < SLOW_SECONDS
 
+    @property
+    def has_had_enough_work(self) -> bool:
+        """Whether both the length of its calls and their total were enough for devices."""
+        return self._has_slow_calls and self.total_local_seconds >= WORTH_LOADING_SECONDS
+
     def add_local(self, seconds: float, calls: int, *, is_rough: bool) -> None:
         before = len(self.local.latest)
         self.local.add(seconds / calls, is_rough=is_rough)
         if len(self.local.latest) < before:  # The slow calls were those of an earlier loop.
             self.timed_tasks_due = min(self.timed_tasks_due, _TIMED_AFTER_DELAY)
         is_slow = seconds / calls >= SLOW_SECONDS and not is_rough
+        self._has_slow_calls |= seconds / calls >= SLOW_SECONDS
         self.timed_tasks_due = _TIMED_AFTER_SLOW if is_slow else max(self.timed_tasks_due - 1, 0)
 
     def is_trivial(self, calls: int, now: float) -> bool:

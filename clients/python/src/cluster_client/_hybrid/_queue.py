@@ -111,6 +111,11 @@ class SharedQueue:
         batches = _SHORT_QUEUE_TASKS_PER_SLOT * (self.processes + (self.host.slots or 0))
         return max(_AHEAD_TASKS, batches, min(batches * self.batch_size, _MAX_AHEAD_TASKS))
 
+    @property
+    def is_nearly_empty(self) -> bool:
+        """Whether a process that gets a task now may get no further one."""
+        return len(self.waiting) - len(self.reserved) < 2 * self.processes
+
     def is_full(self, function: Function, *, is_eager: bool = False) -> bool:
         """Whether the pool should wait before it adds a task of `function` to this queue.
 

@@ -23,7 +23,7 @@ from .._dispatch._dispatcher import Dispatcher
 from .._errors import ClusterError, advice
 from .._pickling._program import name_of
 from .._results._reading import TentativeResult
-from .._support._display import write_line
+from .._support._display import counted, write_line
 from .._transport._groups import is_private
 from ._bar import RunBar
 from ._device_side import DeviceSide
@@ -42,7 +42,7 @@ _REPORT_AFTER_SECONDS = 2.0
 #: for its clean-up requests to finish.
 _FIRST_ANSWER_SECONDS, _CLOSING_SECONDS = 0.2, 1.0
 _MAX_FUNCTIONS, _MAX_NOTES, _MAX_NOTE_CHARACTERS = 1_000, 10, 1_000
-_PARTIAL_ADVICE = re.compile(r"\. (To let devices|To get it|Pass|If you trust)\b.*", re.S)
+_PARTIAL_ADVICE = re.compile(r"\. (To let devices|To get it|Pass|If you trust|If that is expected)\b.*", re.S)
 
 
 class HybridRun:
@@ -293,21 +293,30 @@ class HybridRun:
         if bar := self.bar:
             self.bar = None
             bar.close()
-        if total := self._calls_by_side.total():
+        if self._calls_by_side.total():
             with contextlib.suppress(AttributeError, OSError, ValueError):
                 # If stdout and stderr go to one log, the program's output should come before the summary line.
                 sys.stdout.flush()
-            here, there, devices = (
-                self._calls_by_side[LOCAL],
-                self._calls_by_side[DEVICES],
-                self._used_device_count or self.fleet.most_devices,
-            )
-            where = f"{devices:,} device{'s' * (devices > 1)}" if there else "devices"
-            if not there and self.fleet.most_devices and not self._shown_note_keys:
-                where += " (they were still loading, or too slow)" if self._has_sent else " (too little work to send)"
-            if there:
-                where += f", {_gain(self._saved_seconds, self.now() - self._opened_at)} as this machine alone"
-            write_line(f"{total:,} call{'s' * (total > 1)}: {here:,} on this machine, {there:,} on {where}")
+            write_line(self._last_line())
+
+    def _last_line(self) -> str:
+        here = self._calls_by_side[LOCAL]
+        there = self._calls_by_side[DEVICES]
+        start = f"{counted(here + there, 'call')}: {here:,} on this machine, {there:,} on"
+        if there:
+            devices = counted(max(self._used_device_count or self.fleet.most_devices, 1), "device")
+            gain = _gain(self._saved_seconds, self.now() - self._opened_at)
+            return f"{start} {devices}, {gain} as this machine alone"
+        if self._shown_note_keys or not self.fleet.most_devices:
+            return f"{start} devices"
+        return f"{start} devices ({self._reason_for_no_help()})"
+
+    def _reason_for_no_help(self) -> str:
+        if self._has_sent:
+            return "they were still loading, or too slow"
+        if any(it.has_had_enough_work for it in [*self._functions.values()]):
+            return "your processes took each call before a device could have finished it"
+        return "too little work to send"
 
     def _close_connection(self) -> None:
         for queue in self._queues():

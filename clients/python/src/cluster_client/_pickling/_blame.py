@@ -15,6 +15,7 @@ from .._errors import CannotTravel
 from . import _definitions, _lookups, _names, _shared, _source
 from ._definitions import FAILURES
 from ._libraries import Mode
+from ._modules import is_own
 from ._pickler import attempt
 
 _MAX_DEPTH = 20
@@ -49,8 +50,15 @@ def _search(value: Any, way: list[str], mode: Mode, seen: dict[int, object]) -> 
         elif _failure(part, mode):
             has_failing_part = True
             if found := _search(part, [*way, how], mode, seen):
-                return found
+                return _without_internals(value, way, how, found)
     return None if has_failing_part else (way, value)
+
+
+def _without_internals(value: object, way: list[str], how: str, found: tuple[list[str], Any]) -> tuple[list[str], Any]:
+    """Ends the way at a private attribute of a library's object, whose name would mean nothing to the user."""
+    if how.startswith("._") and not is_own(type(value).__module__):
+        return [*way, f"a part of {_described(value)}"], found[1]
+    return found
 
 
 def can_travel(value: object, mode: Mode) -> bool:

@@ -38,6 +38,8 @@ class Report(NamedTuple):
     load_error: Exception | None = None
     seconds: float = math.inf
     uses: Uses | None = None
+    #: Whether the calls are known to have left no state. Without a `change`, they may still have.
+    is_stateless: bool = False
 
 
 class Sealed:
@@ -70,20 +72,23 @@ def _unsealed(loads: Callable[[bytes], Any], content: bytes) -> Any:
 _initializer_error: Exception | None = None
 
 
-def initialize(prepare: Callable[[], None] | None, call: Any) -> None:
-    """Runs `prepare`, and then the pool's own initializer. `call` has it with its arguments, and may be sealed."""
+def initialize(observer: Callable[[Call], None] | None, call: Any) -> None:
+    """Runs the pool's own initializer, through `observer` if there is one.
+
+    `call` has the initializer with its arguments, and may be sealed.
+    """
     global _initializer_error
     call = call._value if isinstance(call, Sealed) else call  # A fork pickles nothing.
-    if prepare:
-        prepare()
     if isinstance(call, Exception):
         _initializer_error = call
+    elif observer:
+        observer((call[0], tuple(call[1]), {}))
     else:
         call[0](*call[1])
 
 
 def run(chunk: Chunk | Exception, monitor: Monitor, needed: int) -> Report:
-    """Runs the first `needed` calls, and the others too if those have left state, on which the others may depend."""
+    """Runs the first `needed` calls, and the others too if those may have left state for them."""
     if isinstance(chunk := _initializer_error or chunk, Exception):
         return Report([], None, chunk)
     first = chunk.calls(SAMPLE)
@@ -94,8 +99,9 @@ def run(chunk: Chunk | Exception, monitor: Monitor, needed: int) -> Report:
             values = [chunk.function(item) for item in chunk.items[:needed]]
         else:
             values = [monitor.call(position, call) for position, call in enumerate(chunk.calls(needed))]
-        if needed < len(chunk.items) and monitor.change():
+        if needed < len(chunk.items) and monitor.possible_change():
             values += [monitor.call(position, call) for position, call in enumerate(chunk.calls()[needed:], needed)]
     finally:
         change = monitor.change()
-    return Report(values, change, None, time.perf_counter() - began, monitor.uses)
+    is_stateless = change is None and not (monitor.watch and monitor.watch.uncomparable)
+    return Report(values, change, None, time.perf_counter() - began, monitor.uses, is_stateless)

@@ -6,6 +6,7 @@ also untrusted, and so chooses no path or name in the command. Nothing is shared
 
 from __future__ import annotations
 
+import math
 import os
 import re
 import sys
@@ -21,12 +22,14 @@ from .._device._facts import ARGUMENTS
 from .._device._state import SAMPLE, Uses, is_own
 from .._files._outputs import name_problem, risks
 from .._files._paths import Root, home
+from .._support._display import counted
 
 _MAX_TASKS, _MAX_COUNTED_FILES = 200, 10_000
 #: Libraries read fonts, time zones and settings there, of which devices have their own.
 _SYSTEM = ("/usr", "/etc", "/lib", "/var/cache", "/System", "/Library", "C:/Windows", sys.prefix, sys.base_prefix)
+_OTHER_FONT = "drew text with FreeType"
 #: Matches a reason for a device's failure that an option may remove.
-_CURABLE = re.compile(r"share|outputs|\benv\b|result.types|FileNotFound")
+_CURABLE = re.compile(rf"share|outputs|\benv\b|result.types|FileNotFound|{_OTHER_FONT}")
 
 
 class Advisor:
@@ -37,6 +40,7 @@ class Advisor:
         self._options, self._command, self._start = options, command, Path(working_directory())
         self._observed = defaultdict[str, list[Uses]](list)
         self._added = defaultdict[str, list[str]](list)
+        self._accepts_differences = False
 
     def observe(self, function: str, uses: Uses) -> None:
         if len(self._observed[function]) < _MAX_TASKS:
@@ -44,10 +48,37 @@ class Advisor:
 
     def advise(self, function: str, values: Sequence[Any], reason: str) -> list[str]:
         """Returns the lines that follow the note on a function. `values` are some of its local results."""
-        if not ((tasks := self._observed[function].copy()) and _CURABLE.search(reason)):
+        tasks = self._observed[function].copy()
+        if not (tasks and _CURABLE.search(reason)):
             return []
         uses = Uses(*(set[str]().union(*column) for column in zip(*tasks)))
         written = self._among(uses.written, "outputs")
+        share, outputs = self._paths_for(tasks, uses, written)
+        obstacle = next(self._obstacles(share, outputs, written, uses), None)
+        if obstacle:
+            return [f"No option is enough, because {obstacle}."]
+        variables = uses.variables & os.environ.keys()
+        if ARGUMENTS in reason:
+            variables.add(ARGUMENTS)
+        added = {
+            "share": [*map(self._spelled, share)],
+            "outputs": [*map(self._spelled, outputs)],
+            "env": sorted(variables.difference(self._options.get("env") or ())),
+            "result_types": _result_types(values[:SAMPLE], self._options.get("result_types") or ()),
+        }
+        has_other_font = _OTHER_FONT in reason
+        if not (any(added.values()) or has_other_font):
+            return []
+        self._accepts_differences |= has_other_font
+        for name, found in added.items():
+            self._added[name] += [it for it in found if it not in self._added[name]]
+        options: dict[str, Any] = dict(self._added)
+        if self._accepts_differences:
+            options["compare"] = False
+        return ["To let devices help, run:", f"  {self._command(options)}", self._consequences()]
+
+    def _paths_for(self, tasks: Sequence[Uses], uses: Uses, written: Sequence[Path]) -> tuple[list[Path], list[Path]]:
+        """Returns the paths for `share` and for `outputs`. `uses` is the union of `tasks`."""
         # Calls look at the directories that they write to, which is no reason to share those.
         read = [it for it in self._among(uses.read - uses.written, "share") if it.is_file()]
         counts = Counter(Path(path) for task in tasks for path in task.read)
@@ -55,21 +86,7 @@ class Advisor:
         inputs = [*(it.parent for it in read if it not in common), *self._among(uses.listed, "share")]
         targets = [it if it.is_dir() else it.parent for it in written]
         share = _outermost([*common, *self._widened(inputs, apart_from=targets)])
-        outputs = self._widened(targets, apart_from=inputs)
-        if obstacle := next(self._obstacles(share, outputs, written, uses), None):
-            return [f"No option is enough, because {obstacle}."]
-        variables = uses.variables & os.environ.keys() | ({ARGUMENTS} if ARGUMENTS in reason else set())
-        added = {
-            "share": [*map(self._spelled, share)],
-            "outputs": [*map(self._spelled, outputs)],
-            "env": sorted(variables.difference(self._options.get("env") or ())),
-            "result_types": _result_types(values[:SAMPLE], self._options.get("result_types") or ()),
-        }
-        if not any(added.values()):
-            return []
-        for name, found in added.items():
-            self._added[name] += [it for it in found if it not in self._added[name]]
-        return ["To let devices help, run:", f"  {self._command(self._added)}", self._consequences()]
+        return share, self._widened(targets, apart_from=inputs)
 
     def _among(self, paths: Iterable[str], option: str) -> list[Path]:
         """Picks the existing paths that belong to the program, and that the run's `option` does not cover."""
@@ -115,15 +132,19 @@ class Advisor:
             for risk in risks(Root(path, path.resolve())):
                 yield f"it writes to {path}, which {risk}. Write to a directory of its own"
         for path in written:
-            if problem := name_problem(path.name, is_file=path.is_file()):
+            problem = name_problem(path.name, is_file=path.is_file())
+            if problem:
                 yield f"it writes {self._spelled(path)}, which {problem}"
         for path in self._among(uses.appended, "outputs"):
             yield f"it appends to {self._spelled(path)}. Write one file for each call, or return the data"
 
     def _spelled(self, path: Path) -> str:
         """Slashes work in every shell of Windows, whereas Git Bash drops backslashes."""
-        relative = (path.relative_to(self._start) if path.is_relative_to(self._start) else path).as_posix()
-        return path.as_posix() if relative.startswith(("-", "~")) else relative
+        if path.is_relative_to(self._start):
+            relative = path.relative_to(self._start).as_posix()
+            if not relative.startswith(("-", "~")):
+                return relative
+        return path.as_posix()
 
     def _consequences(self) -> str:
         added = self._added
@@ -131,8 +152,13 @@ class Advisor:
         readable = [f"{names.get(name, name)} ({_extent(self._start / name)})" for name in added["share"]]
         readable += [f"the value of {name}" for name in added["env"]]
         text = "Volunteers could then read " + ", ".join(["the calls' code and arguments", *readable])
-        text += f", and write files to {', '.join(added['outputs'])}" * bool(added["outputs"])
-        return text + ", and choose any attributes for instances of those classes" * bool(added["result_types"]) + "."
+        if added["outputs"]:
+            text += f", and write files to {', '.join(added['outputs'])}"
+        if added["result_types"]:
+            text += ", and choose any attributes for instances of those classes"
+        if self._accepts_differences:
+            text += ". Their results would not be compared with your machine's"
+        return f"{text}."
 
 
 def _outermost(paths: Iterable[Path]) -> list[Path]:
@@ -149,8 +175,12 @@ def _extent(path: Path) -> str:
             yield from (Path(directory, it) for it in names if not it.startswith("."))
 
     sizes = [it.lstat().st_size for it in islice(files() if path.is_dir() else [path], _MAX_COUNTED_FILES)]
-    size = f"{sum(sizes) / 1e6:,.0f} MB" if sum(sizes) >= 1e7 else f"{-(-sum(sizes) // 1000):,} kB"
-    return "at least " * (len(sizes) == _MAX_COUNTED_FILES) + f"{len(sizes):,} file{'s' * (len(sizes) != 1)}, {size}"
+    total = sum(sizes)
+    size = f"{total / 1e6:,.0f} MB" if total >= 1e7 else f"{math.ceil(total / 1000):,} kB"
+    text = f"{counted(len(sizes), 'file')}, {size}"
+    if len(sizes) == _MAX_COUNTED_FILES:
+        return f"at least {text}"
+    return text
 
 
 def _result_types(values: Sequence[Any], admitted: Iterable[type]) -> list[str]:

@@ -12,7 +12,7 @@ import multiprocessing.pool
 from multiprocessing.reduction import ForkingPickler
 from typing import Any
 
-from .._cache import _accesses, _recorder
+from .._cache import _recorder
 from .._processes._worker import Sealed, initialize
 from ._executors import attach_to_executor
 from ._extra_batches import ExtraBatches
@@ -115,7 +115,7 @@ class Share:
             call = Sealed(call, pickler)
         observer = None
         if self._block.context.cache:
-            observer = _accesses.install
+            observer = _recorder.run_initializer
         return initialize, (observer, call)
 
 

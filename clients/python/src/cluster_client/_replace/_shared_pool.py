@@ -14,8 +14,9 @@ from types import MethodType
 from typing import Any
 
 from .._api._context import ExecutorContext
-from .._cache._entry import Entry, Lookup
+from .._cache._entry import Entry, Lookup, OwnProcesses
 from .._cache._fingerprint import Digest, Hasher
+from .._cache._generators import seeded_origins
 from .._cache._inputs import initializer_of
 from .._calls._exact import ExactTasks, PoolState
 from .._calls._joblib import check_scikit_learn
@@ -69,6 +70,7 @@ class SharedPool:
         self._sends_globals = sends_globals
         self._generation = next(generations)
         self._sessions = sessions
+        self._processes = OwnProcesses(seeded_origins())
         # Forked processes inherit context variables, such as decimal's precision, from the thread that opens the pool.
         self._context = contextvars.copy_context()
         self._restriction_changes = _restrictions.changes()
@@ -117,7 +119,7 @@ class SharedPool:
     def _lookup(self) -> Lookup:
         assert self._cache
         tasks = ExactTasks(self._jobs.sending(replace(self._jobs.options, fields=self._fields)), self._state)
-        return Lookup(self._cache, tasks, initializer_of(*self._initializer))
+        return Lookup(self._cache, tasks, initializer_of(*self._initializer), self._processes)
 
     def entry(self, function: Function, chunk: Chunk) -> Entry | None:
         """Gives calls their place in the cache, unless that would take a noticeable part of their time."""
@@ -163,6 +165,13 @@ class SharedPool:
             # A hybrid run leaves no jobs for a later one to pick up.
             self._sending = replace(self._jobs.sending(options), journal=None)
         return self._sending
+
+    def check_travel(self, calls: Sequence[Call]) -> None:
+        """Raises `CannotTravel` for the first call that cannot be packed by itself."""
+        with no_fork():
+            tasks = self._context.copy().run(ExactTasks, self._current_sending(), self._state)
+            for callee, args, kwargs in calls:
+                tasks.packer(callee).call(args, kwargs)
 
     def pack(self, calls: Iterator[Call], entry_of: Callable[[int], Entry | None], *, is_joblib: bool) -> Sendable:
         """Packs the first call and those that fit with it. Each is pickled by itself, as the pool would do."""

@@ -16,6 +16,7 @@ from .._calls._joblib import joblib_batch
 from .._device._batches import call_each
 from .._device._state import SAMPLE, Call, Monitor, is_plain, shared_among
 from .._errors import CannotTravel
+from .._hybrid._queue import Advise
 from .._hybrid._work import Sendable, Work, check_list
 from .._pickling._program import name_of
 from .._processes import _worker
@@ -61,28 +62,48 @@ class PoolTask:
 
     def start(self, *, is_volatile: bool = False) -> None:
         """With `is_volatile`, the program may change the arguments from now on, so they are pickled at once."""
-        pool, function, count = self.pool, self.function, len(self._values)
-        size = self.division.size() if self.division and not function.has_state else count
-        # joblib's batches differ from run to run, and a device's files and output can only be reused for a whole task.
-        if self.calls.joblib and pool.run.slots and not (function.stays_local or function.may_batch):
-            size = 1
+        pool = self.pool
+        count = len(self._values)
+        size = self._piece_size()
         is_lazy = count > max(size, _MAX_EAGER_CALLS) and not pool.resumes
-        entry = None if is_lazy or self.owner.is_cancelled() else pool.entry(function, self.calls.chunk)
-        found = entry.stored() if entry else {}
-        for position, value in found.items():
-            self._values[position] = value
-        missing, pool.has_reused = [n for n in range(count) if n not in found] if found else range(count), bool(found)
+        entry = None
+        if not (is_lazy or self.owner.is_cancelled()):
+            entry = pool.entry(self.function, self.calls.chunk)
+        missing = self._reuse(entry)
         self.open = [Piece(self, missing[n : n + size], entry, is_lazy=is_lazy) for n in range(0, len(missing), size)]
-        for piece in self.open if is_volatile and pool.pickler else ():
-            piece.freeze()
+        if is_volatile and pool.pickler:
+            for piece in self.open:
+                piece.freeze()
         if self.open:
             pool.queue.add(*self.open)
         elif self.owner.claim():
             self._complete()
 
+    def _piece_size(self) -> int:
+        function = self.function
+        # joblib's batches differ from run to run, and a device's files and output can only be reused for a whole task.
+        if self.calls.joblib and self.pool.run.slots and not (function.stays_local or function.may_batch):
+            return 1
+        if self.division and not function.has_state:
+            return self.division.size()
+        return len(self._values)
+
+    def _reuse(self, entry: Entry | None) -> Sequence[int]:
+        """Fills in the stored results, and returns the positions of the other calls."""
+        found = entry.stored() if entry else {}
+        self.pool.has_reused = bool(found)
+        positions = range(len(self._values))
+        if not found:
+            return positions
+        for position, value in found.items():
+            self._values[position] = value
+        return [n for n in positions if n not in found]
+
     def end(self, pieces: Sequence[Piece], values: Sequence[Any], error: BaseException | None) -> None:
         """Records the outcome of pieces that have run together. As in a whole chunk, an error skips the later calls."""
-        skipped = self.pool.queue.drop(*pieces[0].later(), only_waiting=True) if error is not None else ()
+        skipped = []
+        if error is not None:
+            skipped = self.pool.queue.drop(*pieces[0].later(), only_waiting=True)
         with self.lock:
             if pieces[0] not in self.open:
                 return
@@ -100,8 +121,9 @@ class PoolTask:
         self._complete()
 
     def _complete(self) -> None:
-        error = self._errors[min(self._errors)] if self._errors else None
-        self.owner.complete(self._values[0] if self.calls.is_single else self._values, error)
+        first_error = self._errors.get(min(self._errors, default=0))
+        value = self._values[0] if self.calls.is_single else self._values
+        self.owner.complete(value, first_error)
 
 
 class Piece(Work):
@@ -132,7 +154,9 @@ class Piece(Work):
 
     def successors(self) -> list[Piece]:
         division = self._task.division
-        return self.later() if self.function.has_state or (division and not division.is_stateless) else []
+        if self.function.has_state or (division and not division.is_stateless):
+            return self.later()
+        return []
 
     def is_cancelled(self) -> bool:
         return self._task.owner.is_cancelled()
@@ -153,9 +177,8 @@ class Piece(Work):
         """The objects that these calls share with those around them in the pool's chunk."""
         whole, first = self._task.calls.chunk, self.positions[0]
         nearby = range(max(first - SAMPLE // 2, 0), min(first + SAMPLE // 2, len(whole.items)))
-        return shared_among(
-            self._chunk.calls(SAMPLE), whole.select([n for n in nearby if n not in self.positions]).calls()
-        )
+        others = whole.select([n for n in nearby if n not in self.positions])
+        return shared_among(self._chunk.calls(SAMPLE), others.calls())
 
     @cached_property
     def _is_batch(self) -> bool:
@@ -165,7 +188,14 @@ class Piece(Work):
         )
 
     def pack(self, others: Sequence[Piece] = ()) -> Sendable:
-        pieces = [self, *takewhile(self._goes_with, others)]
+        try:
+            return self._pack([self, *takewhile(self._goes_with, others)])
+        except CannotTravel:
+            if self._is_batch:  # The error would describe the batch's own lists, instead of the program's arguments.
+                self._pool.check_travel(readable_calls(self._chunk))
+            raise
+
+    def _pack(self, pieces: Sequence[Piece]) -> Sendable:
         calls = [piece._device_call() for piece in pieces]
         # Calls that need no copies of their own travel as one, which is much cheaper on both sides.
         if len(calls) > 1 and all(call[0] is calls[0][0] and is_plain(call) for call in calls):
@@ -181,15 +211,19 @@ class Piece(Work):
         return sendable
 
     def _goes_with(self, other: Piece) -> bool:
-        mine, theirs = ((it._is_batch, bool(it._task.calls.joblib), bool(it.entry())) for it in (self, other))
-        return mine == theirs
+        return self._form() == other._form()
+
+    def _form(self) -> tuple[bool, bool, bool]:
+        return self._is_batch, bool(self._task.calls.joblib), bool(self.entry())
 
     def _device_call(self) -> Call:
         calls = readable_calls(self._chunk)
         if self._task.calls.joblib:
             batch, portable = joblib_batch(calls, nesting_level=1)
             return batch, (portable,), {}
-        return _as_one(calls, self._shared()) if self._is_batch else calls[0]
+        if self._is_batch:
+            return _as_one(calls, self._shared())
+        return calls[0]
 
     def check(self, outcomes: list[Outcome]) -> None:
         if self._is_batch:
@@ -197,42 +231,70 @@ class Piece(Work):
 
     def deliver(self, outcomes: list[Outcome]) -> None:
         value, error = outcomes[0]
-        self._task.end([self], value if self._is_batch and error is None else [value], error)
+        values = value if self._is_batch and error is None else [value]
+        self._task.end([self], values, error)
 
     # In a local process
 
     def local_call(self) -> tuple[Any, tuple[Any, ...], dict[str, Any]]:
         """Returns the call that a process of the pool makes for this piece and its followers."""
-        pieces, pickler, joblib = (self, *self.followers), self._pool.pickler, self._task.calls.joblib
+        pieces = self, *self.followers
         chunk: Any = self._chunk._replace(items=[*chain.from_iterable(piece._chunk.items for piece in pieces)])
         needed = len(chunk.items) if self.function.has_state else self.calls
-        entries = [*takewhile(bool, (self.entry(), *(it._entry for it in self.followers)))]
-        if pickler:
-            chunk = self._sealed = self._sealed or _worker.Sealed(chunk, pickler)
-        args = chunk, Entry.joined(entries).monitor() if entries else Monitor(), needed
-        return (joblib_task(joblib, _worker.run, args), (), {}) if joblib else (_worker.run, args, {})
+        if self._pool.pickler:
+            self._sealed = self._sealed or _worker.Sealed(chunk, self._pool.pickler)
+            chunk = self._sealed
+        args = chunk, self._monitor(), needed
+        joblib = self._task.calls.joblib
+        if joblib:
+            return joblib_task(joblib, _worker.run, args), (), {}
+        return _worker.run, args, {}
 
-    def end_local(self, report: Any, error: BaseException | None) -> None:
+    def _monitor(self) -> Monitor:
+        entries = [*takewhile(bool, (self.entry(), *(it._entry for it in self.followers)))]
+        if not entries:
+            return Monitor()
+        return Entry.joined(entries).monitor(is_near_end=self._pool.queue.is_nearly_empty)
+
+    def end_local(self, outcome: Any, error: BaseException | None) -> None:
         """Gets the outcome of `local_call`. joblib returns a list, or in some backends an exception."""
-        if self._task.calls.joblib and error is None:
-            report, error = (None, report) if isinstance(report, BaseException) else (report[0], None)
-        values, change, load_error, self.measured_seconds, uses = report if error is None else _worker.Report([])
+        report = _worker.Report([])
+        if isinstance(outcome, BaseException):
+            error = error or outcome
+        elif error is None:
+            report = outcome[0] if self._task.calls.joblib else outcome
+        queue = self._pool.queue
+        self.measured_seconds = report.seconds
         is_unpicklable = isinstance(error, _PICKLING_ERRORS) and self._sealed and error is self._sealed.error
-        error, queue = load_error or error, self._pool.queue
-        if error is not None and (load_error or is_unpicklable) and self._pool.run.has_devices(queue):
+        error = report.load_error or error
+        if error is not None and (report.load_error or is_unpicklable) and self._pool.run.has_devices(queue):
             queue.leave_to_devices(self, error)
             return
-        if change:
-            queue.keep_local(self.function, change)
-        elif error is None and self._task.division:
+        if report.change:
+            queue.keep_local(self.function, report.change)
+        elif report.is_stateless and self._task.division:
             self._task.division.is_stateless = True
-        pieces = (self, *self.followers) if len(values) != self.calls else (self,)
-        copied = partial(copy.deepcopy, [values[: self.calls]] if self._is_batch else values[:1])
-        if (advisor := self._pool.advisor) and uses:
-            advisor.observe(self.function.name, uses)
-        advise = partial(advisor.advise, self.function.name, values) if advisor else None
-        if queue.end_local(self, copied, error, with_followers=len(pieces) > 1, advise=advise):
-            self._task.end(pieces, values, error)
+        pieces = [self]
+        if len(report.values) != self.calls:
+            pieces += self.followers
+        copy_values = partial(self._copy_for_comparison, report.values)
+        advise = self._adviser(report)
+        if queue.end_local(self, copy_values, error, with_followers=len(pieces) > 1, advise=advise):
+            self._task.end(pieces, report.values, error)
+
+    def _copy_for_comparison(self, values: list[Any]) -> list[Any]:
+        """Returns this piece's values in the form in which a device returns them."""
+        if self._is_batch:
+            return copy.deepcopy([values[: self.calls]])
+        return copy.deepcopy(values[:1])
+
+    def _adviser(self, report: _worker.Report) -> Advise | None:
+        advisor = self._pool.advisor
+        if advisor is None:
+            return None
+        if report.uses:
+            advisor.observe(self.function.name, report.uses)
+        return partial(advisor.advise, self.function.name, report.values)
 
 
 def _as_one(calls: list[Call], shared: list[object]) -> Call:

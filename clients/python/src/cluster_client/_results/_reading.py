@@ -46,6 +46,8 @@ class Reporting(NamedTuple):
     logs: Logs
     #: The `warnings` registry that suppresses repeated warnings from devices.
     shown: dict[Any, Any]
+    #: Whether a hybrid run must reject results that differ only slightly from local ones.
+    is_compared: bool
 
 
 class Listener(Protocol):
@@ -141,7 +143,8 @@ class ExactReader:
         Examples are an exception, an integer overflow and a missing file. Returns None if there is no such reason.
         """
         name, reporting = self.code.name, self._reporting
-        notices = explained(reporting.kinds, message.sections.get("notices"), reporting.withheld)
+        kinds = {**reporting.kinds, "font": self._object_to_font}
+        notices = explained(kinds, message.sections.get("notices"), reporting.withheld)
         files = (
             self.files.differences(message.sections["files"], self._calls, is_sample=is_sample)
             if "files" in message.sections
@@ -153,12 +156,19 @@ class ExactReader:
         is_cut = sum(len(text) for _, text in message.output) > MAX_OUTPUT_BYTES
         return next(chain(sentences, errors, overflows), "It prints more than a device may return" if is_cut else None)
 
+    def _object_to_font(self, text: str) -> str | None:
+        """Other pixels in a text are a difference that the user may accept, like one in a result's last digits."""
+        sentence = self._reporting.kinds["font"](text)
+        if sentence is None or not self._reporting.is_compared:
+            return None
+        return f"{sentence.partition('. ')[0]}. If that is expected, pass compare=False"
+
     def show(self, message: Message, shown: Any = None) -> None:
         """Shows a result's printed output, warnings and log records.
 
         If the user's warning filters turn a warning about a call into an error, that call fails.
         """
-        origin, notices, kinds, withheld, logs, registry = self._reporting
+        origin, notices, kinds, withheld, logs, registry, _ = self._reporting
         show(message.output, shown)
         issue_warnings(message.warnings, self.code.source_paths, registry)
         if logger := logs.handle(message.sections.get("logs"), self.code.source_paths):

@@ -131,6 +131,13 @@ def erase_bar() -> None:
         sys.stderr.flush()
 
 
+def counted(count: int, noun: str) -> str:
+    """Returns a phrase such as "1 call" or "1,200 calls"."""
+    if count == 1:
+        return f"1 {noun}"
+    return f"{count:,} {noun}s"
+
+
 def write_line(line: str) -> None:
     """Writes a message for the user to standard error."""
     # Drop the message if `sys.stderr` is closed or None.

@@ -1,0 +1,146 @@
+"""Works out, in a local process, all that must be unchanged for its latest calls to be skipped."""
+
+from __future__ import annotations
+
+import os
+import pickle
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+from .._device._state import Watch
+from . import _accesses, _globals, _journal, _loaded_code
+from ._accesses import path_of
+from ._generators import States
+from ._record import Instructions
+from ._versions import (
+    CALL,
+    CONTENT,
+    ENTRIES,
+    EXAMINED,
+    HASH_SEED,
+    INHERITED,
+    NAMES,
+    SOURCE,
+    STAMP,
+    VARIABLE,
+    Access,
+    changed_at,
+    version_of,
+)
+
+MAX_REMEMBERED = 200
+#: How deep, and in how large containers, the arguments are searched for paths.
+_ARGUMENT_DEPTH = 3
+_MAX_MEMBERS = 16
+#: A constant that names such a file is usually an output of the whole program. If compiled code does read it, the scan
+#: of the project reports its changes.
+_TEXT_SUFFIXES = (".py", ".txt", ".log", ".csv", ".json", ".jsonl")
+
+Versions = dict[Access, object]
+
+
+class Dependencies:
+    """What one process has learnt from its earlier calls."""
+
+    def __init__(self) -> None:
+        #: The variables that the initializer has changed.
+        self.initialized: set[str] = set()
+        #: For each variable, the keys of the calls that have changed it.
+        self.changers: dict[str, list[bytes]] = {}
+        #: The inputs that the process may hold in memory, and on which all its later calls therefore depend.
+        self._remembered: Versions = {}
+        self._begun_scopes: set[str] = set()
+        #: For each scope, the modules whose globals differ from those of the main process.
+        self._differing_modules: dict[str, list[str]] = {}
+
+    def remember(self, reads: Versions) -> None:
+        """Beyond a limit, files are replaced with their directories, so that records do not grow with the run."""
+        for access, version in reads.copy().items():
+            kind, path = access
+            if len(self._remembered) < MAX_REMEMBERED or kind in (NAMES, ENTRIES, SOURCE):
+                self._remembered.setdefault(access, version)
+            elif access not in self._remembered:
+                directory = ENTRIES, os.path.dirname(path)
+                if directory not in self._remembered:
+                    self._remembered[directory] = version_of(*directory)
+
+    def note_changers(self, name: str, keys: Iterable[bytes]) -> None:
+        self.changers[name] = [*self.changers.get(name, ()), *keys][:MAX_REMEMBERED]
+
+    def of_files(
+        self, instructions: Instructions, watch: Watch, arguments: list[Any], *, has_imported: bool, began: int
+    ) -> list[tuple[Access, object]]:
+        """Lists the files that the calls since the time `began` have used. A file may occur with two versions."""
+        reads = _accesses.reads.copy()
+        writes = _accesses.writes.copy()
+        given = {path_of(it) for it in (*_strings_in(arguments, _ARGUMENT_DEPTH), *_accesses.named)}
+        if has_imported or instructions.scope not in self._begun_scopes:  # Libraries load their data at its first use.
+            self._begun_scopes.add(instructions.scope)
+            self.remember({access: it for access, it in reads.items() if access[1] not in given})
+        # Compiled code and other programs cannot be observed, but the files that they use are often named.
+        constants = {path_of(it) for it in watch.strings if "." in it and not it.endswith(_TEXT_SUFFIXES)}
+        afterwards = _named_files(given | constants, began)
+        if instructions.reads_times:
+            afterwards += [(STAMP, path) for _, path in reads]
+        afterwards = [(kind, path) for kind, path in afterwards if path not in writes]
+        for path, start in writes.items():
+            kind = CONTENT if start is None else f"{start}:{_accesses.size_of(path)}"
+            afterwards.append((kind, path))
+            self._remembered.pop((EXAMINED, path), None)
+        found = [*self._remembered.items(), *reads.items(), *((it, version_of(*it)) for it in afterwards)]
+        return [(access, version) for access, version in found if not _is_checked_code(access, instructions)]
+
+    def of_code(self, instructions: Instructions, watch: Watch, call_seconds: float) -> Versions:
+        """Lists the source files that count as a whole. `call_seconds` is the run time of all the process's calls."""
+        main = instructions.main_globals
+        modules = self._differing_modules.get(instructions.scope)
+        if modules is None and _globals.is_worth_comparing(main, call_seconds):
+            modules = _globals.differing_modules(main, self.initialized | self.changers.keys())
+            self._differing_modules[instructions.scope] = modules
+        elif modules is None:
+            modules = _globals.loaded_modules(main)
+        return _loaded_code.versions(instructions.sources, instructions.definitions, watch.names, modules)
+
+    def of_process(self, instructions: Instructions, watch: Watch, generators: States) -> Versions:
+        """Lists the environment variables, the inherited state and the earlier calls that the calls depend on."""
+        environment = pickle.loads(instructions.environment)
+        # The hash seed decides the order of sets, on which the processes of a pool may have to agree.
+        names = _accesses.variables | {"PYTHONHASHSEED"}
+        found: Versions = {(VARIABLE, name): environment.get(name) for name in names}
+        if "hash" in watch.names:
+            found[INHERITED, HASH_SEED] = instructions.inherited[HASH_SEED]
+        for module, origin in generators:
+            if instructions.inherited.get(module) == origin:
+                found[INHERITED, module] = origin
+        for name in self.changers.keys() & {probe[0] for probe in watch.probes}:
+            if len(self.changers[name]) == MAX_REMEMBERED:
+                raise ValueError(f"It uses {name}, which many calls have changed")
+            found |= {(CALL, key.hex()): True for key in self.changers[name]}
+        return found
+
+
+def _named_files(paths: Iterable[str | None], began: int) -> list[Access]:
+    found = []
+    for path in paths:
+        if path is None or not os.path.isfile(path):
+            continue
+        found.append((CONTENT, path))
+        if changed_at(os.stat(path)) >= began:  # Compiled code or another program has just written it.
+            _journal.note_written(path)
+    return found
+
+
+def _is_checked_code(access: Access, instructions: Instructions) -> bool:
+    kind, path = access
+    return kind == SOURCE and (path in instructions.sources or path in _loaded_code.module_files())
+
+
+def _strings_in(values: Iterable[Any], depth: int) -> list[Any]:
+    found = []
+    for value in values:
+        if isinstance(value, str | os.PathLike):
+            found.append(value)
+        elif depth > 1 and type(value) in (tuple, list, dict) and len(value) <= _MAX_MEMBERS:
+            members = value.values() if isinstance(value, Mapping) else value
+            found += _strings_in(members, depth - 1)
+    return found

@@ -1,0 +1,127 @@
+"""Finds the project's files that have changed since results were kept, because compiled code reads files unseen."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import sys
+import time
+from collections import deque
+from collections.abc import Collection, Iterable, Sequence
+from typing import NamedTuple
+
+from .._calls._exact import working_directory
+from .._pickling._modules import is_own_path
+from ._journal import Journal, Run, related_runs
+from ._versions import changed_at
+
+_SCAN_SECONDS = 1.0
+_SKIPPED_DIRECTORIES = ("__pycache__", "node_modules", "site-packages")
+#: A directory with one of these is an installation of Python.
+_ENVIRONMENT_MARKERS = frozenset(("pyvenv.cfg", "conda-meta"))
+#: Creating a file changes the time of its directory too, at most this much later than its own.
+_TOGETHER_NANOSECONDS = 50_000_000
+
+
+def project_roots() -> tuple[str, ...]:
+    """Returns the directories of the project: that of the script, and the working directory."""
+    roots = [os.path.realpath(working_directory())]
+    script = sys.argv[0] if sys.argv else ""
+    if os.path.isfile(script) and is_own_path(script):
+        roots.insert(0, os.path.dirname(os.path.realpath(script)))
+    return tuple(dict.fromkeys(roots))
+
+
+class _Entry(NamedTuple):
+    path: str
+    changed_at: int
+    #: A directory is listed only if none of its entries explains its last change, as when a file was deleted.
+    is_directory: bool
+
+
+class ChangedFiles:
+    """One scan of the project, which serves the results of all earlier runs."""
+
+    def __init__(self, journal: Journal, excluded: Iterable[str]) -> None:
+        """`excluded` has the files and directories that need no scan."""
+        self._journal = journal
+        self._excluded = {journal.store, *excluded}
+        self._entries: list[_Entry] = []
+        self._deadline = time.monotonic() + _SCAN_SECONDS
+        #: Whether the scan has seen the whole project within its time limit.
+        self.is_complete = self._scan()
+
+    def since(self, began: int, checked_code: Collection[str]) -> list[str]:
+        """Lists the paths that have changed since a run began, unless this script's runs have changed them."""
+        runs = related_runs(self._journal, began)
+        # Editors leave and remove files beside the code.
+        beside_code = {os.path.dirname(it) for it in checked_code}
+        changed = []
+        for entry in self._entries:
+            if entry.changed_at <= began or entry.path in checked_code:
+                continue
+            if not entry.is_directory:
+                if not any(run.has_written(entry.path, entry.changed_at) for run in runs):
+                    changed.append(entry.path)
+            elif entry.path not in beside_code and not _is_during(runs, entry.changed_at):
+                changed.append(entry.path + os.sep)
+        return changed
+
+    def _scan(self) -> bool:
+        """Goes breadth first, so that a huge directory tree does not hide the files near the script."""
+        pending = deque(self._journal.roots)
+        seen = set()
+        while pending:
+            directory = pending.popleft()
+            real = os.path.realpath(directory)
+            if real in seen or real in self._excluded:
+                continue
+            seen.add(real)
+            with contextlib.suppress(OSError):
+                pending += self._scan_directory(directory)
+            if time.monotonic() > self._deadline:
+                return False
+        return True
+
+    def _scan_directory(self, directory: str) -> list[str]:
+        """Adds a directory's files to the entries, and returns its subdirectories."""
+        files: list[_Entry] = []
+        subdirectories = []
+        newest = 0
+        with os.scandir(directory) as listing:
+            for entry in listing:
+                if entry.name in _ENVIRONMENT_MARKERS and directory not in self._journal.roots:
+                    return []
+                if time.monotonic() > self._deadline:
+                    self._entries += files
+                    return []
+                time_of_change = _time_of_change(entry)
+                newest = max(newest, time_of_change)
+                if _is_skipped(entry.name) or entry.path in self._excluded:
+                    continue
+                if entry.is_dir():
+                    subdirectories.append(entry.path)
+                else:
+                    files.append(_Entry(entry.path, time_of_change, is_directory=False))
+        self._entries += files
+        own_change = max(changed_at(os.stat(directory)), changed_at(os.lstat(directory)))
+        if own_change > newest + _TOGETHER_NANOSECONDS and directory not in self._journal.roots:
+            self._entries.append(_Entry(directory, own_change, is_directory=True))
+        return subdirectories
+
+
+def _is_skipped(name: str) -> bool:
+    """A notebook is code, which is checked in the form in which it ran."""
+    return name.startswith(".") or name.endswith(("~", ".ipynb")) or name in _SKIPPED_DIRECTORIES
+
+
+def _time_of_change(entry: os.DirEntry[str]) -> int:
+    """A symbolic link changes with its target too. Returns 0 if that is missing."""
+    try:
+        return max(changed_at(entry.stat(follow_symlinks=False)), changed_at(entry.stat()))
+    except OSError:
+        return 0
+
+
+def _is_during(runs: Sequence[Run], moment: int) -> bool:
+    return any(run.began <= moment <= run.ended for run in runs)
