@@ -331,7 +331,9 @@ class Entry:
                 for position_in_row, reused in self.lookup.read(self.name, scope, row, set(positions)).items():
                     found[positions[position_in_row]] = reused
             except Exception as error:
-                reason = str(error) if type(error) is ClusterError else f"a result of {self.name} no longer loads"
+                reason = f"a result of {self.name} no longer loads"
+                if type(error) is ClusterError:
+                    reason = str(error)
                 self.lookup.cache.explain(reason)
         return found
 

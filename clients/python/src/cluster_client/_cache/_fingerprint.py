@@ -46,7 +46,8 @@ class Hasher(pickle.Pickler):
 
     def __init__(self, hash_buffer: Callable[[memoryview], str] | None = None) -> None:
         """`hash_buffer` is a faster source of a large buffer's SHA-256."""
-        self._hash_buffer, self._needs = hash_buffer, _modules.Needs()
+        self._hash_buffer = hash_buffer
+        self._needs = _modules.Needs()
         self._libraries = Reducer(self._needs, Mode.ARGUMENT)
         super().__init__(self, 5, buffer_callback=lambda buffer: self.write(buffer.raw()))
 
@@ -74,7 +75,8 @@ class Hasher(pickle.Pickler):
         return digests
 
     def of(self, value: object) -> Digest:
-        self._hash, self._definitions = hashlib.sha256(), list[object]()
+        self._hash = hashlib.sha256()
+        self._definitions = list[object]()
         self._needs.imports.clear()
         try:
             self.dump(value)
@@ -180,7 +182,8 @@ class _StablePickler(Pickler):
             with contextlib.suppress(*FAILURES):
                 if id(value) not in self._digests:
                     self._digests[id(value)] = value, Hasher().of(value)
-                digest, module = self._digests[id(value)][1], type(value).__module__
+                digest = self._digests[id(value)][1]
+                module = type(value).__module__
                 self.parts[_qualified(namespace, name)] = digest.hash.hex()
                 # The base class resolves the cycles between a registry and the definitions in it.
                 is_data = module.partition(".")[0] in _DATA_MODULES and not digest.definitions

@@ -31,9 +31,10 @@ from ._store import NO_KEY, Label, Places, Store
 
 #: The server streams a job's finished results without delay, so a silence this long means that all have arrived.
 _PAUSE_SECONDS = 2.0
-#: How long a resumed run waits for the server's first response about the jobs of a killed run, and how long a
-#: hybrid one does.
-_RESPONSE_SECONDS, _IMPATIENT_SECONDS = 10.0, 1.0
+#: How long a resumed run waits for the server's first response about the jobs of a killed run.
+_RESPONSE_SECONDS = 10.0
+#: The same for a run whose local processes can start without the server.
+_IMPATIENT_SECONDS = 1.0
 #: Once its first job is accepted, a run has this long to submit calls that a killed run's jobs are computing. Jobs that
 #: no call waits for are then cancelled.
 _GRACE_SECONDS = 2.0
@@ -105,7 +106,9 @@ class LeftJobs:
 
     def __init__(self, store: Store, api: ApiClient, program: str, *, is_patient: bool) -> None:
         """Starts streaming the results of killed runs' jobs, and blocks until those that are finished are stored."""
-        self._store, self._api, self._releases = store, api, Releases(api.http)
+        self._store = store
+        self._api = api
+        self._releases = Releases(api.http)
         self._jobs_changed = threading.Condition()
         self._jobs: dict[str, _LeftJob] = {}
         self._has_own_job = self._is_past_grace = self._has_announced = False
@@ -114,7 +117,8 @@ class LeftJobs:
         for name, labels in store.left_jobs(api.http.url, program).items():
             job = self._jobs[name] = _LeftJob(name, size=len(labels))
             job.items = {index: _LeftItem(job, label) for index, label in enumerate(labels) if label}
-            job.results_deadline = time.monotonic() + (_RESPONSE_SECONDS if is_patient else _IMPATIENT_SECONDS)
+            patience = _RESPONSE_SECONDS if is_patient else _IMPATIENT_SECONDS
+            job.results_deadline = time.monotonic() + patience
         jobs = list(self._jobs.values())
         for start in range(0, len(jobs), _MAX_JOBS_PER_REQUEST):
             group = jobs[start : start + _MAX_JOBS_PER_REQUEST]
@@ -186,12 +190,14 @@ class LeftJobs:
             cells = self._api.get(f"/api/jobs/{job.id}/shards", until=time.monotonic())["map"]
             width = cells["shardsPerCell"]
             for cell, finished in enumerate(cells["done"]):
-                if finished == len(indexes := range(cell * width, min((cell + 1) * width, job.size))):
+                indexes = range(cell * width, min((cell + 1) * width, job.size))
+                if finished == len(indexes):
                     self._end_items(job, indexes)
 
     def own_job_accepted(self) -> None:
         with self._jobs_changed:
-            is_first, self._has_own_job = not self._has_own_job, True
+            is_first = not self._has_own_job
+            self._has_own_job = True
         if is_first and self._jobs:
             timer = threading.Timer(_GRACE_SECONDS, self._end_grace)
             timer.daemon = True
@@ -235,7 +241,9 @@ class LeftJobs:
         resolved = []
         with self._jobs_changed:
             for item in filter(None, (job.items.pop(index, None) for index in indexes)):
-                claims, item.claims, item.message = item.claims or [], None, message
+                claims = item.claims or []
+                item.claims = None
+                item.message = message
                 for claim in claims:
                     claim.open_items.remove(item)
                 resolved += [claim for claim in claims if not claim.open_items]
@@ -250,11 +258,15 @@ class LeftJobs:
         backoff = self._api.backoff()
         try:
             while jobs := [job for job in group if job.id in self._jobs]:
-                retries = backoff if any(job.waiting_tasks for job in jobs) else self._api.backoff(time.monotonic())
+                retries = backoff
+                if not any(job.waiting_tasks for job in jobs):
+                    retries = self._api.backoff(time.monotonic())
                 body = json.dumps({"follow": {job.id: job.last_result_seq for job in jobs}}).encode()
-                if stream := self._api.stream("/api/calls", retries, None, body, JSON):
+                stream = self._api.stream("/api/calls", retries, None, body, JSON)
+                if stream:
                     for job in jobs:
-                        job.is_followed, job.results_deadline = True, time.monotonic() + _PAUSE_SECONDS
+                        job.is_followed = True
+                        job.results_deadline = time.monotonic() + _PAUSE_SECONDS
                     with contextlib.closing(stream):
                         for line in call_lines(stream):
                             self._receive_line(line)
@@ -270,15 +282,15 @@ class LeftJobs:
                 self._stop_tracking(job)
 
     def _receive_line(self, line: Line) -> None:
-        if (job := self._jobs.get(line.get("jobId", ""))) is None:
+        job = self._jobs.get(line.get("jobId", ""))
+        if job is None:
             return
         if "index" in line:
             self._store_result(job, line)
         elif "progress" in line:
             job.waiting_reason = reason_in(line["progress"])
-            job.first_completed_count = (
-                line["progress"].get("completed", 0) if job.first_completed_count is None else job.first_completed_count
-            )
+            if job.first_completed_count is None:
+                job.first_completed_count = line["progress"].get("completed", 0)
         elif "end" in line:
             if job.is_adopted and line["end"].get("status") == "cancelled" and not line["end"].get("abandoned"):
                 for claim in {claim for item in [*job.items.values()] for claim in item.claims or ()}:
@@ -289,15 +301,18 @@ class LeftJobs:
             self._jobs_changed.notify_all()
 
     def _store_result(self, job: _LeftJob, line: Line) -> None:
-        restorer, number = Restorer(self._api, line.get("buffers", ())), None
+        restorer = Restorer(self._api, line.get("buffers", ()))
+        number = None
         # Suspend the timeout for further results, because downloading a large result may take longer than that.
         job.results_deadline = math.inf
-        if item := job.items.get(line["index"]):
+        item = job.items.get(line["index"])
+        if item:
             # Skip a result that is malformed or cannot be downloaded. A call that needs it is computed again.
             with contextlib.suppress(ClusterError, ValueError, TypeError):
                 message = restorer.value(line.get("value"))
                 if isinstance(message, bytes):
                     number = self._store.keep(item.label, message, restorer.digest_of(message))
         self._releases.acknowledge(job.id, line["seq"], line["size"] + restorer.downloaded)
-        job.last_result_seq, job.results_deadline = line["seq"], time.monotonic() + _PAUSE_SECONDS
+        job.last_result_seq = line["seq"]
+        job.results_deadline = time.monotonic() + _PAUSE_SECONDS
         self._end_items(job, [line["index"]], number)

@@ -151,9 +151,15 @@ class Recorder(Monitor):
         for (kind, path), version in _accesses.reads.copy().items():
             if version is None or kind == SOURCE:
                 continue
-            _add_bounded(self.uses.listed if kind in (NAMES, ENTRIES) else self.uses.read, path)
+            if kind in (NAMES, ENTRIES):
+                _add_bounded(self.uses.listed, path)
+            else:
+                _add_bounded(self.uses.read, path)
         for path, start in _accesses.writes.copy().items():
-            _add_bounded(self.uses.written if start is None else self.uses.appended, path)
+            if start is None:
+                _add_bounded(self.uses.written, path)
+            else:
+                _add_bounded(self.uses.appended, path)
 
     def _count_cache_misses(self) -> int:
         assert self.watch

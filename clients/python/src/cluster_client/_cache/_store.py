@@ -25,7 +25,9 @@ from .._support._forking import no_fork
 if TYPE_CHECKING:
     import sqlite3
 
-FILE_NAME, LARGE_DIRECTORY, INBOX_DIRECTORY = "results.sqlite", "large", "inbox"
+FILE_NAME = "results.sqlite"
+LARGE_DIRECTORY = "large"
+INBOX_DIRECTORY = "inbox"
 KEY_BYTES = 16
 #: One stored row holds the results of several calls, with a key for each. A failed call gets this placeholder key, so
 #: that its result is never reused.
@@ -82,7 +84,8 @@ Index = dict[bytes, list[tuple[int, int, tuple[str, ...]]]]
 
 
 def default_directory() -> Path:
-    if named := os.environ.get("CLUSTER_RESUME_DIR"):
+    named = os.environ.get("CLUSTER_RESUME_DIR")
+    if named:
         return Path(named)
     if sys.platform == "win32":
         cache = os.environ.get("LOCALAPPDATA") or "~/AppData/Local"
@@ -101,7 +104,9 @@ class Store:
     """
 
     def __init__(self, directory: Path) -> None:
-        self.directory, self._run_id, self._opened_at = directory, uuid.uuid4().hex, time.time()
+        self.directory = directory
+        self._run_id = uuid.uuid4().hex
+        self._opened_at = time.time()
         self._lock = threading.Lock()
         self._database: sqlite3.Connection | None = None
         #: The number of this run's calls whose results are in the store.
@@ -148,7 +153,8 @@ class Store:
             path.touch(mode=0o600)
         database = self._database = sqlite3.connect(path, timeout=_BUSY_SECONDS, check_same_thread=False)
         atexit.register(self.close)
-        if (version := database.execute("PRAGMA user_version").fetchone()[0]) > len(_MIGRATIONS):
+        version = database.execute("PRAGMA user_version").fetchone()[0]
+        if version > len(_MIGRATIONS):
             raise OSError(f"a newer version of cluster-client has written it, in format {version}")
         # `synchronous = NORMAL` skips the fsync at each commit. A power failure may then lose the last results, but
         # leaves the database intact.
@@ -170,7 +176,8 @@ class Store:
             # Under the write lock, no other run finds this file before it is locked, and takes it for a dead run's.
             self._run_lock = _lock_file(self._run_lock_file(self._run_id))
             (self.directory / INBOX_DIRECTORY).mkdir(mode=0o700, exist_ok=True)
-            records, live = [*(self.directory / INBOX_DIRECTORY).iterdir()], self._live_runs(database)
+            records = [*(self.directory / INBOX_DIRECTORY).iterdir()]
+            live = self._live_runs(database)
         self._max_bytes = min(_MAX_BYTES, self._used_bytes(database) + shutil.disk_usage(self.directory).free // 2)
         self._store_records(database, [it for it in records if it.name.partition("-")[0] not in live])
         self.kept_calls = 0
@@ -189,7 +196,8 @@ class Store:
 
     def disown(self) -> None:
         """Stops a forked child from touching its parent's connections."""
-        self._lock, self._is_closed = threading.Lock(), True
+        self._lock = threading.Lock()
+        self._is_closed = True
         atexit.unregister(self.close)
 
     # Storing and reading the results of calls
@@ -231,11 +239,15 @@ class Store:
         return None
 
     def _insert(self, database: sqlite3.Connection, label: Label, message: bytes, digest: str | None) -> int | None:
-        is_large = len(message) >= _LARGE_BYTES
-        content = (digest or hashlib.sha256(message).hexdigest()).encode() if is_large else message
         if not self._make_space(database, len(message) + len(label.keys)):
             return None
-        checksum, file_bytes = _checksum(label, content), len(message) if is_large else None
+        is_large = len(message) >= _LARGE_BYTES
+        content = message
+        file_bytes = None
+        if is_large:
+            content = (digest or hashlib.sha256(message).hexdigest()).encode()
+            file_bytes = len(message)
+        checksum = _checksum(label, content)
         added = database.execute(
             "INSERT INTO results SELECT NULL, scope, ?, ?, ?, ?, ? FROM scopes WHERE scope = ?",
             [json.dumps(label.conditions), label.keys, checksum, content, file_bytes, label.scope],
@@ -253,12 +265,15 @@ class Store:
     @property
     def inbox(self) -> str | None:
         """The start of the paths of this run's records. SQLite cannot be used across a fork, so these are files."""
-        return None if self._is_closed or self._is_full else str(self.directory / INBOX_DIRECTORY / self._run_id)
+        if self._is_closed or self._is_full:
+            return None
+        return str(self.directory / INBOX_DIRECTORY / self._run_id)
 
     def collect(self) -> list[tuple[str, str, float]]:
         """Stores the records of this run's processes. Returns the problems that they have left in place of results."""
         with self._reporting_errors():
-            if self._database and (paths := [*(self.directory / INBOX_DIRECTORY).glob(f"{self._run_id}-*[0-9]")]):
+            paths = [*(self.directory / INBOX_DIRECTORY).glob(f"{self._run_id}-*[0-9]")]
+            if self._database and paths:
                 return self._store_records(self._open_database, paths)
         return []
 
@@ -267,7 +282,8 @@ class Store:
         with database:
             for path in sorted(paths):
                 with contextlib.suppress(FileNotFoundError):  # Another run has stored it.
-                    if path.name.endswith(f"-{zlib.crc32(content := path.read_bytes())}"):
+                    content = path.read_bytes()
+                    if path.name.endswith(f"-{zlib.crc32(content)}"):
                         *label, message, problem = pickle.loads(content)
                         if problem:
                             problems.append(problem)
@@ -283,7 +299,8 @@ class Store:
         for scope in scopes:
             later: dict[tuple[str, ...], set[bytes]] = {}
             for number, conditions, keys in _labels(database, scope):
-                superseded += [[number]] * later.setdefault(conditions, {NO_KEY}).issuperset(keys)
+                if later.setdefault(conditions, {NO_KEY}).issuperset(keys):
+                    superseded.append([number])
                 later[conditions].update(keys)
         if superseded:
             database.executemany("DELETE FROM results WHERE id = ?", superseded)
@@ -342,7 +359,9 @@ class Store:
             for scope, conditions, keys, checksum, content, file_bytes in database.execute(query, [number]).fetchall():
                 with contextlib.suppress(FileNotFoundError, TypeError):
                     label = Label(scope, json.loads(conditions), keys)
-                    message = content if file_bytes is None else self._file_of(number).read_bytes()
+                    message = content
+                    if file_bytes is not None:
+                        message = self._file_of(number).read_bytes()
                     is_whole = file_bytes is None or hashlib.sha256(message).hexdigest().encode() == content
                     if is_whole and checksum == _checksum(label, content):
                         return label, message
@@ -461,4 +480,7 @@ def _checksum(label: Label, message: bytes) -> int:
 
 
 def _label_of(item: Any) -> Label | None:
-    return Label(item[0], item[1], bytes.fromhex(item[2])) if item else None
+    if not item:
+        return None
+    scope, conditions, keys = item
+    return Label(scope, conditions, bytes.fromhex(keys))

@@ -29,10 +29,14 @@ def check_record(record: Record, environment: Mapping[str, bytes], inherited: Ma
 
 
 def _described(kind: str, name: str) -> str:
+    if (kind, name) == (VARIABLE, "."):
+        return "the directory"
     if kind == VARIABLE:
-        return "the directory" if name == "." else f"the variable {name}"
+        return f"the variable {name}"
+    if (kind, name) == (INHERITED, HASH_SEED):
+        return "the hash seed"
     if kind == INHERITED:
-        return "the hash seed" if name == HASH_SEED else f"the seed of {name}"
+        return f"the seed of {name}"
     if kind == CALL:
         return "an earlier call that sets a variable"
     return name

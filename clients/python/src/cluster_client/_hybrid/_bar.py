@@ -31,7 +31,8 @@ class RunBar:
 
     def close(self) -> None:
         with self._lock:
-            progress, self._progress = self._progress, None
+            progress = self._progress
+            self._progress = None
             if progress:
                 progress.close()
 

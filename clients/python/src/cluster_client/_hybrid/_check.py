@@ -15,7 +15,8 @@ from ._functions import Function
 #: few, as it may be a special case such as zero. Once the function has passed, each new pool compares only one.
 _SAMPLES_OF_NEW_CODE = 2
 #: All samples but the first of new code must fit in this share of the devices' work, or else in this local run time.
-_MAX_SHARE, _FREE_SECONDS = 0.1, 1.5
+_MAX_SHARE = 0.1
+_FREE_SECONDS = 1.5
 #: If a device's result differs from the local one, the call is rerun on devices up to this many times, to learn whether
 #: it is merely random. A random outcome of probability p appears locally but in none of the 101 device runs with
 #: probability p(1 - p)^101. That is below 0.4 % for every p, so false alarms stay below 1 % for two compared calls.
@@ -52,7 +53,9 @@ class Sample:
     @property
     def difference(self) -> str | None:
         """Describes the first difference from the local result that a rerun on a device has confirmed, if any."""
-        return next(iter(self._unexplained_differences.values()), None) if self._device_reruns else None
+        if not self._device_reruns:
+            return None
+        return next(iter(self._unexplained_differences.values()), None)
 
     def missing_runs(self) -> int:
         """Returns how many more runs of this task to start on devices.
@@ -60,7 +63,9 @@ class Sample:
         One run is enough if its result matches the local one. Otherwise the task is rerun to see whether it is random,
         in rounds that double in size, because randomness usually shows after a few runs.
         """
-        wanted = min(2 * self._device_reruns + 1, _MAX_DEVICE_RERUNS) if self._unexplained_differences else 0
+        wanted = 0
+        if self._unexplained_differences:
+            wanted = min(2 * self._device_reruns + 1, _MAX_DEVICE_RERUNS)
         return 1 + wanted - self.started_runs
 
     def compare(self, random_fields: set[Field]) -> None:
@@ -72,7 +77,8 @@ class Sample:
         while self.local is not None and self.remote:
             values = self.remote.pop(0)
             if self._first_device_values is None:
-                self._first_device_values, self._unexplained_differences = values, _differences(self.local, values)
+                self._first_device_values = values
+                self._unexplained_differences = _differences(self.local, values)
             else:
                 self._device_reruns += 1
                 random_fields.update(_differences(self._first_device_values, values))
@@ -99,10 +105,16 @@ class Check:
     """Tracks whether devices have matched the local results for one version of a function's code and globals."""
 
     def __init__(self, function: Function, code: Hashable, *, is_required: bool) -> None:
-        self.function, self._code = function, code
+        self.function = function
+        self._code = code
         self.random_fields = function.compared.get(code, set())
         self.samples: list[Sample] = []
-        self._missing_passes = (1 if code in function.compared else _SAMPLES_OF_NEW_CODE) if is_required else 0
+        if not is_required:
+            self._missing_passes = 0
+        elif code in function.compared:
+            self._missing_passes = 1
+        else:
+            self._missing_passes = _SAMPLES_OF_NEW_CODE
 
     @property
     def has_passed(self) -> bool:

@@ -11,6 +11,7 @@ from functools import partial
 from .._errors import CannotTravel, Unreachable
 from .._results._reading import TentativeResult
 from .._results._unread import summary_of
+from .._support._display import counted
 from ._check import Check, Sample
 from ._forecast import BATCHES_PER_SLOT
 from ._functions import CHEAP_SECONDS, Function
@@ -43,8 +44,11 @@ class DeviceSide:
         max_attempts: int | None = None,
     ) -> None:
         """`send` submits attempts, at most `max_attempts` at a time."""
-        self._queue, self._host, self._send_attempts = queue, queue.host, send
-        self._compares_results, self._max_attempts = compares, max_attempts
+        self._queue = queue
+        self._host = queue.host
+        self._send_attempts = send
+        self._compares_results = compares
+        self._max_attempts = max_attempts
         self._checks: dict[Hashable, Check] = {}
         #: Each with the time at which it ended. Other threads append to this queue.
         self._ended_attempts: deque[tuple[Attempt, float]] = deque()
@@ -67,7 +71,8 @@ class DeviceSide:
         if queue.forecast.remote.capacity:
             self._run_samples()
             self._offer_queued_tasks()
-        unsent, self._unsent_attempts = self._unsent_attempts, []
+        unsent = self._unsent_attempts
+        self._unsent_attempts = []
         if unsent:
             self._send_attempts(unsent)
         if queue.forecast.remote.capacity:
@@ -87,7 +92,8 @@ class DeviceSide:
         for work in self._queue.works.copy():
             if work.pickling_error and self._queue.drop(work):
                 work.fail(work.pickling_error)
-        checks, self._checks = self._checks, {}
+        checks = self._checks
+        self._checks = {}
         for check in checks.values():
             for sample in (it for it in check.samples if it.difference):
                 self._note_difference(check, sample)
@@ -97,13 +103,17 @@ class DeviceSide:
     def _limit(self) -> int:
         """The most attempts that may be unfinished."""
         limit = BATCHES_PER_SLOT * self._queue.forecast.remote.capacity
-        return limit if self._max_attempts is None else min(limit, self._max_attempts)
+        if self._max_attempts is None:
+            return limit
+        return min(limit, self._max_attempts)
 
     def _offer_queued_tasks(self) -> None:
-        queue, forecast = self._queue, self._queue.forecast
+        queue = self._queue
+        forecast = self._queue.forecast
         offers: list[Attempt] = []
         with queue.lock:
-            now, free = self._host.now(), self._limit() - len(forecast.remote)
+            now = self._host.now()
+            free = self._limit() - len(forecast.remote)
             if free <= 0 or (forecast.remote.is_full and free < _REFILL_SHARE * forecast.remote.capacity):
                 return
             for batch in forecast.offers(self._worth_sending(queue.unassigned(), now), len(queue.waiting), now):
@@ -125,20 +135,27 @@ class DeviceSide:
     def _revise(self) -> None:
         queue = self._queue
         with queue.lock:
-            queue.forecast.revise(now := self._host.now())
+            now = self._host.now()
+            queue.forecast.revise(now)
             for attempt in queue.forecast.remote:
                 attempt.function.queued_until = now + _QUEUED_SECONDS
             latest = next(reversed(queue.works), None)
-            queue.batch_size = queue.forecast.batch_size(latest, now) if latest and queue.forecast.remote else 1
+            if latest and queue.forecast.remote:
+                queue.batch_size = queue.forecast.batch_size(latest, now)
+            else:
+                queue.batch_size = 1
 
     def _worth_sending(self, works: list[Work], now: float) -> list[Work]:
         examples = {(work.function, work.calls): work for work in works}
         kinds = {kind for kind, work in examples.items() if self._queue.forecast.is_worth_sending(work, now)}
-        return [work for work in works if (work.function, work.calls) in kinds] if kinds else []
+        if not kinds:
+            return []
+        return [work for work in works if (work.function, work.calls) in kinds]
 
     def _pack_and_start(self, attempt: Attempt) -> None:
         work = attempt.work
-        if cancelled := [it for it in attempt.works if it.is_cancelled()]:
+        cancelled = [it for it in attempt.works if it.is_cancelled()]
+        if cancelled:
             # `wait` and `as_completed` learn of a future's cancellation only from `set_running_or_notify_cancel`.
             self._queue.drop(*(it for it in cancelled if not it.claim()))
         elif work.function.stays_local and not work.pickling_error:
@@ -193,24 +210,28 @@ class DeviceSide:
         queue = self._queue
         with queue.lock:
             latest = next(reversed(queue.works), None)
-            is_useful = latest is not None and queue.forecast.is_worth_sending(latest, self._host.now())
+            if latest is None or not queue.forecast.is_worth_sending(latest, self._host.now()):
+                return
             wanted = (self._limit() + _REQUESTED_PER_PROCESS * queue.processes) * queue.batch_size
-            missing = wanted - len(queue.works) if is_useful else 0
+            missing = wanted - len(queue.works)
         for _ in range(min(missing, _MAX_OFFERS)):
-            if not (latest and (request := queue.request_more) and request(latest.function)):
+            request = queue.request_more
+            if not (request and request(latest.function)):
                 break
 
     def _note_few_tasks(self) -> None:
         queue = self._queue
         with queue.lock:
             work, began = next(iter(queue.forecast.local.running.items()), (None, 0.0))
-        if work is None or (count := work.function.most_tasks) > queue.processes or work.function.stays_local:
+        if work is None or work.function.most_tasks > queue.processes or work.function.stays_local:
             return
         if work.function.total_local_seconds + self._host.now() - began >= _FEW_TASKS_SECONDS:
-            slots, unit = queue.processes + queue.forecast.remote.capacity, "call" if work.calls == 1 else "chunk"
+            slots = queue.processes + queue.forecast.remote.capacity
+            unit = "call" if work.calls == 1 else "chunk"
+            count = counted(work.function.most_tasks, unit)
             text = (
-                f"The script makes only {count} {unit}{'s' * (count > 1)} at a time, at most one for each process, so "
-                f"none waits for a device. {slots:,} {unit}s would fill the fleet, and {4 * slots:,} would keep it busy"
+                f"The script makes only {count} at a time, at most one for each process, so none waits for a device. "
+                f"{slots:,} {unit}s would fill the fleet, and {4 * slots:,} would keep it busy"
             )
             self._host.note(work.function, "few tasks", text)
 
@@ -220,7 +241,8 @@ class DeviceSide:
         # The local pool cannot pickle this task, so there will be no local result to compare a device's with.
         if work.pickling_error:
             return Check(work.function, sendable.code, is_required=False)
-        if (key := (work.function, sendable.code, sendable.variables)) not in self._checks:
+        key = work.function, sendable.code, sendable.variables
+        if key not in self._checks:
             if len(self._checks) >= _MAX_CHECKS:
                 del self._checks[next(iter(self._checks))]
             self._checks[key] = Check(work.function, sendable.code, is_required=self._compares_results)
@@ -236,7 +258,10 @@ class DeviceSide:
         Each version of a function's code and globals has its own comparison. A task's version is known only after it is
         packed, so the task may end up in another comparison than `wanted`.
         """
-        while wanted.lacks_samples and (chosen := self._choose_sample(wanted.function)):
+        while wanted.lacks_samples:
+            chosen = self._choose_sample(wanted.function)
+            if chosen is None:
+                break
             work, sample = chosen
             try:
                 sendable = work.pack()
@@ -301,7 +326,8 @@ class DeviceSide:
     # Receiving devices' results
 
     def _read_result(self, attempt: Attempt, ended_at: float) -> None:
-        work, function = attempt.work, attempt.work.function
+        work = attempt.work
+        function = attempt.work.function
         assert attempt.future
         with self._queue.lock:
             if attempt not in self._queue.forecast.remote:
@@ -310,8 +336,9 @@ class DeviceSide:
             result = attempt.future.result()
             if attempt.sample and result.objection:
                 result.judge(is_sample=True)
-            for each, own in () if result.objection else attempt.divide([(it, None) for it in result.values]):
-                each.check(own)
+            if not result.objection:
+                for each, own in attempt.divide([(it, None) for it in result.values]):
+                    each.check(own)
         except BaseException as error:
             self._leave_to_local_processes(attempt, error)
             return
@@ -321,10 +348,13 @@ class DeviceSide:
             self._leave_to_local_processes(attempt, result.objection, may_raise_here=result.has_raised)
             return
         with self._queue.lock:
-            function.failures, forecast = 0, self._queue.forecast
-            if (seconds := forecast.remote.finish(attempt, ended_at)) is not None:
+            function.failures = 0
+            forecast = self._queue.forecast
+            seconds = forecast.remote.finish(attempt, ended_at)
+            if seconds is not None:
                 function.slowness.add(forecast.slowness(attempt, seconds, ended_at))
-            attempt.expected_at, seconds = ended_at, forecast.typical_seconds(function, ended_at)
+            attempt.expected_at = ended_at
+            seconds = forecast.typical_seconds(function, ended_at)
         function.has_effects = function.has_effects or result.has_effects
         function.sent_seconds += seconds * attempt.calls
         if attempt.sample:
@@ -337,7 +367,8 @@ class DeviceSide:
             self._awaiting_comparison.append(attempt)
 
     def _accept_compared_results(self) -> None:
-        held, self._awaiting_comparison = self._awaiting_comparison, []
+        held = self._awaiting_comparison
+        self._awaiting_comparison = []
         for attempt in held:
             if attempt.work.function.is_banned and not attempt.work.pickling_error:
                 self._leave_to_local_processes(attempt, None)
@@ -347,7 +378,8 @@ class DeviceSide:
                 self._awaiting_comparison.append(attempt)
 
     def _accept_result(self, attempt: Attempt) -> None:
-        queue, work = self._queue, attempt.work
+        queue = self._queue
+        work = attempt.work
         assert attempt.result
         with queue.lock:
             if not self._is_wanted(attempt):
@@ -357,7 +389,8 @@ class DeviceSide:
                 return
             for each in attempt.works:
                 queue.move(each, State.ACCEPTING)
-        if cancelled := [each for each in attempt.works if not each.claim()]:
+        cancelled = [each for each in attempt.works if not each.claim()]
+        if cancelled:
             queue.drop(*cancelled)
             self._leave_to_local_processes(attempt, None)
             return
@@ -384,7 +417,9 @@ class DeviceSide:
         `cause` is the error or the reason for giving up. None means that it does not count as a failure of the tasks.
         With `may_raise_here`, the user is told only once the same task has succeeded locally.
         """
-        queue, work, sample = self._queue, attempt.work, attempt.sample
+        queue = self._queue
+        work = attempt.work
+        sample = attempt.sample
         reason = _reason_of(cause)
         with queue.lock:
             queue.forecast.remote.remove(attempt, self._host.now())
@@ -394,7 +429,8 @@ class DeviceSide:
             elif not work.pickling_error:
                 for each in (it for it in reversed(attempt.works) if it.attempt is attempt):
                     queue.move(each, State.QUEUED)
-            has_succeeded_here, function = sample is not None and sample.local is not None, work.function
+            has_succeeded_here = sample is not None and sample.local is not None
+            function = work.function
             if reason and len(attempt.works) > 1:
                 for each in attempt.works:
                     each.goes_alone = True
@@ -406,7 +442,10 @@ class DeviceSide:
         if is_open and work.pickling_error and not sample and queue.drop(work):
             # Neither a local process nor a device can run the task. Report the device's error if it got that far, and
             # otherwise the pickling error that an ordinary pool would raise.
-            work.fail(cause if attempt.future and isinstance(cause, BaseException) else work.pickling_error)
+            if attempt.future and isinstance(cause, BaseException):
+                work.fail(cause)
+            else:
+                work.fail(work.pickling_error)
         queue.wake_pool()
 
     def _is_wanted(self, attempt: Attempt) -> bool:
@@ -417,6 +456,8 @@ def _reason_of(cause: BaseException | str | None) -> str | None:
     """Describes why a device could not run a task. Returns None for a server outage, which is not the task's fault."""
     if isinstance(cause, Unreachable):
         return None
+    if isinstance(cause, CannotTravel):
+        return summary_of(cause).removeprefix(f"{type(cause).__name__}: ")
     if isinstance(cause, BaseException):
-        return summary_of(cause).removeprefix(f"{type(cause).__name__}: " if isinstance(cause, CannotTravel) else "")
+        return summary_of(cause)
     return cause

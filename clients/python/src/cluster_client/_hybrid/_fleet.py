@@ -19,7 +19,8 @@ from .._transport._groups import group_of
 _LOCAL_GROUP = "local"
 _REQUEST_SECONDS = 5.0
 #: The pause between requests for the server's list of workers, and its increase per worker, which limits server load.
-_POLL_SECONDS, _SECONDS_PER_WORKER = 1.0, 0.01
+_POLL_SECONDS = 1.0
+_SECONDS_PER_WORKER = 0.01
 
 
 class Fleet:
@@ -32,7 +33,9 @@ class Fleet:
         self, connection: Connection, fields: Mapping[str, Any], on_update: Callable[[str | None], None]
     ) -> None:
         """`on_update` runs after each request, with the reason why no device can help, if there is one."""
-        self._connection, self._fields, self._on_update = connection, fields, on_update
+        self._connection = connection
+        self._fields = fields
+        self._on_update = on_update
         #: The number of tasks that devices can run at a time. None until the first request to the server has ended.
         self.slots: int | None = None
         #: The most devices that were connected at once.
@@ -42,7 +45,9 @@ class Fleet:
         #: calls, because it would compete with the local processes for CPU cores.
         self.has_own_browser = False
         self._shares_machine = False
-        self._has_polled, self._wants_poll, self._is_closed = threading.Event(), threading.Event(), threading.Event()
+        self._has_polled = threading.Event()
+        self._wants_poll = threading.Event()
+        self._is_closed = threading.Event()
 
     def run(self) -> None:
         """Polls the server's list of workers on demand until `close` is called. Runs in its own thread."""
@@ -73,14 +78,17 @@ class Fleet:
             usable = [worker for worker in workers if self._is_usable(worker)]
             slots = sum(int(worker["maxSlots"]) for worker in usable)
         except (ClusterError, LookupError, TypeError, ValueError) as error:
-            workers, usable, slots, problem = [], [], 0, str(error)
+            workers = []
+            usable = []
+            slots = 0
+            problem = str(error)
         self.is_reachable = problem is None
-        self.slots, self.most_devices = slots, max(self.most_devices, len(usable))
+        self.slots = slots
+        self.most_devices = max(self.most_devices, len(usable))
         if not (slots or problem):
             group = group_of(self._fields)
-            problem = (
-                f"No other device{f' of the group {group}' if group else ''} is connected. `cluster invite` adds one"
-            )
+            device = f"device of the group {group}" if group else "device"
+            problem = f"No other {device} is connected. `cluster invite` adds one"
         self._on_update(problem)
         self._has_polled.set()
         return len(workers)

@@ -26,8 +26,10 @@ _K = TypeVar("_K", bound=Hashable)
 BATCHES_PER_SLOT = 2
 #: A shorter task stays local even in a batch, because queueing it takes a tenth of this time.
 MIN_TASK_SECONDS = 0.003
-#: Short tasks form batches with about this much local work: the second value if there is enough for all slots.
-_MIN_BATCH_SECONDS, _MAX_BATCH_SECONDS = 0.1, 0.45
+#: Short tasks form batches with about this much local work.
+_MIN_BATCH_SECONDS = 0.1
+#: Batches grow to this much if there is enough work for all slots.
+_MAX_BATCH_SECONDS = 0.45
 #: The assumed time that a batch and its result are in transit. A slower link shows as slower devices.
 _TRANSIT_SECONDS = 0.1
 #: Batches that are sent within this time may start in any order.
@@ -37,9 +39,10 @@ _REORDER_SECONDS = 0.3
 _UNMEASURED_SECONDS = 1.0
 #: A task is sent to a device only if it takes at least this many times the CPU time of sending it.
 _MIN_TIME_PER_OVERHEAD = 4
-#: The CPU time of sending one call to a device is assumed to be the first value, until it has been measured as often as
-#: the second says. The first measurements are too high, because they include imports.
-_ASSUMED_OVERHEAD_SECONDS, _MIN_OVERHEADS = 50e-6, 5
+#: The assumed CPU time of sending one call to a device, until it has been measured `_MIN_OVERHEADS` times. The first
+#: measurements are too high, because they include imports.
+_ASSUMED_OVERHEAD_SECONDS = 50e-6
+_MIN_OVERHEADS = 5
 #: Devices get tasks from so far back in the queue that local processes would need this many times the devices' usual
 #: response time to reach them. Taking tasks from the very end would be as fast overall, but a program that reads
 #: results in order would then get them at the pace of this machine alone.
@@ -77,7 +80,8 @@ class Slots(Generic[_K]):
         return len(self) >= self.capacity
 
     def add(self, key: _K, now: float) -> None:
-        self.waiting[key], self._added_at[key] = None, now
+        self.waiting[key] = None
+        self._added_at[key] = now
         self._start_waiting(now)
 
     def remove(self, key: _K, now: float) -> float | None:
@@ -86,7 +90,9 @@ class Slots(Generic[_K]):
         self._added_at.pop(key, None)
         began = self.running.pop(key, None)
         self._start_waiting(now)
-        return None if began is None else now - began
+        if began is None:
+            return None
+        return now - began
 
     def finish(self, key: _K, now: float) -> float | None:
         """Removes a finished task, and returns its estimated run time.
@@ -126,7 +132,9 @@ class Forecast:
     def call_seconds(self, function: Function, now: float) -> float:
         """Estimates a call's local run time: the recent mean, or more if a running call exceeds that."""
         oldest = next((work for work in self.local.running if work.function is function), None)
-        at_least = 0.0 if oldest is None else (now - self.local.running[oldest]) / oldest.calls
+        at_least = 0.0
+        if oldest is not None:
+            at_least = (now - self.local.running[oldest]) / oldest.calls
         return max(function.local.mean or 0.0, at_least, 1e-9)
 
     def typical_seconds(self, function: Function, now: float) -> float:
@@ -147,24 +155,36 @@ class Forecast:
         return max(int(min(max(share, _MIN_BATCH_SECONDS), _MAX_BATCH_SECONDS) / max(seconds, MIN_TASK_SECONDS)), 1)
 
     def is_worth_sending(self, work: Work, now: float) -> bool:
-        function, seconds = work.function, self.call_seconds(work.function, now)
+        function = work.function
+        seconds = self.call_seconds(work.function, now)
         is_measured = len(function.overhead.latest) >= _MIN_OVERHEADS
         overhead = (is_measured and function.overhead.median()) or _ASSUMED_OVERHEAD_SECONDS
-        shortest = CHEAP_SECONDS if function.local.is_stale else MIN_TASK_SECONDS
-        is_long = seconds * work.calls >= (_UNMEASURED_SECONDS if function.local.mean is None else shortest)
+        if function.local.mean is None:
+            shortest = _UNMEASURED_SECONDS
+        elif function.local.is_stale:
+            shortest = CHEAP_SECONDS
+        else:
+            shortest = MIN_TASK_SECONDS
+        is_long = seconds * work.calls >= shortest
         return is_long and seconds >= _MIN_TIME_PER_OVERHEAD * overhead and not function.stays_local
 
     def revise(self, now: float) -> list[float]:
         """Updates the forecast of each attempt. Returns a heap of the times at which the devices' slots become free."""
         free = [now] * max(self.remote.capacity - len(self.remote.running), 0)
         speed_of = cache(lambda function: (self.typical_seconds(function, now), function.slowness.median()))
-        for attempt in self.remote if self.remote.capacity else ():
+        if not self.remote.capacity:
+            return free
+        for attempt in self.remote:
             seconds, slowness = speed_of(attempt.function)
             seconds *= attempt.calls
-            began = self.remote.running[attempt] if attempt in self.remote.running else heapq.heappop(free)
-            heapq.heappush(free, max(end := began + _TRANSIT_SECONDS + (slowness or 1) * seconds, now))
+            began = self.remote.running.get(attempt)
+            if began is None:
+                began = heapq.heappop(free)
+            end = began + _TRANSIT_SECONDS + (slowness or 1) * seconds
+            heapq.heappush(free, max(end, now))
             if slowness is not None:
-                attempt.expected_at, attempt.overdue_at = end, end + _TRANSIT_SECONDS + _OVERDUE_FRACTION * seconds
+                attempt.expected_at = end
+                attempt.overdue_at = end + _TRANSIT_SECONDS + _OVERDUE_FRACTION * seconds
         return free
 
     def offers(self, waiting: list[Work], tasks: int, now: float) -> Iterator[list[Work]]:
@@ -173,18 +193,24 @@ class Forecast:
         That list has the tasks that are worth sending, in the order in which local processes would take them. `tasks`
         also counts those that devices already have.
         """
-        processes, free = self.local.capacity, self.revise(now)
+        processes = self.local.capacity
+        free = self.revise(now)
         seconds_of = cache(partial(self.call_seconds, now=now))
         backlog = sum(seconds_of(work.function) * work.calls for work in waiting)
-        while (spare := len(waiting) - max(processes - len(self.local), 0)) > 0:
-            mean, function = backlog / len(waiting), waiting[-1].function
+        idle_processes = max(processes - len(self.local), 0)
+        while len(waiting) > idle_processes:
+            spare = len(waiting) - idle_processes
+            mean = backlog / len(waiting)
+            function = waiting[-1].function
             local_end = self.local.seconds_until_free(len(waiting) - 1, mean, now) + mean
-            size, delay = min(self.batch_size(waiting[-1], now, tasks), spare), free[0] - now + _TRANSIT_SECONDS
-            position, usual = len(waiting) - size, function.slowness.median()
+            size = min(self.batch_size(waiting[-1], now, tasks), spare)
+            delay = free[0] - now + _TRANSIT_SECONDS
+            position = len(waiting) - size
+            usual = function.slowness.median()
             if usual is None:
                 if function.total_local_seconds + local_end < WORTH_LOADING_SECONDS:
                     return
-            elif delay + (usual if self.remote.is_full else min(function.slowness.latest)) * size * mean < local_end:
+            elif delay + self._hoped_slowness(function, usual) * size * mean < local_end:
                 head_start = _HEAD_START_FACTOR * (delay + usual * size * mean)
                 position = min(position, math.ceil(head_start / mean) * processes)
             elif self.remote or now < function.last_sent_to_device_at + _RETRY_SECONDS:
@@ -198,6 +224,12 @@ class Forecast:
             heapq.heapreplace(free, now + delay + (usual or 1) * seconds)
             function.last_sent_to_device_at = now
             yield batch
+
+    def _hoped_slowness(self, function: Function, usual: float) -> float:
+        """A batch for an idle slot cannot delay the program, so it is judged by the devices' best recent speed."""
+        if self.remote.is_full:
+            return usual
+        return min(function.slowness.latest)
 
     def is_faster_here(self, attempt: Attempt, now: float) -> bool:
         """Whether the local processes would finish a batch before its device does."""

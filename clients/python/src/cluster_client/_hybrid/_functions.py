@@ -15,9 +15,12 @@ from .._results._comparison import Field
 #: A shorter task is *trivial*: it goes straight to a local process, and is neither timed nor observed, unless so many
 #: wait that devices can take them in batches.
 CHEAP_SECONDS = 0.02
-#: After a task that took this long, the first number of tasks are timed even if they seem trivial, since slow ones may
-#: hide among them. The second number applies after trivial tasks have fallen behind.
-SLOW_SECONDS, _TIMED_AFTER_SLOW, _TIMED_AFTER_DELAY = 0.1, 300, 50
+#: After a task that took this long, `_TIMED_AFTER_SLOW` tasks are timed even if they seem trivial, since slow ones may
+#: hide among them.
+SLOW_SECONDS = 0.1
+_TIMED_AFTER_SLOW = 300
+#: The number of tasks that are timed after trivial ones have fallen behind.
+_TIMED_AFTER_DELAY = 50
 #: Devices must first load Python and packages, so they get a new function only if its finished and queued calls take at
 #: least this long on this machine.
 WORTH_LOADING_SECONDS = 1.0
@@ -47,7 +50,8 @@ class Durations:
         `is_rough` marks a measurement that may include process start-up. Those are used only until a precise one
         arrives.
         """
-        if self.is_stale and (known := self.latest.copy()) and not min(known) / 2 <= seconds <= 2 * max(known):
+        known = self.latest.copy() if self.is_stale else ()
+        if known and not min(known) / 2 <= seconds <= 2 * max(known):
             self.clear()
         self.is_stale = False
         if is_rough and not self._is_rough:
@@ -60,10 +64,14 @@ class Durations:
 
     def clear(self) -> None:
         self.latest.clear()
-        self.mean, self._is_rough, self.is_stale = None, True, True
+        self.mean = None
+        self._is_rough = True
+        self.is_stale = True
 
     def median(self) -> float | None:
-        return statistics.median(self.latest) if self.latest else None
+        if not self.latest:
+            return None
+        return statistics.median(self.latest)
 
 
 class Function:
@@ -98,8 +106,10 @@ class Function:
         self.objection: str | None = None
         #: The most tasks that were unfinished at once.
         self.most_tasks = 0
-        #: No task counts as trivial before this time, nor until this many more were timed.
-        self.queued_until, self.timed_tasks_due = -float("inf"), 0
+        #: No task counts as trivial before this time.
+        self.queued_until = -float("inf")
+        #: No task counts as trivial until this many more were timed.
+        self.timed_tasks_due = 0
         #: The local run time of the attempts on devices: of all, and of those that only served a comparison.
         self.sent_seconds = self.sampled_seconds = 0.0
         #: For each version of the code (`Sendable.code`) for which devices have matched the local results: the parts of
@@ -128,10 +138,14 @@ class Function:
             self.timed_tasks_due = min(self.timed_tasks_due, _TIMED_AFTER_DELAY)
         is_slow = seconds / calls >= SLOW_SECONDS and not is_rough
         self._has_slow_calls |= seconds / calls >= SLOW_SECONDS
-        self.timed_tasks_due = _TIMED_AFTER_SLOW if is_slow else max(self.timed_tasks_due - 1, 0)
+        if is_slow:
+            self.timed_tasks_due = _TIMED_AFTER_SLOW
+        else:
+            self.timed_tasks_due = max(self.timed_tasks_due - 1, 0)
 
     def is_trivial(self, calls: int, now: float) -> bool:
-        is_short = (mean := self.local.mean) is not None and mean * calls < CHEAP_SECONDS
+        mean = self.local.mean
+        is_short = mean is not None and mean * calls < CHEAP_SECONDS
         return is_short and not self.timed_tasks_due and now >= self.queued_until
 
     def take_bypass(self, now: float, processes: int) -> bool:
@@ -139,7 +153,8 @@ class Function:
         latest = now + _BYPASS_SLACK_SECONDS
         until = latest if self._bypass_until is None else self._bypass_until
         if now > until:
-            self._bypass_until, self.timed_tasks_due = None, _TIMED_AFTER_DELAY
+            self._bypass_until = None
+            self.timed_tasks_due = _TIMED_AFTER_DELAY
             self.local.clear()
             return False
         self._bypass_until = min(until + CHEAP_SECONDS / processes, latest)
@@ -149,17 +164,18 @@ class Function:
 def innermost_function(function: Any) -> Any:
     """Unwraps partials, bound methods, decorators and wrapper objects such as SciPy's, to find the function inside."""
     for _ in range(_MAX_WRAPPERS):
-        attributes = getattr(function, "__dict__", {})
         if isinstance(function, partial):
             function = function.func
         elif isinstance(function, MethodType):
             function = function.__func__
-        elif name := attributes and next(
-            (name for name in _WRAPPER_ATTRIBUTES if callable(attributes.get(name))), None
-        ):
-            function = attributes[name]
         else:
-            break
+            attributes = getattr(function, "__dict__", None)
+            if not attributes:
+                break
+            name = next((name for name in _WRAPPER_ATTRIBUTES if callable(attributes.get(name))), None)
+            if name is None:
+                break
+            function = attributes[name]
     return function
 
 
@@ -168,7 +184,9 @@ def identity_of(function: Any) -> object:
     function = innermost_function(function)
     if isinstance(function, FunctionType):
         return function.__code__
-    return function if isinstance(function, type | BuiltinFunctionType) else type(function)
+    if isinstance(function, type | BuiltinFunctionType):
+        return function
+    return type(function)
 
 
 def identities_of(definitions: Packed) -> tuple[object, ...]:

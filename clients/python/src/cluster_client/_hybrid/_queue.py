@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import threading
 from collections import Counter, OrderedDict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import Future
 from itertools import islice
 from typing import Any, Protocol
@@ -20,14 +20,16 @@ from ._work import TRANSITIONS, Attempt, State, Work
 
 #: A pool's input is read ahead by this many tasks or bytes, so that devices have tasks to choose from. That is about as
 #: much as the pipe of a standard pool holds. A large fleet gets more tasks, to fill its batches.
-_AHEAD_TASKS, _AHEAD_BYTES = 1_000, 32 << 20
+_AHEAD_TASKS = 1_000
+_AHEAD_BYTES = 32 << 20
 #: Until devices are connected and a function has been timed, a long task queue is of no use. The queue is then limited
 #: to this many tasks for each local process and each device slot.
 _SHORT_QUEUE_TASKS_PER_SLOT = 4
 _MAX_AHEAD_TASKS = 10_000
-#: Only the queue shows how much work is waiting. So while there are devices, trivial tasks enter it for the first time
-#: after each pause of the second.
-_PROBE_SECONDS, _PROBE_PAUSE_SECONDS = 0.1, 1.0
+#: Only the queue shows how much work is waiting. So while there are devices, trivial tasks enter it for
+#: `_PROBE_SECONDS` after each `_PROBE_PAUSE_SECONDS`.
+_PROBE_SECONDS = 0.1
+_PROBE_PAUSE_SECONDS = 1.0
 
 
 #: Gets the reason why devices have failed, and returns the lines that tell the user what to do about it.
@@ -66,7 +68,8 @@ class Host(Protocol):
         """Counts calls that have ended. `side` is `LOCAL` or `DEVICES`, or None for calls that were cancelled."""
 
 
-LOCAL, DEVICES = "local", "devices"
+LOCAL = "local"
+DEVICES = "devices"
 
 
 class SharedQueue:
@@ -79,7 +82,9 @@ class SharedQueue:
 
         `has_ended` tells whether the pool has been shut down or terminated.
         """
-        self.host, self.wake_pool, self.has_ended = host, wake_pool, has_ended
+        self.host = host
+        self.wake_pool = wake_pool
+        self.has_ended = has_ended
         self.lock = threading.Lock()
         self.forecast = Forecast(processes)
         #: All unfinished tasks, and those that are `QUEUED` or `OFFERED`.
@@ -96,8 +101,9 @@ class SharedQueue:
         self._queued_bytes = self._ended_local_tasks = 0
         #: The most tasks that a batch would have now.
         self.batch_size = 1
-        #: Since the queue was last empty: its time then, and the local run time of the tasks that each side has ended.
-        self._busy_since, self._ended_seconds = 0.0, {LOCAL: 0.0, DEVICES: 0.0}
+        #: When the queue was last empty, and the local run time of the tasks that each side has ended since then.
+        self._busy_since = 0.0
+        self._ended_seconds = {LOCAL: 0.0, DEVICES: 0.0}
         self._bypassed_calls = Counter[Function]()
         self._next_wake_at = -float("inf")
 
@@ -125,10 +131,12 @@ class SharedQueue:
         """
         slots = self.host.slots or 0
         reads_ahead = is_eager or (slots and function.local.mean is not None)
-        is_large = self._queued_bytes >= _AHEAD_BYTES and len(self.waiting) > self.processes
-        return is_large or len(self.waiting) - len(self.reserved) >= (
-            self.capacity if reads_ahead else _SHORT_QUEUE_TASKS_PER_SLOT * (self.processes + slots)
-        )
+        if self._queued_bytes >= _AHEAD_BYTES and len(self.waiting) > self.processes:
+            return True
+        limit = _SHORT_QUEUE_TASKS_PER_SLOT * (self.processes + slots)
+        if reads_ahead:
+            limit = self.capacity
+        return len(self.waiting) - len(self.reserved) >= limit
 
     def is_trivial(self, function: Function, calls: int) -> bool:
         """With devices, a new pool first times a task, because those that skip the queue are lost to devices."""
@@ -150,7 +158,8 @@ class SharedQueue:
     def count_bypassed(self) -> None:
         """Counts trivial calls in bulk, because reporting each would take as long as running it."""
         with self.lock:
-            bypassed, self._bypassed_calls = self._bypassed_calls, Counter()
+            bypassed = self._bypassed_calls
+            self._bypassed_calls = Counter()
         for function, calls in bypassed.items():
             self.on_bypassed(function, calls)
             self.host.count_submitted(function, calls)
@@ -159,7 +168,10 @@ class SharedQueue:
     def move(self, work: Work, state: State) -> list[Future[TentativeResult]]:
         """Changes a task's state, under the lock. Returns the attempt that this makes useless, for `Host.abandon`."""
         assert state in TRANSITIONS[work.state], (work.state, state)
-        before, work.state, now, attempt = work.state, state, self.host.now(), work.attempt
+        before = work.state
+        work.state = state
+        now = self.host.now()
+        attempt = work.attempt
         if state is State.QUEUED and before is not State.OFFERED:
             self.works[work] = self.waiting[work] = None
             self.waiting.move_to_end(work, last=before is State.NEW)
@@ -178,7 +190,8 @@ class SharedQueue:
             self.reserved.difference_update(work.followers)
             work.followers = ()
         if state in (State.DONE, State.DEVICE_ONLY, State.UNCERTAIN) and work.sample:
-            work.sample.is_inconclusive, work.sample = True, None
+            work.sample.is_inconclusive = True
+            work.sample = None
         if state is State.DEVICE_ONLY:
             self.for_devices.append(work)
         if state is State.DONE:
@@ -192,7 +205,9 @@ class SharedQueue:
             return []
         self.release(attempt.works)
         self.forecast.remote.remove(attempt, now)
-        return [attempt.future] if attempt.future else []
+        if attempt.future is None:
+            return []
+        return [attempt.future]
 
     def release(self, works: Sequence[Work]) -> None:
         """Takes offered tasks out of their batch, under the lock."""
@@ -214,20 +229,24 @@ class SharedQueue:
 
     def count_saved(self) -> None:
         """Reports how much longer the processes alone would have needed for the tasks since the queue was empty."""
-        ended, self._ended_seconds = self._ended_seconds, {LOCAL: 0.0, DEVICES: 0.0}
+        ended = self._ended_seconds
+        self._ended_seconds = {LOCAL: 0.0, DEVICES: 0.0}
         if ended[DEVICES]:
             self.host.count_saved(max(sum(ended.values()) / self.processes - (self.host.now() - self._busy_since), 0))
 
     def add(self, *works: Work) -> None:
         """Queues tasks. This starts nothing locally: the pool must then call `take` to fill its processes."""
-        if error := self.host.cancellation():
+        error = self.host.cancellation()
+        if error:
             for work in works:
                 work.fail(error)
             return
-        self.host.count_submitted(function := works[0].function, sum(work.calls for work in works))
+        function = works[0].function
+        self.host.count_submitted(function, sum(work.calls for work in works))
         with self.lock:
             if not self.works:
-                self._busy_since, function.local.is_stale = self.host.now(), True
+                self._busy_since = self.host.now()
+                function.local.is_stale = True
             for work in works:
                 self.move(work, State.QUEUED)
             function.most_tasks = max(function.most_tasks, len(self.works))
@@ -252,13 +271,15 @@ class SharedQueue:
 
         The second value is the time at which to reconsider the skipped tasks, or None if no new timer is needed.
         """
-        local, slots = self.forecast.local, self.host.slots
+        local = self.forecast.local
+        slots = self.host.slots
         # Each local process normally gets a second task in advance, so that it never idles. Near the end of the queue
         # it gets none, because a device might finish that task sooner.
         is_near_end = slots != 0 and len(self.waiting) <= 2 * (local.capacity + (slots or 0)) + len(
             self.forecast.remote
         )
-        if len(local) >= local.capacity * (1 if is_near_end else 2):
+        tasks_per_process = 1 if is_near_end else 2
+        if len(local) >= local.capacity * tasks_per_process:
             return None, None
         awaited: dict[Attempt, Work] = {}
         for work in self.waiting:
@@ -269,7 +290,8 @@ class SharedQueue:
             awaited[work.attempt] = work
         if not awaited or local.is_full:
             return None, None
-        if self.forecast.is_faster_here(last := max(awaited, key=lambda it: it.expected_at), now):
+        last = max(awaited, key=lambda it: it.expected_at)
+        if self.forecast.is_faster_here(last, now):
             return awaited[last], None
         deadline = min(attempt.overdue_at for attempt in awaited)
         if now < self._next_wake_at <= deadline:
@@ -289,11 +311,13 @@ class SharedQueue:
         return False
 
     def _take_from_device(self, work: Work, now: float) -> list[Future[TentativeResult]]:
-        if (attempt := work.attempt) and now > attempt.expected_at:
+        attempt = work.attempt
+        if attempt and now > attempt.expected_at:
             if attempt.awaited_since is not None:
                 work.function.saved_seconds -= (now - attempt.awaited_since) / self.processes
             # The attempt is cut short, so its time is only a lower bound. But that already exceeds the forecast.
-            if (seconds := self.forecast.remote.remove(attempt, now)) is not None:
+            seconds = self.forecast.remote.remove(attempt, now)
+            if seconds is not None:
                 work.function.slowness.add(self.forecast.slowness(attempt, seconds, now))
         return self.move(work, State.LOCAL)
 
@@ -315,13 +339,16 @@ class SharedQueue:
             if work.state not in (State.LOCAL, State.UNCERTAIN):
                 return False
             ended = [work, *(it for it in work.followers if with_followers and it in self.works)]
-            calls, sample, work.sample = sum(it.calls for it in ended), work.sample, None
-            if (seconds := self.forecast.local.remove(work, self.host.now())) is not None:
+            calls = sum(it.calls for it in ended)
+            sample = work.sample
+            work.sample = None
+            seconds = self.forecast.local.remove(work, self.host.now())
+            if seconds is not None:
                 seconds = min(seconds, work.measured_seconds)
                 # The time of a pool's first tasks includes the start of its processes.
-                function.add_local(
-                    seconds, calls if error is None else work.calls, is_rough=self._ended_local_tasks < self.processes
-                )
+                is_rough = self._ended_local_tasks < self.processes
+                timed_calls = calls if error is None else work.calls
+                function.add_local(seconds, timed_calls, is_rough=is_rough)
                 self._ended_local_tasks += 1
                 function.total_local_seconds += seconds / self.processes
                 self._ended_seconds[LOCAL] += seconds
@@ -329,11 +356,13 @@ class SharedQueue:
             if work.objection and error is not None:  # It raises here too, so the device was not at fault.
                 function.failures = max(function.failures - 1, 0)
         self.host.abandon(attempts)
-        if error is None and (reason := function.objection or work.objection):
+        reason = function.objection or work.objection
+        if error is None and reason:
             self.host.note(function, "failure", reason, advise)
         if sample:
             try:
-                sample.local = values() if error is None else None
+                if error is None:
+                    sample.local = values()
             except Exception as problem:
                 function.is_banned = True
                 self.host.note(function, "failure", f"Its result cannot be copied for a comparison: {problem!r}")
@@ -356,14 +385,17 @@ class SharedQueue:
     def leave_to_devices(self, work: Work, error: BaseException) -> None:
         with self.lock:
             if work in self.works:
-                work.pickling_error, work.objection = error, None
+                work.pickling_error = error
+                work.objection = None
                 self.move(work, State.DEVICE_ONLY)
         self.host.wake()
 
     def drop(self, *works: Work, only_waiting: bool = False) -> list[Work]:
         """Removes tasks that were cancelled or have failed, and returns those that had not ended."""
         with self.lock:
-            among = self.waiting.keys() - self.reserved if only_waiting else self.works
+            among: Collection[Work] = self.works
+            if only_waiting:
+                among = self.waiting.keys() - self.reserved
             dropped = [work for work in works if work in among]
             attempts = [attempt for work in dropped for attempt in self.move(work, State.DONE)]
         self.host.abandon(attempts)

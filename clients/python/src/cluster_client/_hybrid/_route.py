@@ -119,7 +119,9 @@ class _RefusingPacker:
     """Replaces the packer of calls for a function that cannot be sent to devices. `call` raises `CannotTravel`."""
 
     def __init__(self, name: str, error: CannotTravel) -> None:
-        self.name, self.callee, self._error = name, Part(""), error
+        self.name = name
+        self.callee = Part("")
+        self._error = error
 
     def call(self, arguments: tuple[Any, ...], named: Mapping[str, Any]) -> Part:  # noqa: ARG002
         raise CannotTravel(*self._error.args)
@@ -138,8 +140,12 @@ class _Work(Work):
     def __init__(self, run: HybridRun, task: _Task) -> None:
         assert task.request and task.factory
         super().__init__(run.function(task.factory.function, task.name), task.calls)
-        self._run, self.task, self.request, self.factory = run, task, task.request, task.factory
-        self.unpacked, self.width = task.unpacked, len(task.request.parts) - 1
+        self._run = run
+        self.task = task
+        self.request = task.request
+        self.factory = task.factory
+        self.unpacked = task.unpacked
+        self.width = len(task.request.parts) - 1
         self.listener: Listener | None = getattr(task.reader, "listener", None)
         # Drop the future's references to the input, so that a program that keeps the future does not keep that memory.
         task.request = task.factory = task.unpacked = None
@@ -193,7 +199,9 @@ class HybridRoute:
         self._tasks_changed = threading.Condition()
         self._unfinished_tasks: dict[Task, _Work] = {}
         self._awaited_task_count = 0
-        self._feed_lock, self._has_ended, self._is_unused = threading.RLock(), False, False
+        self._feed_lock = threading.RLock()
+        self._has_ended = False
+        self._is_unused = False
         self._is_feeding = self._has_hooked_exit = False
         max_attempts = max_in_flight and max_in_flight - self.processes
         self._queue = run.new_queue(self.processes, self._feed_local_processes, self._check_ended, max_attempts)
@@ -289,7 +297,8 @@ class HybridRoute:
 
     def abandon(self, tasks: Iterable[Task] | None = None) -> None:
         """Cancels tasks even if they are running. Without `tasks`, cancels all and kills the busy local processes."""
-        for task in reversed(self._list_unfinished_tasks() if tasks is None else list(tasks)):
+        chosen = self._list_unfinished_tasks() if tasks is None else list(tasks)
+        for task in reversed(chosen):
             if not task.cancel():
                 task.fail(CancelledError("The call was cancelled"))
         if tasks is None and self._queue.forecast.local:
@@ -325,6 +334,8 @@ def _stop_unawaited(reference: weakref.ref[HybridRoute], process: int) -> None:
 
     Otherwise loky's exit hook would wait for calls whose results nobody will read.
     """
-    route = reference() if process == os.getpid() else None
+    if process != os.getpid():
+        return
+    route = reference()
     if route and not any(task.sending.is_awaited for task in route._list_unfinished_tasks()):
         route.abandon()

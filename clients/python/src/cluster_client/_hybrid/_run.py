@@ -33,15 +33,20 @@ from ._queue import DEVICES, LOCAL, Advise, SharedQueue
 
 _log = logging.getLogger("cluster_client")
 
-#: The pauses of the background thread that exchanges tasks with devices: the longest while calls are unfinished, the
-#: shortest, and the longest while there are no calls.
-_STEP_SECONDS, _MIN_STEP_SECONDS, _IDLE_STEP_SECONDS = 0.1, 0.005, 1.0
+#: The longest and the shortest pause of the background thread that exchanges tasks with devices.
+_STEP_SECONDS = 0.1
+_MIN_STEP_SECONDS = 0.005
+#: Its longest pause while there are no calls.
+_IDLE_STEP_SECONDS = 1.0
 #: A run that uses no device appears in the dashboard once it has lasted this long.
 _REPORT_AFTER_SECONDS = 2.0
-#: When a hybrid run closes, it waits this long for the server's first response, if none has arrived yet, and this long
-#: for its clean-up requests to finish.
-_FIRST_ANSWER_SECONDS, _CLOSING_SECONDS = 0.2, 1.0
-_MAX_FUNCTIONS, _MAX_NOTES, _MAX_NOTE_CHARACTERS = 1_000, 10, 1_000
+#: When a hybrid run closes, it waits this long for the server's first response, if none has arrived yet.
+_FIRST_ANSWER_SECONDS = 0.2
+#: It then waits this long for its clean-up requests to finish.
+_CLOSING_SECONDS = 1.0
+_MAX_FUNCTIONS = 1_000
+_MAX_NOTES = 10
+_MAX_NOTE_CHARACTERS = 1_000
 _PARTIAL_ADVICE = re.compile(r"\. (To let devices|To get it|Pass|If you trust|If that is expected)\b.*", re.S)
 
 
@@ -55,18 +60,23 @@ class HybridRun:
         self, connection: Connection, dispatcher: Dispatcher, fields: Mapping[str, Any], *, compares: bool
     ) -> None:
         """`dispatcher` sends tasks to devices, in jobs that are submitted with the options in `fields`."""
-        self.connection, self._dispatcher, self._compares_results = connection, dispatcher, compares
+        self.connection = connection
+        self._dispatcher = dispatcher
+        self._compares_results = compares
         self.fleet = Fleet(connection, fields, self._on_fleet_update)
         #: The progress bar for `replace_pools(progress=True)`. None for a `ClusterExecutor`, which draws its own bars.
         self.bar: RunBar | None = None
-        self._is_private, self._owner_process_id = is_private(fields), os.getpid()
+        self._is_private = is_private(fields)
+        self._owner_process_id = os.getpid()
         self._lock = threading.RLock()
         self._device_sides: dict[SharedQueue, DeviceSide] = {}
         self._functions: dict[object, Function] = {}
         self._calls_by_side = Counter[str]()
         self._shown_note_keys: set[object] = set()
-        self._wants_step, self._has_closed = threading.Event(), threading.Event()
-        self._opened_at, self._saved_seconds = self.now(), 0.0
+        self._wants_step = threading.Event()
+        self._has_closed = threading.Event()
+        self._opened_at = self.now()
+        self._saved_seconds = 0.0
         self._began_at: float | None = None
         self._is_idle = self._is_closing = self._is_finished = self._has_sent = False
         #: The number of devices that ran calls, if the server reported it at the end of the run.
@@ -93,7 +103,8 @@ class HybridRun:
         `name` distinguishes different functions that are called through the same wrapper.
         """
         identity = identity_of(callee), name
-        if (known := self._functions.get(identity)) is None:
+        known = self._functions.get(identity)
+        if known is None:
             if len(self._functions) >= _MAX_FUNCTIONS:
                 self._functions.clear()
             known = self._functions.setdefault(identity, Function(name or name_of(innermost_function(callee))))
@@ -125,7 +136,9 @@ class HybridRun:
 
     @property
     def slots(self) -> int | None:
-        return 0 if self._is_closing or self._has_closed.is_set() else self.fleet.slots
+        if self._is_closing or self._has_closed.is_set():
+            return 0
+        return self.fleet.slots
 
     def cancellation(self) -> CancelledError | None:
         try:
@@ -136,7 +149,8 @@ class HybridRun:
 
     def call_later(self, seconds: float, callback: Callable[[], None]) -> None:
         timer = threading.Timer(seconds, callback)
-        timer.name, timer.daemon = "cluster-timer", True
+        timer.name = "cluster-timer"
+        timer.daemon = True
         # No thread can start while the interpreter exits. The timer is dispensable, because the background thread also
         # wakes the pools regularly.
         with contextlib.suppress(RuntimeError):
@@ -168,14 +182,20 @@ class HybridRun:
 
     def count_submitted(self, function: Function, calls: int) -> None:
         self.connection.script.submitted(function.name, calls, is_private=self._is_private)
-        if bar := self.bar:
+        bar = self.bar
+        if bar:
             bar.add(function.name, calls)
 
     def count_ended(self, function: Function, calls: int, side: str | None, error: BaseException | None) -> None:
-        errors = [] if error is None else [(error, 1)]
-        done = calls - len(errors) if side else 0
-        self.connection.script.ended(function.name, None, done, errors, 0 if side else calls)
-        if bar := self.bar:
+        errors = []
+        if error is not None:
+            errors.append((error, 1))
+        if side:
+            self.connection.script.ended(function.name, None, calls - len(errors), errors, 0)
+        else:
+            self.connection.script.ended(function.name, None, 0, errors, calls)
+        bar = self.bar
+        if bar:
             bar.advance(calls)
         if side:
             with self._lock:
@@ -234,7 +254,8 @@ class HybridRun:
         for queue, side in self._queues().items():
             was_idle = side.is_idle
             queue.count_bypassed()
-            if cancellation := self.cancellation():
+            cancellation = self.cancellation()
+            if cancellation:
                 queue.fail_all(cancellation)
             try:
                 if queue.has_ended():
@@ -287,10 +308,12 @@ class HybridRun:
         self._wants_step.set()
         if self._began_at is not None:
             self.fleet.wait_until_known(_FIRST_ANSWER_SECONDS)
-            self._has_closed.wait(_CLOSING_SECONDS if self.fleet.is_reachable else 0)
+            if self.fleet.is_reachable:
+                self._has_closed.wait(_CLOSING_SECONDS)
         self.fleet.close()
         self._is_finished = True
-        if bar := self.bar:
+        bar = self.bar
+        if bar:
             self.bar = None
             bar.close()
         if self._calls_by_side.total():
@@ -320,7 +343,10 @@ class HybridRun:
 
     def _close_connection(self) -> None:
         for queue in self._queues():
-            (self._drop_tasks_and_close_queue if queue.has_ended() else self._close_device_side)(queue)
+            if queue.has_ended():
+                self._drop_tasks_and_close_queue(queue)
+            else:
+                self._close_device_side(queue)
         self._dispatcher.abandon()
         self._dispatcher.clean_up()
         self.connection.script.close(self)
@@ -338,7 +364,8 @@ class HybridRun:
             self._shown_note_keys.add(key)
         lines: Sequence[str] = ()
         with contextlib.suppress(Exception):  # The advice examines the program's files and results, in a pool's thread.
-            lines = advise(text) if advise else ()
+            if advise:
+                lines = advise(text)
         if lines:  # They replace the reason's own advice, which knows only the first thing that a device has lacked.
             text = _PARTIAL_ADVICE.sub(".", text)
         note = " ".join(advice(printable(text[:_MAX_NOTE_CHARACTERS])).splitlines())
@@ -347,5 +374,8 @@ class HybridRun:
 
 def _gain(saved_seconds: float, seconds: float) -> str:
     factor = 1 + saved_seconds / seconds
-    text = f"{factor:.1f}".removesuffix(".0") if factor < 5 else f"{factor:,.0f}"
-    return "about as fast" if text == "1" else f"about {text} times as fast"
+    decimals = 1 if factor < 5 else 0
+    text = f"{factor:,.{decimals}f}".removesuffix(".0")
+    if text == "1":
+        return "about as fast"
+    return f"about {text} times as fast"

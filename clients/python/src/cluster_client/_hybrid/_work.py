@@ -81,19 +81,23 @@ class Attempt:
     awaited_since: float | None = None
 
     def __post_init__(self) -> None:
-        self.work, self.function = self.works[0], self.works[0].function
+        self.work = self.works[0]
+        self.function = self.works[0].function
         self._is_list = False
         self.calls = self.planned_calls = sum(work.calls for work in self.works)
 
     def fit_to(self, sendable: Sendable) -> None:
         del self.works[sendable.tasks :]
-        self.calls, self._is_list = sum(work.calls for work in self.works), sendable.is_list
+        self.calls = sum(work.calls for work in self.works)
+        self._is_list = sendable.is_list
 
     def divide(self, outcomes: list[Outcome]) -> Iterator[tuple[Work, list[Outcome]]]:
         """Pairs each task with its part of a result."""
         if self._is_list:
-            check_list(outcomes[0][0], len(self.works))
-        remaining = ((value, None) for value in outcomes[0][0]) if self._is_list else iter(outcomes)
+            values = outcomes[0][0]
+            check_list(values, len(self.works))
+            outcomes = [(value, None) for value in values]
+        remaining = iter(outcomes)
         return ((work, [*islice(remaining, work.width)]) for work in self.works)
 
 
@@ -123,7 +127,9 @@ class Work(ABC):
 
     def __init__(self, function: Function, calls: int, size: int = 0) -> None:
         """`size` is the memory that the task holds in bytes, if that is known."""
-        self.function, self.calls, self.size = function, calls, size
+        self.function = function
+        self.calls = calls
+        self.size = size
 
     @abstractmethod
     def is_cancelled(self) -> bool: ...

@@ -24,7 +24,8 @@ from .._files._outputs import name_problem, risks
 from .._files._paths import Root, home
 from .._support._display import counted
 
-_MAX_TASKS, _MAX_COUNTED_FILES = 200, 10_000
+_MAX_TASKS = 200
+_MAX_COUNTED_FILES = 10_000
 #: Libraries read fonts, time zones and settings there, of which devices have their own.
 _SYSTEM = ("/usr", "/etc", "/lib", "/var/cache", "/System", "/Library", "C:/Windows", sys.prefix, sys.base_prefix)
 _OTHER_FONT = "drew text with FreeType"
@@ -37,7 +38,9 @@ class Advisor:
 
     def __init__(self, options: Mapping[str, Any], command: Callable[[dict[str, Any]], str]) -> None:
         """`command` returns the run's command line, which has `options`, with further ones."""
-        self._options, self._command, self._start = options, command, Path(working_directory())
+        self._options = options
+        self._command = command
+        self._start = Path(working_directory())
         self._observed = defaultdict[str, list[Uses]](list)
         self._added = defaultdict[str, list[str]](list)
         self._accepts_differences = False
@@ -174,7 +177,8 @@ def _extent(path: Path) -> str:
             subdirectories[:] = [it for it in subdirectories if not it.startswith(".")]
             yield from (Path(directory, it) for it in names if not it.startswith("."))
 
-    sizes = [it.lstat().st_size for it in islice(files() if path.is_dir() else [path], _MAX_COUNTED_FILES)]
+    published = files() if path.is_dir() else [path]
+    sizes = [it.lstat().st_size for it in islice(published, _MAX_COUNTED_FILES)]
     total = sum(sizes)
     size = f"{total / 1e6:,.0f} MB" if total >= 1e7 else f"{math.ceil(total / 1000):,} kB"
     text = f"{counted(len(sizes), 'file')}, {size}"

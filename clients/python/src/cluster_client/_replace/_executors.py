@@ -45,8 +45,10 @@ class _WorkIdGate:
     """
 
     def __init__(self, executor: Any, shared: SharedPool) -> None:
-        self.shared, self.is_replaced = shared, False
-        self._executor, self._work_ids = weakref.ref(executor), executor._work_ids
+        self.shared = shared
+        self.is_replaced = False
+        self._executor = weakref.ref(executor)
+        self._work_ids = executor._work_ids
         self._wakeup = executor._executor_manager_thread_wakeup
         self._manager: Any = None
         self._item_class: Any = None
@@ -54,7 +56,8 @@ class _WorkIdGate:
         self._piece_ids = itertools.count(-1, -1)
         self._completions: deque[tuple[int, Any, BaseException | None]] = deque()
         shared.open(executor._max_workers, self.wake, self._has_ended)
-        self._work_ids.get, self._work_ids.get_nowait = self.get, self._get_for_cancelling
+        self._work_ids.get = self.get
+        self._work_ids.get_nowait = self._get_for_cancelling
 
     def _has_ended(self) -> bool:
         is_unused = self._manager is None and self._executor() is None and self._work_ids.empty()
@@ -72,41 +75,58 @@ class _WorkIdGate:
 
     def get(self, block: bool = False) -> int:  # noqa: ARG002
         """Returns the id of the next work item for the processes, or raises `queue.Empty`."""
-        self._manager, tasks = threading.current_thread(), self.shared.queue
-        if executor := self._executor():  # loky can resize an executor.
-            tasks.forecast.local.capacity = executor._max_workers
+        self._manager = threading.current_thread()
+        executor = self._executor()
+        if executor:  # loky can resize an executor.
+            self.shared.queue.forecast.local.capacity = executor._max_workers
         del executor
         pending = self._manager.pending_work_items
-        while (work_id := self._read_submissions()) is None:
-            if isinstance(piece := tasks.take(), Piece):
-                pending[work_id := next(self._piece_ids)] = self._item_class(
-                    _PieceFuture(self, piece), *piece.local_call()
-                )
-            # Cancellations may have emptied the shared queue while further tasks wait to enter it.
-            if piece or tasks.waiting or not self._work_ids.queue:
-                break
+        work_id = self._next_work_id(pending)
         while self._completions:
             finished, value, error = self._completions.popleft()
             with contextlib.suppress(KeyError, InvalidStateError):
                 future = pending.pop(finished).future
-                future.set_result(value) if error is None else future.set_exception(error)
+                if error is None:
+                    future.set_result(value)
+                else:
+                    future.set_exception(error)
             if not (pending or self._completions):  # Some versions check only after a wake-up whether they may end.
                 self.wake(even_itself=True)
         if work_id is None:
             raise queue.Empty
         return work_id
 
+    def _next_work_id(self, pending: dict[int, Any]) -> int | None:
+        """Returns the id of a trivial task, or of a new work item for a piece from the shared queue."""
+        tasks = self.shared.queue
+        while True:
+            work_id = self._read_submissions()
+            if work_id is not None:
+                return work_id
+            piece = tasks.take()
+            if isinstance(piece, Piece):
+                work_id = next(self._piece_ids)
+                pending[work_id] = self._item_class(_PieceFuture(self, piece), *piece.local_call())
+                return work_id
+            # Cancellations may have emptied the shared queue while further tasks wait to enter it.
+            if tasks.waiting or not self._work_ids.queue:
+                return None
+
     def _read_submissions(self) -> int | None:
         """Starts newly submitted tasks. Stops at one that goes straight to a process, and returns its id."""
-        shared, submitted = self.shared, self._work_ids.queue
+        shared = self.shared
+        submitted = self._work_ids.queue
         while submitted:
             work_id: int = submitted.popleft()
             # loky discards its pending work items when it kills its processes, but leaves their ids queued.
-            if (item := self._manager.pending_work_items.get(work_id)) is None:
+            item = self._manager.pending_work_items.get(work_id)
+            if item is None:
                 continue
             try:
-                calls, self._item_class = calls_in(item.fn, item.args, item.kwargs), type(item)
-                function, count = shared.run.function(calls.chunk.function), len(calls.chunk.items)
+                calls = calls_in(item.fn, item.args, item.kwargs)
+                self._item_class = type(item)
+                function = shared.run.function(calls.chunk.function)
+                count = len(calls.chunk.items)
                 # A trivial task waits until the shared queue is empty, so that it does not overtake earlier ones.
                 if shared.queue.waiting and (shared.is_trivial(function, count) or shared.queue.is_full(function)):
                     submitted.appendleft(work_id)
@@ -127,7 +147,9 @@ class _WorkIdGate:
 
 class _Owner:
     def __init__(self, gate: _WorkIdGate, work_id: int, future: Future[Any]) -> None:
-        self._gate, self._id, self._future = gate, work_id, future
+        self._gate = gate
+        self._id = work_id
+        self._future = future
         self._is_claimed: bool | None = None
 
     def is_cancelled(self) -> bool:
@@ -149,7 +171,8 @@ class _Owner:
 class _PieceFuture(Future[Any]):
     def __init__(self, gate: _WorkIdGate, piece: Piece) -> None:
         super().__init__()
-        self._gate, self._piece = gate, piece
+        self._gate = gate
+        self._piece = piece
 
     def set_result(self, result: Any) -> None:
         self._piece.end_local(result, None)

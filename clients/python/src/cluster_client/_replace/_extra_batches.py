@@ -13,11 +13,14 @@ class ExtraBatches:
     """Makes the joblib `Parallel` that uses `backend` submit extra batches. Refers to both objects only weakly."""
 
     def __init__(self, backend: Any, shared: SharedPool) -> None:
-        self._parallel, self._backend = weakref.ref(backend.parallel), weakref.ref(backend)
-        self._shared, self._size = weakref.ref(shared), 1
+        self._parallel = weakref.ref(backend.parallel)
+        self._backend = weakref.ref(backend)
+        self._shared = weakref.ref(shared)
+        self._size = 1
         #: The function of the latest tasks, once there are extra batches.
         self._function: Function | None = None
-        backend.batch_completed, backend.compute_batch_size = self._batch_completed, self._batch_size
+        backend.batch_completed = self._batch_completed
+        backend.compute_batch_size = self._batch_size
 
     def dispatch(self, function: Function) -> bool:
         """Submits one more batch, unless the program has chosen its own `pre_dispatch` or the input has ended."""
@@ -44,5 +47,6 @@ class ExtraBatches:
     def _batch_completed(self, size: int, seconds: float) -> None:
         """Stored results take no time, and would make the batches of the remaining calls far too large."""
         backend: Any = self._backend()
-        if not ((shared := self._shared()) and shared.has_reused):
+        shared = self._shared()
+        if not (shared and shared.has_reused):
             type(backend).batch_completed(backend, size, seconds)

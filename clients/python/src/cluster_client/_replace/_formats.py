@@ -25,11 +25,16 @@ def calls_in(function: Any, args: Any, kwargs: Mapping[str, Any]) -> TaskCalls:
     """Returns the calls of a pool's task, without the wrappers that the pool adds."""
     if type(function) is FunctionType:
         if function.__module__ in _POOL_MODULES and function.__name__ in _POOL_MAPPERS:
-            (function, items), form = args[0], _POOL_MAPPERS[function.__name__]
-            inner = _inside_pathos(function) if form == "map" else None
-            return TaskCalls(Chunk(function, items, form) if inner is None else Chunk(inner, items, "starmap"))
-        if (inner := _inside_pathos(function)) is not None and len(args) == 1:
-            function, args = inner, args[0]
+            form = _POOL_MAPPERS[function.__name__]
+            function, items = args[0]
+            inner = _inside_pathos(function)
+            if form == "map" and inner is not None:
+                return TaskCalls(Chunk(inner, items, "starmap"))
+            return TaskCalls(Chunk(function, items, form))
+        inner = _inside_pathos(function)
+        if inner is not None and len(args) == 1:
+            function = inner
+            args = args[0]
     elif type(function) is partial:
         if _is_named(function.func, "_process_chunk", ("concurrent", "loky", "joblib")):
             return TaskCalls(Chunk(function.args[0], args[0], "starmap"))
@@ -44,15 +49,19 @@ def calls_in(function: Any, args: Any, kwargs: Mapping[str, Any]) -> TaskCalls:
 def joblib_task(original: Any, function: object, args: tuple[Any, ...]) -> Any:
     """Returns a copy of joblib's callable that makes just this call."""
     task = object.__new__(type(original))
-    inner = {"func": joblib_task(original.func, function, args)} if hasattr(original, "func") else None
-    vars(task).update(vars(original), **inner or {"items": [(function, args, {})]})
+    vars(task).update(vars(original))
+    if hasattr(original, "func"):
+        vars(task)["func"] = joblib_task(original.func, function, args)
+    else:
+        vars(task)["items"] = [(function, args, {})]
     return task
 
 
 def _inside_pathos(function: Any) -> Any:
     """Unwraps the lambda with which pathos spreads a tuple of arguments, so that devices need not import pathos."""
-    is_wrapper = _is_named(function, "starargs.<locals>.<lambda>", ("pathos",))
-    return function.__closure__[0].cell_contents if is_wrapper else None
+    if not _is_named(function, "starargs.<locals>.<lambda>", ("pathos",)):
+        return None
+    return function.__closure__[0].cell_contents
 
 
 def _is_named(function: Any, name: str, packages: Sequence[str]) -> bool:

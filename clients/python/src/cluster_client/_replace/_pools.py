@@ -28,12 +28,16 @@ _Task = tuple[int, int, Any, Any, Any]
 _REQUIRED_ATTRIBUTES = ("_taskqueue", "_cache", "_outqueue", "_task_handler", "_result_handler", "_processes")
 _POLL_SECONDS = 0.25
 #: A map without `chunksize` is divided into about `_MIN_PIECES`, or `_PIECES_PER_SLOT` per process and device slot.
-_MIN_PIECES, _PIECES_PER_SLOT = 256, 16
-#: The shortest run time of a piece, and the most bytes that are pickled again for all pieces, such as the function.
-_MIN_PIECE_SECONDS, _MAX_REPEATED_BYTES = 0.15, 32 << 20
+_MIN_PIECES = 256
+_PIECES_PER_SLOT = 16
+#: The shortest run time of a piece.
+_MIN_PIECE_SECONDS = 0.15
+#: The most bytes that are pickled again for all pieces of a map, such as its function.
+_MAX_REPEATED_BYTES = 32 << 20
 #: The pool's pipe must not fill with tasks that only seem trivial. So one in every `_MARKER_STRIDE` for each process is
 #: followed to its end, and at most `_MAX_MARKERS` of those are unfinished.
-_MARKER_STRIDE, _MAX_MARKERS = 8, 3
+_MARKER_STRIDE = 8
+_MAX_MARKERS = 3
 
 
 def attach_to_pool(pool: Any, shared: SharedPool) -> SharedPool | None:
@@ -56,7 +60,8 @@ class Processes:
     """Replaces a pool's `Process`, to wrap the initializer, and to notice crashes, which the pool reports to nobody."""
 
     def __init__(self, wrap: Callable[[Any, Any], tuple[Any, Any]]) -> None:
-        self._wrap, self._alive = wrap, list[Any]()
+        self._wrap = wrap
+        self._alive = list[Any]()
         self._exits = self._unexpected_exits = 0
 
     def __call__(self, context: Any, target: Any, args: tuple[Any, ...]) -> Any:
@@ -69,7 +74,8 @@ class Processes:
         for process in ended:
             self._alive.remove(process)
         self._exits += len(ended)
-        before, self._unexpected_exits = self._unexpected_exits, self._exits - expected_exits
+        before = self._unexpected_exits
+        self._unexpected_exits = self._exits - expected_exits
         return self._unexpected_exits > max(before, 0) or any(it._popen.returncode for it in ended)
 
 
@@ -81,12 +87,18 @@ class _TaskQueueGate:
     """Replaces a pool's `_taskqueue`. A thread starts the submitted tasks, and trivial ones go straight to the pool."""
 
     def __init__(self, pool: Any, shared: SharedPool) -> None:
-        self._shared, self._processes, self._max_tasks = shared, vars(pool).get("Process"), pool._maxtasksperchild
-        self._jobs, self._results, self._task_thread = pool._cache, pool._outqueue, pool._task_handler
-        self._tasks, self._result_thread = pool._taskqueue, pool._result_handler
+        self._shared = shared
+        self._processes = vars(pool).get("Process")
+        self._max_tasks = pool._maxtasksperchild
+        self._jobs = pool._cache
+        self._results = pool._outqueue
+        self._task_thread = pool._task_handler
+        self._tasks = pool._taskqueue
+        self._result_thread = pool._result_handler
         #: The calls of `map`, `imap` and the like that have not been read to their end.
         self._inputs: deque[_TaskInput] = deque()
-        self._feed_lock, self._may_read = threading.RLock(), threading.Event()
+        self._feed_lock = threading.RLock()
+        self._may_read = threading.Event()
         self._read_condition: Callable[[], object] = bool
         #: The keys of our own entries among the pool's jobs, which count from zero.
         self._keys = itertools.count(-1, -1)
@@ -113,13 +125,18 @@ class _TaskQueueGate:
 
     def _expect(self, receive: Callable[..., None], *args: Any) -> int:
         """Poses as a job of the pool. A task with the returned key as its job and index has `receive` called."""
-        self._jobs[key := next(self._keys)] = _Job(receive, *args)
+        key = next(self._keys)
+        self._jobs[key] = _Job(receive, *args)
         return key
 
     def _end_piece(self, piece: Piece, key: int, outcome: tuple[bool, Any]) -> None:
         self._ended_tasks += 1
         del self._jobs[key]
-        piece.end_local(outcome[1], None if outcome[0] else outcome[1])
+        has_succeeded, value = outcome
+        if has_succeeded:
+            piece.end_local(value, None)
+        else:
+            piece.end_local(None, value)
         self._feed()
 
     def _end_marker(self, job: int, index: int, key: int, outcome: tuple[bool, Any]) -> None:
@@ -134,7 +151,8 @@ class _TaskQueueGate:
             self._set_result(*self._outcomes.popleft())
 
     def _set_result(self, job: int, index: int, outcome: tuple[bool, Any]) -> None:
-        if (result := self._jobs.get(job)) is not None:
+        result = self._jobs.get(job)
+        if result is not None:
             result._set(index, outcome)
 
     def complete(self, job: int, index: int, outcome: tuple[bool, Any]) -> None:
@@ -147,7 +165,8 @@ class _TaskQueueGate:
             return
         self._outcomes.append((job, index, outcome))
         if not self._is_signalled:  # One message through the pipe serves a whole batch.
-            self._is_signalled, key = True, self._expect(self._set_results)
+            self._is_signalled = True
+            key = self._expect(self._set_results)
             self._results.put((key, key, None))
 
     # Tasks
@@ -155,9 +174,10 @@ class _TaskQueueGate:
     def _feed(self) -> None:
         """Moves pieces from the shared queue to the pool's own, as its processes need them."""
         with self._feed_lock:
-            if self._processes and self._processes.has_new_crash(
-                self._ended_tasks // self._max_tasks if self._max_tasks else 0
-            ):
+            expected_exits = 0
+            if self._max_tasks:
+                expected_exits = self._ended_tasks // self._max_tasks
+            if self._processes and self._processes.has_new_crash(expected_exits):
                 self._shared.queue.process_died()
                 self._markers.release()
             while isinstance(piece := self._shared.queue.take(), Piece):
@@ -173,15 +193,8 @@ class _TaskQueueGate:
         """
         # The program's iterable may block until earlier results arrive. So read it in this thread only if no earlier
         # task still needs the thread to reach a process.
-        for task in tasks if is_returned or not (self._inputs or self._shared.queue.waiting) else ():
-            if not self._shared.bypass(*tasks.measure(task, self._shared.run.function)):
-                tasks.put_back(task)
-                break
-            self._ended_tasks += 1
-            # After a timeout, earlier tasks are slow, and `bypass` notices the delay.
-            if next(self._is_marker) and self._markers.acquire(timeout=2 * _POLL_SECONDS):
-                task = (key := self._expect(self._end_marker, *task[:2])), key, *task[2:]
-            yield task
+        if is_returned or not (self._inputs or self._shared.queue.waiting):
+            yield from self._bypassing(tasks)
         if is_returned:
             is_returned.set()
         elif not tasks.has_ended:
@@ -189,21 +202,38 @@ class _TaskQueueGate:
         if self._inputs:
             self._may_read.set()
 
+    def _bypassing(self, tasks: _TaskInput) -> Iterator[_Task]:
+        for task in tasks:
+            if not self._shared.bypass(*tasks.measure(task, self._shared.run.function)):
+                tasks.put_back(task)
+                return
+            self._ended_tasks += 1
+            # After a timeout, earlier tasks are slow, and `bypass` notices the delay.
+            if next(self._is_marker) and self._markers.acquire(timeout=2 * _POLL_SECONDS):
+                key = self._expect(self._end_marker, *task[:2])
+                task = key, key, *task[2:]
+            yield task
+
     def _read_inputs(self) -> None:
         while self._wait_until(lambda: self._inputs):
             self._read(self._inputs[0])
             self._inputs.popleft()
 
     def _read(self, tasks: _TaskInput) -> None:
-        shared, division, was_refused = self._shared, None, False
+        shared = self._shared
+        division = None
+        tries_bypass = False
         for task in tasks:
             try:
                 calls = calls_in(*task[2:])
                 function = shared.run.function(calls.chunk.function)
-                if was_refused := not was_refused and shared.is_trivial(function, len(calls.chunk.items)):
+                # A task that `bypass` has just refused comes back here, and must then enter the queue.
+                tries_bypass = not tries_bypass and shared.is_trivial(function, len(calls.chunk.items))
+                if tries_bypass:
                     self._wait_until(partial(self._is_decided, function, len(calls.chunk.items)))
                     tasks.put_back(task)
-                    self._tasks.put((self._trivial_tasks(tasks, is_returned := threading.Event()), None))
+                    is_returned = threading.Event()
+                    self._tasks.put((self._trivial_tasks(tasks, is_returned), None))
                     is_ready = is_returned.is_set
                 else:
                     division = division or self._division(self._jobs.get(task[0]), function, calls.chunk)
@@ -239,8 +269,11 @@ class _TaskQueueGate:
 
     def _division(self, result: Any, function: Function, chunk: Chunk) -> Division | None:
         """Divides a map that has the default chunks, unless `maxtasksperchild` counts those."""
-        processes, run = self._shared.queue.processes, self._shared.run
-        count = len(result._value) if hasattr(result, "_chunksize") and type(result._value) is list else 0
+        processes = self._shared.queue.processes
+        run = self._shared.run
+        if not (hasattr(result, "_chunksize") and type(result._value) is list):
+            return None
+        count = len(result._value)
         if self._max_tasks or not 1 < len(chunk.items) == -(-count // (4 * processes)):
             return None
         try:
@@ -254,7 +287,9 @@ class _TaskQueueGate:
             even = -(-count // max(_MIN_PIECES, _PIECES_PER_SLOT * slots))
             # The mean may be that of an earlier map with shorter calls, so each slot still gets several pieces.
             timed = min(int(_MIN_PIECE_SECONDS / (function.local.mean or 1)), -(-count // (4 * slots)))
-            return count if function.stays_local else max(least, even, timed)
+            if function.stays_local:
+                return count
+            return max(least, even, timed)
 
         return Division(size)
 
@@ -271,7 +306,10 @@ class _Owner(NamedTuple):
         return not self.gate.has_ended()
 
     def complete(self, value: Any, error: BaseException | None) -> None:
-        self.gate.complete(self.job, self.position, (True, value) if error is None else (False, error))
+        if error is None:
+            self.gate.complete(self.job, self.position, (True, value))
+        else:
+            self.gate.complete(self.job, self.position, (False, error))
 
 
 class _TaskInput:
@@ -279,13 +317,15 @@ class _TaskInput:
 
     def __init__(self, tasks: Iterable[_Task], set_length: Callable[[int], None] | None) -> None:
         """`set_length` is the callback through which the result iterator of `imap` learns the total number of tasks."""
-        self._tasks, self._set_length = iter(tasks), set_length
+        self._tasks = iter(tasks)
+        self._set_length = set_length
         #: Whether the input is the single task of `apply` or `apply_async`.
         self.is_single = isinstance(tasks, list)
         #: Whether the program may change the arguments after the pool has read them, as it may with `imap` and
         #: `apply_async`. Such tasks are pickled as soon as they are read.
         self.is_volatile = set_length is not None or self.is_single
-        self.has_ended, self._read_task_count = False, 0
+        self.has_ended = False
+        self._read_task_count = 0
         self._put_back_tasks: list[_Task] = []
         self._single_call: tuple[Function, int] | None = None
 
@@ -295,7 +335,8 @@ class _TaskInput:
             return self._single_call
         calls = calls_in(*task[2:])
         measured = function_of(calls.chunk.function), len(calls.chunk.items)
-        self._single_call = measured if calls.is_single else None
+        if calls.is_single:
+            self._single_call = measured
         return measured
 
     def __iter__(self) -> _TaskInput:
@@ -304,7 +345,8 @@ class _TaskInput:
     def __next__(self) -> _Task:
         if self._put_back_tasks:
             return self._put_back_tasks.pop()
-        if (task := next(self._tasks, None)) is None:
+        task = next(self._tasks, None)
+        if task is None:
             if self._set_length and not self.has_ended:
                 self._set_length(self._read_task_count)
             self.has_ended = True

@@ -29,7 +29,9 @@ from . import _block
 from ._advice import Advisor
 from ._replacement import Replacement
 
-_MANY, _NUMBER, _SWITCH = {"action": "append"}, {"type": int, "metavar": "N"}, {"action": "store_true"}
+_MANY = {"action": "append"}
+_NUMBER = {"type": int, "metavar": "N"}
+_SWITCH = {"action": "store_true"}
 _YES_OR_NO = {"action": argparse.BooleanOptionalAction}
 #: The options of `ClusterExecutor`, with their help and their arguments for `argparse`.
 _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
@@ -73,7 +75,8 @@ _join = subprocess.list2cmdline if os.name == "nt" else shlex.join
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.usage = "%(prog)s [OPTIONS] (SCRIPT | -m MODULE) [ARGS]"
     for name, (text, details) in _OPTIONS.items():
-        text += " (repeatable)" if details.get("action") == "append" else ""
+        if details.get("action") == "append":
+            text += " (repeatable)"
         parser.add_argument(_flag(name), help=text, default=None, **details)
     parser.add_argument("-m", dest="is_module", action="store_true", help="runs a module, as python -m does")
     parser.add_argument("program", nargs=argparse.REMAINDER, metavar="SCRIPT", help="the script, and its arguments")
@@ -83,12 +86,18 @@ def _flag(name: str) -> str:
     return f"--{name.replace('_', '-')}"
 
 
+def _switch(name: str, *, is_on: bool) -> str:
+    if is_on:
+        return _flag(name)
+    return _flag(f"no_{name}")
+
+
 def _as_flags(advice: str) -> str:
     """Rewrites `env=["A", "B"]` as `--env A --env B`."""
 
     def flags(found: re.Match[str]) -> str:
         if found[2] in ("True", "False"):
-            return _flag(found[1] if found[2] == "True" else f"no_{found[1]}")
+            return _switch(found[1], is_on=found[2] == "True")
         values = (it.strip("\"' ") for it in found[2].strip("[]").split(","))
         return " ".join(f"{_flag(found[1])} {it}".strip() for it in values)
 
@@ -100,14 +109,21 @@ def run(given: argparse.Namespace) -> int:
     sys.argv[:] = given.program[given.program[:1] == ["--"] :]
     if not sys.argv:
         raise ClusterError("Name a script, or a module after -m")
-    name, path = sys.argv[0], Path(sys.argv[0]).absolute()
+    name = sys.argv[0]
+    path = Path(sys.argv[0]).absolute()
     if not (given.is_module or path.exists()):
         raise ClusterError(f"The script {name} does not exist. Options take one value each, and come before it")
     is_file = not given.is_module and pkgutil.get_importer(str(path)) is None
     has_cwd = not getattr(sys.flags, "safe_path", sys.flags.isolated)
     if not given.is_module:
-        sys.path[:has_cwd] = [str(path.resolve().parent)] * has_cwd if is_file else [str(path)]
-    if (home := str(Path(__file__).parents[2])) not in sys.path:  # The processes of the script's pools import us too.
+        if has_cwd:
+            del sys.path[0]
+        if not is_file:
+            sys.path.insert(0, str(path))
+        elif has_cwd:
+            sys.path.insert(0, str(path.resolve().parent))
+    home = str(Path(__file__).parents[2])
+    if home not in sys.path:  # The processes of the script's pools import us too.
         sys.path.append(home)
     # Register the script as `__mp_main__` too. Child processes that `multiprocessing` starts with `spawn` or
     # `forkserver` use that name for it, so their pickled results refer to the script's classes by it.
@@ -124,11 +140,13 @@ def run(given: argparse.Namespace) -> int:
         _forget_shadowed_modules(sys.path[0])
     try:
         if is_file:
-            main.__file__, main.__loader__ = str(path), SourceFileLoader("__main__", str(path))
+            main.__file__ = str(path)
+            main.__loader__ = SourceFileLoader("__main__", str(path))
             remember(str(path))
             exec(compile(path.read_bytes(), path, "exec", dont_inherit=True), vars(main))
         else:  # Unlike the public functions, this leaves the module in place for calls that end at exit.
-            vars(runpy)["_run_module_as_main"](name if given.is_module else "__main__", given.is_module)
+            module = name if given.is_module else "__main__"
+            vars(runpy)["_run_module_as_main"](module, given.is_module)
     except (KeyboardInterrupt, SystemExit) as end:
         if getattr(end, "code", 1) not in (0, None):
             _note_kept_results(replacement, given)
@@ -149,10 +167,13 @@ def _flags(options: dict[str, Any]) -> list[str]:
     flags = []
     for name, value in ((name, options[name]) for name in _OPTIONS):
         if isinstance(value, bool):
-            flags.append(_flag(name if value else f"no_{name}"))
+            flags.append(_switch(name, is_on=value))
+        elif name == "key" and value is not None:
+            flags += [_flag(name), "KEY"]
+        elif isinstance(value, list):
+            flags += [word for it in value for word in (_flag(name), str(it))]
         elif value is not None:
-            values = ["KEY"] if name == "key" else value if isinstance(value, list) else [value]
-            flags += [word for it in values for word in (_flag(name), str(it))]
+            flags += [_flag(name), str(value)]
     return flags
 
 
@@ -160,8 +181,12 @@ def _command(given: argparse.Namespace, added: dict[str, Any]) -> str:
     """Returns this run's command line with further options. A list extends the values that were given."""
     options = vars(given).copy()
     for name, value in added.items():
-        options[name] = [*dict.fromkeys((*(options[name] or ()), *value))] if isinstance(value, list) else value
-    program = [*["-m"] * given.is_module, *given.program]
+        if isinstance(value, list):
+            value = [*dict.fromkeys((*(options[name] or ()), *value))]
+        options[name] = value
+    program = given.program
+    if given.is_module:
+        program = ["-m", *program]
     return _join([sys.orig_argv[0], "-m", "cluster_client", "run", *_flags(options), *program])
 
 
@@ -171,7 +196,8 @@ def _note_kept_results(replacement: Replacement, given: argparse.Namespace) -> N
         return
     cache.store.collect()
     flags = _join(["--resume", *_flags(vars(given) | {"resume": None})])
-    if count := cache.store.kept_calls:
+    count = cache.store.kept_calls
+    if count:
         results = "1 result is" if count == 1 else f"{count:,} results are"
         advice = f"Run the script again with `run {flags}` to compute only what is missing"
         write_line(f"note: {results} kept. {advice}:\n  {_command(given, {'resume': True})}")
@@ -210,4 +236,6 @@ def _options(given: argparse.Namespace) -> dict[str, Any]:
         options.setdefault("resume", Keeping.ONLY)
     elif "resume" in options:
         raise ValueError("--resume keeps results too, so it cannot be combined with --no-keep")
-    return {name: readers[name](it) if name in readers else it for name, it in options.items()}
+    for name in options.keys() & readers.keys():
+        options[name] = readers[name](options[name])
+    return options

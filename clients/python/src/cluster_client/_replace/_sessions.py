@@ -21,19 +21,26 @@ class Sessions:
 
     def __init__(self, first: str, new_session: Callable[[], str], *, is_named: bool) -> None:
         """`is_named` means that the user chose the `first` session, which other programs may therefore use too."""
-        self._new_session, self._is_named = new_session, is_named
+        self._new_session = new_session
+        self._is_named = is_named
         #: The session for each hash of an initializer with its arguments. None is for unconfigured interpreters.
         self._sessions: dict[str | None, str] = {None: first}
         self._unconfigured_queues = weakref.WeakSet[SharedQueue]()
 
     def choose(self, queue: SharedQueue, initializer: object, packed: Packed | None) -> str:
         is_inert = type(initializer) is FunctionType and _only_assigns_globals(initializer.__code__)
-        if (key := None if packed is None or is_inert else packed.key) is None:
+        key = None
+        if packed and not is_inert:
+            key = packed.key
+        if key is None:
             self._unconfigured_queues.add(queue)
         if key not in self._sessions:
             # An initializer takes over the unconfigured interpreters if they are idle.
             is_in_use = self._is_named or any(it.works or it.forecast.remote for it in self._unconfigured_queues)
-            self._sessions[key] = (None if is_in_use else self._sessions.pop(None, "")) or self._new_session()
+            if None in self._sessions and not is_in_use:
+                self._sessions[key] = self._sessions.pop(None)
+            else:
+                self._sessions[key] = self._new_session()
         return self._sessions[key]
 
 

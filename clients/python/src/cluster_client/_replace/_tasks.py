@@ -53,8 +53,12 @@ class PoolTask:
     """A task as the pool has made it. Its calls without a stored result run as one or more `Piece`s."""
 
     def __init__(self, pool: SharedPool, owner: Owner, calls: TaskCalls, division: Division | None = None) -> None:
-        self.pool, self.owner, self.calls, self.division = pool, owner, calls, division
-        self.function, self.lock = pool.run.function(calls.chunk.function), threading.RLock()
+        self.pool = pool
+        self.owner = owner
+        self.calls = calls
+        self.division = division
+        self.function = pool.run.function(calls.chunk.function)
+        self.lock = threading.RLock()
         #: The pieces that have not ended, in order.
         self.open: list[Piece] = []
         self._values: list[Any] = [None] * len(calls.chunk.items)
@@ -134,13 +138,18 @@ class Piece(Work):
 
     def __init__(self, task: PoolTask, positions: Sequence[int], entry: Entry | None, *, is_lazy: bool) -> None:
         super().__init__(task.function, len(positions))
-        self._task, self._pool, self.positions, self._is_lazy = task, task.pool, positions, is_lazy
-        self._chunk, self._entry = task.calls.chunk.select(positions), entry and entry.select(positions)
+        self._task = task
+        self._pool = task.pool
+        self.positions = positions
+        self._is_lazy = is_lazy
+        self._chunk = task.calls.chunk.select(positions)
+        self._entry = entry and entry.select(positions)
 
     def entry(self) -> Entry | None:
         with self._task.lock:
             if self._is_lazy:
-                self._is_lazy, self._entry = False, self._pool.entry(self.function, self._chunk)
+                self._is_lazy = False
+                self._entry = self._pool.entry(self.function, self._chunk)
             return self._entry
 
     def freeze(self) -> None:
@@ -175,7 +184,8 @@ class Piece(Work):
 
     def _shared(self) -> list[object]:
         """The objects that these calls share with those around them in the pool's chunk."""
-        whole, first = self._task.calls.chunk, self.positions[0]
+        whole = self._task.calls.chunk
+        first = self.positions[0]
         nearby = range(max(first - SAMPLE // 2, 0), min(first + SAMPLE // 2, len(whole.items)))
         others = whole.select([n for n in nearby if n not in self.positions])
         return shared_among(self._chunk.calls(SAMPLE), others.calls())
