@@ -34,6 +34,12 @@ export function wheels(...names) {
   return Object.fromEntries(files.map((file) => [`:wheels/${file.split('-')[0]}.whl`, readFileSync(join(mirror, file))]));
 }
 
+/** Returns NumPy's own browser wheel, which is newer than Pyodide's build. */
+export function numpyFromPypi() {
+  const [file] = readdirSync(join(mirror, 'pypi'));
+  return { ':wheels/numpy.whl': readFileSync(join(mirror, 'pypi', file)) };
+}
+
 /**
  * Returns the source of a job in this directory.
  * @param {string} name

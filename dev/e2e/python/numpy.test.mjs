@@ -1,7 +1,7 @@
 // Tests of the loops that the Python runtime puts into NumPy.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { job, program, startExecutor, wheels } from './executor.mjs';
+import { job, numpyFromPypi, program, startExecutor, wheels } from './executor.mjs';
 
 const files = wheels('numpy');
 const OVERFLOWS = 'import numpy as np\nint(np.arange(100_000).sum())';
@@ -9,12 +9,12 @@ const OVERFLOWS = 'import numpy as np\nint(np.arange(100_000).sum())';
 const first = await startExecutor();
 const cache = await first.runtime.preload(job('import numpy.random', { files }));
 
-async function assertSameBits({ call, lines }) {
-  const result = await call(job(program('same_bits.py'), { files }));
+async function assertSameBits({ call, lines }, installed = files) {
+  const result = await call(job(program('same_bits.py'), { files: installed }));
   assert.deepEqual(result.different, [], JSON.stringify(result));
   assert.equal(result.hooks, 5);
   assert.ok(result.cases > 15000);
-  assert.equal(await call(job(OVERFLOWS, { files })), 704982704);
+  assert.equal(await call(job(OVERFLOWS, { files: installed })), 704982704);
   assert.match(lines[0], /^warn: job\.py:2: RuntimeWarning: overflow encountered in add: .* 32 bits .*np\.int64$/);
 }
 
@@ -31,25 +31,40 @@ test('overflow is reported where the default integer would have 64 bits', async 
   assert.deepEqual(await call(job(program('overflow.py'), { files })), []);
 });
 
+test("NumPy's own browser wheel gets all hooks", async () => {
+  const executor = await startExecutor();
+  const installed = numpyFromPypi();
+  await assertSameBits(executor, installed);
+  assert.deepEqual(await executor.call(job(program('overflow.py'), { files: installed })), []);
+  // This build raises by itself for the Cholesky factor of a matrix with NaN, where native wheels return NaN.
+  const unlikeNative = await executor.call(job(program('linalg_errors.py'), { files: installed }));
+  assert.deepEqual(unlikeNative.filter((name) => !name.includes('cholesky, NaN:')), []);
+});
+
 test('numpy.linalg raises LinAlgError where native NumPy does', async () => {
   const { call } = await startExecutor(cache);
   assert.deepEqual(await call(job(program('linalg_errors.py'), { files })), []);
 });
 
-test('an unknown NumPy build is not hooked, and causes a warning', async () => {
-  const { call, lines } = await startExecutor(cache);
-  const code = `import importlib, sys
+for (const [problem, cast] of [
+  ['another layout', 'object()'],
+  ['an unexpected error', "exec('raise SystemError')"],
+]) {
+  test(`an unknown NumPy build with ${problem} is not hooked, and causes a warning`, async () => {
+    const { call, lines } = await startExecutor(cache);
+    const code = `import importlib, sys
 hooks = sys.modules['_cluster.numpy_hooks']
 def install(numpy, install=hooks.install):
-    numpy._core._multiarray_umath._get_castingimpl = lambda *dtypes: object()
+    numpy._core._multiarray_umath._get_castingimpl = lambda *dtypes: ${cast}
     install(numpy)
 hooks.install = install
-int(importlib.import_module('numpy').arange(100_000).sum())`;
-  assert.equal(await call(job(code, { files })), 704982704);
-  const warnings = lines.filter((line) => line.includes('RuntimeWarning'));
-  assert.equal(warnings.length, 1);
-  assert.match(warnings[0], /overflow of 32-bit integers goes unreported, because numpy 2\.\S+ is an unknown build/);
-});
+[int(importlib.import_module('numpy').arange(100_000).sum()), len(hooks.applied)]`;
+    assert.deepEqual(await call(job(code, { files })), [704982704, 0]);
+    const warnings = lines.filter((line) => line.includes('RuntimeWarning'));
+    assert.equal(warnings.length, 1);
+    assert.match(warnings[0], /overflow of 32-bit integers goes unreported, because numpy 2\.\S+ is an unknown build/);
+  });
+}
 
 test('without SIMD, BLAS gives the results that browsers give with it', async (t) => {
   t.mock.method(WebAssembly, 'validate', () => false);

@@ -120,13 +120,21 @@ def vectors(random, dtype):
         yield from (np.insert(plain, at, np.nan) for at in (0, 9, length))
 
 
+def sort(*arguments):
+    result = np.sort(*arguments)
+    # From NumPy 2.6 on, its own sort puts 0.0 and -0.0 in another order each time.
+    if np.lib.NumpyVersion(np.__version__) >= '2.6.0':
+        result[result == 0] = 0
+    return result
+
+
 def elementwise_cases(random):
     arithmetic = np.add, np.subtract, np.multiply, np.divide, np.less, np.less_equal, np.greater, np.greater_equal
     for dtype in 'iIlLqQfd':
         for a in vectors(random, dtype):
             b = random.permutation(a)
-            yield from ((np.sort, it) for it in (a, a[::-2], a[:1], a.astype(a.dtype.newbyteorder())))
-            yield np.sort, np.stack([a, b]), 0
+            yield from ((sort, it) for it in (a, a[::-2], a[:1], a.astype(a.dtype.newbyteorder())))
+            yield sort, np.stack([a, b]), 0
             for ufunc in (np.maximum, np.minimum, *arithmetic) if dtype in 'fd' else (np.maximum, np.minimum):
                 yield from ((ufunc, *it) for it in [(a, b), (a, b[0]), (a[-1], b), (a[::-1], b)])
                 if ufunc not in arithmetic[4:]:

@@ -21,17 +21,24 @@ const WANTED: [&str; 3] = ["scikit-learn", "pandas", "matplotlib"];
 /// The version of tzdata, which comes from PyPI because [`CARRIER`] lacks it.
 const TZDATA: &str = "2026.6";
 const TZDATA_SHA256: &str = "0a10eec6e13ef16b627fabed9a5f2ba61a62b1c67f327305f4e7e412a70b4aec";
+/// The version of NumPy's own browser wheel, which pip finds for a user who pins NumPy. Its private structures differ
+/// from those of Pyodide's build. It is kept in the subdirectory [`PYPI_DIRECTORY`], and is not in the lock file.
+const PYPI_NUMPY: &str = "2.6.0";
+const PYPI_NUMPY_SHA256: &str = "25d2d483a1f15de63ea4a840f2ba0995bcf6e752a51394d67d3460632022a7fc";
+const PYPI_DIRECTORY: &str = "pypi";
 
 /// Downloads the wheels if they are missing. Needs the tools of [`crate::clients::ensure`].
 pub(crate) fn ensure() -> Result<()> {
     let target = tools::target_dir()?;
     let directory = python_wheels_directory(&target);
-    let inputs = format!("{PYODIDE} {CARRIER} {WANTED:?} {TZDATA_SHA256}");
+    let inputs = format!("{PYODIDE} {CARRIER} {WANTED:?} {TZDATA_SHA256} {PYPI_NUMPY_SHA256}");
     tools::ensure_directory(&directory, &inputs, || {
         let work = directory.join("work");
         fs::create_dir(&work)?;
-        download(&python_client_directory(&target).join("bin/python"), &work)?;
+        let python = python_client_directory(&target).join("bin/python");
+        download(&python, &work)?;
         collect(&work, &directory)?;
+        download_pypi_numpy(&python, &directory.join(PYPI_DIRECTORY))?;
         Ok(fs::remove_dir_all(&work)?)
     })
 }
@@ -58,6 +65,19 @@ fn download(python: &Path, work: &Path) -> Result<()> {
         Path::new("tar"),
         &format!("-xzf {}", file_named(work, "pyodide-")?.display()),
     )
+}
+
+fn download_pypi_numpy(python: &Path, directory: &Path) -> Result<()> {
+    let pip = "-m pip download --quiet --no-cache-dir --no-deps --only-binary=:all: --python-version=3.14";
+    tools::run(
+        Command::new(python)
+            .args(pip.split(' '))
+            .args(["--platform=pyemscripten_2026_0_wasm32", "--dest"])
+            .arg(directory)
+            .arg(format!("numpy=={PYPI_NUMPY}")),
+    )?;
+    let wheel = directory.join(file_named(directory, "numpy-")?);
+    tools::ensure_pinned(&wheel, PYPI_NUMPY_SHA256)
 }
 
 /// Moves the wanted wheels and their dependencies to `mirror`, and writes its lock file.

@@ -25,7 +25,7 @@ _CASTS = ('Ll', 'ql', 'Ql', 'fl', 'dl', 'qL', 'QL', 'fL', 'dL')
 #: The name of a function of the library, and all its arguments except the last.
 type Hook = tuple[str, *tuple[Any, ...]]
 
-#: The groups of hooks that are in place.
+#: The groups of hooks that are in place. The Python client warns its caller if NumPy is imported and this is empty.
 applied: set[Callable[[Any], list[Hook]]] = set()
 
 
@@ -73,10 +73,12 @@ def _apply(group: Callable[[Any], list[Hook]], numpy: Any) -> bool:
         hooks = group(numpy)
         if not all(call(hook, changes=False) for hook in hooks):
             return False
-    except (AttributeError, LookupError, OSError, TypeError, ValueError):
+        if not all(call(hook, changes=True) for hook in hooks):
+            return False
+    except Exception:  # An unknown build can fail in any way, and must still be importable.
         return False
     applied.add(group)
-    return all(call(hook, changes=True) for hook in hooks)
+    return True
 
 
 def _c_api(numpy: Any) -> Any:

@@ -62,6 +62,11 @@ class _Site:
         self._values: Mapping[str, Any] = ChainMap(frame.f_locals, frame.f_globals) if reads_values else {}
         self._variables: dict[str, Width] = {}
 
+    def called_variable(self) -> str | None:
+        """Returns the name of the variable whose value this expression calls, as in `total(values)`."""
+        kind, _, operands = self.expression
+        return operands[0].name if kind == 'call' and operands[0].kind == 'variable' else None
+
     def width(self) -> Width:
         return self._width(self.expression, 0)
 
@@ -162,6 +167,11 @@ def report(operation: str, is_signed: bool) -> bool:
 
     sites = [_Site(it, is_signed) for it in {frame, user}]
     widths = {it.width() for it in sites}
+    # From NumPy 2.6 on, a sum has no frame of its own, so only the callee shows one that goes by another name.
+    callee = _Site(innermost, False).called_variable()
+    if callee:
+        function = ChainMap(innermost.f_locals, innermost.f_globals).get(callee)
+        is_sum |= getattr(function, '__name__', None) in _SUMS
     if operation == 'cast' and _package(frame):
         # Libraries try a narrower type, and compare the values afterwards.
         differs = any(_names(it.expression, _DEFAULT_TYPES) for it in sites)
@@ -173,4 +183,4 @@ def report(operation: str, is_signed: bool) -> bool:
             _warn(operation, is_signed, user)
     elif differs:
         _warn(operation, is_signed, user)
-    return not differs and not is_signed and user is innermost
+    return not differs and not is_signed and user is innermost and not callee

@@ -1,4 +1,4 @@
-//! The C structures and functions of CPython 3.14 and NumPy 2.4 that this crate uses.
+//! The C structures and functions of CPython 3.14 and NumPy 2.4 to 2.6 that this crate uses.
 
 use core::cell::Cell;
 use core::ffi::{c_char, c_int, c_void};
@@ -88,7 +88,7 @@ pub(crate) struct Ufunc {
     /// The type numbers of each loop's operands.
     pub(crate) types: *const u8,
     _other: [usize; 20],
-    /// A list of `(dtype classes, ArrayMethod or promoter)`.
+    /// Pairs of `(dtype classes, ArrayMethod or promoter)`: a list, or from NumPy 2.5 on the values of a dictionary.
     pub(crate) methods: *mut Object,
     _process_core_dims: Function,
 }
@@ -111,6 +111,21 @@ pub(crate) struct ArrayMethod {
     _initial: [u8; 32],
 }
 
+/// The fields with which newer versions of NumPy continue an [`ArrayMethod`]. They call this copy of the ufunc's loop.
+#[repr(C)]
+pub(crate) struct CachedLoop {
+    pub(crate) function: Function,
+    pub(crate) data: Function,
+}
+
+/// The known numbers of bytes after an [`ArrayMethod`]: none, a [`CachedLoop`], and that with two functions for
+/// reductions.
+pub(crate) const METHOD_EXTENSIONS: [usize; 3] = [
+    0,
+    size_of::<CachedLoop>(),
+    size_of::<(CachedLoop, [Function; 2])>(),
+];
+
 /// `PyBoundArrayMethodObject`, which is private to NumPy.
 #[repr(C)]
 pub(crate) struct BoundArrayMethod {
@@ -132,6 +147,7 @@ unsafe extern "C" {
     ) -> c_int;
     pub(crate) fn Py_DecRef(object: *mut Object);
     pub(crate) fn PyBool_FromLong(value: isize) -> *mut Object;
+    pub(crate) fn PyDict_Values(dictionary: *mut Object) -> *mut Object;
     pub(crate) fn PyErr_Clear();
     pub(crate) fn PyErr_Occurred() -> *mut Object;
     pub(crate) fn PyErr_SetString(class: *mut Object, message: *const c_char);
@@ -152,6 +168,7 @@ unsafe extern "C" {
         count: usize,
         names: *mut Object,
     ) -> *mut Object;
+    pub(crate) fn PySequence_List(sequence: *mut Object) -> *mut Object;
     pub(crate) fn PyTuple_GetItem(tuple: *mut Object, index: isize) -> *mut Object;
     pub(crate) fn PyUnicode_FromString(text: *const c_char) -> *mut Object;
     pub(crate) fn free(memory: *mut c_void);

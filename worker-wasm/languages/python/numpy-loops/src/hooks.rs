@@ -4,12 +4,12 @@
 //! So the caller can verify all of them before it changes any.
 
 use core::ffi::{CStr, c_int};
-use core::slice;
+use core::{ptr, slice};
 
 use crate::abi::number::{
     BOOL, CDOUBLE, CFLOAT, DOUBLE, FLOAT, INT, LONG, LONGLONG, UINT, ULONG, ULONGLONG,
 };
-use crate::abi::{self, ArrayMethod, BoundArrayMethod, Dtype, Function, Object, Ufunc};
+use crate::abi::{self, ArrayMethod, BoundArrayMethod, CachedLoop, Dtype, Function, Object, Ufunc};
 use crate::integers::{
     self, Absolute, Add, Lcm, LeftShift, Multiply, Negative, Power, Square, Subtract, binary,
     indexed, unary,
@@ -32,8 +32,63 @@ unsafe fn is<T>(object: &Object, name: &CStr) -> bool {
 }
 
 unsafe fn is_method(method: &ArrayMethod, inputs: c_int) -> bool {
-    is::<ArrayMethod>(&method.head, c"numpy._ArrayMethod")
+    let class = &*method.head.class;
+    let is_size = |extension| class.instance_size == size_of::<ArrayMethod>() + extension;
+    CStr::from_ptr(class.name) == c"numpy._ArrayMethod"
+        && abi::METHOD_EXTENSIONS.into_iter().any(is_size)
         && (method.inputs, method.outputs) == (inputs, 1)
+}
+
+/// One loop of a ufunc, with each place from which NumPy may call it.
+struct Loop<'a> {
+    ufunc: &'a Ufunc,
+    position: usize,
+    /// The type number of the output.
+    output: c_int,
+    method: *mut ArrayMethod,
+    cached: Option<*mut CachedLoop>,
+}
+
+impl<'a> Loop<'a> {
+    /// Finds the first loop whose inputs all have `dtype`, unless its structures are not the expected ones.
+    unsafe fn find(ufunc: &'a Ufunc, dtype: &Dtype) -> Option<Self> {
+        let (position, output) = position_of(ufunc, dtype)?;
+        let method = method_of(ufunc, dtype)?;
+        let is_extended = (*(*method).head.class).instance_size > size_of::<ArrayMethod>();
+        let found = Self {
+            ufunc,
+            position,
+            output,
+            method,
+            cached: is_extended.then(|| method.add(1).cast()),
+        };
+        let is_copy = |cached: *mut CachedLoop| {
+            ((*cached).function, (*cached).data) == (found.function(), found.data())
+        };
+        found.cached.is_none_or(is_copy).then_some(found)
+    }
+
+    unsafe fn function(&self) -> Function {
+        *self.ufunc.loops.add(self.position)
+    }
+
+    /// The last argument of the function.
+    unsafe fn data(&self) -> Function {
+        if self.ufunc.data.is_null() {
+            return ptr::null();
+        }
+        *self.ufunc.data.add(self.position)
+    }
+
+    unsafe fn replace(&self, function: Function, data: Function) {
+        *self.ufunc.loops.add(self.position) = function;
+        if !self.ufunc.data.is_null() {
+            *self.ufunc.data.add(self.position) = data;
+        }
+        if let Some(cached) = self.cached {
+            *cached = CachedLoop { function, data };
+        }
+    }
 }
 
 /// The caller keeps `handler` alive.
@@ -74,7 +129,7 @@ fn integer_loops<T: Integer>(name: &[u8]) -> Option<(Function, Option<Function>)
 /// Replaces the loop whose operands all have `dtype`.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn hook_ufunc(ufunc: &Ufunc, dtype: &Dtype, apply: bool) -> bool {
-    let Some((position, _)) = loop_of(ufunc, dtype).filter(|it| it.1 == dtype.number) else {
+    let Some(found) = Loop::find(ufunc, dtype).filter(|it| it.output == dtype.number) else {
         return false;
     };
     let replacement = match (CStr::from_ptr(ufunc.name).to_bytes(), dtype.number) {
@@ -86,15 +141,15 @@ unsafe extern "C" fn hook_ufunc(ufunc: &Ufunc, dtype: &Dtype, apply: bool) -> bo
         (b"matmul", CDOUBLE) => Some((product::matmul::<Complex<f64>> as _, None)),
         _ => None,
     };
-    let (Some((main, at)), Some(method)) = (replacement, method_of(ufunc, dtype)) else {
+    let Some((main, at)) = replacement else {
         return false;
     };
-    let method = &mut *method;
-    if !is_method(method, ufunc.inputs) || method.indexed_loop.is_null() != at.is_none() {
+    let method = &mut *found.method;
+    if method.indexed_loop.is_null() != at.is_none() {
         return false;
     }
     if apply {
-        *ufunc.loops.add(position) = main;
+        found.replace(main, found.data());
         method.indexed_loop = at.unwrap_or(method.indexed_loop);
         method.flags |= MAY_RAISE;
     }
@@ -104,7 +159,7 @@ unsafe extern "C" fn hook_ufunc(ufunc: &Ufunc, dtype: &Dtype, apply: bool) -> bo
 /// Puts a vectorised front before the loop whose inputs have `dtype`, if both give the same bits.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn hook_elementwise(ufunc: &Ufunc, dtype: &Dtype, apply: bool) -> bool {
-    let Some((position, output)) = loop_of(ufunc, dtype) else {
+    let Some(found) = Loop::find(ufunc, dtype) else {
         return false;
     };
     let Some(front) = elementwise::front(CStr::from_ptr(ufunc.name).to_bytes(), dtype.number)
@@ -112,15 +167,14 @@ unsafe extern "C" fn hook_elementwise(ufunc: &Ufunc, dtype: &Dtype, apply: bool)
         return false;
     };
     if ufunc.data.is_null()
-        || !(*ufunc.data.add(position)).is_null()
-        || ![BOOL, dtype.number].contains(&output)
+        || !found.data().is_null()
+        || ![BOOL, dtype.number].contains(&found.output)
     {
         return false;
     }
-    let original = *ufunc.loops.add(position);
+    let original = found.function();
     if apply {
-        *ufunc.data.add(position) = original;
-        *ufunc.loops.add(position) = front;
+        found.replace(front, original);
         return true;
     }
     let size = |number| match number {
@@ -128,7 +182,7 @@ unsafe extern "C" fn hook_elementwise(ufunc: &Ufunc, dtype: &Dtype, apply: bool)
         LONGLONG | DOUBLE => 8,
         _ => 4,
     };
-    let sizes = [dtype.number, dtype.number, output].map(size);
+    let sizes = [dtype.number, dtype.number, found.output].map(size);
     elementwise::agrees(
         front,
         original,
@@ -138,7 +192,7 @@ unsafe extern "C" fn hook_elementwise(ufunc: &Ufunc, dtype: &Dtype, apply: bool)
 }
 
 /// The position and the output type of the first loop whose inputs all have `dtype`.
-unsafe fn loop_of(ufunc: &Ufunc, dtype: &Dtype) -> Option<(usize, c_int)> {
+unsafe fn position_of(ufunc: &Ufunc, dtype: &Dtype) -> Option<(usize, c_int)> {
     let is_known = is::<Ufunc>(&ufunc.head, c"numpy.ufunc")
         && matches!(
             (ufunc.inputs, ufunc.outputs, ufunc.operands),
@@ -155,15 +209,30 @@ unsafe fn loop_of(ufunc: &Ufunc, dtype: &Dtype) -> Option<(usize, c_int)> {
     })
 }
 
+/// The method whose inputs all have `dtype`.
 unsafe fn method_of(ufunc: &Ufunc, dtype: &Dtype) -> Option<*mut ArrayMethod> {
-    let mut entries =
-        (0..abi::PyList_Size(ufunc.methods)).map(|index| abi::PyList_GetItem(ufunc.methods, index));
-    let entry = entries.find(|&entry| {
+    let entries = match CStr::from_ptr((*(*ufunc.methods).class).name).to_bytes() {
+        b"list" => abi::PySequence_List(ufunc.methods),
+        b"dict" => abi::PyDict_Values(ufunc.methods),
+        _ => return None,
+    };
+    if entries.is_null() {
+        return None;
+    }
+    let found = (0..abi::PyList_Size(entries)).find_map(|index| {
+        let entry = abi::PyList_GetItem(entries, index);
         let classes = abi::PyTuple_GetItem(entry, 0);
+        let method = abi::PyTuple_GetItem(entry, 1).cast::<ArrayMethod>();
         let is_dtype = |index| abi::PyTuple_GetItem(classes, index) == dtype.head.class.cast();
-        !classes.is_null() && (0..ufunc.operands as isize).all(is_dtype)
-    })?;
-    Some(abi::PyTuple_GetItem(entry, 1).cast())
+        let is_match = !classes.is_null()
+            && !method.is_null()
+            && (0..ufunc.inputs as isize).all(is_dtype)
+            && is_method(&*method, ufunc.inputs);
+        is_match.then_some(method)
+    });
+    // The ufunc keeps the method alive.
+    abi::Py_DecRef(entries);
+    found
 }
 
 #[unsafe(no_mangle)]
