@@ -112,10 +112,20 @@ class _Pickler(pickle.Pickler):
             return str, (kind.__name__,)
         if isinstance(reduced, str):
             return str, (reduced,)
-        if len(reduced) > 2 and type(reduced[2]) is dict:
-            state = {name: it for name, it in reduced[2].items() if not _is_cache(kind, str(name), it)}
-            return *reduced[:2], state, *reduced[3:]
+        if len(reduced) > 2:
+            return *reduced[:2], _without_caches(kind, reduced[2]), *reduced[3:]
         return reduced
+
+
+def _without_caches(kind: type, state: object) -> object:
+    """An object's state is a dict of attributes, or a tuple that has such a dict."""
+    if type(state) is dict:
+        return {name: it for name, it in state.items() if not _is_cache(kind, str(name), it)}
+    if type(state) is tuple and dict in map(type, state):
+        # Some classes leave out the dict until it has an entry.
+        parts = (_without_caches(kind, it) for it in state)
+        return tuple(it for it in parts if type(it) is not dict or it)
+    return state
 
 
 def _is_cache(kind: type, name: str, value: object) -> bool:

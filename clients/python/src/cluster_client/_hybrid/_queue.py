@@ -281,6 +281,9 @@ class SharedQueue:
         tasks_per_process = 1 if is_near_end else 2
         if len(local) >= local.capacity * tasks_per_process:
             return None, None
+        # A single process must make its calls in order, so nothing may overtake followers that it has not run yet.
+        if local.capacity == 1 and self.reserved:
+            return None, None
         awaited: dict[Attempt, Work] = {}
         for work in self.waiting:
             if work.attempt in awaited or work in self.reserved:
