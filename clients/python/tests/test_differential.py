@@ -1,13 +1,17 @@
 """Builds small scripts from parts, and compares plain Python with a hybrid run that is killed and resumed.
 
+Most scripts read an input, which is edited between the kill and the resume.
+
 DIFFERENTIAL_SEEDS sets the number of scripts.
 """
 
 import contextlib
+import importlib.util
 import os
 import random
 import re
 import signal
+import sqlite3
 import subprocess
 import sys
 
@@ -16,10 +20,13 @@ import pytest
 
 SEEDS, CALLS = int(os.environ.get("DIFFERENTIAL_SEEDS", 30)), 24
 SCRIPT = """
-import multiprocessing, os, pathlib, random, sys, time
+import importlib, io, multiprocessing, os, pathlib, runpy, sqlite3, random, sys, time
 from concurrent.futures import ProcessPoolExecutor
 
 rows, generator = [], random.Random(1)
+
+def input_of(number):
+    return f"in/scale{{number % 2}}"
 
 class Model:
     def __init__(self):
@@ -28,7 +35,7 @@ class Model:
     def call(self, item):
         number, common = item
         time.sleep(0 if sys.flags.isolated else 0.1)
-        value = {state}
+        value = {state}, {reader}
         {effect}
         if number == {failing}:
             raise ValueError(number)
@@ -63,9 +70,33 @@ OF_PROCESS = ["generator.random()", "rows.append(1) or len(rows)"]
 EFFECTS = [
     "pass",
     "print(f'call {number}\\n', end='', flush=True)",
-    "value = value, pathlib.Path('in', 'scale').read_text()",
     "pathlib.Path('out', str(number)).write_text(str(value))",
 ]
+#: Ways to read a call's input. Each script has two inputs, which are written in all these formats.
+NO_READER = "None"
+READERS = [
+    "pathlib.Path(input_of(number) + '.txt').read_text()",
+    "io.FileIO(input_of(number) + '.txt').readall()",
+    "os.read(os.open(input_of(number) + '.txt', os.O_RDONLY), 9)",
+    "os.path.getsize(input_of(number) + '.sized')",
+    "[it.stat().st_size for it in os.scandir(input_of(number))]",
+    "runpy.run_path(input_of(number) + '.py')['SCALE']",
+    "importlib.import_module(input_of(number).replace('/', '.')).SCALE",
+    "sqlite3.connect(f'file:{input_of(number)}.db?mode=ro', uri=True).execute('PRAGMA user_version').fetchone()",
+]
+if importlib.util.find_spec("numpy"):
+    READERS.append("float(importlib.import_module('numpy').loadtxt(input_of(number) + '.txt'))")
+
+
+def write_input(directory, number, scale):
+    stem = directory / "in" / f"scale{number}"
+    stem.mkdir(parents=True, exist_ok=True)
+    stem.with_suffix(".txt").write_text(str(scale))
+    stem.with_suffix(".py").write_text(f"SCALE = {scale}")
+    for path in stem.with_suffix(".sized"), stem / "file":
+        path.write_bytes(bytes(scale))
+    with contextlib.closing(sqlite3.connect(stem.with_suffix(".db"))) as database:
+        database.execute(f"PRAGMA user_version = {scale}")
 
 
 def parts_of(seed):
@@ -85,14 +116,13 @@ def parts_of(seed):
         "failing": draw.choice([None, *failures]),
         "has_device": draw.random() < 0.6,
         "kill_after": draw.randrange(4, 16),
+        "reader": draw.choice(READERS) if seed % 3 != 2 else NO_READER,
     }
 
 
 @contextlib.contextmanager
 def started(directory, parts, *options):
-    for name in ("in", "out"):
-        (directory / name).mkdir(parents=True, exist_ok=True)
-    (directory / "in/scale").write_text("3")
+    (directory / "out").mkdir(parents=True, exist_ok=True)
     (directory / "script.py").write_text(SCRIPT.format(calls=CALLS, **parts))
     command, pipe = [sys.executable, *options, "script.py"], subprocess.PIPE
     with subprocess.Popen(
@@ -121,11 +151,17 @@ def test_killed_and_resumed_hybrid_run_gives_what_plain_python_gives(state, tmp_
     monkeypatch.setenv("CLUSTER_RESUME_DIR", str(tmp_path / "store"))
     parts, hybrid = parts_of(seed), ("-m", "cluster_client", "run", "--hybrid")
     state.workers *= parts["has_device"]
+    monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")  # Python itself misses an edit within the same second.
+    for name, scales in ("plain", (3, 4)), ("hybrid", (3, 3)):
+        for number, scale in enumerate(scales):
+            write_input(tmp_path / name, number, scale)
     expected, _ = outcome(tmp_path / "plain", parts)
     with started(tmp_path / "hybrid", parts, *hybrid) as script:
         lines = (line for line in script.stderr if line == "finished\n")
         finished = len([*zip(range(parts["kill_after"]), lines)])
+    write_input(tmp_path / "hybrid", 1, 4)
     actual, messages = outcome(tmp_path / "hybrid", parts, *hybrid, "--resume")
     assert actual == expected, (parts, messages)
-    if parts["state"] == NO_STATE:  # Each process may have been killed between its last line and its return.
+    if parts["state"] == NO_STATE and parts["reader"] == NO_READER:
+        # Each process may have been killed between its last line and its return.
         assert int(re.search(r"Reused (\d+) of", messages)[1]) >= finished - parts["processes"], (parts, messages)

@@ -45,6 +45,56 @@ def test_paths_cover_later_calls_but_little_else(tmp_path, monkeypatch, tasks, w
     assert expected in text and "forged" not in text
 
 
+def test_text_in_another_font_gets_a_command_without_the_comparison():
+    advisor = Advisor(
+        {"share": [], "outputs": []}, lambda added: str({name: it for name, it in added.items() if it != []})
+    )
+    advisor.observe("f()", Uses(set(), set(), set(), set(), set()))
+    lines = advisor.advise("f()", [], "f() drew text with FreeType 1.0, and your Matplotlib has FreeType 2.0")
+    assert lines[1] == "  {'compare': False}" and "would not be compared" in lines[2]
+
+
+@pytest.mark.slow
+def test_frame_that_the_calls_of_a_chunk_read_reaches_devices(state, directory):  # noqa: F811
+    state.packages = [
+        {"name": name, "version": pytest.importorskip(name).__version__, "imports": [name]}
+        for name in ("numpy", "pandas")
+    ]
+    definitions = """
+        import functools, pandas
+
+        def score(frame, factor):
+            pause()
+            return int(frame["price"].sum()) * factor
+    """
+    body = """
+        function = functools.partial(score, pandas.DataFrame({"price": [1, 2]}))
+        with multiprocessing.Pool(2) as pool:
+            while not (helped() or notes()):
+                assert pool.map(function, range(40)) == list(range(0, 120, 3))
+    """
+    _, messages = run(directory, body, "--hybrid", definitions=definitions)
+    assert sides(messages)[1] > 0 and "note:" not in messages
+
+
+def test_note_names_the_argument_of_a_chunk_but_no_internal_attribute(state, directory):  # noqa: F811
+    definitions = """
+        def measure(message, number):
+            return pause() or number
+    """
+    body = """
+        import email.message, multiprocessing.reduction, threading
+        multiprocessing.reduction.ForkingPickler.register(type(threading.Lock()), lambda _: (int, ()))
+        (message := email.message.Message())._payload = threading.Lock()
+        with multiprocessing.get_context("spawn").Pool(1) as pool:
+            while not notes():
+                pool.starmap(measure, [(message, number) for number in range(12)], 2)
+    """
+    _, messages = run(directory, body, "--hybrid", definitions=definitions)
+    assert "argument 1 of measure() cannot travel: it uses a part of" in messages
+    assert "_payload" not in messages and "[0]" not in messages
+
+
 def test_classes_of_local_results_are_named(tmp_path, monkeypatch):
     value = pytest.importorskip("click").Choice(["a"])
     assert "'result_types': ['click.types.Choice']" in advised(tmp_path, monkeypatch, [[]], values=[[value]])

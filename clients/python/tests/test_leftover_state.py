@@ -1,6 +1,8 @@
 """The rule that keeps calls with state on this machine, and out of the result cache."""
 
 import importlib.util
+import pickle
+import threading
 
 import pytest
 
@@ -71,6 +73,43 @@ def test_change_of_a_global_is_seen_through_a_helper(value, statement, is_state)
     watch = Watch([(script["call"], (), {})], ())
     script["call"]()
     assert bool(watch.changes()) == is_state
+
+
+#: A shared argument, a statement, and whether that changes it.
+SHARED_CASES = [
+    ("pd.DataFrame({'a': [1, 2]})", "kept['a'] *= 2", True),
+    ("pd.Series(range(300_000))", "kept.iloc[12_345] = 0", True),
+    ("np.zeros(300_000)", "kept[12_345] = 1", True),
+    ("[0] * 20_000", "kept[12_345] = 1", True),
+    ("[[n] for n in range(900)]", "kept[800].append(1)", True),
+    ("sparse.csr_array(np.eye(3))", "kept.data[1] = 5", True),
+    ("email.message.Message()", "kept['To'] = 'me'", True),
+    (
+        "pd.DataFrame({'a': [1, 2], 'b': ['x', 'y']})",
+        "kept.groupby('b')['a'].sum(), kept.loc[0], kept.to_numpy()",
+        False,
+    ),
+    ("pd.DataFrame({'a': [1.0]}, index=pd.date_range('2020', periods=1))", "kept.loc['2020'].a.mean()", False),
+    ("sparse.csr_array(np.eye(3))", "(kept @ kept).sum(), kept.has_canonical_format", False),
+]
+
+
+@pytest.mark.parametrize(("value", "statement", "is_state"), SHARED_CASES)
+def test_shared_argument_is_compared_in_full(value, statement, is_state):
+    names = {"np": "numpy", "pd": "pandas", "sparse": "scipy.sparse"}
+    script = {name: pytest.importorskip(module) for name, module in names.items() if f"{name}." in value}
+    exec(f"import email.message, pickle\nkept = pickle.loads(pickle.dumps({value}))", script)
+    calls = [(len, (script["kept"],), {})] * 2
+    shared = shared_among(calls)
+    pickle.dumps(shared)  # Devices get these with a part of a chunk.
+    watch = Watch(calls, shared)
+    exec(statement, script)
+    assert (watch.changes(), watch.uncomparable) == ([SHARED] * is_state, {})
+
+
+def test_shared_argument_without_a_checksum_is_uncomparable():
+    calls = [(len, (threading.Lock(),), {})] * 2
+    assert list(Watch(calls, shared_among(calls)).uncomparable) == [SHARED]
 
 
 def test_only_an_argument_that_calls_share_is_watched():

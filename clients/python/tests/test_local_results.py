@@ -22,14 +22,28 @@ READERS = {
     "initializer": "LOADED",
     "variable": "os.getenv(name.upper())",
     "unset": "'OPTIONAL' in os.environ",
+    "early_reference": "OPENERS[0](f'data/{name}.txt').read()",
+    "raw": "io.FileIO(f'data/{name}.txt').readall()",
+    "code": "io.open_code(os.path.abspath(f'data/{name}.txt')).read()",
+    "examined": "os.stat(f'data/{name}.txt') and unseen(f'data/{name}.txt')",
+    "entry": "[it.stat().st_size for it in os.scandir(f'data/{name}-sizes')]",
+    "directory": "os.read(os.open(f'{name}.txt', os.O_RDONLY, dir_fd=os.open('data', os.O_RDONLY)), 9)",
+    "uri": "sqlite3.connect('file:data/data%62ase.db?mode=ro', uri=True).execute('PRAGMA user_version').fetchone()",
     "database": "sqlite3.connect(f'data/{name}.db').execute('PRAGMA user_version').fetchone()",
     "program": "subprocess.check_output(['cat', f'data/{name}.txt'])",
     "configuration": "calendar.firstweekday()",
     "constructor": "csv.excel.delimiter",
 }
 DEFINITIONS = """
-import calendar, csv, functools, pathlib, sqlite3, subprocess
+import calendar, csv, ctypes, functools, io, pathlib, sqlite3, subprocess
 from os import listdir
+
+OPENERS = [open]
+
+def unseen(path):
+    library, buffer = ctypes.CDLL(None), ctypes.create_string_buffer(9)
+    library.read(library.open(path.encode(), 0), buffer, 8)
+    return buffer.value
 
 class Study:
     def __init__(self, mark):
@@ -74,6 +88,8 @@ def test_result_is_reused_until_an_input_that_its_process_has_read_changes(direc
         for name in READERS:
             (directory / "data" / name / version).mkdir(parents=True, exist_ok=True)
             (directory / "data" / f"{name}.txt").write_text(version)
+        (directory / "data/entry-sizes").mkdir(exist_ok=True)
+        (directory / "data/entry-sizes/table").write_bytes(bytes(int(version)))
         with closing(sqlite3.connect(directory / "data/database.db")) as database:
             database.execute(f"PRAGMA user_version = {version}")
 
@@ -145,6 +161,16 @@ def test_call_with_shared_memory_is_never_skipped(directory):
     for _ in range(2):
         output, reused, messages = resume(directory, body, definitions)
         assert (output, reused) == (["2"], 0) and "results of count() are not kept" in messages
+
+
+def test_observed_process_can_pickle_the_functions_that_are_wrapped():
+    code = """if True:
+        import os, pickle
+        from cluster_client._cache import _observer
+        _observer.observe_all()
+        assert pickle.loads(pickle.dumps([open, os.stat, os.open])) == [open, os.stat, os.open]
+    """
+    subprocess.run([sys.executable, "-c", code], check=True)
 
 
 def test_local_process_imports_only_a_small_part_of_the_client():

@@ -17,6 +17,7 @@ import sys
 import tempfile
 import threading
 import time
+import types
 import urllib.request
 import warnings
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
@@ -25,7 +26,7 @@ from pathlib import Path
 import pytest
 
 from cluster_client import ClusterExecutor, DeviceDiffers
-from cluster_client._device import _fonts, _notices
+from cluster_client._device import _facts, _fonts, _notices
 from cluster_client._support._notices import KINDS, Notices, Origin
 
 
@@ -252,6 +253,16 @@ def test_explicit_requests_for_floating_point_warnings_are_announced(real_pool, 
     monkeypatch.setattr(science._context.pool.warned, "texts", set())
     with np.errstate(all="warn"), pytest.warns(DeviceDiffers, match=r"^Devices cannot detect"):
         science.submit(np.zeros, 1).result()
+
+
+@pytest.mark.parametrize(("applied", "notices"), [(set(), [("fact", "build")]), ({len}, [])])
+def test_build_of_numpy_without_overflow_checks_is_reported(monkeypatch, applied, notices):
+    pytest.importorskip("numpy")
+    monkeypatch.setitem(sys.modules, "_cluster.numpy_hooks", types.SimpleNamespace(applied=applied))
+    monkeypatch.setattr(_facts, "_MAXSIZE", 2**31 - 1)
+    monkeypatch.setattr(_facts, "sent", {"maxsize": 2**63 - 1})
+    _facts.Facts().end_call(None)
+    assert _notices.taken() == notices and "overflow of its 32-bit" in KINDS["fact"]("build")
 
 
 def test_text_drawn_with_another_freetype_is_reported(monkeypatch):

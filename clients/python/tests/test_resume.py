@@ -91,7 +91,12 @@ def run(directory, text, *options, status=0):
     Messages that say that a call is loading or waiting are removed from the latter, because they depend on timing.
     """
     (directory / "sweep.py").write_text(text)
-    done = subprocess.run(command(*options), cwd=directory, capture_output=True, text=True, timeout=200, check=False)
+    variables = os.environ.copy()
+    if "--hybrid" not in options:  # The results of devices must not depend on the order of sets in this process.
+        variables.setdefault("PYTHONHASHSEED", str(random.randrange(1, 1 << 30)))
+    done = subprocess.run(
+        command(*options), cwd=directory, env=variables, capture_output=True, text=True, timeout=200, check=False
+    )
     assert done.returncode == status, done.stderr
     errors = re.sub(r"(?m)^\S+ is (loading|waiting) .* \(http://\S+\)\n", "", done.stderr)
     return json.loads(done.stdout.splitlines()[-1]) if done.stdout else None, errors
@@ -270,7 +275,8 @@ def test_hybrid_run_reuses_both_local_and_device_results(project, state, kind):
     assert second == first and sum(map(int, re.findall(r"Reused (\d+) of \1 calls", errors))) == 80 * len(first)
 
 
-def test_results_survive_another_pool_size_an_added_import_and_adding_or_dropping_hybrid(project, state):
+def test_results_survive_another_pool_size_an_added_import_and_adding_or_dropping_hybrid(project, state, monkeypatch):
+    monkeypatch.setenv("PYTHONHASHSEED", "7")
     script = HYBRID.replace("MAP", "it.mark for it in multiprocessing.Pool(2).map(wrapped, [*range(COUNT)])")
     script = script.replace("BODY", "pass").replace("0.25", "0.06").replace(", joblib", "")
     script = "class Box: pass\ndef wrapped(n): box = Box(); box.mark = draw(n); return box\n" + script
@@ -510,8 +516,9 @@ def test_damaged_entry_costs_one_result_once(project, damage):
     assert [run(project, draws([1, 2, 3]), "--resume")[1][:13] for _ in range(2)] == ["Reused 2 of 3", "Reused 3 of 3"]
 
 
-def test_released_store_keeps_its_results_and_the_run_says_why_it_computes(project):
-    with tarfile.open(Path(__file__).with_name("resume-3b9cbd2.tar.gz")) as archive:
+@pytest.mark.parametrize("release", ["3b9cbd2", "1792720"])
+def test_released_store_keeps_its_results_and_the_run_says_why_it_computes(project, release):
+    with tarfile.open(Path(__file__).with_name(f"resume-{release}.tar.gz")) as archive:
         files = {Path(it.name).name: archive.extractfile(it).read() for it in archive if it.isfile()}
     (directory := project.parent / "store").mkdir()
     (directory / FILE_NAME).write_bytes(files[FILE_NAME])
