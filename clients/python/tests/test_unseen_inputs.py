@@ -62,6 +62,27 @@ def test_changed_files_are_named_before_a_result_is_reused_unless_the_run_wrote_
     assert f"Changed since the results were kept: {names}\n" in messages
 
 
+def test_edit_of_unused_code_costs_no_result_and_earns_no_note(directory):
+    definitions = """
+        import importlib.metadata, pathlib, warnings
+
+        class Settings:
+            pass
+
+        def work(number, settings):
+            import helper
+            warnings.warn("this shows a line of the script")
+            pathlib.Path(__file__).resolve(), list(importlib.metadata.distributions(name="missing"))
+            return time.sleep(0.06) or helper.double(number)
+    """
+    body = 'with multiprocessing.get_context("spawn").Pool(1) as pool: print(pool.starmap(work, PAIRS, 2))'
+    body = body.replace("PAIRS", "zip(range(2), [Settings()] * 2)")
+    for edit in "", "# A comment.":
+        (directory / "helper.py").write_text(f"{edit}\ndef double(number): return 2 * number")
+        output, reused, messages = resume(directory, f"{body}; open(f'{len(edit)}.txt', 'w') {edit}", definitions)
+    assert (output, reused) == (["[0, 2]"], 2) and "changed" not in messages.lower(), messages
+
+
 def test_scan_stops_at_its_time_limit_and_the_last_line_says_so(tmp_path, monkeypatch):
     (tmp_path / "data").touch()
     journal = Journal(str(tmp_path / "store"), (str(tmp_path),), 0, 0, 0)

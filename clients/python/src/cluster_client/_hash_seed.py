@@ -25,4 +25,13 @@ def restart_with_fixed_seed() -> None:
     # Windows cannot replace a process. It cannot fork either, so no two processes share a seed there.
     if keeps_results and has_choice and is_direct and os.name == "posix":
         with contextlib.suppress(OSError):
-            os.execve(sys.executable, [sys.executable, *sys.orig_argv[1:]], os.environ | {"PYTHONHASHSEED": _SEED})
+            os.execve(sys.executable, [_interpreter_name(), *sys.orig_argv[1:]], os.environ | {"PYTHONHASHSEED": _SEED})
+
+
+def _interpreter_name() -> str:
+    """Keeps the user's own spelling, which suggested commands repeat, if Python would find its environment by that."""
+    import shutil
+
+    if shutil.which(sys.orig_argv[0]) == sys.executable:
+        return sys.orig_argv[0]
+    return sys.executable

@@ -20,7 +20,7 @@ from .._packages._resolver import Offer
 from .._pickling._statements import Statements
 from .._support._display import write_line
 from .._transport._api import ApiClient
-from . import _journal, _observer
+from . import _journal, _loaded_code, _observer
 from ._fingerprint import Fingerprint, fingerprint_of
 from ._inputs import Scope, describe_part, digest_of
 from ._journal import Journal
@@ -252,7 +252,9 @@ class ResultCache:
             if self._scan is None:
                 self._scan = ChangedFiles(self.expect_local_results(), known_paths)
             report.is_scan_complete = self._scan.is_complete
-            changed = set(self._scan.since(record.run_began, self._checked_code)) - checked_files
+            # A result that depends on more of a loaded module than its scope covers has that file among its inputs.
+            checked_code = self._checked_code.union(map(os.path.realpath, _loaded_code.module_files()))
+            changed = set(self._scan.since(record.run_began, checked_code)) - checked_files
             is_first = not report.changed_files
             report.changed_files |= changed
         if changed and is_first:

@@ -50,8 +50,8 @@ class Dependencies:
         #: The inputs that the process may hold in memory, and on which all its later calls therefore depend.
         self._remembered: Versions = {}
         self._begun_scopes: set[str] = set()
-        #: For each scope, the modules whose globals differ from those of the main process.
-        self._differing_modules: dict[str, list[str]] = {}
+        #: The modules whose globals differ from those of the main process, by scope and number of loaded modules.
+        self._differing_modules: dict[tuple[str, int], list[str]] = {}
 
     def remember(self, reads: Versions) -> None:
         """Beyond a limit, files are replaced with their directories, so that records do not grow with the run."""
@@ -93,12 +93,11 @@ class Dependencies:
     def of_code(self, instructions: Instructions, watch: Watch, call_seconds: float) -> Versions:
         """Lists the source files that count as a whole. `call_seconds` is the run time of all the process's calls."""
         main = instructions.main_globals
-        modules = self._differing_modules.get(instructions.scope)
-        if modules is None and _globals.is_worth_comparing(main, call_seconds):
-            modules = _globals.differing_modules(main, self.initialized | self.changers.keys())
-            self._differing_modules[instructions.scope] = modules
-        elif modules is None:
-            modules = _globals.loaded_modules(main)
+        loaded = _globals.loaded_modules(main)
+        key = instructions.scope, len(loaded)
+        if key not in self._differing_modules and _globals.is_worth_comparing(main, call_seconds):
+            self._differing_modules[key] = _globals.differing_modules(main, self.initialized | self.changers.keys())
+        modules = self._differing_modules.get(key, loaded)
         return _loaded_code.versions(instructions.sources, instructions.definitions, watch.names, modules)
 
     def of_process(self, instructions: Instructions, watch: Watch, generators: States) -> Versions:

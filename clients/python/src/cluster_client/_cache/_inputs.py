@@ -108,7 +108,7 @@ def scope_of(call: Digest, code: Fingerprint, initializer: Initializer, tasks: E
         local_packages=_installation(packages),
         is_configured=bool(configuration),
         reads_times=bool(re.search("[mc]time", text)),
-        sources={os.path.abspath(path) for it in codes for path in it.source_paths.values()},  # noqa: PTH100
+        sources=_files_of(codes),
         definitions={_name_of(it) for packed in codes for it in (*packed.classes, *packed.references)},
         variables=[it for fingerprint in fingerprints for it in fingerprint.variables],
     )
@@ -144,6 +144,11 @@ def _process_identity() -> object:
     if "multiprocessing" not in sys.modules:
         return ()
     return sys.modules["multiprocessing"].current_process()._identity
+
+
+def _files_of(codes: Sequence[Packed]) -> set[str]:
+    files = (namespace.get("__file__") for it in codes for namespace, _ in it.namespaces)
+    return {os.path.abspath(it) for it in files if isinstance(it, str)}  # noqa: PTH100
 
 
 def _name_of(definition: object) -> tuple[str, str]:

@@ -71,6 +71,8 @@ class Run(NamedTuple):
 
 #: The journals that this process writes to, each with the paths that it has listed there.
 _open: dict[Journal, set[str]] = {}
+#: The process that has begun each journal, and ends it.
+_owners: dict[Journal, int] = {}
 
 
 def begin(store: str, program: str, roots: tuple[str, ...]) -> Journal:
@@ -89,7 +91,7 @@ def begin(store: str, program: str, roots: tuple[str, ...]) -> Journal:
         path = path_of_descriptor(descriptor)
         if path:
             note_written(path)
-    atexit.register(_end, journal, os.getpid())
+    _owners[journal] = os.getpid()
     return journal
 
 
@@ -147,13 +149,15 @@ def _read(journal: Journal, *, is_alive: bool) -> Run:
     return Run(journal.began, ended, paths)
 
 
-def _end(journal: Journal, process: int) -> None:
-    if process != os.getpid() or not os.path.exists(journal.path):
-        return
-    for stream in sys.stdout, sys.stderr:
-        with contextlib.suppress(AttributeError, OSError, ValueError):
-            stream.flush()
-    journal.append("")
+# Exit hooks run in reverse order, so this one follows those of the client that print a last line.
+@atexit.register
+def _end_journals() -> None:
+    for journal, process in _owners.items():
+        if process == os.getpid() and os.path.exists(journal.path):
+            for stream in sys.stdout, sys.stderr:
+                with contextlib.suppress(AttributeError, OSError, ValueError):
+                    stream.flush()
+            journal.append("")
 
 
 def _delete_expired(directory: str) -> None:

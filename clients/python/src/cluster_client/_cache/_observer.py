@@ -21,6 +21,7 @@ from . import _accesses, _journal, _loaded_code
 from ._accesses import NETWORK, PROGRAM, SHARED_MEMORY, note_read, note_write, paused
 from ._versions import CONTENT, ENTRIES, EXAMINED, NAMES
 
+_IMPORT_SYSTEM = ("_frozen_importlib", "importlib._bootstrap", "importlib.metadata", "importlib_metadata")
 _SHELLS = ("sh", "bash", "zsh", "dash")
 #: The function that notes each audit event. It gets the event's arguments.
 _notes: dict[str, Callable[..., object]] = {}
@@ -141,13 +142,13 @@ def _note_examined(path: object, *_: object, dir_fd: int | None = None, **__: ob
 
 def _note_listing(path: object, *, has_entries: bool) -> None:
     """With `has_entries`, the caller can ask each entry for its size and time, which raises no event."""
-    if _is_called_by_import_system():
+    package = str(_accesses.direct_caller().f_globals.get("__name__")).partition(".")[0]
+    if package == "cluster_client" or _is_called_by_import_system():
         return
     if isinstance(path, int):
         path = _journal.path_of_descriptor(path)
     elif path is None:
         path = "."
-    package = str(_accesses.direct_caller().f_globals.get("__name__")).partition(".")[0]
     # The standard library's `glob` and `os.walk` use only the entries' names and types.
     if has_entries and package not in sys.stdlib_module_names:
         note_read(ENTRIES, path)
@@ -156,7 +157,8 @@ def _note_listing(path: object, *, has_entries: bool) -> None:
 
 
 def _is_called_by_import_system() -> bool:
-    return _accesses.direct_caller().f_code.co_filename.startswith("<frozen importlib")
+    """That includes the search for packages' metadata, which lists each directory of `sys.path`."""
+    return str(_accesses.direct_caller().f_globals.get("__name__")).startswith(_IMPORT_SYSTEM)
 
 
 def _note_copy(source: object, target: object, *_: object) -> None:
