@@ -65,8 +65,7 @@ def note_imported_by_name(module: ModuleType) -> None:
 
 
 def note_unpickled(module: str, name: str) -> None:
-    if not is_in_call:
-        return
+    """Is called only while `is_in_call`."""
     if module in _MAIN:
         _unpickled.add((_MAIN[0], name))
     elif module not in sys.modules or _file_of(sys.modules[module]):

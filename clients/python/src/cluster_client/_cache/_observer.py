@@ -64,7 +64,12 @@ def observe_all() -> None:
 
 
 def _on_event(notes: dict[str, Callable[..., object]], event: str, arguments: tuple[Any, ...]) -> None:
-    if event in notes and not paused.depth:
+    if event not in notes:
+        return
+    # The pool raises this event for each of its tasks, which may take only microseconds.
+    if event == "pickle.find_class" and not _loaded_code.is_in_call:
+        return
+    if not paused.depth:
         with paused, contextlib.suppress(Exception):  # An exception would fail the program's operation.
             notes[event](*arguments)
 
