@@ -14,6 +14,7 @@ use web_sys::{MessageChannel, MessageEvent, MessagePort};
 
 use super::event::{Emit, Event, File, SandboxEvent};
 use super::pool::ExecutorId;
+use super::self_test::ExecutorKind;
 use super::work::{COLUMNS, JobPayload, Message};
 use crate::messages::to_js;
 
@@ -56,16 +57,6 @@ enum BrokerMessage {
         id: u32,
         reason: String,
     },
-}
-
-/// The kind of executor to start.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ExecutorKind {
-    /// It runs the self-test, which decides the kind of all later executors.
-    Probe,
-    Plain,
-    /// It has the guard of `sandbox/trampoline/import-guard.js`.
-    ImportGuarded,
 }
 
 /// A port with its message listener. Dropping it closes the port.

@@ -12,7 +12,6 @@ use shared::time::Millis;
 use shared::wire::{ResultStatus, ShardResult};
 
 use super::report::{ReadyReport, Report};
-use super::sandbox::ExecutorKind;
 use super::work::{JobPayload, Shard};
 use crate::messages::SelfTestOutcome;
 
@@ -27,6 +26,16 @@ const LIMIT_MS: u64 = 30_000;
 const FRAME_PROBES: usize = 4;
 /// The size limit of the result of `self-check.js`, in bytes.
 const BUDGET: u32 = 64 * 1024;
+
+/// The kind of executor to start.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ExecutorKind {
+    /// It runs the self-test, which decides the kind of all later executors.
+    Probe,
+    Plain,
+    /// It has the guard of `sandbox/trampoline/import-guard.js`.
+    ImportGuarded,
+}
 
 /// The driver's next action.
 #[derive(Debug, Clone, PartialEq)]

@@ -13,8 +13,7 @@ use crate::runtime::features;
 use crate::runtime::heartbeat::Heartbeat;
 use crate::runtime::pool::{Command, ExecutorId};
 use crate::runtime::report;
-use crate::runtime::sandbox::ExecutorKind;
-use crate::runtime::self_test::Step;
+use crate::runtime::self_test::{ExecutorKind, Step};
 use crate::runtime::work::{Message, Purpose, Work};
 
 /// The self-test's executor. The pool's ids start at 1.
