@@ -75,6 +75,16 @@ fn is_mobile(navigator: &JsValue) -> bool {
         .unwrap_or_else(|| is_one_of(navigator, &["Mobi", "Android", "iPhone", "iPad"]))
 }
 
+/// Whether the system suspends a page that is not in front, as on phones and tablets. An iPad claims to be a Mac, which
+/// has no touch screen.
+pub(super) fn works_only_in_front(window: &Window) -> bool {
+    let navigator = window.navigator();
+    let has_touch = number(&navigator, "maxTouchPoints") > Some(1.0);
+    is_mobile(&navigator)
+        || is_one_of(&navigator, &["Android"])
+        || (has_touch && is_one_of(&navigator, &["Macintosh"]))
+}
+
 /// Whether the device is a tablet or a Chromebook. Tablets often claim to run a desktop system, but have a touch screen.
 pub(super) fn is_light(window: &Window) -> bool {
     let navigator = window.navigator();

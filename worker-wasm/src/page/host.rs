@@ -179,6 +179,9 @@ impl Host {
             has_credential: credential.is_some(),
             is_returning,
         });
+        if device::works_only_in_front(&self.window) {
+            self.state.apply(Event::WorksOnlyInFront);
+        }
         self.plan_auto_start();
         self.show_origin();
         self.dom

@@ -31,6 +31,8 @@ pub(super) enum Event {
         /// The device has worked here before.
         is_returning: bool,
     },
+    /// The device is a phone or tablet, which suspends a page that is not in front.
+    WorksOnlyInFront,
     /// The server's signing key was fetched and is trusted.
     KeyKnown {
         fingerprint: String,
@@ -95,6 +97,7 @@ pub(super) struct State {
     checks_without_connection: u32,
     is_frozen: bool,
     was_asleep: bool,
+    works_only_in_front: bool,
     is_hidden: bool,
     /// The server's record, without the work of this visit.
     record: DeviceRecord,
@@ -124,6 +127,7 @@ impl State {
                     self.block(BlockedReason::NoInvite);
                 }
             }
+            Event::WorksOnlyInFront => self.works_only_in_front = true,
             Event::KeyKnown { fingerprint } => {
                 self.is_server_unreachable = false;
                 self.fingerprint = Some(fingerprint);

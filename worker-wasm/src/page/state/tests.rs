@@ -332,6 +332,16 @@ fn resumed_page_explains_that_it_was_frozen() {
 }
 
 #[test]
+fn phone_is_told_to_keep_the_page_in_front_also_after_it_was_frozen() {
+    let mut state = working(status(LinkView::Joined));
+    state.apply(Event::WorksOnlyInFront);
+    assert!(state.view().explanation.contains("in front"));
+    state.apply(Event::Frozen(true));
+    state.apply(Event::Frozen(false));
+    assert!(state.view().explanation.contains("in front"));
+}
+
+#[test]
 fn ban_is_shown_in_the_headline() {
     let view = working(status(LinkView::Dismissed(ByeReason::Banned))).view();
     assert!(view.headline.contains("banned"));

@@ -325,7 +325,9 @@ impl State {
             ),
             Mode::Idle => (
                 tr("Waiting for work"),
-                if self.was_asleep {
+                if self.works_only_in_front {
+                    tr("Connected. Work starts by itself as long as this page is in front.")
+                } else if self.was_asleep {
                     strings::was_asleep()
                 } else {
                     tr("Connected. Work starts by itself as long as this page is open.")
@@ -334,7 +336,9 @@ impl State {
             ),
             Mode::Running => (
                 tr("Computing"),
-                if self.was_asleep {
+                if self.works_only_in_front {
+                    tr("Keep this page in front. Computing stops when you switch apps or the screen goes dark.")
+                } else if self.was_asleep {
                     strings::was_asleep()
                 } else {
                     tr("Keep this page open. You can use this device as always.")
