@@ -13,13 +13,13 @@ use axum::body::Bytes;
 use axum::extract::FromRef;
 use axum::http::HeaderMap;
 use scheduler::SchedulerConfig;
-use shared::ids::Digest32;
+use shared::ids::{Digest32, JobId};
 use shared::mnemonic::ClientKey;
 use store::blobs::BlobStore;
 use store::blobs::slices::Slices;
 use store::clock::Clock;
 use store::{IdempotencyKey, Store, TimelineKey};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, broadcast};
 
 use crate::app::feeds::Feeds;
 use crate::app::settings::JobSettings;
@@ -37,6 +37,7 @@ use crate::net::hsts::Hsts;
 use crate::net::https_site::HttpsSite;
 use crate::net::proxy;
 use crate::net::proxy::{Authority, Caller, ProxyTrust};
+use crate::net::public_address::PublicAddress;
 use crate::net::reach;
 use crate::packages::Packages;
 use crate::telemetry::metrics::Metrics;
@@ -57,6 +58,7 @@ pub(crate) struct AppParts {
     pub hsts: Hsts,
     /// The proxies whose headers are trusted.
     pub trust_proxy: ProxyTrust,
+    pub public_address: PublicAddress,
     pub max_body_bytes: usize,
     /// Per-address rate limits.
     pub limits: Limits,
@@ -98,6 +100,8 @@ pub(crate) struct AppParts {
     pub streams: Streams,
     /// The change feeds that streams subscribe to.
     pub feeds: Feeds,
+    /// Announces each job that a client asks for after it has ended.
+    pub seen_jobs: broadcast::Sender<JobId>,
     /// RPC client for the other nodes.
     pub node_client: Arc<NodeClient>,
     /// The transport for worker connections.
@@ -146,14 +150,21 @@ impl AppParts {
         format!("{scheme}://{}{}", authority.as_str(), self.base_path)
     }
 
-    /// As [`Self::url_for`], but with the domain in place of a host that the certificate does not cover.
+    /// As [`Self::url_for`], but the public address if there is one, and with the domain in place of a host that the
+    /// certificate does not cover.
     pub(crate) fn invite_base(&self, headers: &HeaderMap, caller: Caller) -> String {
         let asked = Authority::of(headers, caller);
         let is_covered = |site: &HttpsSite| site.serves(reach::host_of(&asked));
         let other = self
             .domain_url()
             .filter(|_| !self.https.iter().all(is_covered));
-        other.unwrap_or_else(|| self.url_for(headers, caller))
+        let fixed = self.public_url().or(other);
+        fixed.unwrap_or_else(|| self.url_for(headers, caller))
+    }
+
+    /// Returns the base URL at the public address, if there is one.
+    pub(crate) fn public_url(&self) -> Option<String> {
+        Some(self.public_address.origin()? + &self.base_path)
     }
 
     /// Returns the base URL at one of the listener's addresses.

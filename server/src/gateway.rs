@@ -34,7 +34,6 @@ use crate::gateway::transport::Transport;
 use crate::http::problem::ApiError;
 use crate::limits::sockets::READ_BYTES;
 use crate::limits::{Greeting, ReadBudget};
-use crate::net::address::AddressBlock;
 use crate::net::proxy::{Authority, Caller};
 use crate::net::user_agent::claimed_browser;
 pub(crate) use presence::Presence;
@@ -62,7 +61,6 @@ pub(crate) async fn open(
     }
     let Extension(read_budget) = read_budget.unwrap_or_default();
     let socket_permit = socket_permit_for(&gateway, caller, read_budget.clone()).await?;
-    let network = AddressBlock::of(caller.address).network();
     let browser = claimed_browser(&headers);
     Ok(upgrade.on_upgrade(move |socket| {
         let tasks = gateway.tasks.clone();
@@ -70,7 +68,7 @@ pub(crate) async fn open(
         tasks.track_future(connection::serve(
             gateway,
             transport,
-            network,
+            caller,
             browser,
             socket_permit,
         ))

@@ -134,7 +134,7 @@ async fn serve(config: Config, mistyped: &[Mistyped]) -> anyhow::Result<()> {
     let stop = CancellationToken::new();
     stop_requests::stop_at_signal(stop.clone())?;
     if config.edge.stops_with_input {
-        stop_requests::stop_at_end_of_input(stop.clone());
+        server.attend_supervisor(stop.clone());
     }
     let mut ended = server.run(stop.clone()).await?;
     while ended == Ended::Lost && !stop.is_cancelled() {

@@ -4,5 +4,6 @@ pub(crate) mod address;
 pub(crate) mod hsts;
 pub(crate) mod https_site;
 pub(crate) mod proxy;
+pub(crate) mod public_address;
 pub(crate) mod reach;
 pub(crate) mod user_agent;

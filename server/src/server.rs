@@ -11,6 +11,7 @@ pub(crate) mod result_quota;
 pub(crate) mod rpc_handler;
 mod startup;
 pub mod stop_requests;
+mod supervisor;
 #[cfg(target_os = "linux")]
 pub(crate) mod systemd;
 mod timelines;
@@ -89,8 +90,11 @@ impl Server {
         self.app.domain_url().unwrap_or_else(by_address)
     }
 
-    /// As [`Self::url`], for other devices of the network; `None` if that is unknown, or a domain serves all.
+    /// As [`Self::url`], for other devices; `None` if that is unknown, or a domain serves all.
     pub fn network_url(&self) -> Option<String> {
+        if let Some(url) = self.app.public_url() {
+            return Some(url);
+        }
         let address = reach::in_network(self.address).into_iter().next()?;
         let has_no_domain = self.app.domain_url().is_none();
         has_no_domain.then(|| self.app.url_at(address))
@@ -111,6 +115,11 @@ impl Server {
         let issued = app.invites.issue(now, terms).await?;
         let base = self.network_url().unwrap_or_else(|| self.local_url());
         Ok(Some(issued.urls(&base).shortest().to_owned()))
+    }
+
+    /// Takes requests from the parent process on standard input, and cancels `stop` when that closes.
+    pub fn attend_supervisor(&self, stop: CancellationToken) {
+        supervisor::attend(&self.app, stop);
     }
 
     /// Serves until `stop`, then lets requests finish, disconnects the workers and flushes the write queue. Fails if

@@ -31,10 +31,12 @@ pub(crate) async fn show(
         trust_proxy: match app.trust_proxy {
             ProxyTrust::Nobody => ProxiesTrusted::Nobody,
             ProxyTrust::OneHop => ProxiesTrusted::OneHop,
-            ProxyTrust::Networks(_) => ProxiesTrusted::Networks,
+            // Released clients know no other value, and loopback is a network.
+            ProxyTrust::Local | ProxyTrust::Networks(_) => ProxiesTrusted::Networks,
         },
         is_peer_trusted: caller.is_proxied,
         url: app.invite_base(&headers, caller),
+        is_public_url: app.public_url().is_some(),
         forwarded: forwarding_headers(&headers),
     })
 }

@@ -36,7 +36,8 @@ const MAX_USES: u64 = 10_000;
 const MAX_NETWORKS: usize = 8;
 const MAX_LABEL_CHARS: usize = 64;
 
-/// `POST /api/invites/worker`. Responds with 204 if `onlyIfNone` is set and a usable invite exists.
+/// `POST /api/invites/worker`. If a usable invite exists, `reuse` gives that one with status 200, and `onlyIfNone`
+/// gives status 204.
 pub(crate) async fn create(
     State(app): State<App>,
     _: Admin,
@@ -56,19 +57,31 @@ pub(crate) async fn create(
     };
     let (invites, now) = (Arc::clone(&app.invites), app.clock.wall());
     let issued = run_to_completion(async move {
-        Ok(match params.is_only_if_none {
-            true => invites.issue_if_none(now, terms).await?,
-            false => Some(invites.issue(now, terms).await?),
+        Ok(if params.reuses {
+            Some(invites.reuse_or_issue(now, terms).await?)
+        } else if params.is_only_if_none {
+            let issued = invites.issue_if_none(now, terms).await?;
+            issued.map(|issued| (issued, None))
+        } else {
+            Some((invites.issue(now, terms).await?, None))
         })
     });
-    let Some(issued) = issued.await? else {
+    let Some((issued, reused)) = issued.await? else {
         return Ok(StatusCode::NO_CONTENT.into_response());
     };
+    let (status, ttl_sec, max_uses) = match reused {
+        Some(it) => (
+            StatusCode::OK,
+            issued.expires_at.since(now) / 1000,
+            it.max_uses,
+        ),
+        None => (StatusCode::CREATED, ttl_sec, params.max_uses),
+    };
     let known_as = Authority::of(&headers, caller);
-    let has_domain = app.domain_url().is_some();
+    let has_one_address = app.public_url().or(app.domain_url()).is_some();
     let elsewhere = reach::beyond_this_computer(app.listener, &known_as, caller).into_iter();
     let mut elsewhere = elsewhere
-        .filter(|_| !has_domain)
+        .filter(|_| !has_one_address)
         .take(MAX_NETWORKS)
         .map(|address| network_links(&app.url_at(address), &issued));
     let network = elsewhere.next();
@@ -76,9 +89,9 @@ pub(crate) async fn create(
     let base = app.invite_base(&headers, caller);
     let mut created = response_body(&base, issued, ttl_sec);
     (created.network, created.other_networks) = (network, other_networks);
-    created.max_uses = params.max_uses;
+    created.max_uses = max_uses;
     created.group = params.group;
-    Ok((StatusCode::CREATED, Json(created)).into_response())
+    Ok((status, Json(created)).into_response())
 }
 
 /// Builds an invite's links for one network. `base` is the base URL as devices on that network reach it.
@@ -129,6 +142,7 @@ pub(crate) async fn list(State(app): State<App>, _: Admin) -> Result<Json<Invite
     Ok(Json(InviteList {
         invites: invites.collect(),
         default_ttl_sec: app.invite_ttl_sec,
+        public_url: app.public_url(),
     }))
 }
 
@@ -184,6 +198,8 @@ pub(super) struct InviteParams {
     max_uses: Option<u32>,
     /// Create no invite if a usable one exists.
     is_only_if_none: bool,
+    /// Return a usable invite if one exists.
+    reuses: bool,
     group: Option<GroupName>,
     omits_links: bool,
 }
@@ -251,6 +267,7 @@ impl InviteParams {
             label,
             max_uses,
             is_only_if_none: flag("onlyIfNone")?.unwrap_or_default(),
+            reuses: flag("reuse")?.unwrap_or_default(),
             group,
             omits_links: flag("shortLinks")? == Some(false),
         })

@@ -465,6 +465,7 @@ fn devices() -> Vec<Route> {
             Operation::admin("Creates a worker invite")
                 .takes::<InviteRequest>(json!({"ttlSec": 3600, "maxUses": 30}))
                 .gives::<InviteCreated>(201)
+                .gives::<InviteCreated>(200)
                 .gives_nothing(204)
                 .error(400, "a field is invalid"),
         ),

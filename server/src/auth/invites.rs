@@ -164,6 +164,34 @@ impl Invites {
         self.make(now, terms).await.map(Some)
     }
 
+    /// Returns a usable invite of the same group with its record, preferring the same series. Issues one if there is
+    /// none, and then returns no record.
+    pub(crate) async fn reuse_or_issue(
+        &self,
+        now: UnixMillis,
+        terms: InviteTerms,
+    ) -> Result<(Issued, Option<InviteRecord>), StoreError> {
+        let _making = self.making.lock().await;
+        let usable = self.list().await?.into_iter().filter(|it| {
+            // The token of a group's invite without links was for its creator alone.
+            let is_withheld = it.record.group.is_some() && it.code.is_none();
+            it.record.group == terms.group
+                && !is_withheld
+                && self.state(it, now) == InviteState::Open
+        });
+        let Some(it) = usable.min_by_key(|it| it.record.is_long_lived != terms.is_long_lived)
+        else {
+            return Ok((self.make(now, terms).await?, None));
+        };
+        let issued = Issued {
+            token: self.key.token(&it.record, &self.kid),
+            code: it.code,
+            phrase: it.phrase,
+            expires_at: UnixMillis(it.record.expires_at_sec * 1000),
+        };
+        Ok((issued, Some(it.record)))
+    }
+
     async fn make(&self, now: UnixMillis, terms: InviteTerms) -> Result<Issued, StoreError> {
         let issued_at_sec = now.0 / 1000;
         let record = InviteRecord {

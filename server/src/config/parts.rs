@@ -60,6 +60,7 @@ impl Config {
     pub fn new(given: &Given) -> Result<Self, SettingErrors> {
         let mut reader = Reader::new(given);
         let mut config = Self::read(&mut reader);
+        config.edge.check(&mut reader);
         config.tls.check(&mut reader);
         config.edge.port = https_port(&config.tls, given).unwrap_or(config.edge.port);
         config.jobs.check(&mut reader);

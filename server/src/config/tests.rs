@@ -293,7 +293,7 @@ fn non_utf8_environment_variable_is_an_error() {
     };
     assert_eq!(
         outcome(&[], &["TRUST_PROXY", "CLIENT_API_KEY", "UNKNOWN"]).unwrap_err(),
-        "TRUST_PROXY is not UTF-8, must be 0, 1, or a list of addresses and networks such as \
+        "TRUST_PROXY is not UTF-8, must be 0, 1, local, or a list of addresses and networks such as \
          10.0.0.0/8\nCLIENT_API_KEY is not UTF-8, must be a key of at least 16 bytes of printable \
          ASCII"
     );
@@ -354,11 +354,24 @@ fn trust_proxy_accepts_zero_one_or_networks() {
     assert_eq!(networks.len(), 2);
     for wrong in ["true", "2", "10.0.0.0/40", "proxy.example"] {
         let expected = format!(
-            "TRUST_PROXY is {wrong:?}, must be 0, 1, or a list of addresses and networks such as \
+            "TRUST_PROXY is {wrong:?}, must be 0, 1, local, or a list of addresses and networks such as \
              10.0.0.0/8"
         );
         assert_eq!(errors(&[("TRUST_PROXY", wrong)]), [expected]);
     }
+}
+
+#[test]
+fn public_url_trusts_a_local_proxy_and_must_fit_the_base_path() {
+    let url = ("PUBLIC_URL", "https://grid.example");
+    assert_eq!(config(&[url]).edge.trust_proxy, ProxyTrust::Local);
+    let given = config(&[url, ("TRUST_PROXY", "1")]);
+    assert_eq!(given.edge.trust_proxy, ProxyTrust::OneHop);
+    assert_eq!(
+        errors(&[("PUBLIC_URL", "https://grid.example/a")]),
+        ["BASE_PATH is not set, must be /a, the path of PUBLIC_URL"]
+    );
+    assert_eq!(errors(&[("PUBLIC_URL", "grid.example")]).len(), 1);
 }
 
 #[test]

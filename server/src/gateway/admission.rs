@@ -5,6 +5,7 @@
 //! is left, the token takes its id over. So no holder of a shared invite can exceed the invite's limit. Tokens are in
 //! `auth::invites` and `auth::session_token`, bans and revocations in `auth::admin_actions`.
 
+use shared::group::LOCAL_GROUP;
 use shared::ids::{Digest32, WorkerId, WorkerSessionId};
 use shared::time::UnixMillis;
 use shared::wire::{ByeReason, Credential, Hello, ProtocolVersion};
@@ -81,6 +82,7 @@ impl Gateway {
         &self,
         hello: &Hello,
         connection: u64,
+        is_visitor: bool,
     ) -> Result<Admitted, ByeReason> {
         if hello.version != ProtocolVersion::CURRENT {
             return Err(ByeReason::UnsupportedVersion);
@@ -90,6 +92,11 @@ impl Gateway {
             return Err(ByeReason::Banned);
         }
         let allowed = self.check_credential(hello).await?;
+        let group = allowed.invite.group.as_ref();
+        // The jobs of this group must stay on this machine, even if one of its tokens has left it.
+        if is_visitor && group.is_some_and(|name| name.as_str() == LOCAL_GROUP) {
+            return Err(ByeReason::Unauthorized("local_group".into()));
+        }
         let named = self.take_name(hello, &allowed, connection).await?;
         self.prolong_drain(named.session).await?;
         let loaded = self.devices.load(&named.worker).await;

@@ -29,6 +29,8 @@ use crate::dispatch::{Join, Report};
 use crate::gateway::transport::Transport;
 use crate::limits::sockets::{BYE_TIMEOUT, HELLO_TIMEOUT, MAX_FRAMES_BEFORE_HELLO};
 use crate::limits::{Greeting, Joined, Pace};
+use crate::net::address::AddressBlock;
+use crate::net::proxy::Caller;
 use crate::telemetry::metrics::Direction;
 
 /// Memory of a decoded result besides its strings; in a frame it takes only a few bytes.
@@ -55,7 +57,7 @@ impl From<Violation> for End {
 pub(super) async fn serve(
     gateway: Arc<Gateway>,
     socket: Transport,
-    network: Network,
+    caller: Caller,
     browser: Option<Browser>,
     socket_permit: Greeting,
 ) {
@@ -68,7 +70,8 @@ pub(super) async fn serve(
         gateway,
         socket,
         number,
-        network,
+        network: AddressBlock::of(caller.address).network(),
+        is_visitor: caller.is_visitor,
         browser,
         is_secure: false,
         outbox,
@@ -102,6 +105,8 @@ struct Connection {
     socket: Transport,
     number: u64,
     network: Network,
+    /// See [`Caller::is_visitor`].
+    is_visitor: bool,
     browser: Option<Browser>,
     /// The worker opened its page over HTTPS.
     is_secure: bool,
@@ -142,7 +147,10 @@ impl Connection {
             | ToServer::Status(_) => return Err(Violation.into()),
         };
         checks::hello(&hello)?;
-        let admitted = self.gateway.admit(&hello, self.number).await;
+        let admitted = self
+            .gateway
+            .admit(&hello, self.number, self.is_visitor)
+            .await;
         let admitted = admitted.map_err(End::Bye)?;
         let joined = self.gateway.socket_limits.join(&socket_permit);
         let joined = joined.ok_or(End::Bye(ByeReason::Full))?;

@@ -22,7 +22,6 @@ use super::{Gateway, check_origin, connection, socket_permit_for};
 use crate::gateway::transport::Transport;
 use crate::http::problem::ApiError;
 use crate::limits::ReadBudget;
-use crate::net::address::AddressBlock;
 use crate::net::proxy::Caller;
 use crate::net::user_agent::claimed_browser;
 
@@ -45,12 +44,11 @@ pub(crate) async fn open(
     let socket_permit = socket_permit_for(&gateway, caller, ReadBudget::default()).await?;
     let opened = gateway.streams.open();
     let (stream, body) = opened.ok_or(ApiError::TooManySockets)?;
-    let network = AddressBlock::of(caller.address).network();
     let tasks = gateway.tasks.clone();
     tasks.spawn(connection::serve(
         gateway,
         Transport::Frames(stream),
-        network,
+        caller,
         claimed_browser(&headers),
         socket_permit,
     ));

@@ -47,6 +47,7 @@ use crate::net::address::AddressBlock;
 use crate::net::hsts::Hsts;
 use crate::net::proxy;
 use crate::net::proxy::{Caller, ProxyTrust};
+use crate::net::public_address::PublicAddress;
 use crate::tls::{self, Acceptor};
 use timed_io::TimedIo;
 
@@ -65,6 +66,7 @@ pub(crate) struct Rules {
     pub head_timeout: Duration,
     /// The trusted proxies, whose connections carry many clients.
     pub trust: ProxyTrust,
+    pub public_address: PublicAddress,
     /// Prefix of every path.
     pub base_path: String,
     /// `Strict-Transport-Security`.
@@ -77,6 +79,7 @@ impl Rules {
     /// Creates the server's rules: as many connections as the file descriptor limit allows, less a reserve.
     pub(crate) fn new(
         trust: ProxyTrust,
+        public_address: PublicAddress,
         base_path: String,
         hsts: Hsts,
         tls: Option<Acceptor>,
@@ -86,6 +89,7 @@ impl Rules {
             max_per_address: MAX_PER_ADDRESS,
             head_timeout: HEAD_TIMEOUT,
             trust,
+            public_address,
             base_path,
             hsts,
             tls,
@@ -303,10 +307,12 @@ impl Listener {
         read_budget: ReadBudget,
         is_tls: bool,
     ) -> Request {
+        let (trust, public) = (&self.rules.trust, &self.rules.public_address);
         let caller = Caller {
             is_tls,
-            ..Caller::of(peer, request.headers(), &self.rules.trust)
+            ..Caller::of(peer, request.headers(), trust)
         };
+        let caller = public.identify(caller, request.headers_mut(), trust);
         request.extensions_mut().insert(caller);
         request.extensions_mut().insert(read_budget);
         let request = middleware::normalise(request, &self.rules.base_path);
@@ -360,7 +366,13 @@ mod tests {
         let trust = ProxyTrust::parse("10.0.0.0/8").expect("a network");
         let listener = Listener::new(
             Router::new(),
-            Rules::new(trust, String::new(), Hsts::Auto, None),
+            Rules::new(
+                trust,
+                PublicAddress::default(),
+                String::new(),
+                Hsts::Auto,
+                None,
+            ),
             CancellationToken::new(),
             CancellationToken::new(),
         );

@@ -13,7 +13,7 @@ use axum::http::{Extensions, HeaderMap, HeaderValue, Uri, header};
 use ipnet::IpNet;
 
 /// Placeholder for a client whose proxy does not report its address.
-const UNKNOWN: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
+pub(super) const UNKNOWN: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 
 /// The trusted proxies (`TRUST_PROXY`).
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,16 +21,19 @@ pub enum ProxyTrust {
     Nobody,
     /// Trust the TCP peer: there is exactly one proxy, and all requests pass through it.
     OneHop,
+    /// Trust a TCP peer on loopback: there is one proxy or tunnel, on this machine. Other clients may connect directly.
+    Local,
     /// Trust any chain of proxies in these networks.
     Networks(Vec<IpNet>),
 }
 
 impl ProxyTrust {
-    /// Reads `0`, `1`, or addresses and networks separated by commas or spaces.
+    /// Reads `0`, `1`, `local`, or addresses and networks separated by commas or spaces.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         match text {
             "0" => Some(Self::Nobody),
             "1" => Some(Self::OneHop),
+            "local" => Some(Self::Local),
             list => {
                 let entries = list.split([',', ' ']).filter(|entry| !entry.is_empty());
                 entries
@@ -46,6 +49,7 @@ impl ProxyTrust {
         match self {
             Self::Nobody => false,
             Self::OneHop => true,
+            Self::Local => address.is_loopback(),
             Self::Networks(networks) => networks.iter().any(|network| network.contains(&address)),
         }
     }
@@ -54,7 +58,7 @@ impl ProxyTrust {
     fn client(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
         let most = match self {
             Self::Nobody => 0,
-            Self::OneHop => 1,
+            Self::OneHop | Self::Local => 1,
             Self::Networks(_) => usize::MAX,
         };
         let mut client = peer;
@@ -102,6 +106,8 @@ pub(crate) struct Caller {
     pub peer: IpAddr,
     /// The request comes from a trusted proxy.
     pub is_proxied: bool,
+    /// The request comes through the proxy or tunnel of the public address (`public_address`).
+    pub is_visitor: bool,
     /// The connection to this server uses TLS.
     pub is_tls: bool,
 }
@@ -132,13 +138,14 @@ pub(crate) fn forwarding_headers(headers: &HeaderMap) -> BTreeMap<String, String
 }
 
 impl Caller {
-    /// Identifies the caller of a request from `peer`. `is_tls` starts as false.
+    /// Identifies the caller of a request from `peer`. `is_visitor` and `is_tls` start as false.
     pub(crate) fn of(peer: IpAddr, headers: &HeaderMap, trust: &ProxyTrust) -> Self {
         let peer = peer.to_canonical();
         Self {
             address: trust.client(peer, headers),
             peer,
             is_proxied: trust.trusts(peer),
+            is_visitor: false,
             is_tls: false,
         }
     }

@@ -2,8 +2,11 @@
 
 use std::path::Path;
 
+use sdk::Host;
 use shared::qr;
 use shared::secrets::Secrets;
+
+const ONLY_HERE: &str = "             It opens only on this machine. For other devices, set HOST=0.0.0.0, or set PUBLIC_URL to the address of a tunnel or proxy.";
 
 /// The contents of the startup banner.
 #[derive(Debug, Clone)]
@@ -35,7 +38,10 @@ impl Banner<'_> {
         match &self.invite_url {
             Some(url) => {
                 lines.push(format!("Invite:      {url}"));
-                lines.extend(qr::terminal(url));
+                match url.parse().is_ok_and(|url: Host| url.is_here()) {
+                    true => lines.push(ONLY_HERE.into()),
+                    false => lines.extend(qr::terminal(url)),
+                }
             }
             None => lines.push("Invite:      press \"Add devices\" on the dashboard".into()),
         }
@@ -82,5 +88,7 @@ mod tests {
         let expected = format!("Invite:      {link}\n{}\n", qr::terminal(link).unwrap());
         assert!(lines.ends_with(&expected), "{lines}");
         assert!(!lines.contains("kept to itself"));
+        introduction.invite_url = Some("http://127.0.0.1:8080/grid/j/k7m2xqa".into());
+        assert!(introduction.to_lines().trim_end().ends_with(ONLY_HERE));
     }
 }

@@ -14,10 +14,10 @@ use store::postgres::PostgresStore;
 use store::sqlite::{OpenError, SqliteStore};
 use store::{IsHere, Store, StoreError, postgres};
 use tokio::net::TcpListener;
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::{Notify, Semaphore, broadcast};
 use tokio::task::JoinSet;
 
-use super::{Server, node_sync};
+use super::{Server, node_sync, supervisor};
 use crate::api::openapi;
 use crate::app::{App, AppParts, CHECKPOINT_MEMORY_BYTES, PublicKey};
 use crate::auth::admin_actions::AdminActions;
@@ -36,6 +36,7 @@ use crate::http::listener;
 use crate::http::pages::Pages;
 use crate::limits::Limits;
 use crate::net::https_site::HttpsSite;
+use crate::net::public_address::PublicAddress;
 use crate::packages::{LockError, Packages};
 use crate::secrets::settings::SecretSettings;
 use crate::secrets::signing_key::{SigningKey, SigningKeyError};
@@ -203,8 +204,10 @@ impl Server {
         };
         let gateway = Gateway::new(gateway_settings(&config), parts);
         let shutdown_grace = config.edge.shutdown_grace;
+        let public_address = PublicAddress::new(config.edge.public_url.clone());
         let rules = listener::Rules::new(
             config.edge.trust_proxy.clone(),
+            public_address.clone(),
             config.edge.base_path.clone(),
             config.edge.hsts.clone(),
             acceptor,
@@ -220,6 +223,7 @@ impl Server {
             downloads: Arc::default(),
             hsts: config.edge.hsts,
             trust_proxy: config.edge.trust_proxy,
+            public_address,
             max_body_bytes,
             jobs: config.jobs,
             scheduler,
@@ -255,6 +259,7 @@ impl Server {
             dispatch,
             streams: Default::default(),
             feeds: Default::default(),
+            seen_jobs: broadcast::Sender::new(supervisor::MAX_PENDING_EVENTS),
             node_client,
             gateway: Arc::new(gateway),
             metrics,

@@ -1,4 +1,4 @@
-//! Requests to shut down: signals, Windows console events, and the end of standard input.
+//! Requests to shut down: signals and Windows console events.
 
 use std::io;
 
@@ -16,15 +16,6 @@ pub fn stop_at_signal(stop: CancellationToken) -> io::Result<()> {
         std::process::exit(0);
     });
     Ok(())
-}
-
-/// Cancels `stop` when standard input closes, as a pipe does when the parent process ends.
-pub fn stop_at_end_of_input(stop: CancellationToken) {
-    // Not a blocking task, for which the runtime would wait at shutdown.
-    std::thread::spawn(move || {
-        let _ = io::copy(&mut io::stdin(), &mut io::sink());
-        stop.cancel();
-    });
 }
 
 #[cfg(unix)]

@@ -40,6 +40,7 @@ mod policy;
 mod preparation;
 mod private_jobs;
 mod program;
+mod public_url;
 mod readiness;
 mod refusals;
 mod rejected_uploads;

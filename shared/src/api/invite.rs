@@ -26,6 +26,9 @@ pub struct InviteRequest {
     /// Create no invite if a usable one of the same group already exists.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub only_if_none: Option<bool>,
+    /// Return a usable invite of the same group, with status 200 and its remaining lifetime, if there is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reuse: Option<bool>,
     /// The group that its devices join. The invite replaces only the previous one of this group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub group: Option<GroupName>,
@@ -113,6 +116,9 @@ pub struct InviteList {
     /// Lifetime in seconds of an invite that is created without `ttlSec`.
     #[serde(default)]
     pub default_ttl_sec: u64,
+    /// The base URL of all links, if the server has a public address.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub public_url: Option<String>,
 }
 
 /// Whether an invite admits new workers, or why not.

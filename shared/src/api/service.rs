@@ -96,6 +96,9 @@ pub struct Connection {
     pub is_peer_trusted: bool,
     /// The base URL used in invites for this client, without a trailing slash.
     pub url: String,
+    /// Whether `url` is the server's `PUBLIC_URL`, and so the same for all clients; omitted if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_public_url: bool,
     /// The forwarding headers as received, trusted or not.
     pub forwarded: BTreeMap<String, String>,
 }
@@ -184,6 +187,7 @@ mod tests {
             trust_proxy: ProxiesTrusted::OneHop,
             is_peer_trusted: true,
             url: "https://h.example/base".into(),
+            is_public_url: false,
             forwarded: [("x-forwarded-for".into(), "203.0.113.9".into())].into(),
         };
         let text = serde_json::to_string(&connection).unwrap();

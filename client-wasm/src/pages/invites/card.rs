@@ -11,8 +11,8 @@ use crate::invite::{DAY_SEC, LatestInvite, Links};
 use crate::route::Route;
 use crate::store::Store;
 
-const ONLY_HERE: &str = "Only this computer can open this link: the server listens on localhost only, or its network address is not known. \
-    Start it with HOST=0.0.0.0, or open this page at an address that the other devices can use.";
+const ONLY_HERE: &str = "Only this computer can open this link. For other devices, restart the cluster with “cluster up --tunnel”, \
+    or without --local-only if they are on this network. On a server of your own, set PUBLIC_URL.";
 const WHICH_HOST: &str = "Address of this computer (try another if a device cannot open the link)";
 
 pub(super) fn card(store: Store, invite: LatestInvite) -> Element {

@@ -1,6 +1,7 @@
 //! The requests that create invites and keep the latest one's state current.
 
 use leptos::prelude::*;
+use leptos::task::spawn_local;
 use serde::Deserialize;
 use shared::api::{InviteList, InviteRequest, InviteRow, InviteState};
 use shared::time::UnixMillis;
@@ -9,7 +10,7 @@ use crate::api::{self, CallError};
 use crate::browser;
 use crate::components::field::text;
 use crate::components::polled::{Polled, REGULARLY};
-use crate::invite::LatestInvite;
+use crate::invite::{DAY_SEC, LatestInvite};
 use crate::lazy::confirmed;
 use crate::store::Store;
 
@@ -18,6 +19,19 @@ const REPLACES: &str = "An invite that was created elsewhere is active. By defau
 pub(super) fn unless_active() -> InviteRequest {
     InviteRequest {
         only_if_none: Some(true),
+        ..InviteRequest::default()
+    }
+}
+
+/// Asks for the valid invite that corresponds to `invite`, which may be itself. One is created only if there is none.
+pub(super) fn current(invite: &LatestInvite) -> InviteRequest {
+    let days = invite.created.ttl_sec / DAY_SEC;
+    InviteRequest {
+        reuse: Some(true),
+        group: invite.created.group.clone(),
+        max_uses: invite.created.max_uses,
+        worker_label: Some(invite.label.clone()).filter(|it| !it.is_empty()),
+        valid_days: (invite.created.ttl_sec > DAY_SEC).then_some(days as u16),
         ..InviteRequest::default()
     }
 }
@@ -52,12 +66,19 @@ pub(super) fn poll(store: Store) -> Polled<InviteList> {
         if let Some(list) = list.get()
             && let Some(invite) = untrack(|| store.invite())
             && let Some(row) = row_of(&invite, &list)
-            && row.state != invite.state.unwrap_or(InviteState::Open)
         {
-            store.set_invite(LatestInvite {
-                state: Some(row.state),
-                ..invite
-            });
+            let has_moved = |url: &String| !invite.created.invite_url.starts_with(url);
+            if row.state != invite.state.unwrap_or(InviteState::Open) {
+                store.set_invite(LatestInvite {
+                    state: Some(row.state),
+                    ..invite
+                });
+            } else if row.state == InviteState::Open
+                && list.public_url.as_ref().is_some_and(has_moved)
+            {
+                // A tunnel has restarted, so the same invite has new links.
+                spawn_local(async move { drop(create(store, current(&invite)).await) });
+            }
         }
     });
     list.following(text(move || Some(store.invite()?.created.invite_token)))

@@ -10,8 +10,8 @@ use shared::group::GroupName;
 use super::{card, requests};
 use crate::api::{self, CallError};
 use crate::browser;
-use crate::components::elements::{Element, button, el, keyed, link};
-use crate::components::field::text;
+use crate::components::elements::{Element, alert, button, el, keyed, link};
+use crate::components::field::{FormErrors, dynamic, text};
 use crate::components::polled::{OFTEN, Polled};
 use crate::format::{counted, duration};
 use crate::invite::{LatestInvite, Links, time_left};
@@ -37,11 +37,7 @@ pub(crate) fn page() -> Element {
         let _ = location().replace(&browser::address(Route::Invites));
         return el("div");
     };
-    let (list, links, group) = (
-        requests::poll(store),
-        invite.links().remove(0),
-        invite.created.group.clone(),
-    );
+    let (list, group) = (requests::poll(store), invite.created.group);
     let attendance = Polled::with(
         move |key, earlier| attendance(key, group.clone(), earlier),
         || 2 * OFTEN,
@@ -69,13 +65,28 @@ pub(crate) fn page() -> Element {
     let full_screen = button("button#whole-screen", "Full screen", || {
         browser::invoke("part-room", "requestFullscreen")
     });
+    let (errors, is_renewing) = (FormErrors::default(), RwSignal::new(false));
+    let renew = button("button#renew-invite", "Show a valid invite", move || {
+        if let Some(request) = store.invite().as_ref().map(requests::current) {
+            errors.attempt(store, is_renewing, async move {
+                requests::create(store, request).await.map(drop)
+            });
+        }
+    });
     let actions = el("div.actions")
+        .child(renew.shown_if(move || !is_open()))
         .optional(document().fullscreen_enabled().then_some(full_screen))
         .child(link("a#leave-room.button", browser::address(Route::Invites)).text("Back"));
-    let code = links.0.invite_qr_data_url.as_ref().map(|url| {
-        el("img#room-qr")
-            .set("src", url)
-            .set("alt", format!("QR code of {}", links.best()))
+    let code = dynamic(move || {
+        let links = store.invite()?.links().remove(0);
+        let image = el("img#room-qr")
+            .set("src", links.0.invite_qr_data_url.as_ref()?)
+            .set("alt", format!("QR code of {}", links.best()));
+        Some(image.view())
+    });
+    let how_to_join = dynamic(move || {
+        let invite = store.invite()?;
+        Some(steps(&invite, &invite.links()[0]).shown_if(is_open).view())
     });
     let way = el("div.way")
         .child(
@@ -83,7 +94,7 @@ pub(crate) fn page() -> Element {
                 .set("tabindex", "-1")
                 .text("Lend your device"),
         )
-        .child(steps(&invite, &links).shown_if(is_open))
+        .child(how_to_join)
         .child(
             el("p#joined-count.joined")
                 .set("role", "status")
@@ -92,10 +103,11 @@ pub(crate) fn page() -> Element {
         .child(el("p#together").live_text(text(move || together(&*attendance.get()?))))
         .child(names(attendance))
         .child(el("p.hint").live_text(left))
+        .child(alert(errors.text()))
         .child(actions);
     el("div#part-room.part")
         .live("data-stale", attendance.error())
-        .child(el("div.code").optional(code).shown_if(is_open))
+        .child(el("div.code").child(code).shown_if(is_open))
         .child(way)
 }
 

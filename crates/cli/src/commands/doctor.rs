@@ -13,6 +13,7 @@ mod key;
 mod pages;
 mod probe;
 mod proxies;
+mod public_url;
 mod server;
 mod signing;
 mod socket;
@@ -135,7 +136,7 @@ impl Doctor<'_> {
         report.add("websocket", websocket);
         report.add("origin", origin);
         match accepted {
-            Some(key) => self.examine_with(&key, &mut report),
+            Some(key) => self.examine_with(&key, &info, &mut report),
             None => {
                 for name in ["events", "workers", "proxy", "address"]
                     .iter()
@@ -148,10 +149,15 @@ impl Doctor<'_> {
         report
     }
 
-    fn examine_with(&self, key: &key::Accepted<'_>, report: &mut Report) {
+    fn examine_with(
+        &self,
+        key: &key::Accepted<'_>,
+        info: &server::ServerInfo,
+        report: &mut Report,
+    ) {
         report.add("events", events::check(&self.probe, key));
         report.add("workers", workers::check(&self.probe, self.host, key));
-        let [proxy, address] = proxies::check(&self.probe, self.host, key);
+        let [proxy, address] = proxies::check(&self.probe, self.host, key, info);
         report.add("proxy", proxy);
         report.add("address", address);
         if self.runs_jobs {

@@ -16,6 +16,9 @@ use crate::flags;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
+const ONLY_HERE: &str = "Note: these links open only on this machine. For other devices, start `cluster up` with \
+    --tunnel, with --public-url, or without --local-only. On a server of your own, set PUBLIC_URL.";
+
 #[derive(Debug, clap::Args)]
 #[command(mut_args = flags::optional_value)]
 pub(crate) struct InviteArgs {
@@ -97,7 +100,10 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
         output::out(&format!("Network Invite URL: {url}"));
     }
     let scanned = network.unwrap_or(links);
-    output::note(&sharing_note(shortest_url(scanned)));
+    match shortest_url(scanned) {
+        url if is_loopback_url(url) => output::err(ONLY_HERE),
+        url => output::note(&format!("the link to share is {}", output::one_line(url))),
+    }
     if args.qr == Some(true) {
         output::picture(&terminal_qr(scanned)?);
     }
@@ -106,16 +112,6 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
         output::out(&format!("QR PNG: {}", written.display()));
     }
     Ok(())
-}
-
-/// Says which of the printed links to give to volunteers.
-fn sharing_note(url: &str) -> String {
-    match is_loopback_url(url) {
-        true => "this invite points to localhost, so other devices cannot use it. Use an address that others can reach, \
-                 such as --host http://192.168.1.5:8080, or start `cluster up` without --local-only"
-            .to_owned(),
-        false => format!("the link to share is {}", output::one_line(url)),
-    }
 }
 
 /// Returns a note if the server changed the requested lifetime to fit its bounds.
@@ -192,7 +188,6 @@ mod tests {
             ("http://192.168.1.5:8080/j/k7m2xqa", false),
         ] {
             assert_eq!(is_loopback_url(url), is_none, "{url}");
-            assert_eq!(sharing_note(url).ends_with(url), !is_none, "{url}");
         }
     }
 }

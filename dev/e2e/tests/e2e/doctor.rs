@@ -139,7 +139,9 @@ fn healthy_server_only_warns_about_missing_workers() -> Result<()> {
             "warn  workers     none is connected",
             "                  Fix: `cluster invite --qr` makes a link for devices to join by",
             "ok    proxy       none in between; the server sees this machine as 127.0.0.1, and ignores forged X-Forwarded-For headers",
-            &format!("ok    address     invites begin with {host}"),
+            &format!(
+                "ok    address     invites begin with {host}, which opens only on this machine; other devices need its network address, `cluster up --tunnel` or PUBLIC_URL"
+            ),
             "13 checks: 12 ok, 1 warn",
         ]
     );

@@ -67,6 +67,10 @@ pub(in crate::api) async fn find(app: &App, job: JobId) -> Result<Found, ApiErro
         return Ok(Found::Live(Box::new(live)));
     }
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
+    if stored.outcome.is_some() && !stored.spec.is_calls() {
+        // This fails if nobody has subscribed.
+        let _ = app.seen_jobs.send(job);
+    }
     Ok(Found::Stored(Box::new(stored)))
 }
 

@@ -114,7 +114,12 @@ pub(crate) struct Worker {
 impl Worker {
     /// Opens a socket without sending a hello.
     pub(crate) async fn connect(url: &str) -> Self {
-        let (socket, keys) = (open(url, &[]).await.unwrap(), keys(url).await);
+        Self::connect_with(url, &[]).await
+    }
+
+    /// Connects with extra headers, as through a proxy.
+    pub(crate) async fn connect_with(url: &str, headers: &[(&'static str, &str)]) -> Self {
+        let (socket, keys) = (open(url, headers).await.unwrap(), keys(url).await);
         Self {
             socket,
             keys,

@@ -53,7 +53,7 @@ impl Finding {
         }
     }
 
-    fn seen(&self) -> &str {
+    pub(super) fn seen(&self) -> &str {
         match self {
             Self::Ok(seen) | Self::Skipped(seen) => seen,
             Self::Warn { seen, .. } | Self::Fail { seen, .. } => seen,

@@ -10,6 +10,8 @@ use shared::api::{Connection, ProxiesTrusted};
 
 use super::finding::Finding;
 use super::key::Accepted;
+use super::public_url;
+use super::server::ServerInfo;
 use crate::commands::doctor::probe::Probe;
 use crate::commands::doctor::unexpected;
 use crate::commands::doctor::unreachable::REQUEST_TIMEOUT;
@@ -33,8 +35,25 @@ struct Seen {
 }
 
 /// Returns two findings: on `TRUST_PROXY`, and on the base URL of invites.
-pub(super) fn check(probe: &Probe, host: &Host, key: &Accepted<'_>) -> [Finding; 2] {
+pub(super) fn check(
+    probe: &Probe,
+    host: &Host,
+    key: &Accepted<'_>,
+    info: &ServerInfo,
+) -> [Finding; 2] {
     match inspect(probe, host, key) {
+        Ok(seen) if seen.plain.is_public_url && !is_same(&seen.plain.url, host) => {
+            let url = &seen.plain.url;
+            [
+                Finding::skipped(format!(
+                    "devices come through {url}; to check its headers, add --host {url}, which sends it the key"
+                )),
+                match url.parse() {
+                    Ok(public) => public_url::check(&public, info),
+                    Err(_) => check_address(host, url),
+                },
+            ]
+        }
         Ok(seen) => [
             match probe.via() {
                 None => check_status(&seen),
@@ -94,6 +113,8 @@ fn check_status(seen: &Seen) -> Finding {
     }
     let plain = &seen.plain;
     let [peer, client] = [plain.peer, plain.client];
+    let last_hop = hops.last().and_then(|hop| address(hop));
+    let is_from_server = client.is_unspecified() && last_hop.is_some_and(|it| it.is_loopback());
     match plain.trust_proxy {
         ProxiesTrusted::Nobody => Finding::fail(
             format!(
@@ -119,6 +140,9 @@ fn check_status(seen: &Seen) -> Finding {
         ProxiesTrusted::Networks if !plain.is_peer_trusted => Finding::fail(
             format!("the proxy at {peer} is in none of the networks of TRUST_PROXY"),
             format!("add {peer} to TRUST_PROXY"),
+        ),
+        ProxiesTrusted::OneHop | ProxiesTrusted::Networks if is_from_server => Finding::ok(
+            "a proxy is in front of the server, which counts nobody who comes through it as its own machine",
         ),
         ProxiesTrusted::OneHop | ProxiesTrusted::Networks if client.is_unspecified() => {
             Finding::fail(
@@ -265,7 +289,13 @@ fn set_trust(peer: IpAddr, hops: &[String]) -> String {
 fn check_address(host: &Host, url: &str) -> Finding {
     let ours = format!("{}{}", host.origin(), host.base_path());
     if url.eq_ignore_ascii_case(&ours) || is_same(url, host) {
-        return Finding::ok(format!("invites begin with {url}"));
+        let reach = match host.is_here() {
+            true => {
+                ", which opens only on this machine; other devices need its network address, `cluster up --tunnel` or PUBLIC_URL"
+            }
+            false => "",
+        };
+        return Finding::ok(format!("invites begin with {url}{reach}"));
     }
     let seen = format!("invites begin with {url}, which is not how clients reach it, {ours}");
     if url.eq_ignore_ascii_case(&host.origin()) {
@@ -281,7 +311,7 @@ fn check_address(host: &Host, url: &str) -> Finding {
     Finding::fail(
         seen,
         "have the proxy forward host and scheme (nginx: proxy_set_header Host $http_host; proxy_set_header \
-         X-Forwarded-Proto $scheme;), and name it in TRUST_PROXY",
+         X-Forwarded-Proto $scheme;), and name it in TRUST_PROXY; or set PUBLIC_URL",
     )
 }
 
@@ -322,6 +352,7 @@ mod tests {
                 trust_proxy: self.trust,
                 is_peer_trusted: self.is_peer_trusted,
                 url: self.url.into(),
+                is_public_url: false,
                 forwarded: Some(self.lines[index])
                     .filter(|line| !line.is_empty())
                     .map(|line| (FORWARDED_FOR.into(), line.into()))

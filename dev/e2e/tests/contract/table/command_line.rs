@@ -200,7 +200,13 @@ fn keys_and_invites() -> Vec<Row> {
         "invite.png",
     ];
     vec![
-        plain("invite", &[&invite[..], &shared].concat(), 0, lines, &[]),
+        plain(
+            "invite",
+            &[&invite[..], &shared].concat(),
+            0,
+            lines,
+            &["<like Note: these links open only on this machine\\. .*>"],
+        ),
         plain(
             "token-mnemonic",
             &["token-mnemonic", "--token", KEY],

@@ -58,7 +58,7 @@ const OTHERS: [(&str, &str, &str); 4] = [
     ),
     (
         "TRUST_PROXY",
-        "0, 1, or a list of addresses and networks such as 10.0.0.0/8, default 0",
+        "0, 1, local, or a list of addresses and networks such as 10.0.0.0/8, default 0",
         "true",
     ),
 ];
