@@ -34,7 +34,7 @@ mod route;
 pub(crate) mod router;
 mod routes;
 mod secure;
-mod session_view;
+pub(crate) mod session_view;
 mod sessions;
 pub(crate) mod stream_permit;
 pub(crate) mod throttle;

@@ -16,6 +16,7 @@ mod gateway;
 mod http;
 mod limits;
 mod net;
+mod notifications;
 mod packages;
 pub mod secrets;
 mod server;

@@ -35,6 +35,8 @@ use crate::config::Config;
 use crate::dispatch::Due;
 use crate::http::listener;
 use crate::net::reach;
+use crate::notifications::Notifier;
+use crate::notifications::settings::NotificationSettings;
 use crate::tls::CertificateSource;
 pub use startup::StartError;
 
@@ -70,6 +72,7 @@ pub struct Server {
     reputation: ReputationKeeper,
     shutdown_grace: Duration,
     retention: Option<Duration>,
+    notifications: NotificationSettings,
 }
 
 impl Server {
@@ -135,6 +138,7 @@ impl Server {
             reputation,
             shutdown_grace,
             retention,
+            notifications,
             ..
         } = self;
         let store = Arc::clone(&app.store);
@@ -155,6 +159,7 @@ impl Server {
         let long_shards = tokio::spawn(long_shards::run(app.clone()));
         let timelines = tokio::spawn(timelines::run(app.clone(), retention));
         let quota_watch = tokio::spawn(result_quota::watch(app.clone()));
+        let notifier = Notifier::start(&app, notifications);
         let mut renewal = JoinSet::new();
         if let Some(certificate) = certificate {
             renewal.spawn(certificate.maintain());
@@ -228,6 +233,9 @@ impl Server {
         let _ = tokio::time::timeout(grace(SOCKETS_GRACE), logs::store_pending(&app)).await;
         let saved = async { tokio::join!(reputation, totals, save_timelines(&app, Due::All)) };
         let _ = tokio::time::timeout(grace(SOCKETS_GRACE), saved).await;
+        if let Some(notifier) = notifier {
+            notifier.finish(grace(SOCKETS_GRACE)).await;
+        }
         drop(app);
         let _ = tokio::time::timeout(grace(SOCKETS_GRACE), dispatch_task).await;
         heartbeats.abort();

@@ -26,6 +26,7 @@ mod results;
 pub mod supervision;
 mod trust;
 pub mod views;
+mod webhook;
 
 pub use crate::poll::{Pauses, PollOptions};
 pub use crate::reply::Reply;
@@ -43,3 +44,4 @@ pub use public_url::{InvalidPublicUrl, PublicUrl};
 pub use query::quoted;
 pub use results::Line;
 pub use trust::{roots, tls, tls_unverified};
+pub use webhook::{Webhook, WebhookError};

@@ -127,7 +127,7 @@ pub struct Progress {
 }
 
 impl StoredJob {
-    pub(crate) fn hit(&self) -> Option<u64> {
+    pub fn hit(&self) -> Option<u64> {
         self.spec
             .reducer()?
             .hit(self.progress.reducer_state.as_ref()?)

@@ -13,7 +13,7 @@ const LOST_MS: u64 = 60_000;
 
 /// Builds a client session's entry for the list of scripts. The summaries of its clients' progress reports suffice for
 /// this.
-pub(super) fn row(session: &StoredSession) -> ScriptReport {
+pub(crate) fn row(session: &StoredSession) -> ScriptReport {
     sum(session).row
 }
 

@@ -11,6 +11,7 @@ use crate::gateway::settings::WorkerSettings;
 use crate::http::listener::settings::{HOST, ListenerSettings, PORT};
 use crate::http::pages::settings::PageSettings;
 use crate::limits::settings::LimitSettings;
+use crate::notifications::settings::NotificationSettings;
 use crate::packages::settings::PackageSettings;
 use crate::secrets::settings::SecretSettings;
 use crate::settings::{Given, Group, Reader, Setting, SettingErrors};
@@ -52,6 +53,7 @@ parts! {
     workers: WorkerSettings,
     limits: LimitSettings,
     monitor: MonitorSettings,
+    notifications: NotificationSettings,
     log: LogSettings,
 }
 

@@ -372,6 +372,10 @@ fn public_url_trusts_a_local_proxy_and_must_fit_the_base_path() {
         ["BASE_PATH is not set, must be /a, the path of PUBLIC_URL"]
     );
     assert_eq!(errors(&[("PUBLIC_URL", "grid.example")]).len(), 1);
+    let [error] = &errors(&[("NOTIFY_URL", "ntfy.example/secret")])[..] else {
+        panic!("one error");
+    };
+    assert!(error.starts_with("NOTIFY_URL is [redacted]"), "{error}");
 }
 
 #[test]

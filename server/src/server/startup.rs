@@ -283,6 +283,7 @@ impl Server {
             reputation,
             shutdown_grace,
             retention: config.store.retention,
+            notifications: config.notifications,
         })
     }
 }

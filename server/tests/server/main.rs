@@ -32,6 +32,7 @@ mod long_shards;
 mod members;
 mod metrics;
 mod migrations;
+mod notifications;
 mod operator;
 mod outputs;
 mod overwritten;

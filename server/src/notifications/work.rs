@@ -1,0 +1,154 @@
+//! The jobs and scripts that notifications are about: which are unfinished, and what may be said of each.
+
+use std::collections::BTreeMap;
+
+use anyhow::Result;
+use scheduler::BlockedReason;
+use shared::api::{ScriptReport, SessionStatus};
+use shared::caption::Caption;
+use shared::ids::{ClientSessionId, JobId};
+use shared::time::UnixMillis;
+use store::{ListScope, ReportDetail, StoredJob, Viewer};
+
+use crate::api::session_view;
+use crate::app::App;
+use crate::dispatch::job_status;
+
+/// The most rows that one database query reads.
+const BATCH: usize = 500;
+/// Length of the start of an id that stands for it, as in the dashboard's search.
+const SHORT_ID_CHARS: usize = 8;
+
+/// A script, which stands for all its jobs, or a job outside any script.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Work {
+    Job(JobId),
+    Script(ClientSessionId),
+}
+
+/// All that a notification may reveal. It has no result, and no error message, which may quote data.
+#[derive(Debug)]
+pub(super) struct Summary {
+    /// For example `Job "hunt"`.
+    pub title: String,
+    /// For example `is done`; `None` while the work is unfinished.
+    pub ending: Option<&'static str>,
+    /// For example `12 of 40 shards completed, 1 failed`.
+    pub counts: String,
+    pub created_at: UnixMillis,
+    pub updated_at: UnixMillis,
+}
+
+/// Lists the unfinished work, each with its oldest unfinished job. A script has none between its calls.
+pub(super) async fn unfinished(app: &App) -> Result<BTreeMap<Work, Option<JobId>>> {
+    let (store, scope) = (&app.store, ListScope::Unfinished);
+    let mut all = BTreeMap::new();
+    let mut after = None;
+    loop {
+        let batch = store.sessions(Viewer::Admin, scope, after, BATCH).await?;
+        let rows = batch.iter().map(session_view::row);
+        let running = rows.filter(|row| script_ending(row).is_none());
+        all.extend(running.map(|row| (Work::Script(row.id), None)));
+        after = batch.get(BATCH - 1).map(|it| (it.created_at, it.id));
+        if after.is_none() {
+            break;
+        }
+    }
+    let mut after = None;
+    loop {
+        let batch = store
+            .job_headers(Viewer::Admin, scope, after, BATCH)
+            .await?;
+        for header in &batch {
+            let script = header.session.filter(|_| header.is_in_listed_script);
+            let work = script.map_or(Work::Job(header.job), Work::Script);
+            all.insert(work, Some(header.job));
+        }
+        after = batch.get(BATCH - 1).map(|it| it.job);
+        if after.is_none() {
+            return Ok(all);
+        }
+    }
+}
+
+/// Whether a job should be running, but no device can take it.
+pub(super) async fn lacks_device(app: &App, job: JobId) -> Result<bool> {
+    Ok(app.dispatch.job(job).await?.is_some_and(|live| {
+        let progress = &live.view.progress;
+        let is_about_devices =
+            |it| !matches!(it, BlockedReason::Store | BlockedReason::StorageQuota);
+        let fits_none =
+            progress.in_flight == 0 && progress.blocked_reason.is_some_and(is_about_devices);
+        !progress.is_paused && (!live.has_workers || fits_none)
+    }))
+}
+
+/// Returns `None` if the work has been deleted.
+pub(super) async fn summary(app: &App, work: Work) -> Result<Option<Summary>> {
+    Ok(match work {
+        Work::Job(job) => app.store.job(job).await?.as_ref().map(of_job),
+        Work::Script(id) => {
+            let session = app.store.session(Viewer::Admin, id, ReportDetail::Summary);
+            let session = session.await?;
+            session.map(|it| of_script(&session_view::row(&it), it.is_private))
+        }
+    })
+}
+
+fn of_job(job: &StoredJob) -> Summary {
+    let name = job.spec.program().map(|it| it.name.as_str());
+    let name = name.filter(|_| !job.spec.access().is_private);
+    let progress = job.shown_progress();
+    let total = job.spec.plan().total_shards();
+    let ending = job.outcome.as_ref().map(|outcome| {
+        let (status, control) = job_status::of_ended(outcome.ending());
+        match status.word(control) {
+            "done" if job.hit().is_some() => "has found a hit",
+            "done" => "is done",
+            "cancelled" => "was cancelled",
+            _ => "has failed",
+        }
+    });
+    let (completed, failed) = (progress.completed, progress.failed_shards);
+    Summary {
+        title: title("Job", name, &job.job.to_string()),
+        ending,
+        counts: format!("{completed} of {total} shards completed, {failed} failed"),
+        created_at: job.created_at,
+        updated_at: job.updated_at,
+    }
+}
+
+fn of_script(script: &ScriptReport, is_private: bool) -> Summary {
+    let name = (!is_private).then_some(script.name.as_str());
+    let calls = script.calls;
+    Summary {
+        title: title("Script", name, &script.id.to_string()),
+        ending: script_ending(script),
+        counts: format!(
+            "{} of {} calls done, {} raised",
+            calls.done, calls.submitted, calls.raised
+        ),
+        created_at: script.created_at.0,
+        updated_at: script.updated_at.0,
+    }
+}
+
+const fn script_ending(script: &ScriptReport) -> Option<&'static str> {
+    match script.status {
+        SessionStatus::Running | SessionStatus::Idle => None,
+        SessionStatus::Done => Some("is done"),
+        SessionStatus::Cancelled => Some("was cancelled"),
+        SessionStatus::Lost => Some("has stopped reporting"),
+    }
+}
+
+fn title(kind: &str, name: Option<&str>, id: &str) -> String {
+    match name.filter(|name| !name.is_empty()) {
+        Some(name) => format!(
+            "{kind} \"{}\"",
+            Caption::<120>::truncated(name.into()).as_str()
+        ),
+        None => format!("{kind} {id:.SHORT_ID_CHARS$}"),
+    }
+}
