@@ -131,7 +131,9 @@ fn parse_failure(error: &clap::Error) -> Failure {
     }
     if !error.use_stderr() {
         Failure::Help(error.to_string())
-    } else if error.get(ContextKind::Usage).is_some() {
+    } else if error.get(ContextKind::Usage).is_some() || error.kind() == ErrorKind::ValueValidation
+    {
+        // The list of commands would push the reason off the screen.
         Failure::Usage(error.to_string())
     } else {
         Failure::Usage(format!("{error}\n{}", usage()))
