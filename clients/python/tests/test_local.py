@@ -33,6 +33,7 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
     monkeypatch.setenv("CLUSTER_LOCAL_ONLY", "1")
+    monkeypatch.setenv("CLUSTER_ALLOW_SLEEP", "1")
     monkeypatch.setenv("PYTHON_PACKAGES_URL", "off")
     yield
     assert processes() == []

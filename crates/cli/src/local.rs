@@ -1,7 +1,9 @@
-//! Processes on this machine: browsers, Node, the worker page, and the server of `cluster up`.
+//! Processes on this machine: browsers, Node, the worker page, and the server and tunnel of `cluster up`.
 
+mod backoff;
 mod children;
 pub(crate) mod engine;
 pub(crate) mod local_cluster;
 mod memory;
+mod process;
 pub(crate) mod worker_page;

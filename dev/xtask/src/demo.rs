@@ -22,6 +22,9 @@ pub(crate) struct Args {
     /// Directory for keys and jobs (default: target/demo-data).
     #[arg(long)]
     data_dir: Option<PathBuf>,
+    /// Let devices on any network join, through cloudflared.
+    #[arg(long)]
+    tunnel: bool,
     /// Exit after computing pi instead of staying up.
     #[arg(long)]
     once: bool,
@@ -47,10 +50,14 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     let mut up = Command::new(&cluster);
     up.args(["up", "--stop-with-stdin", "--data-dir"])
         .arg(data_dir)
+        .args(args.tunnel.then_some("--tunnel"))
         .args(port.map(|port| format!("--port={port}")));
     let mut up = up.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let input = up.stdin.take();
-    let (host, key) = show_start(BufReader::new(up.stdout.take().context("it is piped")?))?;
+    let mut output = BufReader::new(up.stdout.take().context("it is piped")?);
+    let (host, key) = show_start(&mut output)?;
+    // A restarted tunnel prints its new invite.
+    std::thread::spawn(move || std::io::copy(&mut output, &mut std::io::stdout()));
 
     compute_pi(&cluster, &host, &key)?;
     if args.once {

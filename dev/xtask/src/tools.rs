@@ -312,16 +312,12 @@ pub(crate) fn ensure_display() -> Result<bool> {
     Ok(is_there() || (install("xauth")? && install("xvfb")? && is_there()))
 }
 
-/// Installs a display, D-Bus and its Python bindings if they are missing and we can. Returns whether they are available.
-pub(crate) fn ensure_desktop() -> Result<bool> {
+/// Installs D-Bus and its Python bindings if they are missing and we can. Returns whether they are available.
+pub(crate) fn ensure_dbus() -> Result<bool> {
     let is_there =
         || is_installed("dbus-run-session") && succeeds("/usr/bin/python3", "-cimport dbus, gi");
-    Ok(ensure_display()?
-        && (is_there()
-            || (install("dbus")?
-                && install("python3-dbus")?
-                && install("python3-gi")?
-                && is_there())))
+    Ok(is_there()
+        || (install("dbus")? && install("python3-dbus")? && install("python3-gi")? && is_there()))
 }
 
 /// Installs `mmdebstrap`, which creates a Debian root, if it is missing and we can. Returns whether it is

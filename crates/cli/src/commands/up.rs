@@ -1,32 +1,36 @@
 //! `cluster up`: a server and one worker on this machine, until Ctrl-C.
 
+mod links;
+mod restart;
+
 use std::io;
 use std::path::PathBuf;
 use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use sdk::Client;
-use serde_json::json;
+use sdk::{Client, PublicUrl};
 use shared::api::{InviteCreated, InviteRequest};
 use shared::group::LOCAL_GROUP;
 use shared::ids::Digest32;
-use shared::qr;
 
-use super::invite::is_loopback_url;
 use crate::connection::account::Account;
 use crate::connection::connection_file::ConnectionFile;
 use crate::connection::settings;
 use crate::flags;
 use crate::local::engine;
-use crate::local::local_cluster::{DataDir, Server, ServerOptions};
+use crate::local::local_cluster::{
+    Cloudflared, DataDir, Server, ServerOptions, Tunnel, keep_awake,
+};
 use crate::local::worker_page::{WorkerOptions, WorkerPage, keep_working};
 use crate::terminal::failure::Failure;
 use crate::terminal::{interrupt, output};
+use links::{INVITE_TTL_SEC, Links};
 
-/// The longest lifetime that the server allows.
-const INVITE_TTL_SEC: u64 = 86_400;
 const SERVER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+const TUNNEL_NOTE: &str = "Note: anyone on the internet can now reach this server. Joining needs the invite, and all \
+    else the key. Cloudflare can read the traffic. The address changes with each start of the tunnel; docs/LOCAL.md \
+    shows how to get a lasting one.";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct UpArgs {
@@ -42,9 +46,21 @@ pub(crate) struct UpArgs {
     /// Start no worker on this machine
     #[arg(long)]
     no_worker: bool,
-    /// Listen on 127.0.0.1 only, so that no other device can connect [env: CLUSTER_LOCAL_ONLY]
+    /// Listen on 127.0.0.1 only, so that no other device can connect directly [env: CLUSTER_LOCAL_ONLY]
     #[arg(long, env = "CLUSTER_LOCAL_ONLY", hide_env = true, value_parser = clap::builder::FalseyValueParser::new())]
     local_only: bool,
+    /// Let devices on any network join, through a Cloudflare quick tunnel. Needs the program cloudflared
+    #[arg(long, conflicts_with = "public_url")]
+    tunnel: bool,
+    /// How long to wait for the tunnel
+    #[arg(long, value_name = "SECONDS", default_value_t = 45, requires = "tunnel", value_parser = clap::value_parser!(u64).range(1..=3600))]
+    tunnel_timeout: u64,
+    /// Address at which devices reach the cluster, through a tunnel or proxy that you run on this machine
+    #[arg(long, value_name = "URL")]
+    public_url: Option<PublicUrl>,
+    /// Let this computer sleep while jobs run [env: CLUSTER_ALLOW_SLEEP]
+    #[arg(long, env = "CLUSTER_ALLOW_SLEEP", hide_env = true, value_parser = clap::builder::FalseyValueParser::new())]
+    allow_sleep: bool,
     /// For programs: use a separate data directory and a new key, print one line of JSON, and stop when standard input
     /// closes
     #[arg(long)]
@@ -70,32 +86,57 @@ pub(super) fn run(args: &UpArgs) -> Result<(), Failure> {
         None if args.managed => DataDir::take_any()?,
         named => DataDir::take(named.as_deref())?,
     };
+    let cloudflared = (args.tunnel)
+        .then(|| Cloudflared::find(&data, Duration::from_secs(args.tunnel_timeout)))
+        .transpose()?;
     let options = ServerOptions {
         port: args.port,
         is_local_only: args.local_only,
+        public_url: args.public_url.as_ref(),
+        has_tunnel: args.tunnel,
         // A saved notebook shows the dashboard's link, so its key must not outlive the cluster.
         key: args.managed.then(new_key).transpose()?,
         flags: args.separated.get(1..).unwrap_or_default(),
     };
     let mut server = Server::start(&data, options)?;
+    let tunnel = match &cloudflared {
+        Some(cloudflared) => open_tunnel(cloudflared, &mut server)?,
+        None => None,
+    };
     if interrupt::is_requested() {
-        // The links of a cluster that is stopping would be of no use, and a new invite would replace the last one.
+        // The links of a cluster that is stopping would be of no use.
         return Ok(());
     }
     let client = Client::new(server.host.clone(), &server.key);
-    if args.managed && args.data_dir.is_none() {
-        // Cancel leftover jobs: the program that submitted them has exited.
+    // The jobs and the invite in such a directory are those of a program that has exited.
+    let is_borrowed = args.managed && args.data_dir.is_none();
+    if is_borrowed {
         client.stop_all()?;
     }
     let own_link = (!args.no_worker)
         .then(|| own_link(&server, &client))
         .transpose()?;
-    let links = Links::new(&server, &client)?;
+    let tunnel_url = tunnel.as_ref().map(|it| &it.url);
+    let links = Links::new(&server, &client, tunnel_url, !is_borrowed)?;
     let _published = match args.managed {
         true => None,
-        false => publish(&server, &data, &links)?,
+        false => {
+            restart::print_jobs(&data, &mut server, &client)?;
+            restart::print_port_change(&server, &client, args.public_url.is_some())?;
+            publish(&server, &data, &links)?
+        }
     };
+    if !args.allow_sleep {
+        // Not scoped, so that a system service that hangs cannot delay the exit.
+        let client = Client::new(server.host.clone(), &server.key);
+        thread::spawn(move || keep_awake(&client));
+    }
     thread::scope(|scope| {
+        let (moved, has_moved) = mpsc::channel();
+        if let Some((cloudflared, tunnel)) = cloudflared.zip(tunnel) {
+            let host = server.host.clone();
+            scope.spawn(move || cloudflared.maintain(tunnel, &host, |url| drop(moved.send(url))));
+        }
         let (joined, has_joined) = mpsc::channel();
         let data = &data;
         scope.spawn(move || match own_link {
@@ -105,19 +146,47 @@ pub(super) fn run(args: &UpArgs) -> Result<(), Failure> {
         let worker_error = has_joined.recv().unwrap_or_default();
         if !interrupt::is_requested() {
             match args.managed {
-                true => print_json(&server, &links, worker_error.as_deref()),
+                true => links::print_json(&server, &links, worker_error.as_deref()),
                 false => print_ready(args, &links, worker_error.as_deref()),
             }
         }
-        let ended = supervise(&mut server);
+        let ended = supervise(args, &mut server, &client, &has_moved);
         interrupt::request();
         ended
     })
 }
 
-fn supervise(server: &mut Server) -> Result<(), Failure> {
+/// Returns `None` after an interrupt.
+fn open_tunnel(cloudflared: &Cloudflared, server: &mut Server) -> Result<Option<Tunnel>, Failure> {
+    output::note("opening a tunnel, which takes about ten seconds");
+    let tunnel = cloudflared.open(&server.host)?;
+    if let Some(tunnel) = &tunnel {
+        server.set_public_url(tunnel.url.clone());
+        output::err(TUNNEL_NOTE);
+    }
+    Ok(tunnel)
+}
+
+/// Runs until an interrupt, or until the server fails. `has_moved` has the addresses of restarted tunnels.
+fn supervise(
+    args: &UpArgs,
+    server: &mut Server,
+    client: &Client,
+    has_moved: &mpsc::Receiver<PublicUrl>,
+) -> Result<(), Failure> {
     while !interrupt::is_requested() {
         server.check()?;
+        for url in has_moved.try_iter() {
+            server.set_public_url(url.clone());
+            output::err(&format!(
+                "The tunnel has a new address, {url}. Devices that used the old one must open the invite again."
+            ));
+            if !args.managed
+                && let Ok(links) = Links::new(server, client, Some(&url), true)
+            {
+                links.invite.iter().for_each(links::Invite::print);
+            }
+        }
         interrupt::sleep(SERVER_CHECK_INTERVAL);
     }
     Ok(())
@@ -173,43 +242,6 @@ fn run_worker(
     }
 }
 
-struct Links {
-    /// The dashboard URL, with the key in its fragment. Browsers never send that, and the dashboard removes it from the
-    /// address bar.
-    dashboard: String,
-    local_invite: String,
-    /// `None` if other devices cannot reach this machine.
-    network_invite: Option<String>,
-}
-
-impl Links {
-    fn new(server: &Server, client: &Client) -> Result<Self, Failure> {
-        let invite: InviteCreated = client.invite(&InviteRequest {
-            ttl_sec: Some(INVITE_TTL_SEC),
-            ..InviteRequest::default()
-        })?;
-        let local_path = match invite.short_code {
-            Some(code) => format!("j/{code}"),
-            None => format!("worker?invite={}", invite.invite_token),
-        };
-        let (short, phrase, long) = match invite.network {
-            Some(it) => (it.short_invite_url, it.phrase_invite_url, it.invite_url),
-            None => (
-                invite.short_invite_url,
-                invite.phrase_invite_url,
-                invite.invite_url,
-            ),
-        };
-        let link = short.or(phrase).unwrap_or(long);
-        Ok(Self {
-            dashboard: format!("{}/client#key={}", server.host, server.key),
-            // The server's own links have its domain, if there is one.
-            local_invite: format!("{}/{local_path}", server.host),
-            network_invite: (!is_loopback_url(&link)).then_some(link),
-        })
-    }
-}
-
 /// Lets later commands find the cluster, and shows the user how to reach it.
 fn publish(
     server: &Server,
@@ -220,11 +252,8 @@ fn publish(
     let published = published
         .map_err(|error| Failure::message(format!("Cannot save the cluster's address: {error}")))?;
     // The links come last, because the code alone nearly fills a terminal of 24 lines.
-    if let Some(link) = &links.network_invite {
-        output::picture(&qr::terminal(link).unwrap_or_default());
-        output::out(&format!(
-            "Invite:    {link} (for devices on this network, 24 hours)"
-        ));
+    if let Some(invite) = &links.invite {
+        invite.print();
     }
     output::out(&format!("Dashboard: {}", links.dashboard));
     output::out(&format!("Data:      {}", data.path().display()));
@@ -242,10 +271,20 @@ fn publish(
 }
 
 fn print_ready(args: &UpArgs, links: &Links, worker_error: Option<&str>) {
-    if links.network_invite.is_none() && !args.local_only {
-        output::err(
-            "Note: this machine has no address that other devices can reach. It may be offline, or in a container or WSL.",
-        );
+    match &links.invite {
+        Some(invite) if invite.is_for_this_network => {
+            output::err(
+                "Note: for devices on other networks, or on guest Wi-Fi, restart with --tunnel.",
+            );
+        }
+        Some(_) => {}
+        None if args.local_only => output::err(
+            "Note: invites open only on this machine. For other devices, restart with --tunnel, or without --local-only.",
+        ),
+        None => output::err(
+            "Note: invites open only on this machine, which has no address that other devices can reach. It may be \
+             offline, or in a container or WSL. Restart with --tunnel or --public-url.",
+        ),
     }
     if let Some(error) = worker_error {
         output::err(&format!("No worker was started on this machine. {error}"));
@@ -275,18 +314,4 @@ fn own_command() -> String {
         _ => std::path::absolute(&typed).unwrap_or(typed),
     };
     output::shell_quoted(&command.to_string_lossy())
-}
-
-fn print_json(server: &Server, links: &Links, worker_error: Option<&str>) {
-    let invite = links.network_invite.as_deref();
-    let ready = json!({
-        "url": server.host.as_str(),
-        "key": server.key,
-        "dashboardUrl": links.dashboard,
-        "inviteUrl": invite,
-        "qrDataUrl": invite.and_then(|link| qr::data_url(link).ok()),
-        "localInviteUrl": links.local_invite,
-        "workerError": worker_error,
-    });
-    output::out(&ready.to_string());
 }

@@ -47,6 +47,11 @@ pub(crate) fn running() -> Option<Account> {
     serde_json::from_slice(&fs::read(&path).ok()?).ok()
 }
 
+/// Whether this user has run a local cluster, and none runs now.
+pub(crate) fn has_stopped() -> bool {
+    running().is_none() && path().is_ok_and(|path| path.with_extension("lock").exists())
+}
+
 fn path() -> io::Result<PathBuf> {
     Ok(user_dirs::data()?.join("local.json"))
 }

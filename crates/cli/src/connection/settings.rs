@@ -55,16 +55,27 @@ impl ServerArgs {
     }
 
     fn client_with(&self, key: Option<String>) -> Result<Client, Failure> {
-        let key = key.ok_or_else(|| {
-            let text =
-                "Missing client token. Provide --client-token or set CLIENT_API_KEY env var.";
-            let hint =
-                output::hint("`cluster up` starts a cluster on this machine that needs neither");
-            Failure::WithReason(Reason::KeyRejected, format!("{text}{hint}"))
-        })?;
+        let key = key.ok_or_else(|| self.missing_key())?;
         check_key(&key)?;
         let host = host(self.host.as_deref(), Some(&key))?;
         Ok(Client::new(host, &key).on_rate_limit(report_rate_limit))
+    }
+
+    fn missing_key(&self) -> Failure {
+        const MISSING: &str =
+            "Missing client token. Provide --client-token or set CLIENT_API_KEY env var.";
+        const USE_UP: &str = "`cluster up` starts a cluster on this machine that needs neither";
+        let names_server = self.host.is_some() || !matches!(configured_host(), Ok(None));
+        let text = if names_server {
+            format!("{MISSING}{}", output::hint(USE_UP))
+        } else if connection_file::has_stopped() {
+            "The local cluster is not running. Start it with `cluster up`; its jobs and results are still there. \
+             For another server, use `cluster login`."
+                .into()
+        } else {
+            format!("{MISSING}\nNote: {USE_UP}")
+        };
+        Failure::WithReason(Reason::KeyRejected, text)
     }
 }
 

@@ -4,7 +4,6 @@
 
 mod browsers;
 mod inspector;
-mod process;
 mod transport;
 
 use std::io::{self, BufRead, BufReader, Read};
@@ -18,8 +17,8 @@ use serde_json::Value;
 use shared::ids::Digest32;
 use tempfile::TempDir;
 
-use crate::local::engine::process::Process;
 use crate::local::engine::transport::{READ_TIMEOUT, Transport};
+use crate::local::process::Process;
 use crate::terminal::failure::Failure;
 use crate::terminal::{interrupt, output};
 pub(crate) use browsers::on_path;

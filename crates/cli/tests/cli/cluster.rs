@@ -12,6 +12,7 @@ fn cluster(args: &[&str]) -> Output {
         .env_remove("CLIENT_API_KEY")
         .env_remove("CLUSTER_HOST")
         .env("XDG_CONFIG_HOME", "/nonexistent")
+        .env("XDG_DATA_HOME", "/nonexistent")
         .output()
         .unwrap()
 }
@@ -427,7 +428,8 @@ fn error_messages_that_scripts_match_are_stable() {
         ),
         (
             &["submit", "--a", "1", "--b", "1"],
-            "Missing client token. Provide --client-token or set CLIENT_API_KEY env var.",
+            "Missing client token. Provide --client-token or set CLIENT_API_KEY env var.\n\
+             Note: `cluster up` starts a cluster on this machine that needs neither",
         ),
         (
             &["run-js"],

@@ -71,6 +71,7 @@ mod slow {
         };
         let mut demo = shell("exec target/debug/cluster up --data-dir target/demo-data");
         demo.env("CLUSTER_LOCAL_ONLY", "1")
+            .env("CLUSTER_ALLOW_SLEEP", "1")
             .env("PYTHON_PACKAGES_URL", "off");
         let mut up = Up::start(demo)?;
         let setup = section()?

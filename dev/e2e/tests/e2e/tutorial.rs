@@ -50,6 +50,7 @@ fn shell(directory: &Path, script: &str) -> Result<Command> {
         .env("HOME", directory)
         .env("PYTHONPATH", artifacts::root().join("clients/python/src"))
         .env("CLUSTER_LOCAL_ONLY", "1")
+        .env("CLUSTER_ALLOW_SLEEP", "1")
         .env("PYTHON_PACKAGES_URL", "off")
         .envs(std::env::var_os("CHROMIUM").map(|path| ("CHROMIUM", path)))
         .current_dir(directory)

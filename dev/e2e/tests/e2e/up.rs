@@ -1,11 +1,16 @@
 //! `cluster up` and `cluster join`: the real programs and the browser that they find, in a home directory of their own.
 
+mod awake;
+mod restarts;
+mod tunnel;
+
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::os::unix::fs::{PermissionsExt, chown, symlink};
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
+use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -13,9 +18,9 @@ use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 use testkit::process::OwnedProcess;
-use testkit::{BrowserKind, artifacts};
+use testkit::{ApiClient, BrowserKind, artifacts};
 
-use crate::cluster::{KEY, setup};
+use crate::cluster::{JOB_LIMIT, KEY, setup};
 
 const LIMIT: Duration = Duration::from_secs(60);
 const NOBODY: u32 = 65_534;
@@ -23,10 +28,11 @@ const NOBODY: u32 = 65_534;
 /// An empty home directory for one test user.
 struct Home(TempDir);
 
-/// A running `cluster up`, and what it printed until it was ready.
+/// A running `cluster up`, and what it has printed as far as that was read.
 pub(crate) struct Up {
     pub(crate) process: OwnedProcess,
     pub(crate) printed: String,
+    lines: mpsc::Receiver<String>,
 }
 
 impl Up {
@@ -35,12 +41,43 @@ impl Up {
         command.stdout(writer.try_clone()?).stderr(writer);
         let process = OwnedProcess::spawn(command.stdin(Stdio::null()))?;
         drop(command);
-        let mut printed = String::new();
-        let mut output = BufReader::new(output);
-        while !printed.contains("Ready.") {
-            ensure!(output.read_line(&mut printed)? > 0, "it ended: {printed}");
+        let (sender, lines) = mpsc::channel();
+        thread::spawn(move || {
+            let mut output = BufReader::new(output).lines().map_while(Result::ok);
+            output.try_for_each(|line| sender.send(line))
+        });
+        let mut up = Self {
+            process,
+            printed: String::new(),
+            lines,
+        };
+        up.read_until("Ready.")?;
+        Ok(up)
+    }
+
+    /// Returns the next line that contains `text`.
+    fn read_until(&mut self, text: &str) -> Result<String> {
+        loop {
+            let line = self.lines.recv_timeout(JOB_LIMIT);
+            let line = line.with_context(|| format!("no {text:?} after: {}", self.printed))?;
+            self.printed += &format!("{line}\n");
+            if line.contains(text) {
+                return Ok(line);
+            }
         }
-        Ok(Self { process, printed })
+    }
+
+    /// Stops the cluster, and returns all that it has printed.
+    fn stop(mut self) -> Result<String> {
+        ensure!(self.process.stop(LIMIT)?.success(), "{}", self.printed);
+        Ok(self
+            .lines
+            .iter()
+            .fold(self.printed, |all, line| all + &line + "\n"))
+    }
+
+    fn api(&self) -> ApiClient {
+        ApiClient::new(self.host(), self.after("#key="))
     }
 
     /// Returns the printed word that follows `label`.
@@ -76,6 +113,7 @@ impl Home {
         }
         command
             .env("CLUSTER_LOCAL_ONLY", "1")
+            .env("CLUSTER_ALLOW_SLEEP", "1")
             .env("PYTHON_PACKAGES_URL", "off");
         command
     }
@@ -128,6 +166,7 @@ fn commands_find_local_cluster_and_jobs_survive_restart() -> Result<()> {
     command.envs([
         ("DATABASE_URL", "mysql:shop"),
         ("PORT", "many"),
+        ("PUBLIC_URL", "/shop"),
         ("LOG_FORMAT", "%s"),
     ]);
     let mut up = Up::start(command)?;
@@ -145,7 +184,7 @@ fn commands_find_local_cluster_and_jobs_survive_restart() -> Result<()> {
     assert!(up.process.stop(LIMIT)?.success());
     home.assert_no_process_stays();
     assert!(!published.exists());
-    assert!(home.fails("jobs").starts_with("Missing client token."));
+    assert!(home.fails("jobs").contains("Start it with `cluster up`"));
 
     let again = Up::start(home.command("up --no-worker"))?;
     assert_eq!(again.after("Dashboard:"), up.after("Dashboard:"));
@@ -170,7 +209,7 @@ fn falls_back_to_next_browser_and_kill_leaves_no_process() -> Result<()> {
 
     up.process.child_mut().kill()?;
     home.assert_no_process_stays();
-    assert!(home.fails("jobs").starts_with("Missing client token."));
+    assert!(home.fails("jobs").contains("Start it with `cluster up`"));
     Ok(())
 }
 

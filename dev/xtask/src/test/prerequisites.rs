@@ -23,8 +23,10 @@ pub(super) enum Need {
     JavaScriptCore,
     Valgrind,
     Systemd,
-    /// A virtual display, and D-Bus with its Python bindings.
-    Desktop,
+    /// D-Bus with its Python bindings.
+    DBus,
+    /// A virtual display.
+    Display,
     /// Every version of Python that the client is tested with.
     Interpreters,
     OldestBrowsers,
@@ -86,10 +88,8 @@ impl Need {
             Self::JavaScriptCore => installed(tools::ensure_jsc()?, "jsc, of JavaScriptCore"),
             Self::Valgrind => installed(tools::ensure_valgrind()?, "valgrind"),
             Self::Systemd => installed(tools::ensure_systemd_analyze()?, "systemd"),
-            Self::Desktop => installed(
-                tools::ensure_desktop()?,
-                "xvfb, xauth, dbus, python3-dbus and python3-gi",
-            ),
+            Self::DBus => installed(tools::ensure_dbus()?, "dbus, python3-dbus and python3-gi"),
+            Self::Display => installed(tools::ensure_display()?, "xvfb and xauth"),
             Self::Interpreters => PYTHON_VERSIONS
                 .into_iter()
                 .try_for_each(|version| interpreters::ensure(version).map(drop)),

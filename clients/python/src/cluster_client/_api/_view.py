@@ -80,7 +80,7 @@ def rendered(announced: Announcement, workers: Sequence[Mapping[str, Any]]) -> s
     if announced.invite_url:
         lines.append(f"To add a device on this network, scan the code or open {_link(announced.invite_url)}")
     else:
-        lines.append("Other devices cannot reach this cluster.")
+        lines.append("Other devices cannot reach this cluster. For them, use <code>cluster up --tunnel</code>.")
     lines.append(f"To add a browser on this machine, open {_link(announced.local_invite_url)}")
     lines.append(f"<b>{_summary(workers)}</b>")
     paragraphs = "".join(f'<p style="margin:0 0 .5em">{line}</p>' for line in lines)

@@ -1,4 +1,4 @@
-//! The data directory of a local cluster: the server's, plus a browser profile, a log and the last port.
+//! The data directory of a local cluster: the server's, plus a browser profile, logs, the last port and the seen jobs.
 
 use std::fs::{self, File};
 use std::io;
@@ -9,6 +9,8 @@ use crate::user_dirs;
 
 const LOCK: &str = "up.lock";
 const PORT: &str = "port";
+/// Lines of a log that are shown when its program has failed.
+const LOG_LINES: usize = 10;
 
 /// A data directory, locked against other `cluster up` processes until it is dropped.
 pub(crate) struct DataDir {
@@ -63,6 +65,14 @@ impl DataDir {
         self.path.join("server.log")
     }
 
+    pub(super) fn tunnel_log(&self) -> PathBuf {
+        self.path.join("tunnel.log")
+    }
+
+    pub(super) fn seen_jobs(&self) -> PathBuf {
+        self.path.join("seen-jobs")
+    }
+
     pub(super) fn secrets(&self) -> PathBuf {
         self.path.join("secrets.env")
     }
@@ -80,6 +90,14 @@ impl DataDir {
 fn last_port(directory: &Path) -> Option<u16> {
     let text = fs::read_to_string(directory.join(PORT)).ok()?;
     text.trim().parse().ok()
+}
+
+/// Builds the error of a program that has failed, with the end of its log.
+pub(super) fn failure_with_log(what: &str, log: &Path) -> Failure {
+    let text = fs::read_to_string(log).unwrap_or_default();
+    let lines: Vec<&str> = text.lines().collect();
+    let last = lines[lines.len().saturating_sub(LOG_LINES)..].join("\n");
+    Failure::message(format!("{what}. From {}:\n{last}", log.display()))
 }
 
 fn unusable(error: impl std::fmt::Display) -> Failure {

@@ -2,15 +2,16 @@
 
 use std::env;
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader};
+use std::io::{self, BufRead, BufReader, Write};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
-use sdk::Host;
+use sdk::supervision::{Event, Request};
+use sdk::{Host, PublicUrl};
 use shared::secrets;
 
-use super::data_dir::DataDir;
+use super::data_dir::{DataDir, failure_with_log};
 use crate::connection::settings;
 use crate::local::{children, engine};
 use crate::terminal::failure::Failure;
@@ -18,12 +19,10 @@ use crate::terminal::failure::Failure;
 const PROGRAM: &str = "cluster-server";
 const RECLAIM: &str = "RECLAIM_SEC";
 const MAX_SLOTS: &str = "WORKER_MAX_CONCURRENT_JOBS";
-/// Lines of the log that are shown when the server has failed.
-const LOG_LINES: usize = 10;
 
 /// Prefixes of variables that the server would read, but that were set for another server or another program. A
 /// `DATABASE_URL` in the user's shell, for example, must not receive our tables.
-const FOREIGN: [&str; 14] = [
+const FOREIGN: [&str; 15] = [
     "ACME_",
     "ALLOWED_ORIGINS",
     "ASSETS_DIR",
@@ -34,6 +33,7 @@ const FOREIGN: [&str; 14] = [
     "JOB_SIGNING_",
     "LOG_",
     "NODE_ENV",
+    "PUBLIC_URL",
     "SERVER_NAME",
     "TLS_",
     "TRUST_PROXY",
@@ -44,6 +44,9 @@ pub(crate) struct ServerOptions<'a> {
     /// `None` reuses the previous run's port if it is free, and otherwise takes any.
     pub(crate) port: Option<u16>,
     pub(crate) is_local_only: bool,
+    pub(crate) public_url: Option<&'a PublicUrl>,
+    /// A tunnel will connect, whose address is not known yet.
+    pub(crate) has_tunnel: bool,
     /// Replaces the key in the data directory for this run.
     pub(crate) key: Option<String>,
     pub(crate) flags: &'a [String],
@@ -54,6 +57,8 @@ pub(crate) struct Server {
     process: Process,
     pub(crate) host: Host,
     pub(crate) key: String,
+    /// The previous run's port, if this run has another.
+    pub(crate) former_port: Option<u16>,
 }
 
 impl Server {
@@ -76,6 +81,7 @@ impl Server {
         // A server with a certificate also speaks plain HTTP on loopback.
         let url = url.replacen("https://", "http://", 1);
         let host = Host::typed(&url.replacen("://0.0.0.0:", "://127.0.0.1:", 1))?;
+        let former_port = data.last_port().filter(|port| *port != host.port());
         data.save_port(host.port()).map_err(failed)?;
         let key = match options.key {
             Some(key) => Some(key),
@@ -86,7 +92,35 @@ impl Server {
                 "The server did not generate a key: remove CLIENT_API_KEY from its settings",
             )
         })?;
-        Ok(Self { process, host, key })
+        Ok(Self {
+            process,
+            host,
+            key,
+            former_port,
+        })
+    }
+
+    /// Gives the server the address of its tunnel.
+    pub(crate) fn set_public_url(&mut self, url: PublicUrl) {
+        self.send(&Request::SetPublicUrl(url));
+    }
+
+    /// Subscribes to the server's events, which must then be read until they end. Panics on a second call.
+    pub(super) fn events(&mut self) -> impl Iterator<Item = Event> + Send + use<> {
+        self.send(&Request::Subscribe);
+        let output = self.process.child.stdout.take();
+        let lines = BufReader::new(output.expect("stdout is piped, and taken once")).lines();
+        lines
+            .map_while(Result::ok)
+            .filter_map(|line| serde_json::from_str(&line).ok())
+    }
+
+    fn send(&mut self, request: &Request) {
+        let line = serde_json::to_string(request).expect("a request has no unserialisable part");
+        if let Some(input) = &mut self.process.child.stdin {
+            // This fails only if the server has exited, which `check` reports.
+            let _ = writeln!(input, "{line}");
+        }
     }
 
     /// Fails if the server has exited.
@@ -114,10 +148,7 @@ impl Process {
     }
 
     fn failure(&self, what: &str) -> Failure {
-        let log = fs::read_to_string(&self.log).unwrap_or_default();
-        let lines: Vec<&str> = log.lines().collect();
-        let last = lines[lines.len().saturating_sub(LOG_LINES)..].join("\n");
-        Failure::message(format!("{what}. From {}:\n{last}", self.log.display()))
+        failure_with_log(what, &self.log)
     }
 }
 
@@ -177,6 +208,13 @@ fn configure(
     if env::var_os(MAX_SLOTS).is_none() && !own_settings.lines().any(sets_slots) {
         // A server's default would leave most of a workstation idle.
         command.env(MAX_SLOTS, shared::limits::MAX_SLOTS.to_string());
+    }
+    if let Some(url) = options.public_url {
+        command.env("PUBLIC_URL", url.to_string());
+        command.env("BASE_PATH", url.host().base_path());
+    }
+    if options.has_tunnel {
+        command.env("TRUST_PROXY", "local");
     }
     // In the data directory, the server reads the .env there and not that of the user's project.
     command.current_dir(data.path()).args(options.flags);

@@ -1,15 +1,11 @@
 //! Restarts of the worker's browser, with exponential backoff.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::{PageError, WorkerOptions, WorkerPage};
+use crate::local::backoff::Backoff;
 use crate::terminal::failure::Failure;
 use crate::terminal::{interrupt, output};
-
-const FIRST_DELAY: Duration = Duration::from_secs(1);
-const MAX_DELAY: Duration = Duration::from_secs(60);
-/// A browser that has run this long resets the backoff.
-const STABLE_AFTER: Duration = Duration::from_secs(120);
 
 /// Works until an interrupt, and replaces the browser whenever it fails. Fails if a restart cannot help.
 pub(crate) fn keep_working(mut page: WorkerPage<'_>) -> Result<(), Failure> {
@@ -62,33 +58,4 @@ fn restart<'o>(
         }
     }
     Ok(None)
-}
-
-#[derive(Debug, Default)]
-struct Backoff(Option<Duration>);
-
-impl Backoff {
-    fn next_delay(&mut self) -> Duration {
-        let delay = self.0.map_or(FIRST_DELAY, |last| MAX_DELAY.min(2 * last));
-        *self.0.insert(delay)
-    }
-
-    fn record_uptime(&mut self, uptime: Duration) {
-        self.0.take_if(|_| uptime >= STABLE_AFTER);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn delays_double_up_to_a_minute_until_a_browser_stays_up() {
-        let mut backoff = Backoff::default();
-        let delays = [0, 0, 0, 119, 0, 0, 0, 0, 120, 0].map(|uptime| {
-            backoff.record_uptime(Duration::from_secs(uptime));
-            backoff.next_delay().as_secs()
-        });
-        assert_eq!(delays, [1, 2, 4, 8, 16, 32, 60, 60, 1, 2]);
-    }
 }

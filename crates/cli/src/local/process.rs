@@ -2,7 +2,7 @@
 
 use std::io::{self, Read};
 use std::path::Path;
-use std::process::{Child, ChildStdin, ChildStdout, Command};
+use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus};
 use std::time::{Duration, Instant};
 
 use crate::local::children;
@@ -24,10 +24,10 @@ pub(super) struct Process {
 }
 
 impl Process {
-    /// Spawns the child. On Unix, the directory `profile` is removed after it ends.
-    pub(super) fn start(mut command: Command, profile: &Path) -> io::Result<Self> {
+    /// Spawns the child. On Unix, the directory `scratch` is removed after it ends.
+    pub(super) fn start(mut command: Command, scratch: &Path) -> io::Result<Self> {
         children::adopt(&mut command);
-        spawn_guarded(command, profile)
+        spawn_guarded(command, scratch)
     }
 
     /// Takes the child's stderr. Panics on a second call.
@@ -40,6 +40,17 @@ impl Process {
     pub(super) fn pipes(&mut self) -> (ChildStdin, ChildStdout) {
         let pipes = self.child.stdin.take().zip(self.child.stdout.take());
         pipes.expect("stdin and stdout are piped, and taken once")
+    }
+
+    /// Returns `None` while the child runs.
+    pub(super) fn exit_status(&mut self) -> Option<ExitStatus> {
+        self.child.try_wait().ok().flatten()
+    }
+
+    /// Kills a child that would not exit by itself when it is dropped.
+    pub(super) fn kill(&mut self) {
+        // This fails only if it has ended.
+        let _ = self.child.kill();
     }
 
     /// Waits for a clean exit: Node exits when its stdin closes, and Chromium has been asked to close.
@@ -70,13 +81,13 @@ impl Drop for Process {
 /// Starts the guard before the child, so that a kill at any instant leaves nothing running. The child's process group
 /// must therefore exist first: a placeholder creates it, and ends once the child has joined.
 #[cfg(unix)]
-fn spawn_guarded(mut command: Command, profile: &Path) -> io::Result<Process> {
+fn spawn_guarded(mut command: Command, scratch: &Path) -> io::Result<Process> {
     use std::os::unix::process::CommandExt;
 
     let mut placeholder = shell("read -r _").spawn()?;
     let group = placeholder.id();
     let mut guard = shell(GUARD);
-    let guard = guard.arg(group.to_string()).arg(profile).spawn();
+    let guard = guard.arg(group.to_string()).arg(scratch).spawn();
     let process =
         guard.and_then(
             |mut guard| match command.process_group(group.cast_signed()).spawn() {

@@ -1,0 +1,86 @@
+//! Keeps the computer awake while a job runs on devices. The screen may still turn off.
+
+use std::time::{Duration, Instant};
+
+use keepawake::KeepAwake;
+use sdk::views::JobView;
+use sdk::{CallError, Client};
+use shared::api::ControlState;
+
+use crate::terminal::{interrupt, output};
+
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// How long work that has lost its devices keeps the computer awake. The user has usually left long ago, so the computer
+/// would sleep at once, and no device could return. The notification about such work is sent after ten minutes.
+const WAITING_GRACE: Duration = Duration::from_secs(15 * 60);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Activity {
+    /// A device has a job, or is loading it.
+    Running,
+    /// A job waits for a device, or a script is between two jobs.
+    Waiting,
+    Idle,
+}
+
+/// Runs until an interrupt, or until the system refuses. It needs a thread of its own, because Windows ties the request
+/// to the thread.
+pub(crate) fn keep_awake(client: &Client) {
+    let mut inhibitor = None;
+    let mut ran_at = Instant::now();
+    while !interrupt::is_requested() {
+        // A server that is too busy to respond has not finished its work.
+        let activity = activity(client).unwrap_or(Activity::Waiting);
+        if activity == Activity::Running {
+            ran_at = Instant::now();
+            if inhibitor.is_none() {
+                match inhibit() {
+                    Ok(new) => inhibitor = Some(new),
+                    Err(error) => return report(&error),
+                }
+            }
+        } else if activity == Activity::Idle || ran_at.elapsed() > WAITING_GRACE {
+            inhibitor = None;
+        }
+        interrupt::sleep(POLL_INTERVAL);
+    }
+}
+
+fn activity(client: &Client) -> Result<Activity, CallError> {
+    let unfinished = [("status", "unfinished")];
+    let mut jobs = client.jobs(&unfinished)?.parsed.jobs;
+    jobs.retain(|job| job.control_state == ControlState::Running);
+    let has_device = |job: &JobView| job.waiting.is_none() || job.loading.is_some();
+    Ok(if jobs.iter().any(has_device) {
+        Activity::Running
+    } else if !jobs.is_empty() || !client.sessions(&unfinished)?.is_empty() {
+        Activity::Waiting
+    } else {
+        Activity::Idle
+    })
+}
+
+fn inhibit() -> keepawake::Result<KeepAwake> {
+    let create = |blocks_sleep| {
+        keepawake::Builder::default()
+            .app_name("Cluster")
+            .reason("A job is running")
+            .idle(true)
+            .sleep(blocks_sleep)
+            .create()
+    };
+    // Linux desktops have idle timers of their own, which only a lock on sleep stops. A remote session may not take that
+    // lock. On macOS and Windows it would also overrule the lid or the power button.
+    match cfg!(target_os = "linux") {
+        true => create(true).or_else(|_| create(false)),
+        false => create(false),
+    }
+}
+
+fn report(error: &keepawake::Error) {
+    output::err(&format!(
+        "Note: cannot keep this computer awake ({}). Turn off sleep in its power settings for long jobs. \
+         --allow-sleep omits this note.",
+        output::one_line(&error.to_string())
+    ));
+}
