@@ -93,6 +93,11 @@ fn reading_options(store: Store, fields: Fields) -> Element {
             ],
         ))
         .child(fields.line(
+            Field::Missing,
+            "Mark for missing values",
+            "Such as *** or -999.",
+        ))
+        .child(fields.line(
             Field::List,
             "Key of the list in a JSON object",
             "Such as features, or data.rows.",

@@ -93,6 +93,8 @@ pub enum Field {
     Types,
     /// `fill` to accept rows that omit their last cells.
     Ragged,
+    /// The mark for missing values in a table.
+    Missing,
     /// The key of the list in a JSON object.
     List,
 }
@@ -141,7 +143,7 @@ pub fn item_example(language: &str, code: &str) -> Option<&'static str> {
 
 impl Field {
     /// All fields, in the order in which a draft is stored. New fields must go at the end.
-    pub const ALL: [Self; 48] = [
+    pub const ALL: [Self; 49] = [
         Self::Code,
         Self::Args,
         Self::TimeoutMs,
@@ -189,11 +191,12 @@ impl Field {
         Self::Grid,
         Self::Types,
         Self::Ragged,
+        Self::Missing,
         Self::List,
     ];
 
     /// The options for reading a file. Their ids are their names in the API and in `cluster map`.
-    pub const READING: [Self; 3] = [Self::Types, Self::Ragged, Self::List];
+    pub const READING: [Self; 4] = [Self::Types, Self::Ragged, Self::Missing, Self::List];
 
     /// The fields that limit who runs, checks or sees a job. Both forms share them.
     pub const RESTRICTIONS: [Self; 3] = [Self::Group, Self::Private, Self::VerifyOn];
@@ -260,6 +263,7 @@ impl Field {
             Self::Grid => "grid",
             Self::Types => "types",
             Self::Ragged => "ragged",
+            Self::Missing => "missing",
             Self::List => "list",
         }
     }
@@ -311,6 +315,7 @@ impl Field {
             | Self::Grid
             | Self::Types
             | Self::Ragged
+            | Self::Missing
             | Self::List
             | Self::AllowDowngrade => "",
         }

@@ -30,6 +30,8 @@ export interface Reading {
   readonly comment?: string;
   /** With `fill`, rows may omit their last empty cells. */
   readonly ragged?: 'reject' | 'fill';
+  /** The table's own mark for missing values, such as `***`. */
+  readonly missing?: string;
   /** The key of the list in a JSON object, such as `features`. */
   readonly list?: string;
 }

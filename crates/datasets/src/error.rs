@@ -16,7 +16,7 @@ pub enum DatasetError {
     Io(#[from] io::Error),
 
     #[error(
-        "Unknown option '{0}'; the options are format, types, header, delimiter, quote, comment, ragged, list, encoding and sheet."
+        "Unknown option '{0}'; the options are format, types, header, delimiter, quote, comment, ragged, missing, list, encoding and sheet."
     )]
     UnknownOption(String),
     #[error("{option} cannot be '{value}'; it must be {allowed}.")]
@@ -111,7 +111,7 @@ pub enum DatasetError {
     /// A cell that does not fit the type requested in `types`.
     #[error(
         "Line {line} has '{value}' in column '{column}', which cannot be read as {kind} without doubt or \
-         loss; correct it, or set types={column}:text."
+         loss; correct it, set missing={value} if that marks a missing value, or set types={column}:text."
     )]
     Cell {
         line: u64,

@@ -1,10 +1,12 @@
 //! The reader for grids: each line is `NAME=VALUES`, and each combination of values becomes an item.
 
+mod list;
+mod logarithmic;
 mod values;
 
 use shared::api::{Column, DataFormat, DatasetSummary};
 
-pub use values::{number_as_text, typed_value};
+pub use list::{text_note, typed_value};
 
 use crate::error::{DatasetError, excerpt};
 use crate::items::Items;
@@ -110,12 +112,11 @@ fn parse(text: Text<'_>) -> Result<Vec<Parameter>, DatasetError> {
         let mut prefix = vec![if parameters.is_empty() { b'{' } else { b',' }];
         write_text(name.as_bytes(), &mut prefix);
         prefix.push(b':');
-        let parsed = Values::parse(values).map_err(invalid)?;
-        let note = parsed.note(name, values);
+        let (values, note) = Values::parse(name, values).map_err(invalid)?;
         parameters.push(Parameter {
             name: name.to_owned(),
             prefix,
-            values: parsed,
+            values,
             note,
         });
     }

@@ -25,7 +25,7 @@ use std::fs::File;
 use shared::api::{DataFormat, DatasetSummary};
 
 pub use error::DatasetError;
-pub use grid::{number_as_text, typed_value};
+pub use grid::{text_note, typed_value};
 pub use items::Sink;
 pub use options::{Header, Options, Quoting};
 

@@ -26,6 +26,8 @@ pub struct Options {
     pub comment: Option<u8>,
     /// Whether rows may omit trailing empty cells (`ragged=fill`). Otherwise such a row may have been cut off.
     pub has_short_rows: bool,
+    /// The text that marks a missing value in a table, which becomes null.
+    pub missing: Option<String>,
     /// The key of the list in a JSON object whose elements are the items, with dots between nested keys.
     pub list: Option<String>,
     /// Size limit of one item.
@@ -70,6 +72,7 @@ impl Default for Options {
             quoting: Quoting::Auto,
             comment: None,
             has_short_rows: false,
+            missing: None,
             list: None,
             max_item_bytes: 1024 * 1024,
             max_decompressed_bytes: 8 << 30,
@@ -101,6 +104,14 @@ impl Options {
                     options.has_short_rows = value == "fill"
                 }
                 "ragged" => return Err(invalid_value("ragged", value, "fill or reject")),
+                "missing" if value.trim().is_empty() => {
+                    return Err(invalid_value(
+                        "missing",
+                        value,
+                        "a text such as *** or -999",
+                    ));
+                }
+                "missing" => options.missing = Some(value.trim().to_owned()),
                 "list" => options.list = Some(value.to_owned()),
                 _ => return Err(DatasetError::UnknownOption(name.to_owned())),
             }
@@ -122,8 +133,9 @@ impl Options {
         if requested != Auto && requested != found && (is_binary(requested) || is_binary(found)) {
             return Err(DatasetError::WrongFormat { requested, found });
         }
-        let rules: [(_, _, &[DataFormat]); 9] = [
+        let rules: [(_, _, &[DataFormat]); 10] = [
             ("ragged", self.has_short_rows, &[Csv, Xlsx]),
+            ("missing", self.missing.is_some(), &[Csv, Xlsx]),
             ("list", self.list.is_some(), &[Json]),
             ("types", !self.types.is_empty(), &[Csv, Xlsx]),
             ("header", self.header != Header::Auto, &[Csv, Xlsx]),
@@ -291,7 +303,7 @@ mod tests {
             (
                 "fromat",
                 "csv",
-                "format, types, header, delimiter, quote, comment, ragged, list, encoding and sheet",
+                "format, types, header, delimiter, quote, comment, ragged, missing, list, encoding and sheet",
             ),
             ("format", "excel", "one of: auto, ndjson"),
             ("types", "zip:int", "one of: text, number"),

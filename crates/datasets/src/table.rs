@@ -9,6 +9,7 @@ mod column;
 mod date;
 mod dialect;
 mod header;
+mod missing;
 mod number;
 mod record;
 mod row;
@@ -28,6 +29,7 @@ use crate::options::Options;
 use crate::string::write_text;
 use column::{Column, Inference};
 use header::{HEAD_BYTES, HEAD_ROWS, Layout, OwnedRow};
+use missing::Blanked;
 use row::{Row, Source};
 
 /// Maximum number of notes; more would bury the important ones.
@@ -95,6 +97,26 @@ pub(crate) fn read_workbook(
 }
 
 fn read(
+    table: &mut dyn Source,
+    options: &Options,
+    items: Items<'_>,
+    format: DataFormat,
+) -> Result<DatasetSummary, DatasetError> {
+    let Some(mark) = &options.missing else {
+        return read_rows(table, options, items, format);
+    };
+    let mut table = Blanked::new(table, mark);
+    let mut summary = read_rows(&mut table, options, items, format)?;
+    if !table.has_found_mark {
+        let mark = excerpt(mark.as_bytes());
+        summary.notes.push(format!(
+            "No cell is '{mark}', which was given as the mark for missing values"
+        ));
+    }
+    Ok(summary)
+}
+
+fn read_rows(
     table: &mut dyn Source,
     options: &Options,
     mut items: Items<'_>,

@@ -874,6 +874,14 @@ fn grid_counts_in_exact_decimals_and_varies_its_last_parameter_fastest() {
         ("1..3.5", "1 2 3"),
         ("1e3..2e3..1e3", "1000 2000"),
         ("7..7", "7"),
+        ("True,FALSE", "true false"),
+        (".5,-.25,None,NA", "0.5 -0.25 null null"),
+        ("l1,None,NA", r#""l1" "None" "NA""#),
+        ("sin(x),cos(x)", r#""sin(x)" "cos(x)""#),
+        ("1e-4..0.1..x10", "0.0001 0.001 0.01 0.1"),
+        ("1..20..x2", "1 2 4 8 16"),
+        ("3..0.03..x0.1", "3 0.3 0.03"),
+        ("1..100..log5", "1 3.16227766017 10 31.6227766017 100"),
         ("a, 1.5,true,007,../b", r#""a" 1.5 true "007" "../b""#),
         (r#"["a,b","1",[2]]"#, r#""a,b" "1" [2]"#),
     ] {
@@ -903,6 +911,12 @@ fn invalid_grid_is_refused_before_any_item_is_generated() {
         ("x", "NAME=VALUES"),
         ("x=0...5", "no valid range"),
         ("x=0..1..0,5", "no valid range"),
+        ("x=logspace(-4,-1,4)", "x10"),
+        ("x=(1,2),(3,4)", "a JSON list"),
+        ("x=0..8..x2", "no valid logarithmic range"),
+        ("x=1..8..x1", "no valid logarithmic range"),
+        ("x=8..1..x2", "no valid logarithmic range"),
+        ("x=1..8..log1e9", "no valid logarithmic range"),
         ("x=0..1e99", "more digits"),
         ("x=1..1e15\ny=1..1e15", "exceed the limit"),
     ] {
@@ -920,6 +934,23 @@ fn placeholders_are_missing_values_among_numbers_but_not_among_text() {
     assert!(diagnostics(file, &[]).contains("types=wing:text"));
     assert!(read(file, &[("types", "wing:text")]).unwrap().0[1].ends_with(r#""NA"}"#));
     assert_eq!(items("1.5,NA\nNA,2\n3,4\n").len(), 3, "there is no header");
+}
+
+#[test]
+fn own_mark_for_missing_values_is_read_with_the_option_that_the_messages_name() {
+    let file = "year,mean\n1880,***\n1881,-.18\n1882,.07\n";
+    for options in [&[][..], &[("types", "mean:number")]] {
+        assert!(diagnostics(file, options).contains("missing=***"));
+    }
+    let (found, _) = read(file, &[("missing", "***")]).unwrap();
+    assert_eq!(
+        found[..2].concat(),
+        r#"{"year":1880,"mean":null}{"year":1881,"mean":-0.18}"#
+    );
+    let (found, _) = read("a,b\n1, -999.0\n2,-9990\n", &[("missing", "-999")]).unwrap();
+    assert_eq!(found.concat(), r#"{"a":1,"b":null}{"a":2,"b":-9990}"#);
+    assert!(diagnostics(file, &[("missing", "**")]).contains("No cell is '**'"));
+    assert!(read("{\"a\":1}\n", &[("missing", "***")]).is_err());
 }
 
 #[test]
@@ -952,8 +983,25 @@ fn list_inside_an_object_is_read_with_the_option_that_the_message_names() {
 #[test]
 fn numbers_that_arrive_as_text_get_a_note() {
     assert!(diagnostics("1\n2.5\n", &[]).contains("format=ndjson"));
-    assert!(diagnostics("x=1,.5", GRID).contains(".5 of x arrives as text"));
-    for grid in ["x=0.1..0.5", "x=1-5", "x=1:5"] {
+    for value in ["+5", "1_000", "inf", "7-9"] {
+        let said = diagnostics(format!("x=1,{value}"), GRID);
+        assert!(
+            said.contains(&format!("{value} of x arrives as text")),
+            "{said}"
+        );
+    }
+    assert!(diagnostics("x=l1,None", GRID).contains("is written null"));
+    assert!(diagnostics("x=3,None", GRID).contains("None of x became null"));
+    assert_eq!(diagnostics("x=2026-01-31,../a,1.2.3,top", GRID), "");
+    for grid in [
+        "x=0.1..0.5",
+        "x=1-5",
+        "x=1:5",
+        "x=1e-4:1e-2",
+        "x=1 to 5",
+        "x=range(5)",
+        "x=a..z",
+    ] {
         assert!(diagnostics(grid, GRID).contains("only one value"), "{grid}");
     }
     assert_eq!(diagnostics("1\ntwo\n", &[]), "");

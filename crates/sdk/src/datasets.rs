@@ -34,6 +34,8 @@ pub struct ReadOptions {
     pub comment: Option<String>,
     /// `fill` or `reject`.
     pub ragged: Option<String>,
+    /// The text that marks a missing value.
+    pub missing: Option<String>,
     /// The key of a list in a JSON object.
     pub list: Option<String>,
 }
@@ -51,6 +53,7 @@ impl ReadOptions {
             ("quote", &self.quote),
             ("comment", &self.comment),
             ("ragged", &self.ragged),
+            ("missing", &self.missing),
             ("list", &self.list),
         ];
         let given = parameters

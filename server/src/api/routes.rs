@@ -393,6 +393,7 @@ fn data() -> Vec<Route> {
                         one_of("reject, fill"),
                         "whether rows may omit their last empty cells",
                     )
+                    .query("missing", text(), "the mark for missing values in a table")
                     .query("list", text(), "the key of the list in a JSON object")
                     .query(
                         "encoding",

@@ -63,7 +63,8 @@ fn named(text: &str, file: &str, name: &str) -> String {
 }
 
 /// Reading options, which have the same names as query parameters and as flags.
-const OPTIONS: [&str; 10] = [
+const OPTIONS: [&str; 11] = [
+    "missing",
     "ragged",
     "list",
     "format",
@@ -83,7 +84,15 @@ const OPTIONS: [&str; 10] = [
 pub(crate) fn with_flags(message: &str) -> String {
     let (problem, advice) = message.split_at(message.rfind("; ").unwrap_or(message.len()));
     let mut advice = advice.to_owned();
-    // A column name may need shell quoting.
+    // A mark for missing values and a column name may need shell quoting.
+    if let Some((before, rest)) = advice.split_once(" missing=")
+        && let Some((mark, after)) = rest.rsplit_once(" if that ")
+    {
+        advice = format!(
+            "{before} --missing {} if that {after}",
+            output::shell_quoted(mark)
+        );
+    }
     if let Some((before, rest)) = advice.split_once(" types=")
         && let Some((column, after)) = rest.rsplit_once(':')
     {

@@ -2,10 +2,12 @@
 
 use std::io::Write;
 
+use serde_json::Value;
 use serde_json::value::RawValue;
-use serde_json::{Number, Value};
 use shared::api::ColumnType;
 use shared::limits::MAX_SAFE_INTEGER;
+
+use super::{list, logarithmic};
 
 pub(super) enum Values {
     /// JSON texts.
@@ -20,15 +22,16 @@ pub(super) enum Values {
 }
 
 impl Values {
-    /// The error completes a sentence about the parameter.
-    pub(super) fn parse(text: &str) -> Result<Self, &'static str> {
+    /// Also returns a note if the values were probably meant otherwise. The error completes a sentence about the parameter.
+    pub(super) fn parse(name: &str, text: &str) -> Result<(Self, Option<String>), &'static str> {
         if text.starts_with('[') {
             let list: Vec<&RawValue> = serde_json::from_str(text)
                 .map_err(|_| "starts with '[', but is no JSON list; write it like flat,round")?;
             return match list.is_empty() {
                 true => Err("has no values; give at least one"),
-                false => Ok(Self::List(
-                    list.iter().map(|it| it.get().to_owned()).collect(),
+                false => Ok((
+                    Self::List(list.iter().map(|it| it.get().to_owned()).collect()),
+                    None,
                 )),
             };
         }
@@ -37,18 +40,19 @@ impl Values {
             text.split_once("..")
                 .is_some_and(|(start, _)| start.trim().parse::<f64>().is_ok())
         };
-        let list = text.split(',').map(str::trim);
-        if list.clone().any(is_range) {
-            return Self::range(text);
+        let of_list = |list: &[Value]| Self::List(list.iter().map(Value::to_string).collect());
+        if !text.split(',').any(is_range) {
+            let list = list::parse(text)?;
+            return Ok((of_list(&list), list::note(name, text, &list)));
         }
-        if list.clone().any(str::is_empty) {
-            return Err(
-                "has an empty value; write a list like flat,round or a range like 0..15..0.5",
-            );
+        if let Some(list) = logarithmic::parse(text) {
+            return Ok((of_list(&list?), None));
         }
-        Ok(Self::List(
-            list.map(|it| typed_value(it).to_string()).collect(),
-        ))
+        let range = Self::range(text)?;
+        let note = (range.count() == 1).then(|| {
+            format!("The parameter {name:.40} has only one value; a range is START..STOP..STEP, and its default step is 1")
+        });
+        Ok((range, note))
     }
 
     fn range(text: &str) -> Result<Self, &'static str> {
@@ -58,7 +62,7 @@ impl Values {
             Some(&[start, stop, step]) => [start, stop, step],
             _ => {
                 return Err(
-                    "is no valid range; write START..STOP or START..STOP..STEP, like 0..15..0.5",
+                    "is no valid range; write START..STOP or START..STOP..STEP, like 0..15..0.5, or 1e-4..0.1..x10 for a logarithmic one",
                 );
             }
         };
@@ -90,20 +94,6 @@ impl Values {
         })
     }
 
-    /// Returns a note if the `typed` values were probably meant otherwise.
-    pub(super) fn note(&self, name: &str, typed: &str) -> Option<String> {
-        let is_like_range = typed.contains(['-', ':'])
-            && typed.split(['-', ':']).all(|it| it.parse::<f64>().is_ok());
-        if self.count() == 1 && (is_like_range || matches!(self, Self::Range { .. })) {
-            return Some(format!(
-                "The parameter {name:.40} has only one value; a range is START..STOP..STEP, and its default step is 1"
-            ));
-        }
-        typed
-            .split(',')
-            .find_map(|it| number_as_text(name, it.trim()))
-    }
-
     pub(super) fn count(&self) -> u64 {
         match self {
             Self::List(list) => list.len() as u64,
@@ -133,14 +123,18 @@ impl Values {
     }
 
     pub(super) fn kind(&self) -> ColumnType {
-        match self {
-            Self::List(list) if list.iter().all(|it| it == "true" || it == "false") => {
-                ColumnType::Boolean
-            }
-            Self::List(list) if list.iter().any(|it| it.parse::<f64>().is_err()) => {
-                ColumnType::Text
-            }
-            Self::List(_) | Self::Range { .. } => ColumnType::Number,
+        let Self::List(list) = self else {
+            return ColumnType::Number;
+        };
+        let present = || list.iter().filter(|it| *it != "null");
+        if present().next().is_none() {
+            ColumnType::Text
+        } else if present().all(|it| it == "true" || it == "false") {
+            ColumnType::Boolean
+        } else if present().all(|it| it.parse::<f64>().is_ok()) {
+            ColumnType::Number
+        } else {
+            ColumnType::Text
         }
     }
 
@@ -177,39 +171,4 @@ fn decimal(text: &str) -> Option<(i128, i32)> {
     let exponent =
         i32::from(exponent.parse::<i8>().ok()?) - i32::from(u8::try_from(fraction.len()).ok()?);
     Some((format!("{whole}{fraction}").parse().ok()?, exponent))
-}
-
-/// Parses a JSON number, boolean or null. Anything else is a string, including an integer that would lose digits.
-pub fn typed_value(text: &str) -> Value {
-    match text {
-        "true" => Value::Bool(true),
-        "false" => Value::Bool(false),
-        "null" => Value::Null,
-        text => {
-            let number: Option<Number> = text.parse().ok();
-            let is_exact = |number: &Number| {
-                let is_whole = text
-                    .bytes()
-                    .all(|byte| byte.is_ascii_digit() || byte == b'-');
-                !is_whole
-                    || number
-                        .as_i64()
-                        .is_some_and(|it| it.unsigned_abs() <= MAX_SAFE_INTEGER)
-            };
-            number
-                .filter(is_exact)
-                .map_or_else(|| text.into(), Value::Number)
-        }
-    }
-}
-
-/// Returns a note if `typed` looks like a number, but [`typed_value`] makes it text.
-pub fn number_as_text(name: &str, typed: &str) -> Option<String> {
-    let is_numeric = typed
-        .replace(['_', ','], "")
-        .parse::<f64>()
-        .is_ok_and(f64::is_finite);
-    (is_numeric && typed_value(typed).is_string()).then(|| {
-        format!("The value {typed:.40} of {name:.40} arrives as text; numbers are written like 0.5, -7 or 1e6, with at most 15 digits")
-    })
 }

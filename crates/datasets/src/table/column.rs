@@ -239,10 +239,13 @@ impl Inference {
                 .bytes()
                 .all(|byte| byte.is_ascii_digit())
         {
+            let Example { line, text } = first_text_cell;
+            let advice = match is_one_of(text.as_bytes(), &MISSING) {
+                true => format!("types={name}:number reads such cells as missing numbers"),
+                false => format!("set missing={text} if that marks a missing value"),
+            };
             notes.push(format!(
-                "Column '{name}' is text, because line {} has '{}', where most cells are numbers or dates{}",
-                first_text_cell.line, first_text_cell.text,
-                match is_one_of(first_text_cell.text.as_bytes(), &MISSING) { true => format!("; types={name}:number reads such cells as missing numbers"), false => String::new(), }
+                "Column '{name}' is text, because line {line} has '{text}', where most cells are numbers or dates; {advice}"
             ));
         } else if let Some(unit) = &self.unit
             && unit.cells == self.seen

@@ -13,7 +13,7 @@ pub(crate) struct InputArgs {
     /// The data: files (also .gz or .zst), glob patterns, directories, or - for standard input. Several are concatenated (required, or --grid)
     #[arg(long, value_name = "PATH", num_args = 1..)]
     pub(crate) input: Vec<String>,
-    /// Make one item for each combination of values: a list like shape=flat,round, or a range like angle=0..15..0.5 (START..STOP[..STEP], with both ends). The last varies fastest (repeatable)
+    /// Make one item for each combination of values: a list like shape=flat,round, or a range like angle=0..15..0.5 (START..STOP[..STEP], with both ends), or a logarithmic one like rate=1e-4..0.1..x10. The last varies fastest (repeatable)
     #[arg(long, value_name = "NAME=VALUES", conflicts_with = "input")]
     pub(super) grid: Vec<String>,
     /// Input format: csv, ndjson, json, xlsx, parquet, lines, or files to make each file one item [default: detected from the name and content]
@@ -40,6 +40,9 @@ pub(crate) struct InputArgs {
     /// Rows with too few cells: fill them with null, or reject them [default: reject]
     #[arg(long, value_name = "POLICY")]
     ragged: Option<String>,
+    /// The file's own mark for missing values, such as '***' or -999; such cells become null
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    missing: Option<String>,
     /// Read the list under this key of a JSON object, such as features or data.rows
     #[arg(long, value_name = "KEY")]
     list: Option<String>,
@@ -74,6 +77,7 @@ impl InputArgs {
             quote: self.quote.clone(),
             comment: self.comment.clone(),
             ragged: self.ragged.clone(),
+            missing: self.missing.clone(),
             list: self.list.clone(),
         })
     }

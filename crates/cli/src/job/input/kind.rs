@@ -118,9 +118,10 @@ pub(super) fn options_for(path: &Path, options: &ReadOptions) -> ReadOptions {
         delimiter,
         quote,
         ragged,
+        missing,
         ..
     } = options;
-    let is_table = [types, header, delimiter, quote, ragged]
+    let is_table = [types, header, delimiter, quote, ragged, missing]
         .iter()
         .any(|it| it.is_some());
     let implied = match name.rsplit_once('.').map_or("", |(_, extension)| extension) {

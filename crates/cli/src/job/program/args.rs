@@ -1,6 +1,6 @@
 //! `--arg` and `--args-json`: the program's `args` object.
 
-use datasets::{number_as_text, typed_value};
+use datasets::{text_note, typed_value};
 use serde_json::{Map, Value};
 use shared::api::Args;
 
@@ -33,7 +33,7 @@ fn field(typed: &str) -> Result<(String, Value), Failure> {
             "--arg {typed} has no value; write --arg {typed}=VALUE"
         ))
     })?;
-    run_notes::print(number_as_text(name, text).as_slice());
+    run_notes::print(text_note(name, text).as_slice());
     Ok((name.to_owned(), typed_value(text)))
 }
 
