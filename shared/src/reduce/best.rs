@@ -27,7 +27,7 @@ pub type Top = Best<true>;
 pub type Bottom = Best<false>;
 
 impl<const IS_TOP: bool> Best<IS_TOP> {
-    /// Returns `None` if the result or its field is `null`, unless that stands for the infinity that would have won.
+    /// Returns `None` if the result or its field is `null`, but an error if that stands for the infinity that would have won.
     fn score(&self, result: &ShardResult) -> Result<Option<Number>, ReduceError> {
         let properties = Properties::of(result)?;
         let plain = || {
@@ -41,7 +41,11 @@ impl<const IS_TOP: bool> Best<IS_TOP> {
         let is_null = properties.is_null(&self.field)
             || result.value.as_deref().is_none_or(|it| it == "null");
         let winner = if IS_TOP { "Infinity" } else { "-Infinity" };
-        match is_null && !nulled(result).any(|was| was == winner) {
+        match is_null {
+            true if nulled(result).any(|was| was == winner) => Err(ReduceError::InfiniteScore {
+                field: self.field.clone(),
+                infinity: winner,
+            }),
             true => Ok(None),
             false => properties.required(&self.field, Self::NAME).map(Some),
         }

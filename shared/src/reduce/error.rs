@@ -19,6 +19,14 @@ pub enum ReduceError {
         reducer: &'static str,
         field: String,
     },
+    /// The score is the infinity that would have won. Only its own shard fails.
+    #[error(
+        "{field} is {infinity}, which cannot be ranked; return a finite number, or null to leave the result out"
+    )]
+    InfiniteScore {
+        field: String,
+        infinity: &'static str,
+    },
     #[error("{0}.")]
     Value(#[from] ValueError),
     /// `"*"` met more names than a state may hold.

@@ -514,6 +514,11 @@ impl Job {
         }
         match reducer.fold(&mut self.reducer_state, shard, &result) {
             Ok(()) => self.complete_shard(worker, shard, result),
+            Err(error @ ReduceError::InfiniteScore { .. }) => {
+                let message = format!("RangeError: {error}");
+                let failed = ShardResult::failed(ResultStatus::Threw, result.duration_us, message);
+                self.fold(worker, shard, failed);
+            }
             Err(error) => {
                 self.contribution(worker).failed += 1;
                 let cause = why_it_failed(&error, shard, &result);
