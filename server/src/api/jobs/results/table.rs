@@ -169,6 +169,7 @@ impl Table {
     }
 
     fn rewind(&mut self) {
+        self.rows.generated = None;
         self.rows.source.rewind();
     }
 

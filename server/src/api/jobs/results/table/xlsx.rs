@@ -22,7 +22,7 @@ const PACKED_CELL_BYTES: u64 = 16;
 /// Writes the table as a workbook, using `directory` for temporary files. The returned file is rewound and already
 /// unlinked. `input` has the dataset's column types, if it has any.
 pub(in super::super) async fn write(
-    table: Table,
+    mut table: Table,
     input: &[Column],
     directory: TempDir,
 ) -> Result<File, ApiError> {
@@ -32,7 +32,8 @@ pub(in super::super) async fn write(
         .map(|it| &it.name)
         .collect();
     let names = table.columns.iter().take(table.item_columns);
-    let has_dates: Vec<bool> = names.map(|name| !texts.contains(name)).collect();
+    let mut has_dates: Vec<bool> = names.map(|name| !texts.contains(name)).collect();
+    keep_date_columns(&mut table, &mut has_dates).await?;
     let mut sheet = blocking(move || Sheet::begin(table, has_dates, directory)).await?;
     while let Some(page) = sheet.table.next().await? {
         sheet = blocking(move || sheet.add(&page)).await?;
@@ -42,9 +43,29 @@ pub(in super::super) async fn write(
     blocking(move || sheet.finish()).await
 }
 
+/// Clears the columns in which any value is not a date, so that no column mixes dates and text. It reads no further than
+/// it must, which for most tables is one page.
+async fn keep_date_columns(table: &mut Table, has_dates: &mut [bool]) -> Result<(), ApiError> {
+    while has_dates.contains(&true)
+        && let Some(page) = table.next().await?
+    {
+        for cells in table.cells(&page) {
+            for (has_dates, cell) in has_dates.iter_mut().zip(&cells).filter(|it| *it.0) {
+                *has_dates = match value(cell) {
+                    Value::None => true,
+                    Value::Text(text) => date(&text).is_some(),
+                    Value::Boolean(_) | Value::Number(_) => false,
+                };
+            }
+        }
+    }
+    table.rewind();
+    Ok(())
+}
+
 struct Sheet {
     table: Table,
-    /// For each column of the input, whether its strings may be dates.
+    /// For each column of the input, whether its strings are dates.
     has_dates: Vec<bool>,
     directory: TempDir,
     workbook: Workbook,
@@ -169,14 +190,14 @@ fn value(cell: &Cell<'_>) -> Value {
     }
 }
 
-/// Parses an ISO 8601 date that a workbook holds without loss: from 1900 on, to the millisecond, and without a zone.
+/// Parses an ISO 8601 date that a workbook holds: from 1900 on, and without a zone. Digits beyond the millisecond are cut.
 fn date(text: &str) -> Option<ExcelDateTime> {
-    const PATTERN: &[u8] = b"0000-00-00T00:00:00.000";
+    const PATTERN: &[u8] = b"0000-00-00T00:00:00.000000000";
     let fits =
         |(byte, wanted): (u8, &u8)| byte == *wanted || (*wanted == b'0' && byte.is_ascii_digit());
     let is_iso =
-        matches!(text.len(), 10 | 16 | 19 | 21..=23) && text.bytes().zip(PATTERN).all(fits);
-    is_iso.then(|| ExcelDateTime::parse_from_str(text).ok())?
+        matches!(text.len(), 10 | 16 | 19 | 21..=29) && text.bytes().zip(PATTERN).all(fits);
+    is_iso.then(|| ExcelDateTime::parse_from_str(&text[..text.len().min(23)]).ok())?
 }
 
 fn is_long_integer(number: &str) -> bool {
@@ -191,6 +212,8 @@ mod tests {
     fn only_dates_that_a_workbook_can_hold_are_converted() {
         assert_eq!(date("2026-01-31").unwrap().to_excel(), 46053.0);
         assert_eq!(date("2026-01-31T12:00:00").unwrap().to_excel(), 46053.5);
+        let of_python = date("2026-01-31T12:00:00.000900").unwrap();
+        assert_eq!(of_python.to_excel(), 46053.5);
         for text in [
             "2026-02-30",
             "1850-01-01",
