@@ -164,6 +164,7 @@ fn job_row(job: &JobState, now: UnixMillis) -> Row {
     let state = match job.status {
         JobStatus::Done if failed > 0 && failed < completed => "partly failed",
         JobStatus::Done if failed > 0 || job.failures > 0 => "failed",
+        JobStatus::Done if job.found.is_some() => shared::api::found_words(job.found),
         _ if !is_over && !is_paused && job.waiting.is_some() => "waiting",
         JobStatus::Queued | JobStatus::Running | JobStatus::Done | JobStatus::Failed => {
             job.status.word(job.control_state)

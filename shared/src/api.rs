@@ -60,7 +60,7 @@ pub use invite::{
 };
 pub use job::{
     AddCreated, ControlState, Controlled, JobCreated, JobList, JobState, JobStatus, RunJsTask,
-    ShardConfig, ShardCounts, Stopped, TaskView,
+    ShardConfig, ShardCounts, Stopped, TaskView, found_words,
 };
 pub use keys::{KeyCreated, KeyList, KeyRequest, KeyRole, KeyRow, KeyStorage};
 pub use live::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};

@@ -92,6 +92,7 @@ pub(crate) fn JobActions() -> impl IntoView {
             label("Download as CSV"),
             Action::SaveResults("csv"),
         ),
+        ("download-xlsx", label("XLSX"), Action::SaveResults("xlsx")),
         ("download-json", label("JSON"), Action::SaveResults("json")),
         (
             "download-ndjson",
@@ -152,14 +153,21 @@ fn hidden_unless_available(store: Store, action: Action) -> Text {
         },
         // Collected results need no JSON button: the job's own JSON download has them.
         Action::SaveResults("json") => |state| state.job.as_ref()?.has_results().then(String::new),
+        Action::SaveResults("ndjson") => |state| has_rows(state.job.as_ref()?).then(String::new),
         Action::SaveResults(_) => |state| {
             let job = state.job.as_ref()?;
-            let is_collected = matches!(job.outcome.as_deref(), Some(Outcome::Collected(_)));
-            (job.has_results() || is_collected).then(String::new)
+            let has_selected = job
+                .reduced()
+                .is_some_and(|it| !it.aggregate.selected().is_empty());
+            (has_rows(job) || has_selected).then(String::new)
         },
     };
     let can = store.select(can);
     flag(move || can.with(Option::is_none))
+}
+
+fn has_rows(job: &FollowedJob) -> bool {
+    job.has_results() || matches!(job.outcome.as_deref(), Some(Outcome::Collected(_)))
 }
 
 fn can(state: &State, job_action: JobAction) -> Option<String> {
@@ -205,7 +213,10 @@ async fn perform(store: Store, key: Key, id: JobId, action: Action) -> Option<St
     };
     let error = failed?;
     // The job has ended meanwhile, which the next update shows.
-    if matches!(error, CallError::Rejected { status: 400, .. }) {
+    if matches!(
+        (action, &error),
+        (Action::Job(_), CallError::Rejected { status: 400, .. })
+    ) {
         return None;
     }
     store.failed(error)

@@ -61,6 +61,7 @@ pub struct JobView {
     pub created_at: Option<IsoTime>,
     #[serde(default)]
     pub failures: u64,
+    pub found: Option<bool>,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]

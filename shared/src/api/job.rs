@@ -197,6 +197,18 @@ pub struct JobState {
     /// Items or shards that failed for good, or 1 for a single run that threw; only in lists, and omitted if 0.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub failures: u64,
+    /// Whether a search that is done has a hit; only in lists.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub found: Option<bool>,
+}
+
+/// Returns the words that job lists show for [`JobState::found`]; empty for `None`.
+pub const fn found_words(found: Option<bool>) -> &'static str {
+    match found {
+        Some(true) => "found",
+        Some(false) => "nothing found",
+        None => "",
+    }
 }
 
 const fn is_zero(count: &u64) -> bool {
@@ -524,6 +536,7 @@ mod tests {
             updated_at: None,
             workers: None,
             failures: 0,
+            found: None,
         }
     }
 

@@ -1,10 +1,11 @@
 //! `cluster jobs`, `watch`, `pause`, `resume`, `cancel`, `delete` and `stop-all`: lists and controls jobs.
 
+use std::collections::HashMap;
 use std::io::IsTerminal;
 
 use sdk::views::{JobMetricsView, JobView};
-use sdk::{CallError, JobAction};
-use shared::api::{IsoTime, ScriptReport, SessionStatus};
+use sdk::{CallError, Client, JobAction};
+use shared::api::{IsoTime, JobStatus, ScriptReport, SessionStatus, found_words};
 
 use crate::connection::job_names::{JobArgs, Namesakes};
 use crate::connection::settings::ServerArgs;
@@ -72,13 +73,14 @@ pub(super) fn list(args: &JobsArgs) -> Result<(), Failure> {
         let (mut metrics, scripts) = (client.job_metrics()?, list_scripts()?);
         let jobs = &mut metrics.parsed.runtime.jobs;
         jobs.retain(|it| !is_folded(&scripts, &it.job_id));
-        listing::show(
-            &args.list,
-            noun(&scripts),
-            &metrics.json,
-            jobs,
-            metrics_columns,
-        );
+        let may_be_search =
+            |it: &JobMetricsView| it.status == JobStatus::Done && it.total_shards.is_some();
+        let found = match !args.list.is_json() && jobs.iter().any(may_be_search) {
+            true => searches(&client),
+            false => HashMap::new(),
+        };
+        let columns = |job: &JobMetricsView| metrics_columns(job, found.get(&job.job_id).copied());
+        listing::show(&args.list, noun(&scripts), &metrics.json, jobs, columns);
         scripts
     } else {
         let (mut list, scripts) = (client.jobs(&filters)?, list_scripts()?);
@@ -94,6 +96,13 @@ pub(super) fn list(args: &JobsArgs) -> Result<(), Failure> {
         output::out(&format!("\n{}", scripts::table(&scripts).join("\n")));
     }
     Ok(())
+}
+
+/// Returns whether each of the newest searches has a hit, which the metrics do not say. Empty if that is not known.
+fn searches(client: &Client) -> HashMap<String, bool> {
+    let done = client.jobs(&[("status", "done"), ("session", "none"), ("limit", "500")]);
+    let jobs = done.into_iter().flat_map(|it| it.parsed.jobs);
+    jobs.filter_map(|it| Some((it.job_id, it.found?))).collect()
 }
 
 pub(super) fn watch(args: &WatchArgs) -> Result<(), Failure> {
@@ -126,10 +135,11 @@ fn list_columns(job: &JobView) -> Vec<String> {
             .map_or_else(String::new, |key| format!("by {key}")),
         listing::time_left_cell(job.time_left_ms),
         failures_cell(job.task.shards.map(|it| it.failed), job.failures > 0),
+        found_words(job.found).into(),
     ]
 }
 
-fn metrics_columns(job: &JobMetricsView) -> Vec<String> {
+fn metrics_columns(job: &JobMetricsView, found: Option<bool>) -> Vec<String> {
     vec![
         job.job_id.clone(),
         job.status.word(job.control_state).to_owned(),
@@ -138,6 +148,7 @@ fn metrics_columns(job: &JobMetricsView) -> Vec<String> {
         listing::time_left_cell(job.time_left_ms),
         job.name.clone().unwrap_or_default(),
         failures_cell(job.failed_shards, job.threw),
+        found_words(found).into(),
     ]
 }
 

@@ -60,7 +60,9 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     let templates = [command.arguments(), args.output.output_name.as_slice()].concat();
     let mut input = Input::read(&args.input, command.needs_file(), templates)?;
     let destination = Destination::read(&args.output, None, input.has_files())?;
-    if !program.keeps_results() {
+    if program.selects() {
+        destination.check_selection()?;
+    } else if !program.keeps_results() {
         destination.check_single_result()?;
     }
     input.check_output(destination.path())?;
@@ -122,6 +124,7 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
         csv: args.output.csv,
         renames,
         with_state: args.program.json,
+        shows_provisional: false,
     };
     let fetched = match &mut library {
         Some(library) => {

@@ -20,6 +20,9 @@ pub(crate) struct ResultsArgs {
     /// Also print the job's final state as JSON
     #[arg(long)]
     json: bool,
+    /// Do not wait for a sweep or search: write its best rows so far, which are provisional
+    #[arg(long, conflicts_with = "json")]
+    now: bool,
 }
 
 pub(super) fn run(args: &ResultsArgs) -> Result<(), Failure> {
@@ -47,7 +50,11 @@ pub(super) fn run(args: &ResultsArgs) -> Result<(), Failure> {
         destination,
         csv: args.output.csv,
         with_state: args.json,
+        shows_provisional: true,
     };
+    if args.now {
+        return outcome::fetch_provisional(&client, job, &options);
+    }
     outcome::fetch(
         &client,
         job,

@@ -55,7 +55,9 @@ pub(super) fn run(mut args: RunArgs) -> Result<(), Failure> {
         Some(_) => reducer.is_some_and(|reducer| reducer.name == "collect"),
         None => destination.has_files(),
     };
-    if !has_results {
+    if program.selects() {
+        destination.check_selection()?;
+    } else if !has_results {
         destination.check_single_result()?;
     }
     let client = args.server.checked_client()?;
@@ -82,6 +84,7 @@ pub(super) fn run(mut args: RunArgs) -> Result<(), Failure> {
         destination,
         csv: args.output.csv,
         with_state: args.program.json,
+        shows_provisional: false,
     };
     outcome::fetch(&client, &job, &options, &bookmark, Screening::default())
 }

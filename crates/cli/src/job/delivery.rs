@@ -209,6 +209,22 @@ pub(crate) fn deliver_text(
     write_single(job, destination, |to| Ok(writeln!(to, "{text}")?))
 }
 
+/// Writes the rows that a job has selected as a table.
+pub(crate) fn deliver_table(
+    client: &Client,
+    job: &str,
+    format: &str,
+    destination: &Destination,
+    csv: CsvOptions,
+) -> Result<(), Failure> {
+    write_single(job, destination, |to| {
+        let copied = client.results(job, &format!("{format}{}", csv.query()), |bytes| {
+            to.write_all(bytes)
+        });
+        Ok(copied.map_err(|error| WriteError::Fatal(error.into()))??)
+    })
+}
+
 /// Writes the return value of a single run. `printed` formats one that needs no further downloads.
 pub(crate) fn deliver_value(
     client: &Client,

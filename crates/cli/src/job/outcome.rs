@@ -4,14 +4,15 @@ use sdk::Client;
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 use shared::api::{
-    AggregateView, ControlState, JobState, RunEnvelope, TaskView, is_preview, long_integer,
+    AggregateView, ControlState, JobState, ReducedResult, RunEnvelope, TaskView, is_preview,
+    long_integer,
 };
 
 use crate::connection::settings;
 use crate::job::delivery::{self, CsvOptions, Destination, Screening};
 use crate::job::logged_notes::LoggedNotes;
 use crate::job::resume::Bookmark;
-use crate::job::{advice, job_status, node_only, run_notes, verification};
+use crate::job::{advice, job_status, node_only, run_notes, selection, verification};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::{interrupt, output};
 
@@ -23,6 +24,8 @@ pub(crate) struct OutputOptions {
     pub(crate) renames: Option<delivery::Renames>,
     /// Whether to also print the job's final state as JSON (`--json`).
     pub(crate) with_state: bool,
+    /// Whether to show the best rows so far of a sweep that is running, or has ended early.
+    pub(crate) shows_provisional: bool,
 }
 
 /// Waits for a job and writes its results: one per item, or a single value.
@@ -54,6 +57,10 @@ pub(crate) fn fetch(
     let fetched = fetch_results(client, job, &state, options, screening);
     if let Err(Failure::WithReason(Reason::JobFailed | Reason::TimedOut | Reason::Cancelled, _)) =
         fetched
+        && !(options.shows_provisional
+            && client
+                .job_without_result(job)
+                .is_ok_and(|it| selection::provisional(&it).is_some()))
     {
         delivery::flag_earlier_output(&options.destination, !state.is_sharded());
     }
@@ -97,8 +104,19 @@ fn fetch_results(
         return delivered;
     }
     let writes_files = !state.is_sharded() && destination.has_files();
-    if !writes_files {
+    if selection::selects(state) {
+        destination.check_selection()?;
+    } else if !writes_files {
         destination.check_single_result()?;
+    }
+    if let Some((rows, note)) = selection::provisional(state)
+        .filter(|_| options.shows_provisional && !state.status.is_final())
+    {
+        // Standard output is for the final answer.
+        output::err(&format!(
+            "{}\n{note}. Waiting for the end; --now saves them instead",
+            printed_rows(rows)
+        ));
     }
     let (state, live) = job_status::until_ended(client, job, "shards")?;
     if state.control_state != ControlState::Cancelled {
@@ -121,35 +139,99 @@ fn fetch_results(
     }
     let returned = job_status::check_status(&state);
     let returned = returned.and_then(|()| run.as_ref().map(self::returned).transpose());
-    let returned = returned.and_then(|value| check_selection(&state).map(|()| value));
+    let is_complete = state
+        .reduced()
+        .as_ref()
+        .map_or(Ok(()), selection::check_complete);
+    // Without any row, `null` or an empty table would pass for "there is no answer".
+    let has_rows = |it: ReducedResult| !it.aggregate.selected().is_empty();
+    let (returned, is_complete) = match is_complete {
+        Err(failure) if !state.reduced().is_some_and(has_rows) => (Err(failure), Ok(())),
+        is_complete => (returned, is_complete),
+    };
     let aggregate = matches!(returned, Ok(None)).then(|| aggregate_of(&state));
     if options.with_state {
         output::json(&client.job_json(job)?);
         if destination.is_stdout() {
-            return returned.map(drop);
+            return returned.and(is_complete);
         }
+    }
+    if returned.is_err() && options.shows_provisional {
+        deliver_provisional(client, &state, options)?;
     }
     match returned? {
         _ if writes_files => deliver(screening),
         Some(value) => delivery::deliver_value(client, job, value, printed, destination),
-        None => delivery::deliver_text(&aggregate.unwrap_or_default(), job, destination),
+        None => {
+            deliver_aggregate(client, job, &aggregate.unwrap_or_default(), options).and(is_complete)
+        }
     }
 }
 
-/// Fails if nothing was selected while shards failed, which must not pass for "there is no answer".
-fn check_selection(state: &JobState) -> Result<(), Failure> {
-    if let Some(reduced) = state.reduced()
-        && let (AggregateView::Best(_) | AggregateView::Hit(_), Some(failed)) =
-            (&reduced.aggregate, reduced.skipped_count)
-        && reduced.aggregate.selected().is_empty()
-    {
-        let text = format!(
-            "There is no answer, and {failed} of {} shards failed",
-            reduced.total_shards
-        );
-        return Err(Failure::WithReason(Reason::ItemsFailed, text));
+/// Writes the rows that a sweep or search has selected so far, without waiting for its end.
+pub(crate) fn fetch_provisional(
+    client: &Client,
+    job: &str,
+    options: &OutputOptions,
+) -> Result<(), Failure> {
+    let state = client.job_without_result(job)?;
+    if !selection::selects(&state) {
+        return Err(Failure::usage(
+            "--now needs a job with the reducer top, bottom or first",
+        ));
     }
-    Ok(())
+    if state.status.is_final() {
+        return fetch(
+            client,
+            job,
+            options,
+            &Bookmark::default(),
+            Screening::default(),
+        );
+    }
+    options.destination.check_selection()?;
+    match deliver_provisional(client, &state, options)? {
+        true => Ok(()),
+        false => Err(Failure::message("The job has not selected any result yet")),
+    }
+}
+
+/// Returns whether there were any rows to write.
+fn deliver_provisional(
+    client: &Client,
+    state: &JobState,
+    options: &OutputOptions,
+) -> Result<bool, Failure> {
+    let Some((rows, note)) = selection::provisional(state) else {
+        return Ok(false);
+    };
+    output::err(&note);
+    deliver_aggregate(
+        client,
+        &state.job_id.to_string(),
+        &printed_rows(rows),
+        options,
+    )?;
+    Ok(true)
+}
+
+/// Writes an aggregate as `json`, or as the table that the server makes of selected rows.
+fn deliver_aggregate(
+    client: &Client,
+    job: &str,
+    json: &str,
+    options: &OutputOptions,
+) -> Result<(), Failure> {
+    match options.destination.table_format() {
+        Some(format) => {
+            delivery::deliver_table(client, job, format, &options.destination, options.csv)
+        }
+        None => delivery::deliver_text(json, job, &options.destination),
+    }
+}
+
+fn printed_rows(rows: &AggregateView) -> String {
+    printed(&to_raw_value(rows).expect("an aggregate is JSON"))
 }
 
 fn has_failed_shards(state: &JobState) -> bool {
@@ -198,7 +280,7 @@ fn aggregate_of(state: &JobState) -> String {
             }
         };
         run_notes::print(advice.map(str::to_owned).as_slice());
-        return printed(&to_raw_value(&reduced.aggregate).expect("an aggregate is JSON"));
+        return printed_rows(&reduced.aggregate);
     }
     printed(state.result.as_deref().unwrap_or(RawValue::NULL))
 }

@@ -5,7 +5,7 @@ use std::fs;
 use anyhow::Result;
 use serde_json::{Value, json};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, JOB_LIMIT};
 use crate::command_line::{Ran, cluster};
 
 /// Runs a command line in which `@` stands for a directory, whose `p.js` exports `function`.
@@ -97,7 +97,7 @@ async fn search_ends_at_its_hit_and_reports_only_earlier_failures() -> Result<()
         );
         let ran = run(&net, &line, search).await?;
         assert_prints(&ran, &hit);
-        assert_says(&ran, 0, "failed: 1, of which the first is shard 3");
+        assert_says(&ran, 4, "failed: 1, of which the first is shard 3");
     }
     assert_says(&run(&net, "retry last", "").await?, 0, "retrying");
     assert_prints(&run(&net, "results last", "").await?, &hit);
@@ -105,6 +105,47 @@ async fn search_ends_at_its_hit_and_reports_only_earlier_failures() -> Result<()
     assert_prints(&nothing, &Value::Null);
     let failing = run(&net, "map @p.js --grid n=1..4 --reducer first", search).await?;
     assert_says(&failing, 4, "1 of 4 shards failed");
+    for list in ["jobs", "jobs --status done"] {
+        let listed = run(&net, list, "").await?;
+        assert_says(&listed, 0, "  found\n");
+        assert_says(&listed, 0, "  nothing found\n");
+    }
+    net.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn best_rows_are_saved_as_tables_also_before_the_end_and_infinity_costs_one_item()
+-> Result<()> {
+    let net = Cluster::start().await?;
+    let _tab = net.join().await?;
+    let saved = |name: &str| fs::read(net.data().join(name));
+    let line = "map @p.js --grid x=1..5 --reducer top:score,2 --output @best.csv";
+    let ran = run(&net, line, "({x}) => ({score: x === 5 ? Infinity : x * x})").await?;
+    assert_says(&ran, 4, "score is Infinity");
+    assert_eq!(saved("best.csv")?, b"x,score\r\n4,16\r\n3,9\r\n");
+    for (name, magic) in [("best.xlsx", "PK"), ("best.parquet", "PAR1")] {
+        assert_says(
+            &run(&net, &format!("results last --output @{name}"), "").await?,
+            4,
+            "1 of 5",
+        );
+        assert!(saved(name)?.starts_with(magic.as_bytes()), "{name}");
+    }
+
+    let line = "map @p.js --grid x=1..9 --reducer bottom:score --detach";
+    let hangs = "({x}) => x > 1 ? new Promise((go) => setTimeout(go, 1e6)) : {score: 777}";
+    let id = run(&net, line, hangs).await?.stdout.trim().to_owned();
+    net.api().completed(&id, 1, JOB_LIMIT).await?;
+    let now = run(&net, "results last --now --format csv", "").await?;
+    assert_says(&now, 0, "provisional");
+    assert_eq!(now.stdout, "x,score\r\n1,777\r\n");
+    net.api().cancel(&id)?;
+    let cancelled = run(&net, "results last", "").await?;
+    assert_says(&cancelled, 7, "provisional");
+    assert_prints(
+        &cancelled,
+        &json!([{"index": 0, "item": {"x": 1}, "value": {"score": 777}}]),
+    );
     net.close().await
 }
 

@@ -7,6 +7,7 @@ use axum::Json;
 use axum::extract::{Query, State};
 use shared::api::{ControlState, IsoTime, JobList, JobState, JobStatus, TaskView};
 use shared::ids::JobId;
+use shared::reduce::Reducer;
 use store::{JobHeader, ListScope, Outcome, StoredJob};
 
 use super::results::flag;
@@ -204,6 +205,8 @@ async fn shown(app: &App, stored: &StoredJob) -> Result<JobState, ApiError> {
             .map_or(stored.progress.failed_shards, |it| it.failed),
         TaskView::Add { .. } => 0,
     };
+    let is_search = matches!(stored.spec.reducer(), Some(Reducer::First(_)));
+    state.found = (is_search && state.status == JobStatus::Done).then(|| stored.hit().is_some());
     state.partial = None;
     state.created_at = Some(IsoTime(stored.created_at));
     state.updated_at = Some(IsoTime(stored.updated_at));

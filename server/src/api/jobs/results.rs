@@ -26,7 +26,8 @@ use store::{Arrival, Outcome, Receipt, StoreError, StoredJob};
 use tokio::time::{Instant, timeout};
 use tokio_util::io::ReaderStream;
 
-use super::{lookup, state};
+use super::lookup::{self, Found};
+use super::state;
 use crate::api::extract::ApiClient;
 use crate::api::stream_permit::StreamPermit;
 use crate::app::App;
@@ -152,7 +153,9 @@ pub(crate) async fn results(
     let params = Params::read(&query)?;
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
     let keeps_rows = stored.spec.reducer().is_some_and(|it| it.keeps_rows());
-    if !keeps_rows && stored.spec.reducer().is_some() {
+    let selects = stored.spec.reducer().is_some_and(|it| it.selects());
+    let is_table = matches!(params.format, Format::Csv | Format::Xlsx | Format::Parquet);
+    if !keeps_rows && stored.spec.reducer().is_some() && !(selects && is_table) {
         return Err(bad_request(
             "This job does not keep per-shard results: its aggregate is in GET /api/jobs/<id>.",
         ));
@@ -231,7 +234,8 @@ const CSV: &str = "text/csv; charset=utf-8";
 const XLSX: &str = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet";
 const PARQUET: &str = "application/vnd.apache.parquet";
 
-/// Responds with a finished job's results as a table or an archive. `name` is the template for an archive's file names.
+/// Responds with a finished job's results as a table or an archive, or with a table of the results selected so far.
+/// `name` is the template for an archive's file names.
 async fn download(
     export: Export,
     stored: &StoredJob,
@@ -240,7 +244,8 @@ async fn download(
     permit: StreamPermit,
 ) -> Result<Response, ApiError> {
     let app = export.app.clone();
-    if stored.outcome.is_none() {
+    let selects = stored.spec.reducer().is_some_and(|it| it.selects());
+    if stored.outcome.is_none() && !selects {
         return Err(ApiError::Conflict(match params.format == Format::Zip {
             true => {
                 "The archive is available once the job has ended; until then use format=ndjson."
@@ -250,12 +255,23 @@ async fn download(
     }
     let data = stored.spec.program().and_then(|program| program.data);
     app.storage.bring_items(&stored.spec).await;
-    let items = data.map(|data| app.storage.items(data.dataset)).transpose();
+    // Selected results carry their items.
+    let items = data
+        .filter(|_| !selects)
+        .map(|data| app.storage.items(data.dataset))
+        .transpose();
     let items = items.map_err(|_| {
         ApiError::Gone("The job's dataset was deleted, so its columns are gone; use format=ndjson.")
     })?;
     let range = params.from..params.from.saturating_add(params.limit);
     let mut source = Source::new(export.clone(), stored.job, items.clone(), range.clone());
+    if selects {
+        let state = match lookup::find(&app, stored.job).await? {
+            Found::Live(live) => live.view.reducer_state,
+            Found::Stored(stored) => stored.progress.reducer_state.unwrap_or_default(),
+        };
+        source.select(state.selected());
+    }
     // These formats need scratch space or memory until the response ends.
     if params.format != Format::Csv {
         export.reserve().await;

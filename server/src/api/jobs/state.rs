@@ -206,6 +206,7 @@ fn unfinished(
         updated_at: None,
         workers: None,
         failures: 0,
+        found: None,
     }
 }
 

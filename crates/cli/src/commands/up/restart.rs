@@ -3,7 +3,7 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use sdk::{CallError, Client};
-use shared::api::{ControlState, JobList, JobState, TaskView};
+use shared::api::{ControlState, JobList, JobState, TaskView, found_words};
 use shared::group::LOCAL_GROUP;
 use shared::time::UnixMillis;
 
@@ -83,6 +83,7 @@ fn columns(job: &JobState) -> Vec<String> {
             0 => String::new(),
             failures => format!("{failures} failed"),
         },
+        found_words(job.found).into(),
     ]
 }
 

@@ -207,6 +207,24 @@ impl Destination {
         }
     }
 
+    /// Fails unless the rows that a sweep or search selects can be written here.
+    pub(crate) fn check_selection(&self) -> Result<(), Failure> {
+        match self.table_format().is_some() || self.check_single_result().is_ok() {
+            true => Ok(()),
+            false => Err(Failure::usage(
+                "The selected rows can be written as JSON or as a table. Use --output best.csv, or omit --output",
+            )),
+        }
+    }
+
+    /// Returns the name of the format if it is one of the tables that the server writes.
+    pub(crate) fn table_format(&self) -> Option<&'static str> {
+        let (Self::Stdout(Format::Whole(name)) | Self::File(_, Format::Whole(name))) = self else {
+            return None;
+        };
+        self.is_table().then_some(*name)
+    }
+
     pub(crate) fn is_stdout(&self) -> bool {
         matches!(self, Self::Stdout(_))
     }

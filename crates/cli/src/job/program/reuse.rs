@@ -4,6 +4,7 @@ use serde::Serialize;
 use shared::api::{JobState, Reuse, TaskView};
 
 use super::Program;
+use crate::job::selection;
 use crate::terminal::failure::Failure;
 
 /// The results to take over, as `[EARLIER_INDEX, INDEX, COUNT, JOB]`.
@@ -57,5 +58,11 @@ impl Program {
     pub(crate) fn keeps_results(&self) -> bool {
         let reducer = self.request.reducer.as_ref();
         reducer.is_none_or(|reducer| reducer.name == "collect")
+    }
+
+    /// Returns whether the job is a sweep or search, whose aggregate has whole results.
+    pub(crate) fn selects(&self) -> bool {
+        let reducer = self.request.reducer.as_ref();
+        reducer.is_some_and(|reducer| selection::is_selecting(&reducer.name))
     }
 }

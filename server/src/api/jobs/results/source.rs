@@ -9,6 +9,7 @@ use quota::Permit;
 use shared::api::ItemError;
 use shared::ids::{Digest32, JobId, ShardIndex};
 use shared::outputs::{json_file, json_text};
+use shared::reduce::Kept;
 use shared::wire::ShardResult;
 use store::StoreError;
 use store::blobs::items::Items;
@@ -86,6 +87,7 @@ pub(super) fn unavailable(reason: &str) -> String {
 }
 
 /// An item with its result.
+#[derive(Clone)]
 pub(super) struct Entry {
     pub(super) index: u64,
     pub(super) item: Option<Arc<str>>,
@@ -114,6 +116,8 @@ pub(super) struct Source {
     range: Range<u64>,
     next: u64,
     page: VecDeque<Entry>,
+    /// Replaces the results in the database.
+    selected: Option<Vec<Entry>>,
 }
 
 impl Source {
@@ -130,6 +134,7 @@ impl Source {
             next: range.start,
             range,
             page: VecDeque::new(),
+            selected: None,
         }
     }
 
@@ -140,15 +145,36 @@ impl Source {
         }
     }
 
+    /// Yields the results that a reducer has selected, best first. The range then counts ranks.
+    pub(super) fn select(&mut self, kept: &[Kept]) {
+        let ranked = (0..)
+            .zip(kept)
+            .filter(|(rank, _)| self.range.contains(rank));
+        let entries = ranked.map(|(_, it)| {
+            let index = it.shard();
+            // Without an item, only the index says which input gave the result.
+            let item = it
+                .item()
+                .map_or_else(|| format!("{{\"index\":{index}}}"), str::to_owned);
+            Entry {
+                index,
+                item: Some(item.into()),
+                outcome: Ok(it.value().to_owned()),
+            }
+        });
+        self.selected = Some(entries.collect());
+        self.rewind();
+    }
+
     /// Starts again at the first item.
     pub(super) fn rewind(&mut self) {
         self.next = self.range.start;
-        self.page.clear();
+        self.page = self.selected.iter().flatten().cloned().collect();
     }
 
     /// Returns the next entry. A value that is stored as a JSON file is read from that file.
     pub(super) async fn next(&mut self) -> Result<Option<Entry>, StoreError> {
-        if self.page.is_empty() && self.next < self.range.end {
+        if self.page.is_empty() && self.selected.is_none() && self.next < self.range.end {
             let store = &self.export.app.store;
             let mut results = store.rows(self.job, ShardIndex(self.next)).await?;
             results.retain(|(index, _)| index.0 < self.range.end);

@@ -1,0 +1,49 @@
+//! The answer of a sweep or search: the results that `top`, `bottom` or `first` has selected.
+
+use shared::api::{AggregateView, JobState, ReducedResult, TaskView};
+
+use crate::terminal::failure::{Failure, Reason};
+
+/// Whether a reducer of this name selects whole results.
+pub(super) fn is_selecting(reducer: &str) -> bool {
+    matches!(reducer, "top" | "bottom" | "first")
+}
+
+pub(super) fn selects(state: &JobState) -> bool {
+    match &state.task {
+        TaskView::RunJs(task) => task
+            .reducer
+            .as_ref()
+            .is_some_and(|it| is_selecting(&it.name)),
+        TaskView::Add { .. } => false,
+    }
+}
+
+/// Returns what an unfinished, cancelled or failed job has selected so far, with the note that says so.
+pub(super) fn provisional(state: &JobState) -> Option<(&AggregateView, String)> {
+    let partial = state.partial.as_ref();
+    let partial = partial.filter(|it| !it.aggregate.selected().is_empty())?;
+    let note = format!(
+        "Note: these rows are provisional: they are the best of the {} of {} shards that have completed",
+        partial.completed_shards, partial.total_shards
+    );
+    Some((&partial.aggregate, note))
+}
+
+/// Fails if shards have failed, because the answer may be among them.
+pub(super) fn check_complete(reduced: &ReducedResult) -> Result<(), Failure> {
+    let (AggregateView::Best(_) | AggregateView::Hit(_), Some(failed @ 1..)) =
+        (&reduced.aggregate, reduced.skipped_count)
+    else {
+        return Ok(());
+    };
+    let answer = match reduced.aggregate.selected().is_empty() {
+        true => "There is no answer, and",
+        false => "The answer may be wrong, because",
+    };
+    let text = format!(
+        "{answer} {failed} of {} shards failed",
+        reduced.total_shards
+    );
+    Err(Failure::WithReason(Reason::ItemsFailed, text))
+}
