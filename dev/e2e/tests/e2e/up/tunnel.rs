@@ -72,7 +72,8 @@ async fn a_tab_joins_through_the_tunnel_and_through_its_successor() -> Result<()
     let flags = ["--ignore-certificate-errors"];
     let browser = Browser::launch_with(BrowserKind::Chromium, &flags, &[]).await?;
     let room = browser.open(up.after("Dashboard:")).await?;
-    room.wait_until("document.querySelector('#make-invite')")
+    // The page ignores presses while it looks for an active invite.
+    room.wait_until("document.querySelector('#make-invite:not([aria-disabled=true])')")
         .await?;
     room.click("#make-invite").await?;
     room.wait_until("document.querySelector('#show-room')")
