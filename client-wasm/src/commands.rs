@@ -6,7 +6,7 @@ use shared::ids::Digest32;
 use crate::json::{self, Object, plain};
 
 /// Fields whose option has the same name, in kebab case.
-const SAME: [&str; 23] = [
+const SAME: [&str; 24] = [
     "argv0",
     "checkRate",
     "deterministic",
@@ -27,6 +27,7 @@ const SAME: [&str; 23] = [
     "stdin",
     "timeZone",
     "timeoutMs",
+    "tolerance",
     "units",
     "unitsPerShard",
     "verifyOn",
@@ -196,12 +197,12 @@ mod tests {
 
     #[test]
     fn sweep_becomes_a_map_command_whose_values_stay_text() {
-        let request = r#"{"code":"END","items":"ab","reducer":{"type":"top","field":"lift","count":3},"maxFailures":2,"name":"-$(it's)","tolerance":1}"#;
+        let request = r#"{"code":"END","items":"ab","reducer":{"type":"top","field":"lift","count":3},"maxFailures":2,"name":"-$(it's)","tolerance":1e-9,"knownResults":[]}"#;
         let command = cluster(request, &[("grid", "a=0..1".into())], "h").replace("\\\n  ", "");
         let lines = [
             "cat > script.js <<'END_'\nEND\nEND_",
-            "# Only the curl command has: tolerance",
-            r"cluster map script.js --grid a=0..1 --reducer top:lift,3 --max-failures 2 --name='-$(it'\''s)' --host h",
+            "# Only the curl command has: knownResults",
+            r"cluster map script.js --grid a=0..1 --reducer top:lift,3 --max-failures 2 --name='-$(it'\''s)' --tolerance 1e-9 --host h",
         ];
         assert_eq!(command, lines.join("\n"));
     }

@@ -90,6 +90,8 @@ export interface Checks {
   readonly checked: number;
   readonly differing: number;
   readonly difference?: string;
+  /** Two differing results from devices whose browsers or settings differ. */
+  readonly browserDifference?: string;
   readonly refuted: number;
   readonly refutedWorkers: readonly string[];
   readonly undone: number;

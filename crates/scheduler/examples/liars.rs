@@ -1,6 +1,7 @@
 //! Simulation of accepted wrong results and checking cost, per check rule and kind of liar. Prints the table
 //! in `docs/INTEGRITY.md` and draws its chart: `cargo run -p scheduler --example liars >
-//! docs/pictures/integrity.svg`. With the argument `verifiers`, it prints only the table of eighty liars.
+//! docs/pictures/integrity.svg`. With the argument `verifiers`, it prints only the table of eighty liars, and
+//! with `engines`, that of liars who claim another engine.
 
 #[path = "../tests/liars/cluster.rs"]
 mod cluster;
@@ -79,6 +80,19 @@ fn compare_verifiers() {
     }
 }
 
+/// Prints the wrong results of ten liars that claim the honest devices' engine, and of ten that claim others.
+fn compare_engines() {
+    for (rule_name, rule) in [RULES[1], RULES[5]] {
+        let redundancy = Redundancy { rule, digits: 0 };
+        let cells = HABITS.map(|(_, habit, _)| {
+            let [plain, disguised] = [Population::TenLiars, Population::TenDisguisedLiars]
+                .map(|population| mean_of(|seed| run_in(population, redundancy, habit, seed)));
+            format!("{:.1} / {:.1}", plain.wrong, disguised.wrong)
+        });
+        eprintln!("| {rule_name} | {} |", cells.join(" | "));
+    }
+}
+
 fn mean_of(run: impl Fn(u32) -> cluster::Outcome) -> Mean {
     let outcomes: Vec<_> = (1..=TRIALS).map(run).collect();
     let mean = |value: fn(&cluster::Outcome) -> f64| {
@@ -117,6 +131,10 @@ fn up(wrong: f64) -> f64 {
 fn main() -> std::fmt::Result {
     if std::env::args().any(|it| it == "verifiers") {
         compare_verifiers();
+        return Ok(());
+    }
+    if std::env::args().any(|it| it == "engines") {
+        compare_engines();
         return Ok(());
     }
     let mut picture = format!(

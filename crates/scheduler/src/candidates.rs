@@ -9,7 +9,7 @@ use shared::limits::MAX_SHARD_ATTEMPTS;
 
 use crate::browsers::{BrowserKind, Prospect, generation, might_succeed};
 use crate::config::MAX_REFUSERS;
-use crate::event::{BlockedReason, DeviceIdentity, Network};
+use crate::event::{BlockedReason, DeviceIdentity, Network, Profile};
 use crate::group::Group;
 use crate::resources::Resources;
 
@@ -258,6 +258,13 @@ impl DeviceIdentity {
     /// Whether this device is none of `others`.
     pub(crate) fn is_new_to(self, others: &[Self]) -> bool {
         others.iter().all(|other| other.profile != self.profile)
+    }
+
+    /// Whether both devices claim to compute identical results. Workers of earlier releases leave the browser out of
+    /// their numeric class, and votes from other nodes name none.
+    pub(crate) fn is_like(self, other: Self) -> bool {
+        let browsers = self.browser.zip(other.browser);
+        self.class == other.class && browsers.is_none_or(|(own, other)| own == other)
     }
 
     /// Whether this device shares its network with none of `others`.
@@ -510,8 +517,11 @@ impl<'a> Candidates<'a> {
 
     /// Returns the number of distinct devices among the candidates.
     pub(crate) fn devices(self) -> usize {
-        let profiles = self.willing().map(|(_, device)| device.profile);
-        profiles.collect::<BTreeSet<_>>().len()
+        self.profiles().len()
+    }
+
+    pub(crate) fn profiles(self) -> BTreeSet<Profile> {
+        self.willing().map(|(_, device)| device.profile).collect()
     }
 
     /// Whether enough candidates may vote that another vote will come soon.
@@ -534,7 +544,6 @@ impl<'a> Candidates<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::event::Profile;
 
     fn workers(names: &str) -> BTreeSet<WorkerId> {
         names.split(' ').map(|name| name.parse().unwrap()).collect()

@@ -12,10 +12,14 @@
 //! Other devices then confirm nothing, however many agree, and the checks are never switched off. One result against
 //! another does not show whether the device or the program is at fault, so reputation suffers only when the job ends.
 //!
+//! A device's numeric class is only its own claim. It therefore decides who is blamed, and never which result counts.
+//!
 //! Only votes referred to other nodes (`referral`) are stored. Workers keep results that have no disposition
 //! yet, and resend them after a restart.
 
+mod differences;
 mod dissent;
+mod excused;
 mod referral;
 mod samples;
 mod unchecked;
@@ -37,8 +41,10 @@ use crate::event::{DeviceIdentity, Profile};
 use crate::group::Group;
 use crate::pending_shards::Holder;
 use crate::trust::{Trust, TrustEvidence, TrustScope};
+use differences::Differences;
 use dissent::Dissent;
-use vote_set::{Vote, blamed, difference, excerpt, is_contradictory, is_exhausted, is_unanimous};
+use excused::Excused;
+use vote_set::{Vote, excerpt, is_contradictory, is_exhausted, is_unanimous};
 
 pub(crate) use crate::checks::unchecked::UncheckedResults;
 
@@ -77,6 +83,8 @@ struct Outvoted {
     profile: Profile,
     worker: WorkerId,
     is_foreign: bool,
+    /// A device of its own numeric class was among the majority. Otherwise it is [excused](excused).
+    is_blamed: bool,
 }
 
 /// The decision on a new result.
@@ -122,7 +130,7 @@ pub(crate) struct Checks {
     /// Typical shard run time in microseconds; `None` while unknown.
     shard_us: Option<u64>,
     shard_votes: BTreeMap<u64, Vec<Vote>>,
-    /// Shards on which devices of the same numeric class disagree.
+    /// Undecided shards on which devices disagree.
     disputed: BTreeSet<u64>,
     queues: BTreeMap<(Profile, WorkerSessionId), UncheckedQueue>,
     last_position: u64,
@@ -134,6 +142,7 @@ pub(crate) struct Checks {
     /// Outvoted devices that are excluded from the job, and the worker IDs that they have used since.
     expelled: BTreeSet<Profile>,
     aliases: BTreeSet<WorkerId>,
+    excused: Excused,
     bytes: u64,
     kept: BTreeMap<WorkerSessionId, u32>,
     outvoted_workers: Vec<Outvoted>,
@@ -142,10 +151,10 @@ pub(crate) struct Checks {
     struck: BTreeSet<Profile>,
     /// The trust that devices had before they first differed. They get it back if the program is at fault.
     lost: BTreeMap<TrustScope, TrustEvidence>,
-    /// With verifiers: the devices that they confirmed, and those of other numeric classes that differed from them.
+    /// With verifiers: the devices that they confirmed.
     verified: BTreeSet<Profile>,
-    doubted: BTreeSet<TrustScope>,
     dissent: Dissent,
+    differences: Differences,
     stats: CheckStats,
     shown: Checked,
 }
@@ -180,7 +189,8 @@ impl Checks {
                 struck: BTreeSet::new(),
                 lost: BTreeMap::new(),
                 verified: BTreeSet::new(),
-                doubted: BTreeSet::new(),
+                excused: Excused::default(),
+                differences: Differences::default(),
                 dissent: Dissent::default(),
                 stats: CheckStats::default(),
                 shown: Checked::default(),
@@ -191,11 +201,18 @@ impl Checks {
     /// The client-visible statistics.
     pub(crate) fn view(&self) -> Checked {
         let waiting: usize = self.queues.values().map(|queue| queue.results.len()).sum();
+        let browser_difference = self.differences.across_classes();
         Checked {
+            difference: self.differences.within_class().or_else(|| {
+                let is_needed = self.shown.is_unrepeatable;
+                browser_difference.clone().filter(|_| is_needed)
+            }),
+            browser_difference,
             waiting: (waiting + self.shard_votes.len()) as u64,
             refuted_workers: {
-                let named = self.outvoted_workers.iter().map(|it| it.worker.clone());
-                named
+                let blamed = self.outvoted_workers.iter().filter(|it| it.is_blamed);
+                blamed
+                    .map(|it| it.worker.clone())
                     .collect::<BTreeSet<_>>()
                     .into_iter()
                     .take(MAX_NAMED)
@@ -209,9 +226,24 @@ impl Checks {
         }
     }
 
-    /// Whether devices of the same numeric class disagree on an undecided shard.
+    /// Whether devices disagree on an undecided shard.
     pub(crate) fn has_dispute(&self) -> bool {
-        !self.disputed.is_empty()
+        self.disputes().next().is_some()
+    }
+
+    /// Returns the first undecided shards whose votes differ.
+    pub(crate) fn disputes(&self) -> impl Iterator<Item = u64> {
+        // A retracted vote may have ended a dispute.
+        let is_open = |shard: &u64| {
+            self.shard_votes
+                .get(shard)
+                .is_some_and(|it| !is_unanimous(it))
+        };
+        self.disputed
+            .iter()
+            .copied()
+            .filter(is_open)
+            .take(MAX_DISPUTED)
     }
 
     /// Matching results that a shard needs.
@@ -293,9 +325,7 @@ impl Checks {
         let wanted = match is_right {
             Some(true) => 1,
             Some(false) | None if equal < needed => needed,
-            Some(false) | None if is_disputed => {
-                (needed + 1).max(blamed(&vote_set, digest, from.device.class) + LEAD)
-            }
+            Some(false) | None if is_disputed => (needed + 1).max(devices.len() - equal + LEAD),
             Some(false) | None => needed + usize::from(self.has_doubtful(&devices)),
         };
         let is_clear = match self.verifiers {
@@ -317,11 +347,16 @@ impl Checks {
         if is_sample {
             self.expect(profile, vote.position);
         }
+        let value = result.value.as_deref().unwrap_or_default();
+        self.differences
+            .note_value(shard, &vote, value, self.wanted);
         let is_odd = || equal == 1 && is_contradictory(&vote_set) && self.agree_on_nothing();
         let is_over =
             || is_exhausted(&vote_set, &vote, needed, || has_others(&devices)) || is_odd();
         if is_clear || (self.verifiers.is_none() && is_over()) {
             vote_set.push(vote);
+            self.differences.note_votes(&vote_set);
+            self.differences.forget(shard);
             let agreed = (is_clear || equal >= needed).then_some(digest);
             return self.decide(vote_set, (agreed, is_clear), result, trust);
         }
@@ -333,12 +368,16 @@ impl Checks {
             && may_keep(kept, result.row_bytes());
         vote.keeper = is_kept.then_some(Holder { session, attempt });
         vote_set.push(vote);
-        if let Some(difference) = difference(&vote_set) {
+        self.keep_undecided(shard, vote_set);
+        Decision::Ask { is_kept }
+    }
+
+    fn keep_undecided(&mut self, shard: u64, vote_set: Vec<Vote>) {
+        if !is_unanimous(&vote_set) {
             self.disputed.insert(shard);
-            self.shown.difference.get_or_insert(difference);
+            self.differences.note_votes(&vote_set);
         }
         self.shard_votes.insert(shard, vote_set);
-        Decision::Ask { is_kept }
     }
 
     /// Whether the device is excluded from this job under any worker ID, so that its results are ignored.
@@ -398,6 +437,7 @@ impl Checks {
     pub(crate) fn forget(&mut self, shard: u64) -> Vec<Holder> {
         let vote_set = self.shard_votes.remove(&shard).unwrap_or_default();
         self.disputed.remove(&shard);
+        self.differences.forget(shard);
         let is_disputed = !is_unanimous(&vote_set);
         for vote in &vote_set {
             self.leave_open(vote, is_disputed);

@@ -189,7 +189,8 @@ pub struct Profile(pub u128);
 pub struct DeviceIdentity {
     pub profile: Profile,
     pub network: Network,
-    /// Numeric class: workers of one class compute bit-identical floating-point results.
+    /// Numeric class: a hash of everything about the device that can change a program's result, such as its engine, its
+    /// rounding and its time zone. Honest workers of one class compute identical results.
     pub class: u64,
     /// The group of the worker's invite. It never changes within a session.
     pub group: Option<Group>,
@@ -630,6 +631,8 @@ pub enum BlockedReason {
     /// Every connected device has already voted on the remaining shards. Holds the number of additional
     /// devices needed, as far as is known.
     Devices(usize),
+    /// Every connected device has voted on a shard, and their results differ.
+    Disagreement,
 }
 
 /// An attempt held by a worker.

@@ -8,6 +8,7 @@
 
 mod compatibility;
 mod delta;
+mod disputes;
 mod early_end;
 mod results;
 mod share;
@@ -295,6 +296,10 @@ impl Job {
         // Reported even while other devices compute, since none of their results can count.
         if self.is_open() && self.lacks_verifiers(active) {
             return (!has_remote).then_some(BlockedReason::Verifiers);
+        }
+        // Reported even while devices compute other shards, which may take hours.
+        if self.is_open() && self.is_deadlocked(active) {
+            return Some(BlockedReason::Disagreement);
         }
         let is_held_up = self.is_open() && self.pending_shards.in_flight() == 0;
         if !is_held_up {

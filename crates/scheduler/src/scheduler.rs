@@ -475,6 +475,7 @@ impl Scheduler {
             Timer::Browsers(job) => {
                 if let Some(it) = self.jobs.change(job) {
                     it.review_browsers(&self.queues.active);
+                    it.review_excused(&self.queues.active);
                     self.is_balanced = false;
                     self.outbox.job_changed(job);
                 }

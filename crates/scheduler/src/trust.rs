@@ -203,7 +203,7 @@ impl Trust {
         }
     }
 
-    /// Resets the trust of a device that was outvoted within its numeric class. Returns the lost evidence.
+    /// Resets the trust of a device that was outvoted. Returns the lost evidence.
     pub(crate) fn reset_trust(&mut self, profile: Profile) -> Vec<(TrustScope, TrustEvidence)> {
         let lost: Vec<_> = self.proofs_of(profile).collect();
         for (trust_scope, _) in &lost {

@@ -245,7 +245,8 @@ impl ApiClient {
         }
     }
 
-    async fn wait_for_job(
+    /// Waits until the job's state passes a test, and returns that state.
+    pub async fn wait_for_job(
         &self,
         id: &str,
         limit: Duration,

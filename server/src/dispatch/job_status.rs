@@ -60,16 +60,18 @@ fn general_reason(
     checked: Option<&Checked>,
     has_workers: bool,
 ) -> Option<String> {
+    if progress.blocked_reason == Some(BlockedReason::Disagreement) {
+        return Some(disagreement("another device", checked));
+    }
     if let Some(BlockedReason::Devices(missing)) = progress.blocked_reason {
         let devices = match missing {
             1 => "another device".to_owned(),
             missing => format!("{missing} other devices"),
         };
-        return Some(match checked.and_then(|it| it.difference.as_ref()) {
-            Some(difference) => format!(
-                "{devices} to decide between results that differ, such as {difference}; a program that reads the time needs the option `deterministic`"
-            ),
-            None => {
+        let has_example = |it: &Checked| it.difference.is_some() || it.browser_difference.is_some();
+        return Some(match checked.is_some_and(has_example) {
+            true => disagreement(&devices, checked),
+            false => {
                 format!("{devices} to confirm results: tabs of one browser count as one device")
             }
         });
@@ -96,6 +98,20 @@ fn general_reason(
             devices(count)
         )),
         None => blocked_reason(progress, has_workers).map(str::to_owned),
+    }
+}
+
+/// The reason of a job that needs more `devices` because results differ.
+fn disagreement(devices: &str, checked: Option<&Checked>) -> String {
+    const CLOCK: &str = "a program that reads the time needs the option `deterministic`";
+    let reason = format!("{devices} to decide between results that differ");
+    match checked.map(|it| (&it.browser_difference, &it.difference)) {
+        Some((Some(example), _)) => format!(
+            "{reason}, such as {example}. The devices have different browser engines or settings: {}. Also, {CLOCK}",
+            Checked::REMEDY
+        ),
+        Some((None, Some(example))) => format!("{reason}, such as {example}; {CLOCK}"),
+        Some((None, None)) | None => reason,
     }
 }
 
@@ -179,6 +195,7 @@ fn blocked_reason(progress: &JobProgress, has_workers: bool) -> Option<&'static 
         Some(BlockedReason::Losses) => Some(LOST),
         Some(
             BlockedReason::Devices(_)
+            | BlockedReason::Disagreement
             | BlockedReason::Unfit { .. }
             | BlockedReason::Group
             | BlockedReason::Verifiers,

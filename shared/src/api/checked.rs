@@ -17,7 +17,10 @@ pub struct Checked {
     /// An example of two differing results.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub difference: Option<String>,
-    /// Results that were outvoted.
+    /// An example of two differing results from devices whose browsers or settings differ. These earn no strike.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub browser_difference: Option<String>,
+    /// Results that were outvoted by devices of the same numeric class.
     pub refuted: u64,
     /// Workers that returned outvoted results.
     #[cfg_attr(feature = "schema", schemars(with = "Vec<String>"))]
@@ -56,11 +59,15 @@ impl WrongResults {
 }
 
 impl Checked {
+    /// The advice for a [`Self::browser_difference`].
+    pub const REMEDY: &str = "if only the last digits differ, set `tolerance` (--tolerance 1e-9), and if local times do, set `timeZone`; otherwise use devices with the same browser";
+
     /// Adds the statistics of other checks of the same job.
     pub fn merge(&mut self, other: Self) {
         self.checked += other.checked;
         self.differing += other.differing;
         self.difference = self.difference.take().or(other.difference);
+        self.browser_difference = self.browser_difference.take().or(other.browser_difference);
         self.refuted += other.refuted;
         for worker in other.refuted_workers {
             if !self.refuted_workers.contains(&worker) {

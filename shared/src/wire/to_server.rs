@@ -44,7 +44,7 @@ pub enum ToServer {
     },
     /// The tab became visible or hidden. Losing a hidden tab is not blamed on the shards that it was running.
     Device(Box<DeviceFacts>),
-    /// The device's numeric class. Browsers differ in the last digits of `Math.tan` and other functions, so
+    /// The device's numeric class. Devices differ in rounding, locale data, time zone and more, so
     /// only devices of one class are expected to return identical results.
     Arithmetic(u64),
     /// The state of the worker's executors and limits. Sent after `Hello` and on every change.

@@ -68,6 +68,9 @@ pub(crate) struct ProgramArgs {
     /// With --redundancy adaptive, the share of trusted devices' results to verify, such as 0.05 or 5% [default: 1%]
     #[arg(long, value_name = "SHARE")]
     check_rate: Option<String>,
+    /// With --redundancy, the relative difference within which numbers count as equal, from 1e-15 to 0.1, such as 1e-9 [default: 0]
+    #[arg(long, value_name = "X")]
+    tolerance: Option<f64>,
     /// Time zone of the program's local times, such as Europe/Berlin [default: this machine's]
     #[arg(long, value_name = "NAME")]
     time_zone: Option<String>,
@@ -125,6 +128,7 @@ impl Program {
                 args: args::read(args_json, &args.arg)?,
                 timeout_ms: args.timeout_ms,
                 time_zone: Some(args.time_zone.clone().unwrap_or_else(time_zone::local)),
+                tolerance: args.tolerance,
                 deterministic: args.deterministic.then_some(true),
                 reducer: args.reducer.as_deref().map(reducer::read).transpose()?,
                 name: args.name.clone().or_else(|| name_of(path)),

@@ -3,7 +3,7 @@
 use shared::ids::WorkerId;
 use shared::wire;
 
-use super::{Checks, Vote, difference};
+use super::{Checks, Vote};
 use crate::event::{DeviceIdentity, Network, Profile};
 use crate::pending_shards::Holder;
 
@@ -69,12 +69,8 @@ impl Checks {
             is_foreign: true,
         };
         let votes: Vec<Vote> = stored.into_iter().map(vote).collect();
-        if let Some(difference) = difference(&votes) {
-            self.disputed.insert(shard);
-            self.shown.difference.get_or_insert(difference);
-        }
         let devices = votes.iter().map(|it| it.device).collect();
-        self.shard_votes.insert(shard, votes);
+        self.keep_undecided(shard, votes);
         devices
     }
 }

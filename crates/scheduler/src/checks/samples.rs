@@ -186,6 +186,9 @@ impl Checks {
                     is_sample: true,
                     is_foreign: false,
                 };
+                let value = last.result.value.as_deref().unwrap_or_default();
+                self.differences
+                    .note_value(last.shard, &vote, value, self.wanted);
                 self.shard_votes.entry(last.shard).or_default().push(vote);
                 (last.shard, device)
             });

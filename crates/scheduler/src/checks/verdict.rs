@@ -2,13 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use shared::api::Checked;
 use shared::ids::WorkerId;
 use shared::job::CheckRule;
 use shared::wire::{ResultStatus, ShardResult};
 
-use super::vote_set::{Vote, difference};
+use super::excused::Excused;
+use super::vote_set::{Vote, differs_within_class};
 use super::{Checks, Confirmed, Decision, FIRST_CHECKS, MAX_DIFFERING, Outvoted};
-use crate::event::{DeviceIdentity, Profile};
+use crate::event::Profile;
 use crate::trust::{Trust, TrustEvidence, TrustScope};
 
 impl Checks {
@@ -24,16 +26,11 @@ impl Checks {
         let mut follows = Confirmed::default();
         let is_right = |vote: &Vote| Some(vote.digest) == agreed;
         let right = || vote_set.iter().filter(|vote| is_right(vote));
-        let is_like_right = |class| right().any(|it| it.device.class == class);
         let run_us = right().map(|it| it.run_us).min();
         let shard_us = self.shard_us.or(run_us).unwrap_or_default();
         self.shown.checked += 1;
-        let difference = difference(&vote_set);
-        if let Some(difference) = &difference {
+        if differs_within_class(&vote_set) {
             self.shown.differing += 1;
-            self.shown
-                .difference
-                .get_or_insert_with(|| difference.clone());
             self.dissent.note(&vote_set, is_right);
         }
         let networks = || vote_set.iter().map(|it| it.device.network);
@@ -42,7 +39,7 @@ impl Checks {
             self.verifiers.is_none() && networks().enumerate().any(has_neighbour);
         self.shown.in_one_network += u64::from(is_in_one_network);
         for vote in &vote_set {
-            let DeviceIdentity { profile, class, .. } = vote.device;
+            let profile = vote.device.profile;
             let trust_scope = self.trust_scope(vote.device);
             if is_right(vote) {
                 if !vote.is_foreign {
@@ -55,31 +52,12 @@ impl Checks {
                 if vote.is_sample {
                     self.vouch(profile, vote.position, &mut follows.accepted);
                 }
-            } else if is_clear && is_like_right(class) {
-                let worker = vote.worker.clone();
-                self.stats.outvoted(profile, vote.is_sample);
-                self.shown.refuted += 1;
-                follows.outvoted_workers.push(worker.clone());
-                self.outvoted_workers.push(Outvoted {
-                    profile,
-                    worker,
-                    is_foreign: vote.is_foreign,
-                });
-                if self.verifiers.is_none() {
-                    self.note_lost(trust.reset_trust(profile));
-                }
-                self.retract(profile, &mut follows);
-                self.expelled.insert(profile);
-                self.shown.undone += self.discard(profile, &mut follows.dropped);
+            } else if is_clear {
+                let is_blamed = right().any(|it| it.device.is_like(vote.device));
+                self.outvote(vote, is_blamed, &mut follows, trust);
             } else if agreed.is_some() {
-                // The device reports another numeric class, so it gets no blame. A liar could report that too, so it
-                // loses its trust in this scope.
-                if self.verifiers.is_some() {
-                    self.stats.outvoted(profile, vote.is_sample);
-                    self.doubted.insert(trust_scope);
-                } else {
-                    self.note_lost(trust.doubt(trust_scope));
-                }
+                // The majority is too narrow to exclude the device, which only loses its trust in this scope.
+                self.note_lost(trust.doubt(trust_scope));
                 self.discard(profile, &mut follows.dropped);
             } else {
                 self.leave_open(vote, true);
@@ -99,7 +77,14 @@ impl Checks {
             || (self.shown.differing > MAX_DIFFERING && self.dissent.is_widespread);
         match (agreed, self.wanted.rule) {
             (None, CheckRule::Quorum(_) | CheckRule::None) => {
-                let such = difference.map_or_else(String::new, |it| format!(", such as {it}"));
+                let such = match (
+                    self.differences.within_class(),
+                    self.differences.across_classes(),
+                ) {
+                    (Some(example), _) => format!(", such as {example}"),
+                    (None, Some(example)) => format!(", such as {example}; {}", Checked::REMEDY),
+                    (None, None) => String::new(),
+                };
                 let why = format!("no quorum after {vote_count} results{such}");
                 let failed = ShardResult::failed(ResultStatus::Threw, result.duration_us, why);
                 return Decision::Hung(failed, Box::new(follows));
@@ -108,6 +93,38 @@ impl Checks {
             (Some(_), _) | (None, CheckRule::Adaptive(_)) => {}
         }
         Decision::Counts(result, Box::new(follows))
+    }
+
+    /// Takes from an outvoted device its trust, its waiting results and its place in the job.
+    fn outvote(
+        &mut self,
+        vote: &Vote,
+        is_blamed: bool,
+        follows: &mut Confirmed,
+        trust: &mut Trust,
+    ) {
+        let profile = vote.device.profile;
+        self.stats.outvoted(profile, vote.is_sample);
+        if is_blamed || !self.outvoted_workers.iter().any(|it| it.profile == profile) {
+            self.outvoted_workers.push(Outvoted {
+                profile,
+                worker: vote.worker.clone(),
+                is_foreign: vote.is_foreign,
+                is_blamed,
+            });
+        }
+        if self.verifiers.is_none() {
+            self.note_lost(trust.reset_trust(profile));
+        }
+        if is_blamed || self.excused.add(profile, &vote.worker) {
+            self.expel(profile, vote.worker.clone(), follows);
+        }
+        let undone = self.discard(profile, &mut follows.dropped);
+        if is_blamed {
+            self.excused.remove(profile);
+            self.shown.refuted += 1;
+            self.shown.undone += undone;
+        }
     }
 
     fn note_lost(&mut self, lost: impl IntoIterator<Item = (TrustScope, TrustEvidence)>) {
@@ -134,24 +151,19 @@ impl Checks {
             return Vec::new();
         }
         let judged = std::mem::replace(&mut self.judged, self.outvoted_workers.len());
-        let (lost, doubted) = (
-            std::mem::take(&mut self.lost),
-            std::mem::take(&mut self.doubted),
-        );
+        let lost = std::mem::take(&mut self.lost);
         if self.is_program_suspect() {
             trust.restore(lost);
             return Vec::new();
         }
         let outvoted = self.outvoted_workers.iter().skip(judged);
         if self.verifiers.is_some() {
-            for trust_scope in doubted {
-                trust.doubt(trust_scope);
-            }
             for device in outvoted.clone() {
                 trust.reset_trust(device.profile);
             }
         }
-        let struck = outvoted.filter(|it| !it.is_foreign && self.struck.insert(it.profile));
+        let struck =
+            outvoted.filter(|it| it.is_blamed && !it.is_foreign && self.struck.insert(it.profile));
         let strikes = struck.map(|it| {
             let strikes = trust.strike(it.profile, &it.worker);
             (it.worker.clone(), strikes)
@@ -159,8 +171,10 @@ impl Checks {
         strikes.collect()
     }
 
-    /// Retracts a device's votes on all undecided shards.
-    fn retract(&mut self, profile: Profile, follows: &mut Confirmed) {
+    /// Excludes a device from the job, and retracts its votes on all undecided shards.
+    pub(super) fn expel(&mut self, profile: Profile, worker: WorkerId, follows: &mut Confirmed) {
+        self.expelled.insert(profile);
+        follows.outvoted_workers.push(worker);
         let mut retracted = Vec::new();
         for (shard, vote_set) in &mut self.shard_votes {
             let own = vote_set.extract_if(.., |vote| vote.device.profile == profile);
@@ -184,6 +198,7 @@ impl Checks {
         }
         follows.cleared.extend(std::mem::take(&mut self.aliases));
         self.expelled.clear();
+        self.excused = Excused::default();
         self.samples.clear();
         for profile in std::mem::take(&mut self.struck) {
             trust.take_back_strike(profile);

@@ -10,7 +10,7 @@ use crate::event::{DeviceIdentity, Network};
 use crate::pending_shards::Holder;
 
 /// Characters of a result that are kept to show how two differ.
-const EXCERPT_CHARS: usize = 80;
+pub(super) const EXCERPT_CHARS: usize = 80;
 
 #[derive(Debug)]
 pub(super) struct Vote {
@@ -30,26 +30,15 @@ pub(super) struct Vote {
     pub(super) is_foreign: bool,
 }
 
-/// Whether enough devices of one numeric class have voted, all differently.
+/// Whether enough devices of one numeric class have voted, all differently. If other classes counted, a single liar
+/// beside two honest engines could make the program look non-deterministic.
 pub(super) fn is_contradictory(vote_set: &[Vote]) -> bool {
     if vote_set.len() < WIDESPREAD - 1 {
         return false;
     }
     let digests: BTreeSet<_> = vote_set.iter().map(|vote| vote.digest).collect();
-    let classes: BTreeSet<_> = vote_set.iter().map(|it| it.device.class).collect();
-    digests.len() == vote_set.len() && classes.len() == 1
-}
-
-/// Number of devices that would be outvoted if `digest` won: dissenters in the same numeric class as one of
-/// its voters.
-pub(super) fn blamed(vote_set: &[Vote], digest: [u8; 16], class: u64) -> usize {
-    let (right, wrong): (Vec<_>, Vec<_>) = vote_set.iter().partition(|it| it.digest == digest);
-    let classes: BTreeSet<u64> = right.iter().map(|it| it.device.class).collect();
-    let is_alike = |vote: &&&Vote| {
-        let own = vote.device.class;
-        own == class || classes.contains(&own)
-    };
-    wrong.iter().filter(is_alike).count()
+    let is_alike = |pair: &[Vote]| pair[0].device.is_like(pair[1].device);
+    digests.len() == vote_set.len() && vote_set.windows(2).all(is_alike)
 }
 
 /// Whether voting ends with this vote: too many results differ, or no voter may be left.
@@ -86,16 +75,11 @@ pub(super) fn is_unanimous(vote_set: &[Vote]) -> bool {
         .all(|pair| pair[0].digest == pair[1].digest)
 }
 
-/// Two differing results from devices of the same numeric class, if any.
-pub(super) fn difference(vote_set: &[Vote]) -> Option<String> {
-    if is_unanimous(vote_set) {
-        return None;
-    }
-    let mut classes: BTreeMap<u64, &Vote> = BTreeMap::new();
-    vote_set.iter().find_map(|vote| {
-        let first = *classes.entry(vote.device.class).or_insert(vote);
-        (first.digest != vote.digest).then(|| format!("{} and {}", first.excerpt, vote.excerpt))
-    })
+/// Whether two devices of the same numeric class have voted differently.
+pub(super) fn differs_within_class(vote_set: &[Vote]) -> bool {
+    let contradicts = |a: &Vote, b: &Vote| a.digest != b.digest && a.device.is_like(b.device);
+    let mut votes = vote_set.iter();
+    votes.any(|vote| vote_set.iter().any(|it| contradicts(it, vote)))
 }
 
 pub(super) fn excerpt(result: &ShardResult) -> String {

@@ -259,7 +259,8 @@ impl Job {
         self.is_open()
             && (self.compatibility.is_waiting
                 || self.compatibility.deferral_ms > 0
-                || !self.exclusions.set_aside.is_empty())
+                || !self.exclusions.set_aside.is_empty()
+                || self.has_excused())
     }
 
     /// Gives workers that were set aside another try, and accepts the failures for which no second opinion is coming.

@@ -238,7 +238,7 @@ impl Job {
     }
 
     /// Applies the side effects of a decided vote.
-    fn follow(&mut self, follows: Confirmed) {
+    pub(super) fn follow(&mut self, follows: Confirmed) {
         let Confirmed {
             accepted,
             dropped,

@@ -357,8 +357,7 @@ impl Job {
             return Some(needed - workers - candidates.devices());
         }
         let completed = self.completed_count + shared.elsewhere.completed;
-        let is_disputed = self.checks.as_ref().is_some_and(|it| it.has_dispute());
-        (shared.passed_on_at == Some(completed) || (is_stuck && is_disputed)).then_some(1)
+        (shared.passed_on_at == Some(completed) || (is_stuck && self.has_dispute())).then_some(1)
     }
 
     /// Records the job's state on the other nodes at `seen`. Returns whether that pauses or resumes it.

@@ -212,10 +212,9 @@ impl IncomingResults<'_> {
                 }
             }
         }
-        // A failure that is retried commits nothing, but the job may now be blocked.
-        if stats.has_failures
-            && job.is_some_and(|it| it.pending_shards.in_flight() == 0 && it.has_work())
-        {
+        // A failure that is retried commits nothing, and neither does a vote. But the job may now be blocked.
+        let is_idle = |job: &Job| job.pending_shards.in_flight() == 0 && job.has_work();
+        if job.is_some_and(|it| it.has_dispute() || (stats.has_failures && is_idle(it))) {
             self.outbox.job_changed(job_id);
         }
         self.note_taken(job_id, held_before - batch.held(), stats);

@@ -27,6 +27,7 @@ mod commits;
 mod contributions;
 mod control;
 mod draining;
+mod engines;
 mod failures;
 mod groups;
 mod happy_path;

@@ -67,6 +67,8 @@ struct Run {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Population {
     TenLiars,
+    /// Each of the ten liars claims an engine of its own.
+    TenDisguisedLiars,
     /// Eighty liars, and five honest devices in a group, which does the checks if `verifies`.
     EightyLiars {
         verifies: bool,
@@ -76,8 +78,15 @@ pub(crate) enum Population {
 impl Population {
     const fn is_liar(self, device: u8) -> bool {
         match self {
-            Self::TenLiars => device % (DEVICES / LIARS) == 3,
+            Self::TenLiars | Self::TenDisguisedLiars => device % (DEVICES / LIARS) == 3,
             Self::EightyLiars { .. } => !device.is_multiple_of(5),
+        }
+    }
+
+    fn class_of(self, device: u8) -> u64 {
+        match self == Self::TenDisguisedLiars && self.is_liar(device) {
+            true => device.into(),
+            false => 0,
         }
     }
 
@@ -147,7 +156,7 @@ pub(crate) fn run_in(
             device: DeviceIdentity {
                 profile: Profile(device.into()),
                 network: Network(device.into()),
-                class: 0,
+                class: population.class_of(device),
                 group: population.verifiers().filter(|_| is_in_group(device)),
                 browser: None,
             },

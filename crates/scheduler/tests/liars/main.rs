@@ -77,6 +77,20 @@ fn colluding_liars_need_a_majority() {
 }
 
 #[test]
+fn liars_gain_nothing_by_claiming_another_engine() {
+    for rule in [CheckRule::USUAL, CheckRule::Quorum(2)] {
+        for habit in [Habit::Always, Habit::OnceTrusted, Habit::Together] {
+            let [plain, disguised] = [Population::TenLiars, Population::TenDisguisedLiars]
+                .map(|population| run_in(population, checked(rule), habit, 1));
+            assert!(
+                disguised.wrong <= plain.wrong && disguised.framed == 0,
+                "{rule:?} {habit:?}: {disguised:?}, but {plain:?}"
+            );
+        }
+    }
+}
+
+#[test]
 fn forged_checkpoints_reach_no_honest_device_of_a_checked_job() {
     assert!(run(Redundancy::default(), Habit::ForgesCheckpoints, 1).wrong > 50);
     for rule in [CheckRule::USUAL, CheckRule::Quorum(2)] {

@@ -226,10 +226,8 @@ async fn copy_of_a_job_keeps_its_restrictions_in_the_command() -> Result<()> {
     page.wait_until(IS_EDITOR).await?;
     page.click("#commands summary").await?;
     let has = "document.querySelector('#commands pre')?.innerText.includes";
-    page.wait_until(&format!(
-        "{has}('--file a') && {has}('curl command has: tolerance')"
-    ))
-    .await?;
+    page.wait_until(&format!("{has}('--file a') && {has}('--tolerance 1e-9')"))
+        .await?;
     page.click(".kept button").await?;
     page.wait_until(&format!("!{has}('--file a')")).await?;
     let command = page.text("#commands pre").await?;

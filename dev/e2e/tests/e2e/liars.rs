@@ -8,8 +8,9 @@ use testkit::{Browser, BrowserKind, WorkerTab};
 
 use crate::cluster::{Cluster, JOB_LIMIT, text};
 
-/// A program that returns a wrong result in the Tokyo time zone (UTC+9).
-const PROGRAM: &str = "return { hits: new Date(0).getTimezoneOffset() === -540 ? 1000 : 1 };";
+/// A program that returns a wrong result in a browser with [`LIAR_FLAG`], which leaves its numeric class as it is.
+const PROGRAM: &str = "return { hits: Error.stackTraceLimit === 7 ? 1000 : 1 };";
+const LIAR_FLAG: &str = "--js-flags=--stack-trace-limit=7";
 
 async fn run(net: &Cluster, request: &Value) -> Result<Value> {
     let accepted = net.api().post("/api/jobs/run", request)?;
@@ -22,9 +23,8 @@ async fn run(net: &Cluster, request: &Value) -> Result<Value> {
 async fn lying_tab_is_outvoted_and_its_results_are_discarded() -> Result<()> {
     let net = Cluster::start().await?;
     let _honest = net.join_two().await?;
-    let in_tokyo = [("TZ", "Asia/Tokyo")];
-    let tokyo = Browser::launch_with(BrowserKind::Chromium, &[], &in_tokyo).await?;
-    let _liar = WorkerTab::join(&tokyo, &net.api().invite_url()?).await?;
+    let lying = Browser::launch_with(BrowserKind::Chromium, &[LIAR_FLAG], &[]).await?;
+    let _liar = WorkerTab::join(&lying, &net.api().invite_url()?).await?;
     net.api().joined(3, Duration::from_secs(30)).await?;
     for redundancy in ["none", "quorum", "adaptive"] {
         let state = run(
@@ -47,6 +47,36 @@ async fn lying_tab_is_outvoted_and_its_results_are_discarded() -> Result<()> {
         let named = checks["refutedWorkers"].as_array().map(Vec::len);
         assert_eq!(named, Some(1), "{checks}");
     }
+    lying.close().await?;
+    net.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn time_zone_of_a_device_is_reported_and_earns_no_strike() -> Result<()> {
+    let net = Cluster::start().await?;
+    let api = net.api();
+    let _tabs = net.join_two().await?;
+    let tokyo = Browser::launch_with(BrowserKind::Chromium, &[], &[("TZ", "Asia/Tokyo")]).await?;
+    let _other = WorkerTab::join(&tokyo, &api.invite_url()?).await?;
+    api.joined(3, Duration::from_secs(30)).await?;
+    let mut request = json!({
+        "code": "return [...Array(50).fill(1), new Date(0).getTimezoneOffset()]",
+        "units": 300, "unitsPerShard": 1, "redundancy": "quorum", "quorum": 3, "reducer": {"type": "count"},
+    });
+    let job = api.post("/api/jobs/run", &request)?.body;
+    let job = text(&job, "jobId")?;
+    let says_why = |state: &Value| state["waiting"].to_string().contains("differ");
+    let reason = api.wait_for_job(job, JOB_LIMIT, says_why).await?["waiting"].to_string();
+    assert!(
+        reason.contains("…-540…") && reason.contains("timeZone"),
+        "{reason}"
+    );
+    api.cancel(job)?;
+
+    request["quorum"] = json!(2);
+    let state = run(&net, &request).await?;
+    assert_eq!(state["checks"]["refuted"], 0, "{state}");
+    assert!(state["notes"].to_string().contains("…-540…"), "{state}");
     tokyo.close().await?;
     net.close().await
 }

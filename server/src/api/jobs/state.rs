@@ -3,7 +3,8 @@
 use scheduler::{Ending, JobProgress};
 use serde_json::value::{RawValue, to_raw_value};
 use shared::api::{
-    ControlState, ItemsResult, JobState, JobStatus, ReducedResult, RunEnvelope, TaskView, hints,
+    Checked, ControlState, ItemsResult, JobState, JobStatus, ReducedResult, RunEnvelope, TaskView,
+    hints,
 };
 use shared::browser::Incompatibility;
 use shared::ids::JobId;
@@ -52,6 +53,10 @@ pub(super) fn of_live(job: JobId, live: &LiveJob) -> JobState {
         live.spec.access(),
         live.has_workers,
     );
+    // A job that waits for more devices gives the example in its reason.
+    if state.waiting.is_none() {
+        state.notes.extend(difference_note(state.checks.as_deref()));
+    }
     state
 }
 
@@ -84,6 +89,7 @@ pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
     state.status = status;
     state.notes = notes(&stored.spec, &stored.incompatible, failed_shards);
     state.notes.extend(missing_item_note(stored));
+    state.notes.extend(difference_note(stored.checked.as_ref()));
     state.checks = stored.checked.clone().map(Box::new);
     if let (Some(checks), Some(_)) = (&mut state.checks, &stored.outcome) {
         checks.waiting = 0;
@@ -130,6 +136,17 @@ fn notes(spec: &JobSpec, incompatible: &[Incompatibility], failed: u64) -> Vec<S
     });
     let browsers = incompatible.iter().map(ToString::to_string);
     browsers.chain(folded).chain(left_out).collect()
+}
+
+fn difference_note(checked: Option<&Checked>) -> Option<String> {
+    let example = checked
+        .filter(|it| !it.is_unrepeatable)?
+        .browser_difference
+        .as_ref()?;
+    Some(format!(
+        "devices with different browser engines or settings returned different results, such as {example}. The majority decides, and outvoted devices leave the job without a strike. To use them all: {}",
+        Checked::REMEDY
+    ))
 }
 
 fn missing_item_note(stored: &StoredJob) -> Option<String> {

@@ -99,4 +99,5 @@ class Checks(_Always, total=False):
     """Statistics of the comparison of results between devices: the job's `checks` field in the API."""
 
     difference: str
+    browserDifference: str
     wrong: WrongResults

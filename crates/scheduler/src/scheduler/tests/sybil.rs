@@ -392,13 +392,13 @@ fn undecided_sample_holds_back_unchecked_results() {
 }
 
 #[test]
-fn other_numeric_class_loses_trust_without_blame() {
+fn other_numeric_class_loses_trust_and_the_job_without_blame() {
     let (mut bench, attacker) = with_waiting_lies(7);
     bench.return_shard(attacker, 5, lie());
     outvote(&mut bench);
     bench.return_shard(attacker, 8, honest(8));
-    assert_eq!((bench.completed(), bench.checks().refuted), (4, 0));
-    assert_eq!(bench.scheduler.trust.confirmed(device(ATTACKER).profile), 1);
+    assert_eq!((bench.completed(), bench.checks().refuted), (3, 0));
+    assert_eq!(bench.scheduler.trust.confirmed(device(ATTACKER).profile), 0);
 }
 
 #[test]
