@@ -5,6 +5,7 @@
 
 mod briefing;
 pub mod buffers;
+mod out_of_memory;
 mod to_server;
 mod to_worker;
 
@@ -12,6 +13,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 pub use briefing::{Briefing, BriefingRequest, DeviceRecord, JobNote, MAX_BRIEFED_JOBS, Totals};
+pub use out_of_memory::is_out_of_memory;
 pub use to_server::{
     Credential, DeviceFacts, ErrorText, FULL_PROGRESS, Hello, Rejected, RejectionReason,
     ResultBatch, ResultDetails, ResultRow, ResultStatus, SelfTest, ShardResult, ShardUpdate,

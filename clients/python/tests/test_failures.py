@@ -354,3 +354,13 @@ def test_extension_that_the_browser_rejects_fails_the_item_so_that_it_is_retried
     assert type(own) is type(rejected) is ImportError
     # A call's own exception arrives inside a value.
     assert ["error" in job.results[0] for job in state.jobs] == [False, True]
+
+
+def import_without_memory() -> None:
+    raise ImportError("Unable to import required dependency numpy.") from MemoryError()
+
+
+def test_import_that_lacks_memory_fails_the_item_so_that_it_is_retried(state: server.State) -> None:
+    with ClusterExecutor() as pool:
+        assert pool.submit(import_without_memory).exception()
+    assert "error" in state.jobs[0].results[0]

@@ -2,6 +2,7 @@
 //!
 //! A failure may be the browser's fault, so before it becomes final it gets a *second opinion*: an attempt on a browser
 //! that might succeed. A browser that does succeed *rescues* the shard, which shows that the others are incompatible.
+//! A failure for lack of memory gets a second opinion too, from a device that has more.
 //!
 //! Devices can lie about their browser. A claim therefore never takes work from another device: a worker is only ever
 //! set aside after a failure of its own, and only for a short time.
@@ -12,7 +13,7 @@ use shared::api::ItemError;
 use shared::browser::{Browser, Incompatibility};
 use shared::ellipsis;
 use shared::ids::WorkerId;
-use shared::wire::ShardResult;
+use shared::wire::{ResultStatus, ShardResult};
 
 use crate::config::MAX_REFUSERS;
 use crate::event::{DeviceIdentity, Profile};
@@ -25,6 +26,9 @@ const FIRST_RECENT: u32 = 140;
 const MAX_BROWSERS: usize = 64;
 const MAX_ERROR_CHARS: usize = 300;
 
+/// The start of the note that gives a shard's failure on another browser.
+const ELSEWHERE: &str = "It also failed on ";
+
 /// A claimed browser. Unknown ones are a single kind, and older than any other.
 pub(crate) type BrowserKind = Option<Browser>;
 
@@ -32,10 +36,37 @@ pub(crate) fn generation(browser: BrowserKind) -> u32 {
     browser.map_or(0, Browser::generation)
 }
 
-/// Orders the failures of one shard by how likely they describe the program and not the browser.
-pub(crate) fn relevance(browser: BrowserKind, failure: &ShardResult) -> (bool, u32) {
+/// Orders the failures of one shard by how likely they describe the program and not the device.
+fn relevance(browser: BrowserKind, failure: &ShardResult) -> (bool, bool, u32) {
     let has_compiled = ItemError::of(failure).is_some_and(|it| !it.is_compile_error());
-    (has_compiled, generation(browser))
+    let has_thrown = failure.status == ResultStatus::Threw && !failure.is_out_of_memory();
+    (has_compiled, has_thrown, generation(browser))
+}
+
+/// Whether the `later` failure of a shard is to be shown instead of the `earlier` one. If that hides the failure of a
+/// newer browser, such as a timeout, the shown one gets it as a note.
+pub(crate) fn prefers_later(
+    earlier: (BrowserKind, &mut ShardResult),
+    later: (BrowserKind, &mut ShardResult),
+) -> bool {
+    let is_later = relevance(earlier.0, earlier.1) <= relevance(later.0, later.1);
+    let ((browser, shown), (other_browser, other)) = match is_later {
+        true => (later, earlier),
+        false => (earlier, later),
+    };
+    let note = match other_browser.filter(|_| generation(other_browser) > generation(browser)) {
+        Some(newer) => Some(format!("{ELSEWHERE}{newer}: {}", describe(other))),
+        None => {
+            let mut notes = other.details.iter().flat_map(|it| &it.notes);
+            notes.find(|it| it.starts_with(ELSEWHERE)).cloned()
+        }
+    };
+    if let (Some(note), Some(details)) = (note, &mut shown.details)
+        && !details.notes.iter().any(|it| it.starts_with(ELSEWHERE))
+    {
+        details.notes.push(note);
+    }
+    is_later
 }
 
 /// Whether `browser` might run a shard that failed on `failed`, which has one entry for each device.
@@ -64,7 +95,7 @@ pub(crate) enum Prospect {
     /// A recent browser has failed, and the other one is old.
     Poor,
     Fair,
-    /// Only old browsers have failed, and the other one is newer.
+    /// Only old browsers have failed, and the other one is newer. Or memory ran out, and the other device has more.
     Good,
 }
 
@@ -180,7 +211,7 @@ impl BrowserRecords {
     }
 }
 
-fn describe(result: &ShardResult) -> String {
+pub(crate) fn describe(result: &ShardResult) -> String {
     let mut error = ItemError::of(result).map_or_else(String::new, |it| it.summary());
     ellipsis::truncate(&mut error, MAX_ERROR_CHARS);
     error

@@ -186,7 +186,7 @@ pub(crate) struct Exclusions {
     refusers: BTreeSet<WorkerId>,
     /// Other workers, whose data limit does not allow it. Each has a session, which bounds their number.
     lacking_data: BTreeSet<WorkerId>,
-    /// Workers that are set aside for a while, because the job fails on their browser.
+    /// Workers that are set aside for a while, because the job fails on their browser, or they do not answer.
     pub(crate) set_aside: BTreeSet<WorkerId>,
     /// The first browsers that have rescued a shard. They are asked about every later failure.
     pub(crate) rescuers: Vec<BrowserKind>,
@@ -280,6 +280,8 @@ pub(crate) struct Opinions<'a> {
     pub(crate) voted: &'a [DeviceIdentity],
     /// The job is sharded, so no single device may fail a shard.
     pub(crate) needs_two: bool,
+    /// If the shard has run out of memory, a device that offers more than this many MB might finish it.
+    pub(crate) too_little_mb: Option<u32>,
 }
 
 /// The workers that may be given a job: the active ones that are not excluded.
@@ -473,27 +475,46 @@ impl<'a> Candidates<'a> {
         is_useful.then(|| Prospect::of(browser, has_rescued, newest_failed))
     }
 
-    pub(crate) fn may_give_opinion(self, device: DeviceIdentity, opinions: Opinions<'_>) -> bool {
-        device.is_new_to(opinions.failed)
-            && self.may_vote(device, opinions.voted)
-            && self.prospect_on(device.browser, opinions).is_some()
+    /// Returns the prospect of a second opinion from a device that offers `memory_mb`.
+    fn prospect_of(
+        self,
+        device: DeviceIdentity,
+        memory_mb: u32,
+        opinions: Opinions<'_>,
+    ) -> Option<Prospect> {
+        if !device.is_new_to(opinions.failed) || !self.may_vote(device, opinions.voted) {
+            return None;
+        }
+        match opinions.too_little_mb.is_some_and(|it| memory_mb > it) {
+            true => Some(Prospect::Good),
+            false => self.prospect_on(device.browser, opinions),
+        }
+    }
+
+    pub(crate) fn may_give_opinion(
+        self,
+        (worker, device): (&WorkerId, DeviceIdentity),
+        opinions: Opinions<'_>,
+    ) -> bool {
+        let limits = self.active.workers.get(worker);
+        let memory_mb = limits.map_or(0, |(_, it)| it.resources.memory_mb);
+        self.prospect_of(device, memory_mb, opinions).is_some()
     }
 
     /// Returns the best prospect of a second opinion from a present worker.
     pub(crate) fn best_prospect(self, opinions: Opinions<'_>) -> Option<Prospect> {
-        let is_eligible = |(worker, (device, resources)): (&WorkerId, &Present)| {
-            resources.cover(self.required)
-                && !self.exclusions.names(worker)
-                && self.may_give_opinion(*device, opinions)
+        let prospect = |(worker, (device, resources)): (&WorkerId, &Present)| {
+            let is_eligible = resources.cover(self.required) && !self.exclusions.names(worker);
+            is_eligible.then(|| self.prospect_of(*device, resources.memory_mb, opinions))?
         };
-        let prospects = self
-            .active
-            .browsers
-            .iter()
-            .filter_map(|(browser, workers)| {
-                self.prospect_on(*browser, opinions)
-                    .filter(|_| workers.iter().any(is_eligible))
-            });
+        let browsers = self.active.browsers.iter();
+        let prospects = browsers.filter_map(|(browser, workers)| match opinions.too_little_mb {
+            Some(_) => workers.iter().filter_map(prospect).max(),
+            // All workers with one browser have the same prospect.
+            None => self
+                .prospect_on(*browser, opinions)
+                .and_then(|_| workers.iter().find_map(prospect)),
+        });
         prospects.max()
     }
 

@@ -619,8 +619,10 @@ pub enum BlockedReason {
         memory: usize,
         refused: usize,
     },
-    /// The job has failed on the browsers that are free, and waits for another.
+    /// The job has failed on the browsers that are free, and waits for another, or for more memory.
     Browser,
+    /// A shard has failed, and the worker that is to try it again has delivered nothing for a while.
+    Attempt,
     /// The store rejects its results, and its end as well.
     Store,
     /// The storage quota for its results is reached.
@@ -669,6 +671,8 @@ pub struct JobView {
     pub reducer_state: ReducerState,
     /// The browsers that cannot run the job.
     pub incompatible: Vec<Incompatibility>,
+    /// The error of a shard that fails unless one more attempt succeeds. It is untrusted text.
+    pub open_error: Option<String>,
     /// `None` if the job is not cross-checked.
     pub checked: Option<Box<Checked>>,
 }

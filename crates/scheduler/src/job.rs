@@ -49,7 +49,7 @@ use delta::Batch;
 use results::given_up;
 use share::Shared;
 
-pub(crate) use compatibility::REVIEW_MS;
+pub(crate) use compatibility::{FAIR_WAIT_MS, REVIEW_MS};
 pub(crate) use results::{Delivery, Reply};
 
 /// A worker gets no more of a job after this many different shards in a row have crashed its executors.
@@ -244,6 +244,7 @@ impl Job {
                 None => self.shown.reducer_state.clone(),
             },
             incompatible: self.incompatibilities(),
+            open_error: self.compatibility.open_error.clone(),
             checked: self.checked().map(|mut checked| {
                 let elsewhere = self.shared.as_ref().map(|shared| shared.elsewhere());
                 if let Some(others) = elsewhere.and_then(|it| it.checked.clone()) {
@@ -278,11 +279,11 @@ impl Job {
             is_paused: self.shown.is_paused,
             started: self.was_started || completed + open > 0,
             loading,
-            blocked_reason: self.blocked_reason(active),
+            blocked_reason: self.blocked_reason(active, loading),
         }
     }
 
-    fn blocked_reason(&self, active: &Active) -> Option<BlockedReason> {
+    fn blocked_reason(&self, active: &Active, loading: usize) -> Option<BlockedReason> {
         if self.ledger.is_stuck() {
             return Some(BlockedReason::Store);
         }
@@ -303,7 +304,8 @@ impl Job {
         }
         let is_held_up = self.is_open() && self.pending_shards.in_flight() == 0;
         if !is_held_up {
-            return None;
+            let is_quiet = self.is_open() && loading == 0 && self.is_held_by_failure();
+            return is_quiet.then_some(BlockedReason::Attempt);
         }
         let candidates = self.candidates(active);
         if candidates.lack_group() {

@@ -29,7 +29,7 @@ use tracked::Tracked;
 
 pub(crate) use copies::Takeover;
 pub(crate) use restarts::Claim;
-pub(crate) use tracked::{KeptFailure, Lost};
+pub(crate) use tracked::{KeptFailure, Lost, MemoryRecord};
 
 /// Once this many failed shards wait for retry, no new shards are assigned, so that one broken device cannot
 /// fail its way through the whole job.

@@ -21,6 +21,7 @@ mod membership;
 mod queues;
 mod reports;
 mod results;
+mod reviews;
 mod runs;
 mod searches;
 mod shares;
@@ -472,14 +473,7 @@ impl Scheduler {
                     it.reconsider_compile_error(&self.queues.active);
                 }
             }
-            Timer::Browsers(job) => {
-                if let Some(it) = self.jobs.change(job) {
-                    it.review_browsers(&self.queues.active);
-                    it.review_excused(&self.queues.active);
-                    self.is_balanced = false;
-                    self.outbox.job_changed(job);
-                }
-            }
+            Timer::Review(job) => self.review(job),
             Timer::Grace(session) => self.end_session(session, SessionEnd::Vanished),
             Timer::Silence(session) => self.on_silent(session),
             Timer::Lease(session) => self.expire_leases(session),

@@ -21,7 +21,7 @@ pub(crate) enum Timer {
     /// Check whether any device is left that might compile a job that others could not.
     CompileError(JobId),
     /// Review the shards that wait for a second opinion, and the workers that are set aside.
-    Browsers(JobId),
+    Review(JobId),
     /// A disconnected worker has not reconnected at once.
     Silence(WorkerSessionId),
     /// A disconnected session's grace period ends.
@@ -46,7 +46,7 @@ impl Timer {
             | Self::Reclaim(_)
             | Self::Backoff(_)
             | Self::CompileError(_)
-            | Self::Browsers(_)
+            | Self::Review(_)
             | Self::Pause(_)
             | Self::Wake
             | Self::Balance => false,

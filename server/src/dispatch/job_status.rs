@@ -1,6 +1,6 @@
 //! Status and control state of a job, as the API and the metrics show them.
 
-use scheduler::{BlockedReason, Ending, JobProgress};
+use scheduler::{BlockedReason, Ending, JobProgress, JobView};
 use shared::api::{Checked, ControlState, JobStatus, Language};
 use shared::job::Access;
 use shared::plan::Plan;
@@ -27,17 +27,18 @@ const FULL: &str = "storage space for more results; delete jobs, files or datase
 const REFUSED: &str = "a worker that does not refuse the job; connect another device, or cancel the job and check whether it runs out of memory";
 const LOST: &str = "another worker: those connected were lost while running it; connect another device, or cancel the job and check whether it runs out of memory";
 const BROWSER: &str = "a device with another browser: the program has failed on those that are free; connect one with a current browser, or cancel the job";
+const ATTEMPT: &str = "a device that has not answered yet: it is trying a shard that has failed on others; disconnect it if it is stuck, or cancel the job";
 const UNAVAILABLE: &str = "an available worker: those connected have paused, or are leaving; resume one, or connect another device";
 
-/// The reason why an unfinished job is blocked, as shown to clients.
+/// The reason why an unfinished job is blocked, as shown to clients. Its `view` adds the results or the error.
 pub(crate) fn waiting_for(
     progress: &JobProgress,
-    checked: Option<&Checked>,
+    view: Option<&JobView>,
     access: &Access,
     has_workers: bool,
 ) -> Option<String> {
     let Some(group) = access.needed_group() else {
-        return general_reason(progress, checked, has_workers);
+        return general_reason(progress, view, has_workers);
     };
     let remedy = format!("resume one, or add one with `cluster invite --group {group}`");
     match progress.blocked_reason {
@@ -48,18 +49,19 @@ pub(crate) fn waiting_for(
             "a device of the group '{group}' to check results: none is connected and accepts the job; {remedy}"
         )),
         None | Some(BlockedReason::Store | BlockedReason::StorageQuota) => {
-            general_reason(progress, checked, has_workers)
+            general_reason(progress, view, has_workers)
         }
-        Some(_) => general_reason(progress, checked, has_workers)
+        Some(_) => general_reason(progress, view, has_workers)
             .map(|reason| format!("{reason} (in the group '{group}')")),
     }
 }
 
 fn general_reason(
     progress: &JobProgress,
-    checked: Option<&Checked>,
+    view: Option<&JobView>,
     has_workers: bool,
 ) -> Option<String> {
+    let checked = view.and_then(|it| it.checked.as_deref());
     if progress.blocked_reason == Some(BlockedReason::Disagreement) {
         return Some(disagreement("another device", checked));
     }
@@ -97,7 +99,14 @@ fn general_reason(
             "{} to load the runtime, packages and files",
             devices(count)
         )),
-        None => blocked_reason(progress, has_workers).map(str::to_owned),
+        None => blocked_reason(progress, has_workers).map(|reason| {
+            match view.and_then(|it| it.open_error.as_ref()) {
+                Some(error) if [BROWSER, ATTEMPT].contains(&reason) => {
+                    format!("{reason}. The error is: {error}")
+                }
+                Some(_) | None => reason.to_owned(),
+            }
+        }),
     }
 }
 
@@ -192,6 +201,7 @@ fn blocked_reason(progress: &JobProgress, has_workers: bool) -> Option<&'static 
         Some(BlockedReason::NoWorkers) => Some(UNAVAILABLE),
         Some(BlockedReason::Rejections) => Some(REFUSED),
         Some(BlockedReason::Browser) => Some(BROWSER),
+        Some(BlockedReason::Attempt) => Some(ATTEMPT),
         Some(BlockedReason::Losses) => Some(LOST),
         Some(
             BlockedReason::Devices(_)

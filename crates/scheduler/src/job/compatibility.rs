@@ -5,12 +5,12 @@ use shared::ids::WorkerId;
 use shared::wire::ShardResult;
 
 use super::Job;
-use crate::browsers::{BrowserKind, BrowserRecords, Prospect, generation, relevance};
+use crate::browsers::{BrowserKind, BrowserRecords, Prospect, describe, generation, prefers_later};
 use crate::candidates::{Active, Opinions};
 use crate::checks::ResultSource;
 use crate::config::MAX_REFUSERS;
 use crate::event::DeviceIdentity;
-use crate::pending_shards::{Holder, KeptFailure};
+use crate::pending_shards::{Holder, KeptFailure, MemoryRecord};
 
 /// The interval of [`Job::review_browsers`], in milliseconds.
 pub(crate) const REVIEW_MS: u64 = 1_000;
@@ -18,7 +18,12 @@ pub(crate) const REVIEW_MS: u64 = 1_000;
 /// The total time for which a job waits for second opinions of a poor and of a fair [`Prospect`] without a rescue, in
 /// milliseconds. A device that never reports looks like one with a long shard, so only time can tell them apart.
 const POOR_WAIT_MS: u64 = 5_000;
-const FAIR_WAIT_MS: u64 = 600_000;
+pub(crate) const FAIR_WAIT_MS: u64 = 600_000;
+
+/// A job reports its wait for a failed shard once no value has come for this many milliseconds, plus this many typical
+/// run times.
+const QUIET_MS: u64 = 5_000;
+const QUIET_RUNS: u64 = 4;
 
 /// Workers that are set aside get another try after this many milliseconds, since the rescue may have been a lie.
 const SET_ASIDE_MS: u64 = 15_000;
@@ -34,6 +39,10 @@ pub(super) struct Compatibility {
     pub(super) records: BrowserRecords,
     /// A shard may be waiting for a second opinion.
     pub(super) is_waiting: bool,
+    /// A shard that has failed may still be open.
+    pub(super) has_failures: bool,
+    /// The error of a shard that has failed on several devices, or awaits an opinion, as of the last review.
+    pub(super) open_error: Option<String>,
     /// The time spent on waits with a limit since the last rescue, in milliseconds.
     waited_ms: u64,
     /// The time since the first of the workers was set aside, and since the last returned value. Reviews advance them.
@@ -71,6 +80,7 @@ impl Job {
         let ResultSource { worker, device, .. } = from;
         if result.has_returned() {
             self.note_value(device.browser);
+            self.exclusions.set_aside.remove(worker);
             let failed = self.pending_shards.witnesses(shard).to_vec();
             if !failed.is_empty() {
                 self.note_rescue(shard, device, &failed);
@@ -117,11 +127,29 @@ impl Job {
         }
     }
 
-    /// Whether a failure on `device` that would be final needs a second opinion first.
+    /// Sets aside a worker that does not answer, if the job has another. Returns whether it is set aside.
+    pub(crate) fn set_aside_unless_last(&mut self, worker: &WorkerId, active: &Active) -> bool {
+        let candidates = self.candidates(active).for_checks();
+        let may = candidates.has_other(std::slice::from_ref(worker))
+            && self.exclusions.set_aside.len() < MAX_REFUSERS;
+        if may {
+            self.exclusions.set_aside.insert(worker.clone());
+        }
+        may
+    }
+
+    /// Whether the job delivers nothing while a worker has a shard that has failed on the others.
+    pub(super) fn is_held_by_failure(&self) -> bool {
+        let run_ms = self.speed.shard_us().unwrap_or(0) / 1000;
+        let quiet_ms = QUIET_MS.saturating_add(QUIET_RUNS.saturating_mul(run_ms));
+        self.compatibility.open_error.is_some() && self.compatibility.since_value_ms >= quiet_ms
+    }
+
+    /// Whether a failure on `device` that would be final needs a second opinion first. `memory` includes that failure.
     pub(super) fn wants_opinion(
         &self,
         shard: u64,
-        device: DeviceIdentity,
+        (device, memory): (DeviceIdentity, MemoryRecord),
         active: &Active,
     ) -> bool {
         let mut failed = self.pending_shards.witnesses(shard).to_vec();
@@ -132,6 +160,7 @@ impl Job {
             failed: &failed,
             voted: self.pending_shards.devices(shard),
             needs_two: self.reducer.is_some(),
+            too_little_mb: memory.too_little_mb(),
         };
         self.awaited(opinions, active).is_some()
     }
@@ -245,22 +274,32 @@ impl Job {
         &self,
         shard: u64,
         browser: BrowserKind,
-        last: ShardResult,
+        mut last: ShardResult,
     ) -> ShardResult {
-        match self.pending_shards.kept_failure(shard) {
-            Some(kept) if relevance(kept.browser, &kept.result) > relevance(browser, &last) => {
-                kept.result.clone()
-            }
-            Some(_) | None => last,
+        let Some(kept) = self.pending_shards.kept_failure(shard) else {
+            return last;
+        };
+        let mut earlier = kept.result.clone();
+        match prefers_later((kept.browser, &mut earlier), (browser, &mut last)) {
+            true => last,
+            false => earlier,
         }
     }
 
     pub(crate) fn needs_review(&self) -> bool {
         self.is_open()
-            && (self.compatibility.is_waiting
-                || self.compatibility.deferral_ms > 0
-                || !self.exclusions.set_aside.is_empty()
-                || self.has_excused())
+            && (self.needs_browser_review() || self.awaits_devices() || self.has_excused())
+    }
+
+    pub(crate) fn needs_browser_review(&self) -> bool {
+        self.compatibility.is_waiting
+            || self.compatibility.deferral_ms > 0
+            || !self.exclusions.set_aside.is_empty()
+    }
+
+    /// Whether a shard may be waiting for the devices that have not run it yet.
+    pub(crate) fn awaits_devices(&self) -> bool {
+        self.compatibility.has_failures || self.has_dispute()
     }
 
     /// Gives workers that were set aside another try, and accepts the failures for which no second opinion is coming.
@@ -287,5 +326,8 @@ impl Job {
                 self.accept_kept_failure(shard);
             }
         }
+        self.compatibility.has_failures = self.pending_shards.has_open_failures();
+        let failure = self.pending_shards.likely_failure();
+        self.compatibility.open_error = failure.map(|it| describe(&it.result));
     }
 }

@@ -2,7 +2,7 @@
 
 use shared::api::ItemError;
 use shared::ids::{AttemptId, ShardIndex, WorkerId, WorkerSessionId};
-use shared::job::{FeatureSet, OnShardError};
+use shared::job::OnShardError;
 use shared::limits::MAX_SHARD_ATTEMPTS;
 use shared::plan::Plan;
 use shared::reduce::{ReduceError, Reducer};
@@ -17,6 +17,7 @@ use crate::event::{Contribution, DeviceIdentity, JobEnd};
 use crate::ledger::Verdict;
 use crate::outbox::continues;
 use crate::pending_shards::Holder;
+use crate::resources::Resources;
 use crate::trust::Trust;
 
 /// Failed attempts after which a checked shard's failure is accepted without asking further devices.
@@ -38,8 +39,8 @@ pub(crate) struct Delivery<'a> {
     pub(crate) attempt: AttemptId,
     pub(crate) slot: Slot,
     pub(crate) result: ShardResult,
-    /// The features that the worker has reported.
-    pub(crate) features: FeatureSet,
+    /// The memory and features that the worker has reported.
+    pub(crate) resources: Resources,
     /// Attempts of the job that the worker holds, including this one.
     pub(crate) held: u32,
 }
@@ -68,7 +69,7 @@ impl Job {
             attempt,
             slot,
             result,
-            features,
+            resources,
             held,
         } = delivery;
         let ResultSource {
@@ -93,7 +94,7 @@ impl Job {
             self.refused_by(worker);
             return self.discard(slot, by);
         }
-        if !result.has_returned() && !features.runs(self.exclusions.required.language) {
+        if !result.has_returned() && !resources.features.runs(self.exclusions.required.language) {
             // The runtime did not start, so the shard was not even tried.
             let records = &mut self.compatibility.records;
             records.note_failure(worker, from.device, &result);
@@ -108,8 +109,14 @@ impl Job {
         };
         self.track_crashes(worker, slot.shard, &result, active);
         let is_final_failure = !is_retried && !result.has_returned();
-        let wants_opinion = is_final_failure && self.wants_opinion(slot.shard, from.device, active);
+        let memory = || {
+            let earlier = self.pending_shards.memory_record(slot.shard);
+            earlier.with(&result, resources.memory_mb)
+        };
+        let wants_opinion =
+            is_final_failure && self.wants_opinion(slot.shard, (from.device, memory()), active);
         if is_retried || wants_opinion {
+            let memory = memory();
             if self.pending_shards.fail(
                 slot.shard,
                 by,
@@ -118,6 +125,8 @@ impl Job {
             ) {
                 self.contribution(worker).failed += 1;
             }
+            self.pending_shards.set_memory_record(slot.shard, memory);
+            self.compatibility.has_failures = true;
             if wants_opinion || (active.is_mixed() && !self.exclusions.needs_verifier(from.device))
             {
                 self.keep_failure(slot.shard, (from, by), result);
@@ -424,6 +433,7 @@ impl Job {
             failed: &self.uncompiled,
             voted: &[],
             needs_two: true,
+            too_little_mb: None,
         };
         if self.may_not_compile()
             && !self.compatibility.is_waiting

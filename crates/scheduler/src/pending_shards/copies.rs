@@ -37,7 +37,7 @@ impl PendingShards {
     ) -> bool {
         let entry = self.tracked.get(&shard);
         if let Some(opinions) = entry.and_then(|it| it.opinions()) {
-            return candidates.may_give_opinion(worker.1, opinions);
+            return candidates.may_give_opinion(worker, opinions);
         }
         let candidates = entry.map_or(candidates, |it| it.candidates(candidates));
         candidates.may_get(worker, tried, self.devices(shard))

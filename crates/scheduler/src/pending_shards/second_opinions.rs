@@ -3,8 +3,8 @@
 use shared::ids::WorkerId;
 
 use super::PendingShards;
-use super::tracked::KeptFailure;
-use crate::browsers::relevance;
+use super::tracked::{KeptFailure, MemoryRecord};
+use crate::browsers::prefers_later;
 use crate::candidates::{Candidates, Opinions};
 use crate::event::DeviceIdentity;
 
@@ -24,11 +24,37 @@ impl PendingShards {
         self.tracked.get(&shard)?.kept_failure.as_deref()
     }
 
+    /// Whether a shard that has failed is still open.
+    pub(crate) fn has_open_failures(&self) -> bool {
+        self.tracked.values().any(|it| !it.witnesses.is_empty())
+    }
+
+    /// Returns a failure that stands unless one more attempt succeeds.
+    pub(crate) fn likely_failure(&self) -> Option<&KeptFailure> {
+        let open = self.tracked.values().filter(|it| it.devices.is_empty());
+        let mut likely = open.filter(|it| it.awaits_opinion || it.witnesses.len() > 1);
+        likely.find_map(|it| it.kept_failure.as_deref())
+    }
+
+    pub(crate) fn memory_record(&self, shard: u64) -> MemoryRecord {
+        self.tracked
+            .get(&shard)
+            .map(|it| it.memory)
+            .unwrap_or_default()
+    }
+
+    pub(crate) fn set_memory_record(&mut self, shard: u64, memory: MemoryRecord) {
+        self.entry(shard).memory = memory;
+    }
+
     /// Keeps a tracked shard's failure, unless it has a more relevant one.
-    pub(crate) fn keep_failure(&mut self, shard: u64, failure: KeptFailure) {
+    pub(crate) fn keep_failure(&mut self, shard: u64, mut failure: KeptFailure) {
         let kept = &mut self.entry(shard).kept_failure;
-        if kept.as_ref().is_none_or(|it| {
-            relevance(it.browser, &it.result) <= relevance(failure.browser, &failure.result)
+        if kept.as_mut().is_none_or(|it| {
+            prefers_later(
+                (it.browser, &mut it.result),
+                (failure.browser, &mut failure.result),
+            )
         }) {
             *kept = Some(Box::new(failure));
         }

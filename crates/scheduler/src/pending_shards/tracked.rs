@@ -58,6 +58,29 @@ pub(crate) struct KeptFailure {
     pub(crate) needs_two: bool,
 }
 
+/// The part that memory has played in a shard's failures.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct MemoryRecord {
+    /// The most memory that a worker offered on which the shard has failed, in MB.
+    largest_mb: u32,
+    has_run_out: bool,
+}
+
+impl MemoryRecord {
+    /// Adds a failure on a worker that offers `memory_mb`.
+    pub(crate) fn with(self, failure: &ShardResult, memory_mb: u32) -> Self {
+        Self {
+            largest_mb: self.largest_mb.max(memory_mb),
+            has_run_out: self.has_run_out || failure.is_out_of_memory(),
+        }
+    }
+
+    /// See [`Opinions::too_little_mb`].
+    pub(crate) fn too_little_mb(self) -> Option<u32> {
+        self.has_run_out.then_some(self.largest_mb)
+    }
+}
+
 /// A shard that was, or may have been, assigned more than once.
 #[derive(Debug, Default)]
 pub(super) struct Tracked {
@@ -88,10 +111,11 @@ pub(super) struct Tracked {
     pub(super) devices: Vec<DeviceIdentity>,
     /// The shard has failed in a job with verifiers, and is now left to them.
     pub(super) awaits_verifier: bool,
-    /// In a mixed fleet, the most [relevant](crate::browsers::relevance) failure so far.
+    /// In a mixed fleet, the most [relevant](crate::browsers::prefers_later) failure so far.
     pub(super) kept_failure: Option<Box<KeptFailure>>,
     /// That failure is final, unless a second opinion differs.
     pub(super) awaits_opinion: bool,
+    pub(super) memory: MemoryRecord,
     /// Attempts that workers hold. While there are any, the shard is in no queue.
     pub(super) holders: Vec<Holder>,
 }
@@ -143,6 +167,7 @@ impl Tracked {
             failed: &self.witnesses,
             voted: &self.devices,
             needs_two: kept.needs_two,
+            too_little_mb: self.memory.too_little_mb(),
         })
     }
 
@@ -192,7 +217,7 @@ impl Tracked {
         candidates: Candidates<'_>,
     ) -> bool {
         match self.opinions() {
-            Some(opinions) => candidates.may_give_opinion(worker.1, opinions),
+            Some(opinions) => candidates.may_give_opinion(worker, opinions),
             None => self
                 .candidates(candidates)
                 .may_get(worker, &self.tried, &self.devices),

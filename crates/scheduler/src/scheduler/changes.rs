@@ -51,7 +51,7 @@ impl Scheduler {
             }
             if job.needs_review() {
                 self.timers
-                    .set_if_earlier(Timer::Browsers(id), self.now.plus(REVIEW_MS));
+                    .set_if_earlier(Timer::Review(id), self.now.plus(REVIEW_MS));
             }
             if let Some(delta) = closed.delta {
                 // A search ends when its batch is closed, after the changed jobs were requeued.

@@ -139,7 +139,7 @@ impl Scheduler {
             Timer::Lent(id),
             Timer::Backoff(id),
             Timer::CompileError(id),
-            Timer::Browsers(id),
+            Timer::Review(id),
         ] {
             self.timers.cancel(timer);
         }

@@ -36,6 +36,10 @@ impl HoldLimit {
         let since = run.sent.min(self.unproductive_since.unwrap_or(now));
         Some(now.since(since) as f64).filter(|held_ms| *held_ms > self.limit_ms)
     }
+
+    pub(super) fn is_below(self, ms: u64) -> bool {
+        self.limit_ms < ms as f64
+    }
 }
 
 impl Scheduler {

@@ -195,7 +195,7 @@ impl IncomingResults<'_> {
                         attempt,
                         slot,
                         result: row.result,
-                        features: self.session.status.limits().resources.features,
+                        resources: self.session.status.limits().resources,
                         held: of_job + batch.held() - held_before,
                     };
                     job.deliver(delivery, self.active, self.trust)

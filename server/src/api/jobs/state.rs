@@ -49,7 +49,7 @@ pub(super) fn of_live(job: JobId, live: &LiveJob) -> JobState {
     state.time_left_ms = live.time_left_ms();
     state.waiting = job_status::waiting_for(
         &live.view.progress,
-        state.checks.as_deref(),
+        Some(&live.view),
         live.spec.access(),
         live.has_workers,
     );
@@ -139,12 +139,13 @@ fn notes(spec: &JobSpec, incompatible: &[Incompatibility], failed: u64) -> Vec<S
 }
 
 fn difference_note(checked: Option<&Checked>) -> Option<String> {
-    let example = checked
-        .filter(|it| !it.is_unrepeatable)?
-        .browser_difference
-        .as_ref()?;
+    let example = checked?.browser_difference.as_ref()?;
+    let consequence = match checked?.is_unrepeatable {
+        true => "",
+        false => " The majority decides, and outvoted devices leave the job without a strike.",
+    };
     Some(format!(
-        "devices with different browser engines or settings returned different results, such as {example}. The majority decides, and outvoted devices leave the job without a strike. To use them all: {}",
+        "devices with different browser engines or settings returned different results, such as {example}.{consequence} To make them agree: {}",
         Checked::REMEDY
     ))
 }

@@ -211,7 +211,8 @@ def _may_succeed_elsewhere(error: BaseException) -> bool:
     """
     if isinstance(error, ImportError):
         # Packages often wrap the loader's error in advice of their own.
-        return any("CompileError: " in str(it) for it in (error, error.__cause__, error.__context__))
+        chain = (error, error.__cause__, error.__context__)
+        return any(isinstance(it, MemoryError) or "CompileError: " in str(it) for it in chain)
     return isinstance(error, MemoryError)
 
 

@@ -18,6 +18,8 @@ enum Act {
     Return,
     Throw,
     FailToCompile,
+    RunOutOfMemory,
+    TimeOut,
     Hold,
 }
 
@@ -132,6 +134,10 @@ fn outcome(act: Act, name: usize, shard: u64) -> Option<ShardResult> {
         Act::Return => return Some(result(shard, ResultStatus::Returned)),
         Act::Hold => return None,
         Act::Throw => {}
+        Act::TimeOut => failure.status = ResultStatus::TimedOut,
+        Act::RunOutOfMemory => {
+            failure.details.as_mut()?.error.as_mut()?.message = "MemoryError".into()
+        }
         Act::FailToCompile => {
             failure.details.as_mut()?.error.as_mut()?.stack = Some("job.js:".into())
         }
@@ -295,6 +301,81 @@ fn a_liar_that_withholds_its_opinion_loses_the_shard_to_an_able_device() {
     fleet.submit(0, |_| {});
     fleet.run(60_000, |name, _| [Act::Throw, Act::Hold, Act::Return][name]);
     assert_eq!(fleet.failed(), 0);
+}
+
+#[test]
+fn a_device_that_never_answers_holds_a_bad_row_only_for_the_hold_limit() {
+    for browsers in [
+        &[NEW, OLD][..],
+        &[NEW, OLD, OLD],
+        &[NEW, OLD, OLD, OLD],
+        &[OLD, OLD, OLD],
+    ] {
+        let mut fleet = Fleet::of(browsers);
+        fleet.submit(20, |_| {});
+        fleet.run(30_000, |name, shard| match name {
+            0 => Act::Hold,
+            _ => returns_if(shard != 13),
+        });
+        assert_eq!(fleet.failed(), 1, "{browsers:?}");
+    }
+}
+
+#[test]
+fn a_job_shows_its_error_while_a_newer_browser_may_have_a_long_shard() {
+    let mut fleet = Fleet::of(&[OLD, OLD, NEW]);
+    fleet.submit(20, |_| {});
+    let act = |name, shard| match (name, shard) {
+        (2, 3) => Act::Hold,
+        _ => returns_if(shard != 3),
+    };
+    fleet.run(15_000, act);
+    assert_eq!(fleet.blocked(), Some(BlockedReason::Attempt));
+    let view = fleet.bench.scheduler.job(fleet.bench.job.unwrap()).unwrap();
+    assert!(view.open_error.unwrap().starts_with("Error: on "));
+    fleet.run(HOUR_MS / 5, act);
+    assert_eq!(fleet.failed(), 1);
+}
+
+#[test]
+fn a_timeout_on_a_newer_browser_does_not_hide_the_programs_error() {
+    for pair in [[OLD, NEW], [NEW, OLD]] {
+        let mut fleet = Fleet::of(&pair);
+        fleet.submit(0, |_| {});
+        fleet.run(10_000, |name, _| {
+            if pair[name] == NEW {
+                Act::TimeOut
+            } else {
+                Act::Throw
+            }
+        });
+        let Some(JobEnd::Single(result)) = &fleet.last_delta().end else {
+            panic!("{pair:?}")
+        };
+        assert_eq!(result.status, ResultStatus::Threw);
+        let notes = &result.details.as_ref().unwrap().notes;
+        assert!(
+            notes[0].starts_with("It also failed on Chromium 150: Timeout"),
+            "{notes:?}"
+        );
+    }
+}
+
+#[test]
+fn a_shard_that_lacks_memory_goes_to_a_larger_device() {
+    for (shards, needed_mb) in [(0, 8_000), (30, 8_000), (30, 9_000)] {
+        let sizes = [1_024, 1_024, 1_024, 1_024, 2_048, 8_192];
+        let mut fleet = Fleet::of(&[NEW; 6]);
+        for (name, size) in (0..).zip(sizes) {
+            fleet.bench.report(session(name), |it| it.memory_mb = size);
+        }
+        fleet.submit(shards, |_| {});
+        fleet.run(60_000, |name, _| match sizes[name] < needed_mb {
+            true => Act::RunOutOfMemory,
+            false => Act::Return,
+        });
+        assert_eq!(fleet.failed(), if needed_mb > 8_192 { shards } else { 0 });
+    }
 }
 
 #[test]

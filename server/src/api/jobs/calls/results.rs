@@ -183,7 +183,7 @@ impl Follower {
                 progress: live.progress(),
                 waiting: job_status::waiting_for(
                     progress,
-                    live.view.checked.as_deref(),
+                    Some(&live.view),
                     live.spec.access(),
                     live.has_workers,
                 )
