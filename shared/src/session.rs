@@ -31,7 +31,7 @@ use crate::envelope::{
     EnvelopeError, Identity, KeyRing, LeafJob, NonceCache, Run, StartError, Tries, TrustedClock,
     VerifyingKey,
 };
-use crate::ids::{AttemptId, Digest32, JobId, Nonce};
+use crate::ids::{AttemptId, Digest32, JobId, Nonce, ShardIndex};
 use crate::limits::{BEAT_INTERVAL_MS, MAX_TICKETS_PER_FRAME, NONCE_CACHE_CAPACITY};
 use crate::time::{Millis, Reading};
 use crate::wire::{
@@ -180,8 +180,8 @@ impl Session {
         }
     }
 
-    /// Returns the job that [`Session::take_run`] would start next, and whether its attempts are first tries.
-    pub fn next_job(&mut self) -> Option<(&LeafJob, Tries)> {
+    /// Returns the job that [`Session::take_run`] would start next, its first shard, and whether its attempts are first tries.
+    pub fn next_job(&mut self) -> Option<(&LeafJob, ShardIndex, Tries)> {
         self.batches.next_job(&self.contents)
     }
 

@@ -7,6 +7,11 @@ use shared::wire::DeviceFacts;
 pub(crate) const MIN_MB: u32 = 200;
 /// Below this many GiB, the system and the browser need most of the memory.
 const SMALL_GIB: f64 = 3.0;
+/// The most that a 32-bit browser lends to all executors, and to a job that runs alone, in MB. They share 2 to 4 GB of
+/// address space with the browser's own code, and Chromium reserves up to 1 GB of that for each WebAssembly memory. Two
+/// executors with scikit-learn, which are planned with under 500 MB each, fill 3.5 GB.
+const EXECUTORS_32_BIT_MB: u32 = 768;
+const JOB_32_BIT_MB: u32 = 1_024;
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct MemoryBudget {
@@ -43,6 +48,15 @@ impl MemoryBudget {
         }
         if let Some(ceiling_mb) = ceiling_mb.filter(|it| *it < self.executors_mb) {
             (self.executors_mb, self.is_lowered) = (ceiling_mb, true);
+        }
+        self
+    }
+
+    /// Limits the budget to the address space of a browser that `is_32_bit`, which no setting can enlarge.
+    pub(crate) fn addressable(mut self, is_32_bit: bool) -> Self {
+        if is_32_bit {
+            self.executors_mb = self.executors_mb.min(EXECUTORS_32_BIT_MB);
+            self.job_mb = self.job_mb.min(JOB_32_BIT_MB);
         }
         self
     }
@@ -88,6 +102,19 @@ mod tests {
         ] {
             assert_eq!((budget.executors_mb, budget.job_mb), expected);
         }
+    }
+
+    #[test]
+    fn a_32_bit_browser_lends_no_more_than_it_can_address() {
+        let limited = |budget: MemoryBudget, is_32_bit| {
+            let budget = budget.addressable(is_32_bit);
+            (budget.executors_mb, budget.job_mb)
+        };
+        let laptop = budget(4, Some(8.0), false, false);
+        assert_eq!(limited(laptop, false), (3276, 4096));
+        assert_eq!(limited(laptop, true), (768, 1024));
+        assert_eq!(limited(laptop.adjusted(3000, None), true), (768, 1024));
+        assert_eq!(limited(budget(8, None, true, true), true), (512, 1024));
     }
 
     #[test]

@@ -180,11 +180,11 @@ impl Assignment {
         self.front == self.is_waiting.len()
     }
 
-    /// Returns the job of the next attempt, and whether that is the first of its shard.
-    pub fn next_job(&self) -> Option<(&LeafJob, Tries)> {
+    /// Returns the job and shard of the next attempt, and whether that is the first of its shard.
+    pub fn next_job(&self) -> Option<(&LeafJob, ShardIndex, Tries)> {
         let (job, first) = self.job_at(self.front)?;
-        let (_, number) = job.shards.get(self.front - first)?;
-        Some((job, Tries::of(*number)))
+        let (shard, number) = job.shards.get(self.front - first)?;
+        Some((job, *shard, Tries::of(*number)))
     }
 
     /// Returns the job of an attempt, waiting or not; `None` if the index is out of range.

@@ -268,7 +268,7 @@ fn first_attempts_and_retries_start_in_separate_runs() {
     contents.insert("code");
     contents.insert("{}");
     let mut started = Vec::new();
-    while let Some((_, tries)) = work.next_job() {
+    while let Some((_, _, tries)) = work.next_job() {
         let run = work.start(10, NOW, &contents).unwrap();
         assert_eq!(run.tries(), tries);
         let shards = run.shards().iter().map(|shard| shard.shard.0);

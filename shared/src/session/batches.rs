@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::contents::ContentCache;
 use crate::envelope::{Assignment, Contents, LeafJob, NamedFile, Run, StartError, Tries};
-use crate::ids::{AttemptId, Digest32, JobId, Nonce};
+use crate::ids::{AttemptId, Digest32, JobId, Nonce, ShardIndex};
 use crate::job::read_file_list;
 use crate::limits::MIN_FRAME_BYTES;
 use crate::time::{Millis, UnixMillis};
@@ -189,7 +189,10 @@ impl Batches {
     }
 
     /// Returns the job that starts next, and whether its next attempts are the first of their shards.
-    pub(super) fn next_job(&mut self, cache: &ContentCache) -> Option<(&LeafJob, Tries)> {
+    pub(super) fn next_job(
+        &mut self,
+        cache: &ContentCache,
+    ) -> Option<(&LeafJob, ShardIndex, Tries)> {
         let nonce = self.next_ready(cache)?;
         self.by_nonce.get(&nonce)?.assignment.next_job()
     }

@@ -93,6 +93,32 @@ pub(super) fn is_light(window: &Window) -> bool {
         || (has_touch && !is_one_of(&navigator, &["Windows"]))
 }
 
+/// Whether the browser is a 32-bit program. Firefox mostly says so. Chromium claims a 64-bit system everywhere, but its
+/// strings are limited to less than 2^28 characters.
+pub(super) fn is_32_bit(window: &Window) -> bool {
+    let navigator = window.navigator();
+    let is_firefox_on_windows =
+        is_one_of(&navigator, &["Firefox/"]) && is_one_of(&navigator, &["Windows"]);
+    let platform = text(&navigator, "platform", 120).unwrap_or_default();
+    ["i686", "armv7", "armv8l"]
+        .iter()
+        .any(|it| platform.contains(it))
+        || (is_firefox_on_windows && !is_one_of(&navigator, &["Win64"]))
+        || has_short_strings()
+}
+
+/// Whether a string of 2^28 characters is too long. Engines join strings without copying them, so this takes no memory.
+fn has_short_strings() -> bool {
+    let concat = property(&js_sys::Object::get_prototype_of(&"".into()), "concat");
+    concat
+        .and_then(|it| it.dyn_into::<Function>().ok())
+        .is_some_and(|concat| {
+            let doubled =
+                (0..28).try_fold(JsValue::from("x"), |text, _| concat.call1(&text, &text));
+            doubled.is_err()
+        })
+}
+
 /// Whether the page may be in an in-app browser. Android's identify themselves; on iOS many do not, so all count.
 pub(super) fn may_be_in_app_browser(window: &Window) -> bool {
     is_one_of(&window.navigator(), &["; wv)", "iPhone", "iPad"])

@@ -12,6 +12,8 @@ mod failure;
 mod idle_watch;
 mod placement;
 mod recent;
+mod running_out;
+mod shortage;
 mod warm;
 
 use std::collections::VecDeque;
@@ -20,7 +22,7 @@ use indexmap::IndexMap;
 use shared::api::Language;
 use shared::ids::{AttemptId, JobId};
 use shared::time::Millis;
-use shared::wire::{ResultStatus, ShardResult};
+use shared::wire::{ResultStatus, ShardResult, is_out_of_memory};
 
 use super::report::{ReadyReport, Report};
 use super::work::{JobPayload, Message, Purpose, Work};
@@ -31,6 +33,8 @@ use duty_cycle::DutyCycle;
 use executor::{Executor, KEEP_IDLE_MS, Overdue, Skipped, Unreported};
 use failure::Failure;
 use placement::Placement;
+use running_out::RunningOut;
+use shortage::Shortage;
 
 /// In Chromium, a terminated busy loop keeps running for this long.
 const SPIN_AFTER_KILL_MS: u64 = 2_000;
@@ -57,7 +61,8 @@ pub(crate) enum Command {
     Finished(Vec<(AttemptId, ShardResult)>),
     /// Attempts that lost their executor, and are not blamed for that.
     Interrupted(Vec<AttemptId>),
-    /// Attempts that waited behind a slow shard.
+    /// Attempts that waited behind a slow shard, or lacked memory beside others. Every slot may have some at once, so the
+    /// server allows more of these before it pauses the worker.
     Skipped(Vec<AttemptId>),
     /// This job has killed too many executors.
     RefuseJob(JobId),
@@ -84,7 +89,9 @@ pub(crate) struct Pool {
     next_id: u32,
     /// For each terminated executor, the time until which it may still use a CPU core.
     spinning: Vec<Millis>,
-    /// The number of executors that were terminated while they may have been running WebAssembly.
+    stops_wasm: bool,
+    running_out: Vec<RunningOut>,
+    /// The number of executors that were terminated in WebAssembly that the browser cannot stop.
     ended_in_wasm: u16,
     duty_cycle: DutyCycle,
     current: CurrentJobs,
@@ -93,9 +100,9 @@ pub(crate) struct Pool {
     renewed: Option<Millis>,
     /// The duration of the latest interpreter start.
     start_ms: u64,
-    /// The last time that idle executors (the Web Workers that run job code) were terminated to free address space for
-    /// WebAssembly memories.
-    evicted_at: Option<Millis>,
+    shortages: Vec<Shortage>,
+    /// The time until which the programs in `shortages` wait for the memory of terminated executors.
+    releasing: Option<Millis>,
     batch_sizers: IndexMap<JobId, BatchSizer>,
     crashes: IndexMap<JobId, Crashes>,
     commands: VecDeque<Command>,
@@ -111,13 +118,16 @@ impl Pool {
             executors: IndexMap::default(),
             next_id: 1,
             spinning: Vec::new(),
+            stops_wasm: true,
+            running_out: Vec::new(),
             ended_in_wasm: 0,
             duty_cycle: DutyCycle::default(),
             current: CurrentJobs::default(),
             failed_starts: 0,
             renewed: None,
             start_ms: 0,
-            evicted_at: None,
+            shortages: Vec::new(),
+            releasing: None,
             batch_sizers: IndexMap::default(),
             crashes: IndexMap::default(),
             commands: VecDeque::new(),
@@ -127,6 +137,10 @@ impl Pool {
     /// Returns the next command. Drain these after every other call.
     pub(crate) fn next_command(&mut self) -> Option<Command> {
         self.commands.pop_front()
+    }
+
+    pub(crate) fn has_commands(&self) -> bool {
+        !self.commands.is_empty()
     }
 
     /// Returns the number of busy executors.
@@ -147,12 +161,6 @@ impl Pool {
     /// all current rests.
     pub(crate) fn set_duty(&mut self, duty: u8) {
         self.duty_cycle.set_duty(duty);
-    }
-
-    /// Returns how many executors were terminated while they may have been running WebAssembly, which WebKit does not
-    /// stop.
-    pub(crate) const fn ended_in_wasm(&self) -> u16 {
-        self.ended_in_wasm
     }
 
     /// Returns the current scripts in order of arrival.
@@ -178,8 +186,10 @@ impl Pool {
         self.current.forget(job);
     }
 
-    /// Terminates all warm idle executors, because job code may keep running in them after it has returned.
+    /// Terminates all warm idle executors, because job code may keep running in them after it has returned. The
+    /// same goes for executors that have run out for too long.
     pub(crate) fn cool_down(&mut self) {
+        self.terminate_running_out(&|it| it.is_overdue);
         self.remove_idle(|_| true);
     }
 
@@ -207,7 +217,7 @@ impl Pool {
         let mut is_blamed = false;
         for executor in std::mem::take(&mut self.executors).into_values() {
             let cause = Failure::Died("the sandbox stopped answering");
-            is_blamed |= self.settle(executor, is_clear.then_some(cause));
+            is_blamed |= self.settle(&executor, is_clear.then_some(cause));
         }
         for job in jobs {
             self.note_crash(job, is_blamed);
@@ -229,7 +239,7 @@ impl Pool {
     /// Assigns work to an executor. [`Pool::capacity_for`] and [`Pool::has_memory_for`] must have allowed it.
     pub(crate) fn give(&mut self, now: Millis, work: Work) {
         let purpose = work.purpose();
-        let is_memory_full = !self.fits_another(work.payload.memory_mb);
+        let is_memory_full = !self.fits_another(purpose, work.payload.memory_mb);
         let top_up = self.top_up_for(purpose).filter(|_| is_memory_full);
         let id = match top_up
             .map(Placement::Existing)
@@ -256,6 +266,11 @@ impl Pool {
 
     fn give_to(&mut self, now: Millis, id: ExecutorId, work: Work) {
         self.current.note(now, &work);
+        let mut shards = work.shards.iter();
+        let is_alone = shards.any(|it| self.must_run_alone(work.purpose(), it.shard));
+        for (other, executor) in &mut self.executors {
+            executor.set_alone(is_alone && *other == id);
+        }
         let executor = self.executors.get_mut(&id).expect("chosen or just made");
         let messages = executor.give(now, work);
         self.post(id, messages);
@@ -295,7 +310,7 @@ impl Pool {
     /// Handles an executor's report.
     pub(crate) fn reported(&mut self, now: Millis, id: ExecutorId, report: Report) {
         let Some(executor) = self.executors.get_mut(&id) else {
-            return;
+            return self.report_running_out(now, id, report);
         };
         match report {
             Report::Ready(ready) => self.ready(now, id, &ready),
@@ -316,11 +331,10 @@ impl Pool {
             Report::Outcomes(outcomes) => {
                 let (job, was_busy) = (executor.job(), executor.is_busy());
                 let is_spent = executor.is_spent();
-                let purpose = executor.purpose();
+                let failed = outcomes.iter().filter(|it| it.result.is_out_of_memory());
+                let failed: Vec<_> = failed.filter_map(|it| executor.shard_of(it.id)).collect();
                 let mut reported = executor.take_outcomes(now, outcomes);
-                if let Some(purpose) = purpose {
-                    self.give_back_refused(now, purpose, &mut reported.results);
-                }
+                self.give_back_out_of_memory(now, id, &failed, &mut reported.results);
                 if let Some((job, per_shard_us)) = reported.shard_time {
                     recent::entry(&mut self.batch_sizers, job).observe(per_shard_us);
                 }
@@ -344,25 +358,6 @@ impl Pool {
         }
     }
 
-    /// Removes from `results` the failures that only mean that the browser had no address space for a WebAssembly
-    /// memory. Their shards are handed back to be run again, and do not count as failed.
-    fn give_back_refused(
-        &mut self,
-        now: Millis,
-        purpose: Purpose,
-        results: &mut Vec<(AttemptId, ShardResult)>,
-    ) {
-        let refused = results.extract_if(.., |(_, result)| {
-            result
-                .error_message()
-                .is_some_and(|error| self.recover_address_space(now, purpose, error))
-        });
-        let attempts: Vec<AttemptId> = refused.map(|(attempt, _)| attempt).collect();
-        if !attempts.is_empty() {
-            self.commands.push_back(Command::Interrupted(attempts));
-        }
-    }
-
     /// Handles [`Report::Unsupported`]. The failed results only tell the job's author why: the server learns of the
     /// missing language first, and does not count them.
     fn drop_language(&mut self, now: Millis, id: ExecutorId, error: &str) {
@@ -371,8 +366,7 @@ impl Pool {
             return self.died(now, id, "it reported on a runtime that it was not starting");
         };
         self.commands.push_back(Command::DropLanguage(language));
-        if let Some(Unreported { culprit, others }) = self.remove(id).map(Executor::into_unreported)
-        {
+        if let Some(Unreported { culprit, others }) = self.remove(id).map(|it| it.unreported()) {
             let message = format!("{} does not start: {error}", language.title());
             let result = ShardResult::failed(ResultStatus::ExecutorFailed, 0, message);
             let results = culprit
@@ -410,7 +404,7 @@ impl Pool {
             return;
         };
         self.duty_cycle.earn(now, executor.busy_since());
-        self.settle(executor, None);
+        self.settle(&executor, None);
         self.keep_spare(now);
     }
 
@@ -420,7 +414,7 @@ impl Pool {
             return;
         };
         self.duty_cycle.earn(now, executor.busy_since());
-        if executor.is_worn(now, self.memory_mb) {
+        if executor.is_worn(now, self.memory_mb) || self.is_surplus(executor) {
             self.remove(id);
         } else if let Some(purpose) = executor.purpose() {
             self.relieve_loading(now, id, purpose);
@@ -431,7 +425,7 @@ impl Pool {
     /// Handles an executor that crashed or violated the protocol.
     pub(crate) fn died(&mut self, now: Millis, id: ExecutorId, reason: &str) {
         let Some(executor) = self.remove(id) else {
-            return;
+            return self.end_running_out(id, false);
         };
         if executor.is_starting() {
             self.failed_starts += 1;
@@ -442,7 +436,7 @@ impl Pool {
             .payload()
             .is_some_and(|it| it.language.needs_runtime());
         let is_to_blame = executor.loading_since().is_none() || !has_runtime;
-        let is_blamed = self.settle(executor, is_to_blame.then_some(Failure::Died(reason)));
+        let is_blamed = self.settle(&executor, is_to_blame.then_some(Failure::Died(reason)));
         if let Some(job) = job {
             self.note_crash(job, is_blamed);
         }
@@ -474,6 +468,8 @@ impl Pool {
     /// Handles the deadlines that have passed.
     pub(crate) fn tick(&mut self, now: Millis) {
         self.spinning.retain(|until| *until > now);
+        self.releasing.take_if(|until| *until <= now);
+        self.check_running_out(now);
         self.duty_cycle.end(now);
         if self.frame_is_overdue(now) || self.start_is_overdue(now) {
             self.frame_lost(now);
@@ -530,6 +526,7 @@ impl Pool {
         });
         executors
             .chain(frame)
+            .chain(self.releasing)
             .chain(self.spinning.iter().copied())
             .chain(self.duty_cycle.ends())
             .min()
@@ -540,8 +537,8 @@ impl Pool {
             return;
         };
         if let Some(left) = report.left.first() {
-            let purpose = executor.purpose();
-            if purpose.is_some_and(|purpose| self.recover_address_space(now, purpose, left)) {
+            let shards = executor.wanted_shards();
+            if is_out_of_memory(left) && self.note_shortage(now, id, &shards) {
                 return self.retire(now, id);
             }
             let reason = format!("it could not be prepared: {left}");
@@ -624,18 +621,20 @@ impl Pool {
     }
 
     /// Kills a busy executor. In Chromium it may keep spinning; once that blocks all slots, the frame is rebuilt to
-    /// free them.
+    /// free them. One that the browser cannot stop [runs out](running_out) instead.
     fn terminate(&mut self, now: Millis, id: ExecutorId, cause: Option<Failure<'_>>) {
-        let Some(executor) = self.remove(id) else {
+        let Some(executor) = self.executors.shift_remove(&id) else {
             return;
         };
         self.duty_cycle.earn(now, executor.busy_since());
-        if executor.may_be_in_wasm() {
-            self.ended_in_wasm = self.ended_in_wasm.saturating_add(1);
+        if !self.stops_wasm && executor.may_be_in_wasm() {
+            self.settle(&executor, cause);
+            return self.let_run_out(now, id, executor, cause.is_some());
         }
-        self.settle(executor, cause);
+        self.commands.push_back(Command::Kill(id));
+        self.settle(&executor, cause);
         self.spinning.push(now.plus(SPIN_AFTER_KILL_MS));
-        if self.spinning.len() >= self.slots && self.busy() == 0 {
+        if self.spinning.len() >= self.slots && self.busy() == 0 && self.running_out.is_empty() {
             self.rebuild_frame(now);
         }
     }
@@ -647,6 +646,7 @@ impl Pool {
     }
 
     fn rebuild_frame(&mut self, now: Millis) {
+        self.terminate_running_out(&|_| true);
         self.executors.clear();
         self.spinning.clear();
         self.failed_starts = 0;
@@ -656,9 +656,9 @@ impl Pool {
 
     /// Reports the pending attempts of a dead executor. With a `cause`, a shard that was alone in the running message
     /// is blamed; all others go back without blame. Returns whether a shard was blamed.
-    fn settle(&mut self, executor: Executor, cause: Option<Failure<'_>>) -> bool {
+    fn settle(&mut self, executor: &Executor, cause: Option<Failure<'_>>) -> bool {
         let timeout_ms = executor.timeout_ms();
-        let Unreported { culprit, others } = executor.into_unreported();
+        let Unreported { culprit, others } = executor.unreported();
         let mut blameless = others;
         match (cause, culprit) {
             (Some(cause), Some(culprit)) => {

@@ -58,6 +58,7 @@ mod nodes;
 mod odd_devices;
 mod oldest_browsers;
 mod optimised;
+mod out_of_memory;
 mod outputs;
 mod pi;
 mod pictures;

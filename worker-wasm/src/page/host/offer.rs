@@ -18,9 +18,15 @@ impl Host {
         let facts = self.facts();
         let automatic = MemoryBudget::automatic(&facts, device::is_light(&self.window));
         let ceiling_mb = self.persisted.memory_ceiling(today());
-        self.memory = automatic.adjusted(self.settings.memory_mb, ceiling_mb);
+        let is_32_bit = device::is_32_bit(&self.window);
+        let budget = |own_mb| {
+            automatic
+                .adjusted(own_mb, ceiling_mb)
+                .addressable(is_32_bit)
+        };
+        self.memory = budget(self.settings.memory_mb);
         self.notify(&ToRuntime::Memory(self.memory));
-        let default_mb = automatic.adjusted(0, ceiling_mb).executors_mb;
+        let default_mb = budget(0).executors_mb;
         self.dom.set_text(
             "memory-label",
             &fill(tr("Memory for jobs, in MB (empty: {})"), &[&default_mb]),

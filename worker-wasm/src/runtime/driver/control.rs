@@ -133,7 +133,7 @@ impl Runtime {
     /// runaway code.
     pub(super) fn set_slots(&mut self, now: Reading) {
         let slots = self.contention.left_of(self.allowed_slots());
-        let slots = slots.saturating_sub(self.runaway_slots()).max(1);
+        let slots = slots.saturating_sub(self.pool.occupied_slots()).max(1);
         if slots != self.pool.slots() {
             self.pool.set_slots(slots);
             self.input(now, Input::Slots(slots));
@@ -155,16 +155,6 @@ impl Runtime {
             (CoreLimit::Busy, Some(slots)),
         ];
         self.cores = Some(core_use(&self.device, &limits)).filter(|it| it.used < it.total);
-    }
-
-    /// Returns the number of slots lost to terminated WebAssembly that WebKit keeps running.
-    pub(super) fn runaway_slots(&self) -> u16 {
-        let keeps_loops = self.join_request.as_ref().is_some_and(|it| it.is_webkit);
-        if keeps_loops {
-            self.pool.ended_in_wasm()
-        } else {
-            0
-        }
     }
 
     pub(super) fn allowed_slots(&self) -> u16 {

@@ -166,7 +166,8 @@ impl Runtime {
         self.input(now, Input::Finished(results));
     }
 
-    /// Starts attempts of the next job in the queue, if the pool has capacity. Returns whether it took any.
+    /// Starts attempts of the next job in the queue, if the pool has capacity. Returns whether it took any, or the
+    /// pool has begun to make space for them.
     pub(super) fn start_next(&mut self, now: Reading) -> bool {
         if let Some(work) = self.take_resumed() {
             self.give(now, work);
@@ -179,16 +180,16 @@ impl Runtime {
             return false;
         }
         let queued = session.queued();
-        let Some((job, task, tries)) = session
+        let Some((job, task, shard, tries)) = session
             .next_job()
-            .map(|(it, tries)| (it.job, it.task, tries))
+            .map(|(it, shard, tries)| (it.job, it.task, shard, tries))
         else {
             return false;
         };
         let capacity = if task.needs_executor() {
             let purpose = Purpose::new(job, task.environment_digest(), task.language(), tries);
-            let capacity = self.pool.capacity_for(purpose, queued);
-            capacity
+            let most = self.pool.prepare_for(now.mono, purpose, (shard.0, tries));
+            most.and_then(|most| Some(self.pool.capacity_for(purpose, queued)?.min(most)))
                 .filter(|_| self.pool.has_memory_for(purpose, task.memory_mb()))
                 .filter(|_| !(task.needs_gpu() && self.pool.uses_gpu()))
                 .map(|capacity| if task.resumes() { 1 } else { capacity })
@@ -196,7 +197,7 @@ impl Runtime {
             Some(1)
         };
         let Some(run) = capacity.and_then(|capacity| session.take_run(now, capacity)) else {
-            return false;
+            return self.pool.has_commands();
         };
         if let Some(hash) = task.file_list() {
             self.note_file_list(hash);

@@ -23,6 +23,7 @@ impl Runtime {
             return;
         };
         self.device = join_request.device.clone();
+        self.pool.set_stops_wasm(!join_request.is_webkit);
         self.joined_at = now.mono;
         self.next_second = Some(now.mono);
         let slots = self.contention.left_of(self.allowed_slots());

@@ -95,7 +95,7 @@ impl Runtime {
         else {
             return false;
         };
-        let next = session.next_job().map(|(it, _)| it.job);
+        let next = session.next_job().map(|(it, ..)| it.job);
         let downloading = session.downloading().into_iter().map(|it| it.job);
         let mut queued = next.into_iter().chain(downloading);
         let refused = queued.find(|it| self.refused_scripts.contains(&it.script()));

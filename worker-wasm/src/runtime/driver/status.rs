@@ -41,7 +41,7 @@ impl Runtime {
             is_finishing: self.governor.is_finishing(),
             cores: self.cores,
             memory_mb: self.pool.used_memory_mb(),
-            has_runaway_code: self.runaway_slots() > 0,
+            has_runaway_code: self.pool.has_runaway_code(),
             has_gpu_overrun: self.gpu.has_overrun,
             is_loading: self.pool.is_loading(now.mono) || !session.downloading().is_empty(),
             reached_limit_mb: self.reached_limit_mb(now),

@@ -114,6 +114,8 @@ pub(super) struct Executor {
     has_failed: bool,
     /// The executor has announced that its next outcomes are its last.
     is_spent: bool,
+    /// It was given a shard to run [alone](super::shortage), and nothing has started since.
+    is_alone: bool,
     revoked_at: Option<Millis>,
     idle_watch: IdleWatch,
 }
@@ -169,6 +171,7 @@ impl Executor {
             measured_mb: None,
             has_failed: false,
             is_spent: false,
+            is_alone: false,
             revoked_at: None,
             idle_watch: IdleWatch::new(now),
         }
@@ -261,6 +264,14 @@ impl Executor {
 
     pub(super) const fn set_measured_memory(&mut self, megabytes: u32) {
         self.measured_mb = Some(megabytes);
+    }
+
+    pub(super) const fn is_alone(&self) -> bool {
+        self.is_alone
+    }
+
+    pub(super) const fn set_alone(&mut self, is_alone: bool) {
+        self.is_alone = is_alone;
     }
 
     pub(super) const fn mark_spent(&mut self) {
@@ -468,6 +479,14 @@ impl Executor {
             .map(|it| (it.attempt, it.shard))
     }
 
+    /// The attempts and shards of all pending rows that are still wanted.
+    pub(super) fn wanted_shards(&self) -> Vec<(AttemptId, u64)> {
+        let rows = self.messages.iter().flat_map(|it| &it.rows);
+        rows.filter(|it| it.is_wanted)
+            .map(|it| (it.attempt, it.shard))
+            .collect()
+    }
+
     fn queue_message(&mut self, shards: &[Shard]) -> Vec<f64> {
         let mut numbers = Vec::with_capacity(shards.len() * COLUMNS);
         let mut rows = VecDeque::with_capacity(shards.len());
@@ -622,15 +641,15 @@ impl Executor {
         front.is_some_and(|message| message.rows.iter().all(|row| !row.is_wanted))
     }
 
-    pub(super) fn into_unreported(self) -> Unreported {
+    pub(super) fn unreported(&self) -> Unreported {
         let is_certain = self
             .messages
             .front()
             .is_some_and(|message| message.rows.len() == 1);
         let mut wanted = self
             .messages
-            .into_iter()
-            .flat_map(|message| message.rows)
+            .iter()
+            .flat_map(|message| &message.rows)
             .map(|row| row.is_wanted.then_some(row.attempt));
         let culprit = if is_certain {
             wanted.next().flatten()

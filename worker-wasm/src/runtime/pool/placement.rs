@@ -26,7 +26,7 @@ impl Pool {
             return None;
         }
         let mut busy = self.executors.values().filter(|it| it.is_busy());
-        if busy.any(|it| it.job().is_some_and(|job| self.is_suspect(job))) {
+        if busy.any(|it| it.is_alone() || it.job().is_some_and(|job| self.is_suspect(job))) {
             return None;
         }
         if self.is_suspect(job) && self.busy() > 0 {

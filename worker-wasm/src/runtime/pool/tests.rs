@@ -14,7 +14,9 @@ use shared::api::Language;
 use shared::envelope::Tries;
 use shared::ids::Nonce;
 
+mod running_out;
 mod sessions;
+mod shortage;
 
 const ONE: JobId = JobId::from_bytes([1; 16]);
 const TWO: JobId = JobId::from_bytes([2; 16]);
@@ -264,11 +266,12 @@ fn interpreter_loading_does_not_count_towards_shard_timeout() {
 #[test]
 fn failed_interpreter_start_blames_no_shard() {
     let mut tab = Tab::new(2);
-    for _ in 0..MAX_UNBLAMED {
+    // The first failure is no crash: the next attempts run alone.
+    for _ in 0..=MAX_UNBLAMED {
         let id = tab.give_python(ONE, 0);
         tab.ready(id, &["RangeError: out of memory"]);
     }
-    assert_eq!(tab.interrupted, [0, 1, 2]);
+    assert_eq!(tab.interrupted, [0, 1, 2, 3]);
     assert!(tab.finished.is_empty());
     assert_eq!(tab.refused, [ONE], "other devices may have enough memory");
 }
@@ -488,21 +491,6 @@ fn a_killed_slot_counts_as_used_while_it_may_spin() {
     assert_eq!(tab.capacity_for(ONE), None);
     tab.wait(SPIN_AFTER_KILL_MS);
     assert_eq!(tab.capacity_for(ONE), Some(1));
-}
-
-#[test]
-fn executors_terminated_in_webassembly_are_counted() {
-    let mut tab = Tab::new(2);
-    tab.give(ONE, 1, 1_000);
-    tab.wait(1_020);
-    assert_eq!(tab.pool.ended_in_wasm(), 0);
-    let mut work = tab.work(TWO, 1, 1_000, 1);
-    Rc::make_mut(&mut work.payload).code = "new WebAssembly.Module(args)".into();
-    tab.pool.give(Millis(tab.now), work);
-    tab.collect();
-    tab.wait(1_020);
-    assert_eq!(tab.finished.len(), 2);
-    assert_eq!(tab.pool.ended_in_wasm(), 1);
 }
 
 #[test]

@@ -16,14 +16,6 @@ pub(super) const WARM_PER_SLOT: usize = 4;
 /// V8 reserves gigabytes of address space for each WebAssembly memory, however small, and Chromium refuses the 126th in
 /// a process. The limit is lower than that because the memories of terminated executors are freed with a delay.
 pub(super) const MAX_EXECUTORS: usize = 100;
-/// Substrings of V8's errors for a failed allocation of a WebAssembly memory: from the memory's constructor, and from
-/// an instance's.
-const MEMORY_REFUSALS: [&str; 2] = ["could not allocate memory", "Cannot allocate Wasm memory"];
-/// The time in milliseconds that the browser is given to free the address space of terminated executors (Web Workers).
-pub(super) const RELEASE_MS: u64 = 3_000;
-/// Idle executors (Web Workers) are terminated to recover from a failed memory allocation at most once in this many
-/// milliseconds. Job code can fake that error, and must not get unlimited retries.
-const EVICTION_PAUSE_MS: u64 = 60_000;
 
 impl Pool {
     /// Sets the memory for all executors together, in MB. One executor runs even if it needs more.
@@ -34,50 +26,16 @@ impl Pool {
     /// Whether work for `purpose` fits into memory now, if a new executor for it takes `needed_mb`.
     pub(crate) fn has_memory_for(&self, purpose: Purpose, needed_mb: u32) -> bool {
         self.memory_of(Executor::is_busy) == 0
-            || self.fits_another(needed_mb)
+            || self.fits_another(purpose, needed_mb)
             || self.top_up_for(purpose).is_some()
     }
 
     /// Whether one more executor (a Web Worker that runs job code) that needs `needed_mb` can run beside the busy ones,
     /// within the limits on memory and on the number of executors.
-    pub(super) fn fits_another(&self, needed_mb: u32) -> bool {
+    pub(super) fn fits_another(&self, purpose: Purpose, needed_mb: u32) -> bool {
         self.busy() < MAX_EXECUTORS
+            && self.busy_with(purpose) < self.slots_for(purpose)
             && self.memory_of(Executor::is_busy) + u64::from(needed_mb) <= self.memory_mb.into()
-    }
-
-    /// Tries to recover if `error` says that the browser could not allocate a WebAssembly memory. Returns whether the
-    /// failed work should be retried.
-    ///
-    /// Recovery frees address space by terminating the idle executors (Web Workers) of programs other than the one
-    /// that `purpose` identifies.
-    pub(super) fn recover_address_space(
-        &mut self,
-        now: Millis,
-        purpose: Purpose,
-        error: &str,
-    ) -> bool {
-        if !MEMORY_REFUSALS.iter().any(|text| error.contains(text)) {
-            return false;
-        }
-        let is_other = |other: Purpose| {
-            other.job.script() != purpose.job.script() && !other.shares_with(purpose)
-        };
-        let others: Vec<ExecutorId> = self
-            .executors
-            .iter()
-            .filter(|(_, executor)| !executor.is_busy() && executor.purpose().is_some_and(is_other))
-            .map(|(id, _)| *id)
-            .collect();
-        if self
-            .evicted_at
-            .is_none_or(|at| now.since(at) >= EVICTION_PAUSE_MS)
-        {
-            for id in others {
-                self.remove(id);
-                self.evicted_at = Some(now);
-            }
-        }
-        self.evicted_at.is_some_and(|at| now.since(at) < RELEASE_MS)
     }
 
     pub(crate) fn used_memory_mb(&self) -> u32 {
@@ -88,7 +46,9 @@ impl Pool {
     pub(crate) fn fitting_executors(&self) -> Option<u16> {
         let fitting = (u64::from(self.memory_mb) * self.busy() as u64)
             .checked_div(self.memory_of(Executor::is_busy))?;
-        let fitting = fitting.min(MAX_EXECUTORS as u64);
+        let busy = self.executors.values().filter(|it| it.is_busy());
+        let limits = busy.filter_map(|it| Some(self.slots_for(it.purpose()?)));
+        let fitting = fitting.min(limits.max()?.min(MAX_EXECUTORS) as u64);
         Some(u16::try_from(fitting.max(self.busy() as u64)).unwrap_or(u16::MAX))
     }
 

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::{Value, json};
 use shared::ids::Nonce;
 use shared::plan::{Plan, Sharding};
-use shared::wire::{ResultStatus, ShardResult, ToServer};
+use shared::wire::{RejectionReason, ResultStatus, ShardResult, ToServer};
 use testkit::{Browser, WorkerTab};
 
 use super::case::Case;
@@ -164,6 +164,9 @@ fn ensure_harmless(case: &Case, outcome: &str) -> Result<()> {
     Ok(())
 }
 
+/// The error that stands for an attempt which the worker hands back, as it does after a failed allocation.
+const HANDED_BACK: &str = "handed back";
+
 type Rows = BTreeMap<u32, ShardResult>;
 
 /// Collects the expected number of results for each assignment. Any other result is an error.
@@ -176,6 +179,21 @@ async fn collect(tab: &mut Tab<'_>, expected: &[(Nonce, usize)]) -> Result<BTree
     };
     while !is_complete(&results) {
         let message = tab.next().await?;
+        if let ToServer::Rejected(rejections) = &message
+            && rejections
+                .iter()
+                .all(|it| it.reason == RejectionReason::ExpiredInQueue)
+        {
+            let ranges = rejections.iter().filter_map(|it| it.range);
+            for attempt in ranges.flat_map(|it| it.attempts()) {
+                let result = ShardResult::failed(ResultStatus::Threw, 0, HANDED_BACK.into());
+                results
+                    .entry(attempt.nonce)
+                    .or_default()
+                    .insert(attempt.index, result);
+            }
+            continue;
+        }
         let ToServer::Results(batches) = message else {
             bail!("results were expected: {message:?}");
         };
@@ -205,6 +223,7 @@ fn outcome(result: &ShardResult) -> String {
     match result.status {
         ResultStatus::Returned => format!("ok|{}", result.value.as_deref().unwrap_or("")),
         ResultStatus::TimedOut => "timeout|".to_owned(),
+        ResultStatus::Threw if message == HANDED_BACK => format!("{HANDED_BACK}|"),
         ResultStatus::Threw | ResultStatus::ExecutorFailed => format!("error|{message}"),
     }
 }

@@ -6,7 +6,7 @@ use shared::limits::REVOKED_GRACE_MS;
 
 use super::super::executor::KEEP_SESSION_MS;
 use super::super::idle_watch::PING_MS;
-use super::super::warm::{MAX_EXECUTORS, RELEASE_MS, WARM_PER_SLOT};
+use super::super::warm::{MAX_EXECUTORS, WARM_PER_SLOT};
 use super::*;
 
 impl Tab {
@@ -33,18 +33,6 @@ impl Tab {
     fn report(&mut self, id: ExecutorId, report: Report) {
         self.pool.reported(Millis(self.now), id, report);
         self.collect();
-    }
-
-    /// Simulates that an executor (a Web Worker that runs job code) throws `error` in the first shard of the batch that
-    /// was posted last.
-    fn throw(&mut self, error: &str) {
-        let (id, rows) = self.posts.last().unwrap().clone();
-        let outcome = Outcome {
-            id: rows[0],
-            buffers: None,
-            result: ShardResult::failed(ResultStatus::Threw, 10, error.into()),
-        };
-        self.report(id, Report::Outcomes(vec![outcome]));
     }
 
     fn revoke_last(&mut self) {
@@ -87,45 +75,6 @@ fn many_slots_keep_no_more_executors_than_the_address_space_allows() {
     }
     assert!(!tab.pool.has_memory_for(first_attempts_of(ONE), 150));
     assert_eq!(tab.pool.fitting_executors(), Some(MAX_EXECUTORS as u16));
-}
-
-const MEMORY_REFUSED: &str = "RangeError: WebAssembly.Memory(): could not allocate memory";
-
-#[test]
-fn refused_memory_evicts_other_programs_and_is_blamed_only_if_that_does_not_help() {
-    let mut tab = Tab::new(1);
-    let idle = tab.run_in_session(9, 9);
-    tab.finished.clear();
-    tab.give(ONE, 1, 0);
-    tab.throw("RangeError: invalid array length");
-    assert_eq!((tab.finished.len(), tab.killed.len()), (1, 0));
-    for _ in 0..2 {
-        tab.give(ONE, 1, 0);
-        tab.throw(MEMORY_REFUSED);
-    }
-    assert_eq!(tab.killed, [idle]);
-    assert_eq!(tab.interrupted, [2, 3]);
-    tab.now += RELEASE_MS;
-    tab.run_in_session(8, 8);
-    tab.finished.pop();
-    tab.give(ONE, 1, 0);
-    tab.throw(MEMORY_REFUSED);
-    assert_eq!(
-        tab.finished,
-        [(1, ResultStatus::Threw), (5, ResultStatus::Threw)]
-    );
-}
-
-#[test]
-fn interpreter_that_is_refused_its_memory_does_not_count_as_a_crash() {
-    let mut tab = Tab::new(1);
-    let idle = tab.run_in_session(9, 9);
-    for _ in 0..5 {
-        let id = tab.give_in_session(1, 1, 1);
-        tab.ready(id, &[MEMORY_REFUSED]);
-    }
-    assert_eq!((tab.killed[0], tab.interrupted.len()), (idle, 5));
-    assert!(tab.refused.is_empty());
 }
 
 #[test]
