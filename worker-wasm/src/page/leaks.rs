@@ -86,11 +86,11 @@ mod tests {
     fn every_sandbox_probe_has_a_leak_category() {
         let broker = include_str!("../../sandbox/broker.js");
         let trampoline = include_str!("../../sandbox/trampoline/self-test.js");
-        let probes = trampoline.split("const PROBES = {").nth(1);
-        let probes = probes.and_then(|it| it.split("\n};").next()).unwrap();
+        let tables = trampoline.split("_PROBES = {").skip(1);
+        let probes = tables.flat_map(|it| it.lines().take_while(|line| *line != "};"));
         let leaks = broker.split("const doors = {").nth(1);
         let leaks = leaks.and_then(|it| it.split("};").next()).unwrap();
-        let lines = probes.lines().chain(leaks.lines());
+        let lines = probes.chain(leaks.lines());
         let names: Vec<&str> = lines
             .filter_map(|line| {
                 let (name, probe) = line.split_once(": ")?;
