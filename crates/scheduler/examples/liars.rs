@@ -85,7 +85,7 @@ fn compare_engines() {
     for (rule_name, rule) in [RULES[1], RULES[5]] {
         let redundancy = Redundancy { rule, digits: 0 };
         let cells = HABITS.map(|(_, habit, _)| {
-            let [plain, disguised] = [Population::TenLiars, Population::TenDisguisedLiars]
+            let [plain, disguised] = [Population::TenLiars, Population::TenLiarsInDisguise]
                 .map(|population| mean_of(|seed| run_in(population, redundancy, habit, seed)));
             format!("{:.1} / {:.1}", plain.wrong, disguised.wrong)
         });

@@ -68,7 +68,7 @@ struct Run {
 pub(crate) enum Population {
     TenLiars,
     /// Each of the ten liars claims an engine of its own.
-    TenDisguisedLiars,
+    TenLiarsInDisguise,
     /// Eighty liars, and five honest devices in a group, which does the checks if `verifies`.
     EightyLiars {
         verifies: bool,
@@ -78,13 +78,13 @@ pub(crate) enum Population {
 impl Population {
     const fn is_liar(self, device: u8) -> bool {
         match self {
-            Self::TenLiars | Self::TenDisguisedLiars => device % (DEVICES / LIARS) == 3,
+            Self::TenLiars | Self::TenLiarsInDisguise => device % (DEVICES / LIARS) == 3,
             Self::EightyLiars { .. } => !device.is_multiple_of(5),
         }
     }
 
     fn class_of(self, device: u8) -> u64 {
-        match self == Self::TenDisguisedLiars && self.is_liar(device) {
+        match self == Self::TenLiarsInDisguise && self.is_liar(device) {
             true => device.into(),
             false => 0,
         }

@@ -80,7 +80,7 @@ fn colluding_liars_need_a_majority() {
 fn liars_gain_nothing_by_claiming_another_engine() {
     for rule in [CheckRule::USUAL, CheckRule::Quorum(2)] {
         for habit in [Habit::Always, Habit::OnceTrusted, Habit::Together] {
-            let [plain, disguised] = [Population::TenLiars, Population::TenDisguisedLiars]
+            let [plain, disguised] = [Population::TenLiars, Population::TenLiarsInDisguise]
                 .map(|population| run_in(population, checked(rule), habit, 1));
             assert!(
                 disguised.wrong <= plain.wrong && disguised.framed == 0,
