@@ -1,7 +1,9 @@
 """Resuming with inputs that no call is seen to read: files of compiled code, code by name, and inherited state."""
 
+import contextlib
 import os
 import re
+import sqlite3
 import time
 
 import pytest
@@ -60,6 +62,31 @@ def test_changed_files_are_named_before_a_result_is_reused_unless_the_run_wrote_
     assert reused == 3 and messages.count("note: results are reused") == 1
     assert messages.index(f"since they were kept: {names}. ") < messages.index("call\n")
     assert f"Changed since the results were kept: {names}\n" in messages
+
+
+def test_commit_that_is_only_in_the_write_ahead_log_is_a_change(directory):
+    path = directory.parent / "values.db"
+    definitions = f"""
+        import contextlib, sqlite3
+
+        def work(number):
+            time.sleep(0.06)
+            with contextlib.closing(sqlite3.connect({str(path)!r})) as database:
+                return database.execute("SELECT value FROM one").fetchone()[0]
+    """
+    body = """
+        with multiprocessing.Pool(2) as pool:
+            print(pool.map(work, range(6)))
+    """
+    with contextlib.closing(sqlite3.connect(path)) as database:
+        database.executescript("PRAGMA journal_mode = WAL; CREATE TABLE one AS SELECT 1 AS value")
+    resume(directory, body, definitions)
+    with contextlib.closing(sqlite3.connect(path, isolation_level=None)) as database:
+        database.execute("SELECT value FROM one").fetchall()  # This creates an empty log.
+        assert resume(directory, body, definitions)[1] == 6
+        database.execute("UPDATE one SET value = 7")
+        output, reused, _ = resume(directory, body, definitions)
+        assert (output, reused) == (plain(directory, body, definitions), 0)
 
 
 def test_edit_of_unused_code_costs_no_result_and_earns_no_note(directory):

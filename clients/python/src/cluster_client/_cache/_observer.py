@@ -19,7 +19,7 @@ from typing import Any
 from .._device._import_hooks import when_imported
 from . import _accesses, _journal, _loaded_code
 from ._accesses import NETWORK, PROGRAM, SHARED_MEMORY, note_read, note_write, paused
-from ._versions import CONTENT, ENTRIES, EXAMINED, NAMES
+from ._versions import CONTENT, ENTRIES, EXAMINED, LOG_SUFFIX, NAMES
 
 _IMPORT_SYSTEM = ("_frozen_importlib", "importlib._bootstrap", "importlib.metadata", "importlib_metadata")
 _SHELLS = ("sh", "bash", "zsh", "dash")
@@ -190,8 +190,7 @@ def _note_database(database: object) -> None:
     note_read(CONTENT, path)
     if is_writable:
         note_write(path)
-    if _accesses.size_of(f"{path}-wal"):
-        note_read(CONTENT, f"{path}-wal")
+    note_read(CONTENT, path + LOG_SUFFIX)
 
 
 def _note_program(args: Any, directory: Any = None) -> None:

@@ -36,6 +36,9 @@ HASH_SEED = "hash-seed"
 #: The version of an input whose state at the time of use is unknown. It equals no later version.
 UNKNOWN = "unknown"
 
+#: Ends the name of an SQLite database's write-ahead log, which has its latest commits while any connection is open.
+LOG_SUFFIX = "-wal"
+
 #: A larger file is identified by its stamp instead of its content.
 _MAX_HASHED_BYTES = 8 << 20
 #: File times are coarse, so a file that has changed this recently may change again without a new time.
@@ -46,6 +49,9 @@ def version_of(kind: str, path: str) -> object:
     """Describes what an access would find now: None for a missing path, a tuple for a stamp, or else a hash."""
     try:
         status = os.stat(path)
+        # Each connection creates an empty log, which the last one removes again.
+        if status.st_size == 0 and path.endswith(LOG_SUFFIX):
+            return None
         if kind == ENTRIES:
             return _digest(kind, path, int(time.monotonic()))
         if kind != NAMES and not stat.S_ISREG(status.st_mode):
