@@ -50,4 +50,5 @@ for (const [locale, line] of [['en-US', ''], ['sv-SE', 'locale sv-SE\n'], ['tr-T
 test('an unknown locale fails only the programs that use it', () => {
   assert.equal(run('de-DE', 'UTC', 'locale tlh\n', '(1234.5).toLocaleString("en")'), '1,234.5');
   assert.throws(() => run('de-DE', 'UTC', 'locale tlh\n', '(1).toLocaleString()'), /does not know the locale tlh; set --locale/);
+  assert.throws(() => run('de-DE', 'UTC', 'locale de-DE-DE\n', '(1).toLocaleString()'), /does not know the locale de-DE-DE/);
 });

@@ -51,9 +51,17 @@ function installLocale(fileList) {
  */
 function localeChooser(service) {
   const { DateTimeFormat } = Intl;
+  const isKnown = () => {
+    try {
+      return DateTimeFormat.supportedLocalesOf(jobLocale).length > 0;
+    } catch {
+      // The server checks only the rough form of a tag.
+      return false;
+    }
+  };
   const fallback = () => {
     // Another locale would silently give other results than on the devices that know this one.
-    if (DateTimeFormat.supportedLocalesOf(jobLocale).length === 0) {
+    if (!isKnown()) {
       throw new RangeError(`this device does not know the locale ${jobLocale}; set --locale (locale) to one like en-US`);
     }
     // A service has no data for a language without rules of its own.
