@@ -100,11 +100,12 @@ fn general_reason(
             devices(count)
         )),
         None => blocked_reason(progress, has_workers).map(|reason| {
-            match view.and_then(|it| it.open_error.as_ref()) {
-                Some(error) if [BROWSER, ATTEMPT].contains(&reason) => {
-                    format!("{reason}. The error is: {error}")
-                }
-                Some(_) | None => reason.to_owned(),
+            let view = view.filter(|_| [BROWSER, ATTEMPT].contains(&reason));
+            let open_error = view.and_then(|it| it.open_error.as_ref());
+            match (open_error, view.and_then(|it| it.incompatible.first())) {
+                (Some(error), _) => format!("{reason}. The error is: {error}"),
+                (None, Some(incompatible)) => format!("{reason}. {incompatible}"),
+                (None, None) => reason.to_owned(),
             }
         }),
     }

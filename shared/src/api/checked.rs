@@ -60,7 +60,7 @@ impl WrongResults {
 
 impl Checked {
     /// The advice for a [`Self::browser_difference`].
-    pub const REMEDY: &str = "if only the last digits differ, set `tolerance` (--tolerance 1e-9), and if local times do, set `timeZone`; otherwise use devices with the same browser";
+    pub const REMEDY: &str = "for the last digits of numbers, use Math.pow instead of **, or set or raise `tolerance` (as in --tolerance 1e-9); for numbers and dates that were formatted as text, return the plain values; for local times, set `timeZone`; or use devices with the same browser";
 
     /// Adds the statistics of other checks of the same job.
     pub fn merge(&mut self, other: Self) {

@@ -68,7 +68,7 @@ pub(crate) struct ProgramArgs {
     /// With --redundancy adaptive, the share of trusted devices' results to verify, such as 0.05 or 5% [default: 1%]
     #[arg(long, value_name = "SHARE")]
     check_rate: Option<String>,
-    /// With --redundancy, the relative difference within which numbers count as equal, from 1e-15 to 0.1, such as 1e-9 [default: 0]
+    /// With --redundancy, the relative precision to which numbers are rounded before they are compared, from 1e-15 to 0.1, such as 1e-9 [default: 0]
     #[arg(long, value_name = "X")]
     tolerance: Option<f64>,
     /// Time zone of the program's local times, such as Europe/Berlin [default: this machine's]

@@ -99,7 +99,7 @@ impl Differences {
         if example.as_ref().is_some_and(|it| it.is_exact || !is_exact) {
             return;
         }
-        let [one, other] = texts;
+        let [one, other] = texts.map(with_visible_spaces);
         let text = match devices.map(|it| it.browser) {
             _ if !is_exact => format!("two values that start with {one}"),
             [Some(first), Some(second)] if first != second => {
@@ -109,6 +109,17 @@ impl Differences {
         };
         *example = Some(Example { text, is_exact });
     }
+}
+
+/// Escapes the spaces that look like a plain one. Browsers differ in them, for example before the `PM` of a time.
+fn with_visible_spaces(json: &str) -> String {
+    let shown = json
+        .chars()
+        .map(|it| match it.is_whitespace() && it != ' ' {
+            true => format!("\\u{:04x}", u32::from(it)),
+            false => it.to_string(),
+        });
+    shown.collect()
 }
 
 /// Returns the element or field of each JSON text in which the two first differ.
@@ -139,6 +150,11 @@ const fn is_delimiter(character: char) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn unusual_spaces_are_escaped() {
+        assert_eq!(with_visible_spaces("ä 2:07\u{202f}PM"), r"ä 2:07\u202fPM");
+    }
 
     #[test]
     fn only_the_part_that_differs_is_shown() {
