@@ -268,6 +268,11 @@ impl Dispatch {
         let _ = self.mailbox.send(Message::SetYielding(jobs)).await;
     }
 
+    /// Replaces the list of owners whose API keys exist.
+    pub(crate) async fn set_keys(&self, owners: Vec<scheduler::Owner>) {
+        let _ = self.mailbox.send(Message::SetKeys(owners)).await;
+    }
+
     async fn ask<T>(
         &self,
         message: impl FnOnce(oneshot::Sender<T>) -> Message,

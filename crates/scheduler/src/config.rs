@@ -17,6 +17,9 @@ pub struct SchedulerConfig {
     /// How long after a restart shards that may still be with a worker are withheld, in
     /// milliseconds (`RECLAIM_SEC`).
     pub reclaim_ms: u64,
+    /// How long an owner waits below its fair share before other owners' attempts are stopped for it, in milliseconds
+    /// (`PREEMPT_AFTER_SEC`); 0 for never.
+    pub preempt_after_ms: u64,
     /// Shards by which a job's high-water mark is raised at a time, at least 2.
     pub reserve_block: u64,
     /// Jobs examined per assignment, and workers per job; at least 1. The rest are examined in later steps.
@@ -29,6 +32,7 @@ impl Default for SchedulerConfig {
     fn default() -> Self {
         Self {
             reclaim_ms: 15_000,
+            preempt_after_ms: 30_000,
             reserve_block: RESERVE_BLOCK,
             looks: LOOKS,
             max_away: MAX_AWAY,

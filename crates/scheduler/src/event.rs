@@ -149,6 +149,8 @@ pub enum Event {
     /// Lists the jobs whose results no client is waiting for at present. Such a job gets lower priority than the other
     /// jobs of the same API key.
     Unfollowed(Vec<JobId>),
+    /// Lists the owners whose API keys exist. The jobs of any other owner have no fair share.
+    Keys(Vec<Owner>),
     /// The time given by `next_deadline` has arrived.
     Tick,
 }
@@ -635,6 +637,9 @@ pub enum BlockedReason {
     Devices(usize),
     /// Every connected device has voted on a shard, and their results differ.
     Disagreement,
+    /// Other owners hold the slots that could run the job. Its owner gets one in about this many `seconds`, or for
+    /// `None` when one of their shards ends.
+    OtherKeys { seconds: Option<u64> },
 }
 
 /// An attempt held by a worker.
@@ -671,6 +676,8 @@ pub struct JobView {
     pub reducer_state: ReducerState,
     /// The browsers that cannot run the job.
     pub incompatible: Vec<Incompatibility>,
+    /// A shard has run for minutes without a time limit, and the job has had no result or progress meanwhile.
+    pub is_stalled: bool,
     /// The error of a shard that fails unless one more attempt succeeds. It is untrusted text.
     pub open_error: Option<String>,
     /// `None` if the job is not cross-checked.

@@ -5,7 +5,8 @@
 //! time by the inverse of the job's priority weight, and the entry with the lowest time is next.
 //!
 //! A shard may occupy a slot for a millisecond or an hour, so an owner that already has its share of all
-//! slots goes behind those that do not, whatever its position. Running shards are never preempted.
+//! slots goes behind those that do not, whatever its position. Running shards are the concern of
+//! `scheduler/preemption`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -84,6 +85,8 @@ struct Account {
     weight: u64,
     /// Slots that the owner's jobs keep busy, in millionths.
     load: u64,
+    /// The sum of [`Job::counted_shards`] over the owner's jobs.
+    long_shards: u64,
 }
 
 impl FairQueue {
@@ -93,6 +96,7 @@ impl FairQueue {
 
     /// Repositions a job. If it `was_served`, it and its owner move back.
     pub(crate) fn reposition(&mut self, job: &mut Job, was_served: bool) {
+        self.recount(job);
         let (weight, has_work) = (job.weight(), job.has_work());
         let cause = Cause { weight, was_served };
         let account = self.accounts.entry(job.owner).or_default();
@@ -107,13 +111,27 @@ impl FairQueue {
             .reposition(job.owner, &mut account.queue_entry, has_work, cause);
     }
 
+    /// Updates the job's part of [`FairQueue::long_shards`].
+    pub(crate) fn recount(&mut self, job: &mut Job) {
+        let long_shards = job.long_shards();
+        if long_shards != job.counted_shards {
+            let account = self.accounts.entry(job.owner).or_default();
+            account.long_shards += long_shards;
+            account.long_shards -= std::mem::replace(&mut job.counted_shards, long_shards);
+        }
+    }
+
     pub(crate) fn remove(&mut self, job: &Job) {
         let Some(Account {
-            queue_entry, jobs, ..
+            queue_entry,
+            jobs,
+            long_shards,
+            ..
         }) = self.accounts.get_mut(&job.owner)
         else {
             return;
         };
+        *long_shards -= job.counted_shards;
         move_entry(&mut jobs.positions, job.id, job.queue_entry.position, None);
         if jobs.positions.is_empty() {
             move_entry(
@@ -123,6 +141,11 @@ impl FairQueue {
                 None,
             );
         }
+    }
+
+    /// Returns the number of shards of the owner's long jobs that workers hold.
+    pub(crate) fn long_shards(&self, owner: Owner) -> u64 {
+        self.accounts.get(&owner).map_or(0, |it| it.long_shards)
     }
 
     /// Replaces one worker's contribution to the owners' loads.

@@ -77,8 +77,10 @@ pub(crate) struct Job {
     pub(crate) pending_shards: PendingShards,
     pub(crate) ledger: Ledger,
     pub(crate) migrated: MigratedAttempts,
-    /// Mean shard run time across all workers.
+    /// Mean slot time of a shard across all workers. It includes waiting behind other jobs' shards.
     pub(crate) speed: Speed,
+    /// Mean run time of a shard, as workers report it.
+    pub(crate) run_speed: Speed,
     /// Run times of completed shards.
     run_times: RunTimes,
     /// Sessions that were given attempts of this job.
@@ -86,6 +88,15 @@ pub(crate) struct Job {
     pub(crate) owner: Owner,
     /// Position among its owner's jobs that have work.
     pub(crate) queue_entry: QueuePosition,
+    /// A job is *long* if other owners have jobs too, and its shards do not free their slots soon enough for those: they
+    /// take `preempt_after_ms` on average, or one that is unfinished was preempted.
+    pub(crate) is_long: bool,
+    /// [`Job::long_shards`] as the fair queue has last seen it.
+    pub(crate) counted_shards: u64,
+    /// Set while the job has no slot because other owners hold them.
+    pub(crate) wait_for_keys: Option<BlockedReason>,
+    /// The time of its last result, checkpoint or rise in progress, or else of its arrival.
+    pub(crate) advanced_at: Millis,
     /// Scan cursor for workers that are free for a suspect shard.
     pub(crate) free_round: Round<(u64, WorkerSessionId)>,
     pub(crate) horizon: Option<Horizon>,
@@ -144,7 +155,7 @@ struct Shown {
 }
 
 impl Job {
-    pub(crate) fn new(outline: JobOutline) -> Self {
+    pub(crate) fn new(outline: JobOutline, now: Millis) -> Self {
         let total = outline.plan.total_shards();
         let high_water = outline.high_water.min(total);
         let (pending_shards, shared, completed_count, granted) = match &outline.share {
@@ -174,10 +185,15 @@ impl Job {
             ledger: Ledger::new(outline.seq),
             migrated: MigratedAttempts::default(),
             speed: Speed::default(),
+            run_speed: Speed::default(),
             run_times: RunTimes::default(),
             members: BTreeSet::new(),
             owner: outline.owner,
             queue_entry: QueuePosition::default(),
+            is_long: false,
+            counted_shards: 0,
+            wait_for_keys: None,
+            advanced_at: now,
             free_round: Round::default(),
             horizon: None,
             exclusions: Exclusions::new(
@@ -244,6 +260,7 @@ impl Job {
                 None => self.shown.reducer_state.clone(),
             },
             incompatible: self.incompatibilities(),
+            is_stalled: false,
             open_error: self.compatibility.open_error.clone(),
             checked: self.checked().map(|mut checked| {
                 let elsewhere = self.shared.as_ref().map(|shared| shared.elsewhere());
@@ -279,7 +296,9 @@ impl Job {
             is_paused: self.shown.is_paused,
             started: self.was_started || completed + open > 0,
             loading,
-            blocked_reason: self.blocked_reason(active, loading),
+            blocked_reason: self
+                .blocked_reason(active, loading)
+                .or(self.wait_for_keys.filter(|_| self.is_open())),
         }
     }
 
@@ -468,6 +487,23 @@ impl Job {
             environment: self.environment,
             weight: self.weight(),
         }
+    }
+
+    /// Returns the mean run time of a shard in milliseconds; `None` before the first result.
+    pub(crate) fn shard_ms(&self) -> Option<u64> {
+        self.run_speed.shard_us().map(|us| us / 1000)
+    }
+
+    /// Returns the number of its shards that count towards its owner's ceiling.
+    pub(crate) const fn long_shards(&self) -> u64 {
+        match self.is_long && self.is_open() {
+            true => self.pending_shards.in_flight(),
+            false => 0,
+        }
+    }
+
+    pub(crate) const fn has_time_limit(&self) -> bool {
+        self.timeout_ms > 0
     }
 
     /// Returns the job's weight in the fair queue.

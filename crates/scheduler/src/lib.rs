@@ -17,6 +17,7 @@ mod config;
 mod estimate;
 mod event;
 mod fair_queue;
+mod fair_shares;
 mod group;
 mod job;
 mod ledger;

@@ -12,6 +12,7 @@ mod searches;
 mod second_opinions;
 mod suspects;
 mod tracked;
+mod turns;
 mod votes;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -30,6 +31,7 @@ use tracked::Tracked;
 pub(crate) use copies::Takeover;
 pub(crate) use restarts::Claim;
 pub(crate) use tracked::{KeptFailure, Lost, MemoryRecord};
+pub(crate) use turns::Turn;
 
 /// Once this many failed shards wait for retry, no new shards are assigned, so that one broken device cannot
 /// fail its way through the whole job.
@@ -84,6 +86,8 @@ pub(crate) struct PendingShards {
     blamed: BTreeSet<(WorkerId, u64)>,
     /// Tracked shards whose last holder is a speculative copy.
     copies: BTreeMap<u64, Takeover>,
+    /// The turns of the tracked shards that were preempted.
+    turns: BTreeMap<u64, Turn>,
     in_flight: u64,
     /// The shard of a search's hit, or else `u64::MAX`.
     last_needed: u64,
@@ -110,6 +114,7 @@ impl PendingShards {
             tracked: BTreeMap::new(),
             blamed: BTreeSet::new(),
             copies: BTreeMap::new(),
+            turns: BTreeMap::new(),
             in_flight: 0,
             last_needed: u64::MAX,
             dropped: 0,
@@ -220,7 +225,7 @@ impl PendingShards {
             self.entry(shard).note_given(worker);
             issued.push(self.issue_tracked(shard, holder(position)));
         }
-        if self.queued_retries() < MAX_WAITING && self.awaiting_votes.len() < MAX_AWAITING_VOTES {
+        if self.may_start_new() {
             while !positions.is_empty()
                 && let Some(shard) = self.pop_withheld()
                 && let Some(position) = positions.next()
@@ -231,6 +236,28 @@ impl PendingShards {
         }
         self.in_flight += issued.len() as u64;
         issued
+    }
+
+    /// Whether [`PendingShards::issue`] would give `worker` a shard.
+    pub(crate) fn has_shard_for(
+        &self,
+        (worker, device): (&WorkerId, DeviceIdentity),
+        candidates: Candidates<'_>,
+    ) -> bool {
+        let is_for = |shard: u64| self.tracked[&shard].is_for((worker, device), candidates);
+        let may_run = |tried: &[WorkerId]| candidates.may_run(worker, tried);
+        let may_vote = |others: &[DeviceIdentity]| {
+            !candidates.needs_verifier(device) && candidates.may_vote(device, others)
+        };
+        let has_new = self.fresh_count > 0 || (!self.is_withholding && !self.withheld.is_empty());
+        (has_new && self.may_start_new())
+            || self.requeued.has_any(may_run, |_| true)
+            || self.awaiting_opinions.iter().copied().any(is_for)
+            || self.awaiting_votes.has_any(may_vote, is_for)
+    }
+
+    fn may_start_new(&self) -> bool {
+        self.queued_retries() < MAX_WAITING && self.awaiting_votes.len() < MAX_AWAITING_VOTES
     }
 
     /// Assigns up to `most` fresh shards.
@@ -296,6 +323,7 @@ impl PendingShards {
             return Vec::new();
         };
         self.copies.remove(&shard);
+        self.turns.remove(&shard);
         for worker in entry.lost_on() {
             self.blamed.remove(&(worker.clone(), shard));
         }
@@ -399,6 +427,7 @@ impl PendingShards {
             assert!(holders.iter().all(|(_, slot)| slot.is_tracked));
         }
         assert_eq!(self.in_flight, with_workers);
+        assert!(self.turns.keys().all(|shard| self.is_open(*shard)));
         for (shard, entry) in &self.tracked {
             let is_queued = self.requeued.contains(*shard)
                 || self.awaiting_opinions.contains(shard)

@@ -18,6 +18,7 @@ mod leases;
 mod lending;
 mod long_shards;
 mod membership;
+mod preemption;
 mod queues;
 mod reports;
 mod results;
@@ -58,6 +59,7 @@ use crate::trust::{Reputation, Trust};
 use crate::watched::Watched;
 
 use membership::SessionEnd;
+use preemption::Preemption;
 use queues::Queues;
 
 pub use long_shards::CheckpointAccess;
@@ -92,6 +94,7 @@ pub struct Scheduler {
     /// API key.
     unfollowed: BTreeSet<JobId>,
     queues: Queues,
+    preemption: Preemption,
     /// Scan cursors for jobs with suspect shards or requirements, workers to clear, and busy and idle ones.
     suspected_round: Round<JobId>,
     demanding_round: Round<JobId>,
@@ -134,6 +137,7 @@ impl Scheduler {
             quota_exceeded: QuotaExceeded::NOBODY,
             unfollowed: BTreeSet::new(),
             queues: Queues::default(),
+            preemption: Preemption::default(),
             suspected_round: Round::default(),
             demanding_round: Round::default(),
             clearing_round: Round::default(),
@@ -200,7 +204,10 @@ impl Scheduler {
     /// The client-visible state of a running job.
     pub fn job(&self, job: JobId) -> Option<JobView> {
         let job = self.jobs.get(&job)?;
-        Some(job.view(&self.queues.active, self.loading(job)))
+        Some(JobView {
+            is_stalled: self.is_stalled(job),
+            ..job.view(&self.queues.active, self.loading(job))
+        })
     }
 
     /// Sequence number of a running job's last delta, committed or not; 0 for none.
@@ -421,6 +428,7 @@ impl Scheduler {
             Event::Control { job, command } => self.on_control(job, command),
             Event::ResultsFull(quota_exceeded) => self.on_results_full(quota_exceeded),
             Event::Unfollowed(jobs) => self.unfollowed = jobs.into_iter().collect(),
+            Event::Keys(owners) => self.preemption.set_keys(owners),
             Event::RemoteBrowser(browser) => self.queues.active.remote_browser = browser,
             Event::Tick => {}
         }
@@ -483,6 +491,7 @@ impl Scheduler {
                 }
             }
             Timer::Wake => self.wake_resting(),
+            Timer::Shares => self.review_shares(),
             Timer::Balance => {
                 self.is_balanced = false;
                 self.revoke_overdue_copies();
@@ -496,7 +505,7 @@ impl Scheduler {
             return;
         }
         let is_reclaimed = outline.reclaim;
-        let mut job = Job::new(outline);
+        let mut job = Job::new(outline, self.now);
         job.is_over_quota = job.is_held_back_by(&self.quota_exceeded);
         job.end_if_complete();
         if !is_reclaimed || self.config.reclaim_ms == 0 {
@@ -507,6 +516,7 @@ impl Scheduler {
         }
         self.queues.usage.add_job(job.usage_key());
         self.model.add_job(job.environment);
+        self.watch_shares(job.owner);
         self.jobs.insert(id, job);
         self.stop_after_hit(id);
     }

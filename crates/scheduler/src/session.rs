@@ -76,7 +76,8 @@ impl Share {
 pub(crate) struct Reported {
     /// The highest progress, and when it was reached.
     pub(crate) progress: Option<(u16, Millis)>,
-    pub(crate) has_checkpoint: bool,
+    /// When it last stored a checkpoint.
+    pub(crate) checkpoint_at: Option<Millis>,
     /// Number of output lines already forwarded.
     pub(crate) printed: u32,
 }
@@ -154,6 +155,8 @@ pub(crate) struct Session {
     pub(crate) is_draining: bool,
     /// Other workers would finish the unassigned shards sooner, so this one is not offered any for a while.
     pub(crate) is_resting: bool,
+    /// Several owners have jobs, and all its attempts have run for `preempt_after_ms`. Nothing is queued behind them.
+    pub(crate) is_clogged: bool,
     /// The latest assignment is a suspect shard, which must run alone.
     pub(crate) is_alone: bool,
     pub(crate) batches: BTreeMap<Nonce, AssignmentBatch>,
@@ -209,6 +212,7 @@ impl Session {
             is_clearing: false,
             is_draining: false,
             is_resting: false,
+            is_clogged: false,
             is_alone: false,
             batches: BTreeMap::new(),
             shares: BTreeMap::new(),
@@ -375,6 +379,7 @@ impl Session {
             && !self.is_reserved()
             && self.remaining_credit() > 0
             && !self.is_idle()
+            && !self.is_clogged
             && 2 * self.fill() <= FULL
     }
 

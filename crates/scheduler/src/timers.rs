@@ -34,6 +34,8 @@ pub(crate) enum Timer {
     Balance,
     /// Resting workers are offered work again.
     Wake,
+    /// The owners' shares of the slots are reviewed.
+    Shares,
 }
 
 impl Timer {
@@ -49,6 +51,7 @@ impl Timer {
             | Self::Review(_)
             | Self::Pause(_)
             | Self::Wake
+            | Self::Shares
             | Self::Balance => false,
         }
     }

@@ -4,6 +4,7 @@ use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
+use scheduler::Owner;
 use serde_json::Value;
 use shared::api::{IsoTime, KeyCreated, KeyList, KeyRole, KeyRow};
 use shared::mnemonic::{self, ClientKey};
@@ -62,7 +63,7 @@ pub(crate) async fn create(
                 "A key with this name already exists; remove it first, or choose another name.",
             ));
         }
-        reload_keys(&app).await?;
+        reload(&app).await?;
         Ok((StatusCode::CREATED, Json(created)))
     })
     .await
@@ -78,7 +79,7 @@ pub(crate) async fn remove(
     run_to_completion(async move {
         let _alone = app.client_keys.changes.lock().await;
         let was_there = app.store.remove_key(name).await?;
-        reload_keys(&app).await?;
+        reload(&app).await?;
         match was_there {
             true => Ok(StatusCode::NO_CONTENT),
             false => Err(ApiError::UnknownKey),
@@ -87,8 +88,13 @@ pub(crate) async fn remove(
     .await
 }
 
-async fn reload_keys(app: &App) -> Result<(), StoreError> {
-    app.client_keys.replace(app.store.keys().await?);
+/// Applies the stored keys to requests and to the scheduler.
+pub(crate) async fn reload(app: &App) -> Result<(), StoreError> {
+    let keys = app.store.keys().await?;
+    let names = keys.iter().map(|key| key.owner.as_str());
+    let owners = names.chain([""]).map(Owner::named).collect();
+    app.client_keys.replace(keys);
+    app.dispatch.set_keys(owners).await;
     Ok(())
 }
 

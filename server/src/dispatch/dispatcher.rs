@@ -154,6 +154,7 @@ impl Dispatcher {
             Message::Brief(session, device, jobs) => self.brief(session, device, jobs),
             Message::RemoteProgress(node, jobs) => self.effects.note_remote_progress(node, jobs),
             Message::SetYielding(jobs) => self.step(Event::Unfollowed(jobs)).await,
+            Message::SetKeys(owners) => self.step(Event::Keys(owners)).await,
             Message::Dismiss(target, reply) => {
                 let _ = reply.send(self.dismiss(&target).await);
             }
@@ -306,7 +307,7 @@ impl Dispatcher {
             owner,
             view: self.scheduler.job(job)?,
             has_workers: self.effects.has_workers(),
-            workers: self.effects.contributors(job),
+            workers: self.effects.contributors(job, &self.scheduler),
             done_shards: self.effects.done_shards(job),
             time_left_ms: self.effects.time_left_ms(job),
         })

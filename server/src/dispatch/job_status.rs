@@ -65,6 +65,9 @@ fn general_reason(
     if progress.blocked_reason == Some(BlockedReason::Disagreement) {
         return Some(disagreement("another device", checked));
     }
+    if let Some(BlockedReason::OtherKeys { seconds }) = progress.blocked_reason {
+        return Some(other_keys(seconds));
+    }
     if let Some(BlockedReason::Devices(missing)) = progress.blocked_reason {
         let devices = match missing {
             1 => "another device".to_owned(),
@@ -109,6 +112,15 @@ fn general_reason(
             }
         }),
     }
+}
+
+fn other_keys(seconds: Option<u64>) -> String {
+    let when = match seconds {
+        Some(seconds @ ..=60) => format!("in about {seconds} seconds"),
+        Some(seconds) => format!("in about {} minutes", seconds / 60),
+        None => "when one of their shards ends".to_owned(),
+    };
+    format!("a slot: jobs of other API keys hold them, and this key gets one {when}")
 }
 
 /// The reason of a job that needs more `devices` because results differ.
@@ -207,6 +219,7 @@ fn blocked_reason(progress: &JobProgress, has_workers: bool) -> Option<&'static 
         Some(
             BlockedReason::Devices(_)
             | BlockedReason::Disagreement
+            | BlockedReason::OtherKeys { .. }
             | BlockedReason::Unfit { .. }
             | BlockedReason::Group
             | BlockedReason::Verifiers,

@@ -34,6 +34,7 @@ pub(super) enum Message<D> {
     Brief(WorkerSessionId, DeviceRecord, Vec<JobId>),
     RemoteProgress(NodeId, Vec<(JobId, f64)>),
     SetYielding(Vec<JobId>),
+    SetKeys(Vec<scheduler::Owner>),
     Dismiss(Dismissed, oneshot::Sender<u64>),
     Drain(WorkerSessionId, oneshot::Sender<()>),
     ApplyPauses,

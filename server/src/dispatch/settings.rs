@@ -14,6 +14,9 @@ settings! {
     /// Grace period after a server start, in seconds, in which workers can reclaim their running shards before these
     /// are reassigned.
     RECLAIM_SEC = "15", int_as(0, 300, as_millis) => reclaim_ms: u64;
+    /// How long an API key waits below its fair share of the slots, in seconds, before shards of keys above theirs are
+    /// stopped for it. 0 turns this off.
+    PREEMPT_AFTER_SEC = "30", int_as(0, 86_400, as_millis) => preempt_after_ms: u64;
 }
 
 fn as_millis(sec: u64) -> Option<u64> {

@@ -75,8 +75,14 @@ pub(super) async fn unfinished(app: &App) -> Result<BTreeMap<Work, Option<JobId>
 pub(super) async fn lacks_device(app: &App, job: JobId) -> Result<bool> {
     Ok(app.dispatch.job(job).await?.is_some_and(|live| {
         let progress = &live.view.progress;
-        let is_about_devices =
-            |it| !matches!(it, BlockedReason::Store | BlockedReason::StorageQuota);
+        let is_about_devices = |it| {
+            !matches!(
+                it,
+                BlockedReason::Store
+                    | BlockedReason::StorageQuota
+                    | BlockedReason::OtherKeys { .. }
+            )
+        };
         let fits_none =
             progress.in_flight == 0 && progress.blocked_reason.is_some_and(is_about_devices);
         !progress.is_paused && (!live.has_workers || fits_none)

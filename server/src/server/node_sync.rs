@@ -241,7 +241,7 @@ impl Follower {
         }
         if keys {
             let _alone = app.client_keys.changes.lock().await;
-            app.client_keys.replace(app.store.keys().await?);
+            crate::api::keys::reload(app).await?;
         }
         if invites {
             app.invites.reload().await?;

@@ -132,6 +132,7 @@ impl Server {
         );
         let scheduler = SchedulerConfig {
             reclaim_ms: config.dispatch.reclaim_ms,
+            preempt_after_ms: config.dispatch.preempt_after_ms,
             ..SchedulerConfig::default()
         };
         let metrics = Arc::new(Metrics::default());
@@ -273,6 +274,7 @@ impl Server {
             },
             base_path: config.edge.base_path,
         });
+        crate::api::keys::reload(&app).await?;
         Ok(Self {
             app,
             listeners,

@@ -30,6 +30,7 @@ fn part(started_at: u64, (devices, slots): (u64, u32), rounds: u64) -> Part {
                 first_shard: round * load.demand.slots,
                 attempts: 1,
                 kind: SpanKind::Computing,
+                is_preempted: false,
                 elapsed_us: 1_000_000,
                 loading_us: 0,
                 run_us: 950_000,

@@ -145,6 +145,10 @@ impl Job {
             && self.pending_shards.fresh() <= self.claim(slots.max(1)) / 2
     }
 
+    pub(crate) fn completed_elsewhere(&self) -> u64 {
+        self.shared.as_ref().map_or(0, |it| it.elsewhere.completed)
+    }
+
     /// Returns how many more shards this node may take: up to its share of the unfinished ones, by slots. Shards that
     /// other nodes have had time to take may also keep its slots busy.
     fn claimable(&self, slots: u64) -> u64 {

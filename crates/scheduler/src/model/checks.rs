@@ -186,6 +186,7 @@ impl Checks {
             | Event::CommitRejected { .. }
             | Event::ResultsFull(_)
             | Event::Unfollowed(_)
+            | Event::Keys(_)
             | Event::DevicePardoned { .. }
             | Event::Granted { .. }
             | Event::JobChange { .. }

@@ -9,10 +9,13 @@ use shared::reduce::{Collect, First, Kept, Reducer, ReducerState, Sum, Top};
 use shared::wire::{ResultStatus, ShardResult};
 
 use super::rng::{Rng, mix};
-use crate::{Environment, Group, JobEnd, JobKind, JobOutline, SchedulerConfig};
+use crate::{Environment, Group, JobEnd, JobKind, JobOutline, Owner, SchedulerConfig};
 
 /// Maximum shards of a job in a cluster with a mute device, since each shard may time out on it.
 const MUTE_SHARDS: u64 = 40;
+
+/// A run time that no schedule reaches, in milliseconds.
+const ENDLESS_MS: u64 = 1 << 40;
 
 pub(super) const ENVIRONMENTS: u64 = 3;
 
@@ -54,6 +57,7 @@ pub(super) struct Spec {
     pub(super) verifiers: Option<Group>,
     /// Time limit of a shard in milliseconds; 0 for none.
     pub(super) timeout_ms: u64,
+    pub(super) owner: Owner,
     salt: u64,
 }
 
@@ -118,8 +122,28 @@ impl Spec {
             group: None,
             verifiers: None,
             timeout_ms: if rng.percent(30) { run_ms + 1_000 } else { 0 },
+            owner: Owner::default(),
             salt: rng.next(),
         }
+    }
+
+    /// Returns a job of an owner of its own, whose shards never end.
+    pub(super) fn endless(rng: &mut Rng) -> Self {
+        Self {
+            nature: Nature::Sharded,
+            shards: rng.pick(&[1, 6, 200]),
+            run_ms: ENDLESS_MS,
+            broken_permille: 0,
+            flaky_permille: 0,
+            deadly_permille: 0,
+            timeout_ms: 0,
+            owner: Owner(rng.next()),
+            ..Self::random(rng)
+        }
+    }
+
+    pub(super) const fn is_endless(&self) -> bool {
+        self.run_ms == ENDLESS_MS
     }
 
     /// Turns some sums into sweeps and searches, and gives some jobs a failure limit. It draws no random numbers.
@@ -386,7 +410,7 @@ impl Spec {
             policy: self.policy,
             redundancy: self.redundancy,
             known: Vec::new(),
-            owner: crate::Owner::default(),
+            owner: self.owner,
             timeout_ms: self.timeout_ms,
             max_held: u32::MAX,
             environment: self.environment(),

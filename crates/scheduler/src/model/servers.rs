@@ -17,8 +17,8 @@ use super::jobs::{Nature, Spec};
 use super::rng::Rng;
 use crate::{
     Claim, Command, Delta, DeviceIdentity, Effect, Ending, Event, Granted, Group, JobAssignment,
-    JobEnd, JobOutline, JobProgress, Network, Profile, RemoteState, Scheduler, SchedulerConfig,
-    Share,
+    JobEnd, JobOutline, JobProgress, Network, Owner, Profile, RemoteState, Scheduler,
+    SchedulerConfig, Share,
 };
 
 /// Interval at which a node polls the store, in milliseconds.
@@ -118,6 +118,8 @@ impl Cluster {
         seed[..16].copy_from_slice(&self.rng.bytes16());
         let config = SchedulerConfig {
             reserve_block: self.rng.pick(&[2, 100, 1 << 18]),
+            // Workers here finish within moments, so only a short wait leads to preemption.
+            preempt_after_ms: 300,
             ..SchedulerConfig::default()
         };
         Server {
@@ -139,6 +141,9 @@ impl Cluster {
             .filter(|it| it.job.as_bytes()[0] % 3 == 0)
         {
             spec.group = Some(Group::named("lab"));
+        }
+        for spec in &mut to_submit {
+            spec.owner = Owner((spec.job.as_bytes()[1] % 3).into());
         }
         for _ in 0..self.rng.in_range(50, 400) {
             match self.rng.below(100) {

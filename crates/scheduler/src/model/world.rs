@@ -16,7 +16,7 @@ use super::jobs::{ENVIRONMENTS, Spec};
 use super::rng::Rng;
 use super::store::{Rejection, Store};
 use crate::{
-    Command, DeviceIdentity, Effect, Environment, Event, Group, JobView, Network, Profile,
+    Command, DeviceIdentity, Effect, Environment, Event, Group, JobView, Network, Owner, Profile,
     Scheduler, SchedulerConfig, WorkerStatus,
 };
 
@@ -31,6 +31,12 @@ const DEATH_MS: u64 = 45_000;
 
 /// Maximum delay that a mute device adds to a shard, in milliseconds.
 const MUTE_MS: u64 = 90_000;
+
+/// The factor by which jobs may take longer if they take turns with those of other owners.
+const SHARED_SLOWDOWN: u64 = 10;
+
+/// Limits such jobs, since a checked one may need a preemption for each of its shards.
+const MAX_SHARED_SHARDS: u64 = 100;
 
 /// Fault rates, in percent.
 #[derive(Debug)]
@@ -77,12 +83,13 @@ impl World {
     pub(super) fn new(seed: u64, has_reports: bool) -> Self {
         let mut rng = Rng::new(seed);
         let mut rejection_rng = Rng::new(!seed);
-        let config = SchedulerConfig {
+        let mut config = SchedulerConfig {
             reclaim_ms: rng.pick(&[0, 500, 15_000]),
             reserve_block: rng.pick(&[2, 16, 100, 1 << 18]),
             looks: rng.pick(&[1, 2, 64]),
             // Derived from the seed without `rng`, so that saved seeds keep their schedules.
             max_away: if seed % 8 == 7 { 1 } else { 32 },
+            ..SchedulerConfig::default()
         };
         let fault_rates = FaultRates {
             store_mishaps: rng.pick(&[0, 5, 40]),
@@ -128,6 +135,7 @@ impl World {
         if has_reports {
             to_submit = form_groups(seed, &mut devices, to_submit);
             mix_browsers(seed, &mut devices);
+            share_cluster(seed, &mut config, &mut to_submit);
         }
         Self {
             devices,
@@ -191,9 +199,15 @@ impl World {
             .to_submit
             .iter()
             .chain(self.specs.values())
+            .filter(|spec| !spec.is_endless())
             .map(|spec| 3 * spec.shards * (spec.run_ms + mute_ms) + spec.deaths() * DEATH_MS)
             .sum();
-        let deadline = self.now.plus(SLACK_MS + work_ms);
+        let mut all = self.to_submit.iter().chain(self.specs.values());
+        let slowdown = match all.any(|spec| spec.owner != Owner::default()) {
+            true => SHARED_SLOWDOWN,
+            false => 1,
+        };
+        let deadline = self.now.plus(slowdown * (SLACK_MS + work_ms));
         let mut next_beat = self.now;
         self.everyone_returns();
         self.store.mend();
@@ -202,6 +216,7 @@ impl World {
             if self.now >= next_beat {
                 next_beat = self.now.plus(BEAT_INTERVAL_MS);
                 self.everyone_beats();
+                self.cancel_endless_if_last();
             }
             if !self.everything_moves() {
                 self.the_dead_return();
@@ -222,6 +237,18 @@ impl World {
             assert_eq!(view.in_flight, 0);
         }
         assert!(self.devices.iter().all(Device::holds_nothing));
+    }
+
+    /// I10: endless jobs are cancelled only after all other jobs have ended beside them.
+    fn cancel_endless_if_last(&mut self) {
+        let jobs = self.store.unfinished();
+        if jobs.iter().all(|job| self.specs[job].is_endless()) {
+            for job in jobs {
+                self.store.cancel(job);
+                let command = Command::Cancel;
+                self.step(Event::Control { job, command });
+            }
+        }
     }
 
     fn unfinished(&self) -> Vec<(&Spec, Option<JobView>)> {
@@ -311,7 +338,11 @@ impl World {
 
     fn drain_some_device(&mut self) {
         let index = self.rng.below(self.devices.len() as u64) as usize;
-        if let Some(session) = self.devices[index].session {
+        // A drain waits for the device's shards to end.
+        let mut specs = self.specs.values().chain(&self.to_submit);
+        if !specs.any(Spec::is_endless)
+            && let Some(session) = self.devices[index].session
+        {
             self.draining.insert(session);
             self.step(Event::WorkerDraining { session });
         }
@@ -808,6 +839,23 @@ fn mix_browsers(seed: u64, devices: &mut [Device]) {
             ];
             device.identity.browser = rng.pick(&names).parse().ok();
         }
+    }
+}
+
+/// In one schedule of four, gives the jobs different owners, and adds up to two owners whose shards never end.
+fn share_cluster(seed: u64, config: &mut SchedulerConfig, specs: &mut Vec<Spec>) {
+    let mut rng = Rng::new(seed.rotate_left(56));
+    if !rng.percent(25) {
+        return;
+    }
+    config.preempt_after_ms = rng.pick(&[0, 1_000, 1_000, 5_000, 30_000]);
+    for spec in &mut *specs {
+        spec.owner = Owner(rng.below(4));
+        spec.shards = spec.shards.min(MAX_SHARED_SHARDS);
+    }
+    if config.preempt_after_ms > 0 {
+        let endless = (0..rng.below(3)).map(|_| Spec::endless(&mut rng));
+        specs.extend(Vec::from_iter(endless));
     }
 }
 

@@ -109,7 +109,14 @@ impl PendingShards {
     /// Clears the losses of a held shard that has since stored a checkpoint.
     pub(crate) fn note_checkpoint(&mut self, shard: u64) {
         if let Some(entry) = self.tracked.get_mut(&shard) {
-            for worker in entry.note_checkpoint() {
+            entry.note_checkpoint();
+        }
+        self.clear_losses(shard);
+    }
+
+    pub(super) fn clear_losses(&mut self, shard: u64) {
+        if let Some(entry) = self.tracked.get_mut(&shard) {
+            for worker in entry.clear_losses() {
                 self.blamed.remove(&(worker, shard));
             }
         }

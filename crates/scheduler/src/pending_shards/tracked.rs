@@ -313,9 +313,12 @@ impl Tracked {
         self.losses = self.losses.saturating_sub(1);
     }
 
-    /// Clears the losses after a checkpoint. Returns the workers whose loss was blamed on the shard.
-    pub(super) fn note_checkpoint(&mut self) -> impl Iterator<Item = WorkerId> {
+    pub(super) const fn note_checkpoint(&mut self) {
         self.failed_before_checkpoint = self.failed.len();
+    }
+
+    /// Returns the workers whose loss was blamed on the shard.
+    pub(super) fn clear_losses(&mut self) -> impl Iterator<Item = WorkerId> {
         self.losses = 0;
         self.lost_on.drain(..).map(|(worker, _)| worker)
     }

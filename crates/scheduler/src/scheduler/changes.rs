@@ -41,6 +41,7 @@ impl Scheduler {
             };
             let sizing = (self.config.reserve_block, slots);
             let closed = job.close_batch(sizing, &mut self.uncommitted, self.now);
+            self.queues.jobs.recount(job);
             match job.pending_shards.next_backoff_end() {
                 Some(at) => self.timers.set(Timer::Backoff(id), at),
                 None => self.timers.cancel(Timer::Backoff(id)),

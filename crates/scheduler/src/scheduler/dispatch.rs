@@ -151,6 +151,10 @@ impl Scheduler {
         filling.backlog = remaining.fold(0, u64::saturating_add);
         filling.is_refill = is_refill;
         self.fill_followed_first(id, &jobs, &mut filling);
+        if filling.jobs.is_empty() && filling.has_met_ceiling && self.sessions[&id].is_idle() {
+            filling.is_leftover = true;
+            self.fill_followed_first(id, &jobs, &mut filling);
+        }
         if filling.jobs.is_empty() {
             if let Some((until, session)) = filling
                 .too_slow_until
@@ -223,7 +227,14 @@ impl Scheduler {
             true => streamed(session, job, capacity, filling),
             false => (wanted(session, job, capacity, filling, sizing), capacity),
         };
-        let count = count.min(job.allowance(session, &self.trust));
+        let mut count = count.min(job.allowance(session, &self.trust));
+        if let Some(room) = self.room_below_ceiling(job) {
+            let idle = session
+                .slots
+                .saturating_sub(session.held() + filling.batch.len());
+            filling.has_met_ceiling |= room == 0;
+            count = count.min(if filling.is_leftover { idle } else { room });
+        }
         if count == 0 || filling.jobs.len() == MAX_JOBS_PER_LEAF {
             return false;
         }

@@ -28,6 +28,10 @@ pub(super) struct Filling {
     pub(super) backlog: u64,
     /// The worker has no idle slot, so those that have one were served before it.
     pub(super) is_refill: bool,
+    /// A job was passed over because its owner has reached its ceiling (see `preemption`).
+    pub(super) has_met_ceiling: bool,
+    /// Ceilings do not apply, because the slots would otherwise stay idle.
+    pub(super) is_leftover: bool,
     /// Set if the worker was too slow for a job, to the time for another look.
     pub(super) too_slow_until: Option<Millis>,
     /// The worker's load including this batch, in millionths of its capacity.
@@ -43,6 +47,8 @@ impl Filling {
             uses_gpu: false,
             backlog: 0,
             is_refill: false,
+            has_met_ceiling: false,
+            is_leftover: false,
             too_slow_until: None,
             fill,
         }

@@ -7,6 +7,7 @@ use shared::ids::{JobId, WorkerSessionId};
 use super::Scheduler;
 use crate::affinity::Affinity;
 use crate::assignment_batch::{Slot, SlotState, attempt};
+use crate::event::Owner;
 use crate::pending_shards::Holder;
 use crate::session::{FULL, Session};
 use crate::timers::Timer;
@@ -123,6 +124,17 @@ impl Scheduler {
                 job.has_work(),
                 "jobs with work wait"
             );
+        }
+        let mut long_shards: BTreeMap<Owner, u64> = BTreeMap::new();
+        for job in self.jobs.values() {
+            *long_shards.entry(job.owner).or_default() += job.long_shards();
+        }
+        assert!(
+            long_shards.len() < 2 || self.timers.is_set(Timer::Shares),
+            "I10: the shares of several owners are reviewed"
+        );
+        for (owner, shards) in long_shards {
+            assert_eq!(self.queues.jobs.long_shards(owner), shards);
         }
     }
 }

@@ -38,13 +38,17 @@ impl Scheduler {
             return;
         }
         let progress = update.progress.map(|it| it.min(FULL_PROGRESS));
-        if progress > reported.progress.map(|(old, _)| old) {
+        if progress > reported.progress.map(|(old, _)| old)
+            && let Some(job) = self.jobs.get_mut_unmarked(job)
+        {
             reported.progress = progress.map(|it| (it, self.now));
+            job.advanced_at = self.now;
         }
         if update.has_checkpoint
             && let Some(job) = self.jobs.change(job)
         {
-            reported.has_checkpoint = true;
+            reported.checkpoint_at = Some(self.now);
+            job.advanced_at = self.now;
             job.pending_shards.note_checkpoint(slot.shard);
         }
         let (range, stage) = (AttemptRange::one(update.attempt), Stage::Running);
@@ -56,7 +60,7 @@ impl Scheduler {
     pub(super) fn has_checkpoint(&self, holder: Holder) -> bool {
         let session = self.sessions.get(&holder.session);
         let reported = session.and_then(|it| it.updates.get(&holder.attempt));
-        reported.is_some_and(|it| it.has_checkpoint)
+        reported.is_some_and(|it| it.checkpoint_at.is_some())
     }
 
     /// Returns the job and shard of an attempt whose result would count, and the number of its output lines already

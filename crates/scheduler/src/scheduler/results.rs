@@ -310,6 +310,9 @@ impl IncomingResults<'_> {
             });
             if let Some(job) = self.jobs.change(*id) {
                 job.speed.note(shard_us, stats.rows);
+                let possible_us = (self.now.since(self.first_sent) + 1) * 1000;
+                job.run_speed.note(by_run.min(possible_us), stats.rows);
+                job.advanced_at = self.now;
             }
             if let Some(share) = self.session.shares.get_mut(id) {
                 share.results += stats.rows;

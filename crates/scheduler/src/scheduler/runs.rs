@@ -7,10 +7,15 @@ use shared::time::Millis;
 use super::Scheduler;
 use crate::event::RunningShard;
 use crate::job::Job;
-use crate::session::SlotUse;
+use crate::session::{Session, SlotUse};
 
 /// Maximum workers examined per query, so that its cost is bounded.
 const MAX_LOOKED_AT: usize = 100;
+
+/// A job is stalled after this many milliseconds without a result or progress, or after `STALLED_RUNS` times the usual
+/// run time of its shards if that is longer.
+const STALLED_MS: u64 = 120_000;
+const STALLED_RUNS: u64 = 4;
 
 /// A job's unfinished shards, beside the slots that this node has for them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -24,6 +29,8 @@ pub struct Demand {
     pub loading_slots: u64,
     /// The owner or the storage quota holds the job back.
     pub is_paused: bool,
+    /// The job has no slot, because other owners hold them.
+    pub waits_for_keys: bool,
 }
 
 pub(super) fn kind_of_run(job: Option<&Job>, attempt: AttemptId, shard: u64) -> SpanKind {
@@ -61,7 +68,30 @@ impl Scheduler {
             small_slots: queues.slots_below(job.exclusions.required),
             loading_slots: loading * queues.slots / queues.active.len().max(1) as u64,
             is_paused: job.is_held_back(),
+            waits_for_keys: job.wait_for_keys.is_some(),
         })
+    }
+
+    /// See [`JobView::is_stalled`](crate::JobView::is_stalled).
+    pub(super) fn is_stalled(&self, job: &Job) -> bool {
+        let limit_ms = STALLED_MS.max(STALLED_RUNS * job.shard_ms().unwrap_or(0));
+        if job.has_time_limit() || self.now.since(job.advanced_at) < limit_ms {
+            return false;
+        }
+        let sessions = self.holders(job).take(MAX_LOOKED_AT);
+        let mut runs = sessions.flat_map(|session| self.timed_runs(session));
+        runs.any(|run| run.job == job.id && run.run_ms >= limit_ms)
+    }
+
+    /// Returns the number of workers that hold shards of a job, up to `most`.
+    pub fn holder_count(&self, job: JobId, most: usize) -> usize {
+        let job = self.jobs.get(&job);
+        job.map_or(0, |it| self.holders(it).take(most).count())
+    }
+
+    fn holders<'a>(&'a self, job: &'a Job) -> impl Iterator<Item = &'a Session> {
+        let members = job.members.iter().filter_map(|id| self.sessions.get(id));
+        members.filter(|session| session.holds(job.id))
     }
 
     /// Up to `most` running shards of a job, longest-running first.
@@ -69,12 +99,8 @@ impl Scheduler {
         let Some(known) = self.jobs.get(&job) else {
             return Vec::new();
         };
-        let sessions = known
-            .members
-            .iter()
-            .filter_map(|id| self.sessions.get(id))
-            .filter(|it| it.holds(job));
-        let mut running: Vec<RunningShard> = sessions
+        let mut running: Vec<RunningShard> = self
+            .holders(known)
             .take(MAX_LOOKED_AT)
             .flat_map(|session| {
                 let runs = session.runs(self.now).into_iter();

@@ -75,7 +75,7 @@ impl Scheduler {
     }
 
     /// Whether a busy worker would get a suspect shard of the job if it were free.
-    fn may_be_cleared(&self, id: WorkerSessionId, job: JobId) -> bool {
+    pub(super) fn may_be_cleared(&self, id: WorkerSessionId, job: JobId) -> bool {
         let (Some(session), Some(job)) = (self.sessions.get(&id), self.jobs.get(&job)) else {
             return false;
         };
@@ -87,14 +87,14 @@ impl Scheduler {
                 .has_suspect_for(session.identity(), candidates, self.now)
     }
 
-    fn set_clearing(&mut self, id: WorkerSessionId, is_clearing: bool) {
+    pub(super) fn set_clearing(&mut self, id: WorkerSessionId, is_clearing: bool) {
         if let Some(session) = self.sessions.settle(id) {
             session.is_clearing = is_clearing;
             self.queues.reposition_session(id, session, false);
         }
     }
 
-    fn assign_suspect(&mut self, id: WorkerSessionId, job_id: JobId) {
+    pub(super) fn assign_suspect(&mut self, id: WorkerSessionId, job_id: JobId) {
         let (nonce, serial) = self.nonces.peek();
         let (Some(session), Some(job)) = (self.sessions.get(&id), self.jobs.change(job_id)) else {
             return;

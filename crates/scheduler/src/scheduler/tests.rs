@@ -38,6 +38,7 @@ mod lending;
 mod limits;
 mod long_shards;
 mod policy;
+mod preemption;
 mod requirements;
 mod restart;
 mod searches;

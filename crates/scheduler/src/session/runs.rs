@@ -19,6 +19,7 @@ pub(super) struct Started {
     pub(super) shard: u64,
     pub(super) since: Millis,
     pub(super) has_result: bool,
+    pub(super) is_preempted: bool,
 }
 
 impl Started {
@@ -29,6 +30,7 @@ impl Started {
             shard,
             since,
             has_result: false,
+            is_preempted: false,
         }
     }
 }
@@ -79,6 +81,13 @@ impl Session {
                 self.started
                     .push(Started::new(run.attempt, run.job, run.slot.shard, since));
             }
+        }
+    }
+
+    /// Marks a running attempt that is about to be stopped for another owner.
+    pub(crate) fn note_preempted(&mut self, attempt: AttemptId) {
+        if let Some(started) = self.started.iter_mut().find(|it| it.attempt == attempt) {
+            started.is_preempted = true;
         }
     }
 

@@ -23,6 +23,8 @@ pub struct SlotUse {
     pub attempts: u64,
     /// The outcome, to which `run_us` belongs.
     pub kind: SpanKind,
+    /// The attempt was stopped to give its slot to another owner.
+    pub is_preempted: bool,
     /// The time since the first attempt got the slot, as the server saw it.
     pub elapsed_us: u64,
     /// The part of that time in which the worker was loading an executor.
@@ -50,6 +52,7 @@ impl Session {
             first_shard: started.shard,
             attempts: 1,
             kind,
+            is_preempted: started.is_preempted,
             elapsed_us,
             loading_us,
             run_us: elapsed_us - loading_us,

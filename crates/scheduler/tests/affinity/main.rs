@@ -4,6 +4,7 @@ mod classroom;
 mod device;
 mod fleets;
 mod scripts;
+mod sharing;
 mod simulation;
 mod uneven;
 mod visits;

@@ -11,7 +11,7 @@ use shared::job::{JobSpec, SharedText};
 
 use super::EffectRunner;
 use crate::dispatch::event_log::{EventNumbers, EventPage};
-use crate::dispatch::shard_stats::ShardsSnapshot;
+use crate::dispatch::shard_stats::{MAX_WORKERS, ShardsSnapshot};
 use crate::dispatch::stats::{ClusterSnapshot, Live};
 use crate::dispatch::watchers::Watch;
 use crate::dispatch::worker::LiveWorker;
@@ -40,9 +40,14 @@ impl EffectRunner {
         }
     }
 
-    /// Returns how many workers have contributed to a running sharded job.
-    pub(in crate::dispatch) fn contributors(&self, job: JobId) -> Option<u64> {
-        Some(self.jobs.get(job)?.shard_stats.as_ref()?.worker_count())
+    /// Returns how many workers have contributed to a running sharded job, or compute it now if those are more.
+    pub(in crate::dispatch) fn contributors(
+        &self,
+        job: JobId,
+        scheduler: &Scheduler,
+    ) -> Option<u64> {
+        let with_results = self.jobs.get(job)?.shard_stats.as_ref()?.worker_count();
+        Some(with_results.max(scheduler.holder_count(job, MAX_WORKERS) as u64))
     }
 
     /// Returns a running job's specification, and the name of the key that submitted it.

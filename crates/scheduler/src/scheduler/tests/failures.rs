@@ -311,7 +311,7 @@ fn result_resets_the_refusal_count() {
 
 #[test]
 fn refusers_beyond_the_limit_are_not_excluded() {
-    let mut job = Job::new(sharded(1, 1));
+    let mut job = Job::new(sharded(1, 1), Millis(0));
     let name = |number: usize| -> WorkerId { format!("worker-{number}").parse().unwrap() };
     for number in 0..=MAX_REFUSERS {
         job.refused_by(&name(number));

@@ -1,0 +1,224 @@
+//! The plan of which slots should pass from one owner to another, so that all have their fair share.
+//!
+//! Shares are max-min fair: the owner with the fewest slots for its weight takes one from the owner with the most, as
+//! long as that owner stays at least as well off. No share is computed in advance, so the plan is also right when jobs
+//! can run only on some devices. An owner without any slot may take one from anybody, which makes owners take turns if
+//! there are more of them than slots.
+
+use std::cmp::Reverse;
+use std::collections::VecDeque;
+
+use shared::ids::JobId;
+
+use crate::event::Owner;
+use crate::pending_shards::{Holder, Turn};
+
+/// A waiting time that does not end.
+pub(crate) const NEVER: u64 = u64::MAX;
+
+/// Fixed-point scale of slots per weight.
+const SCALE: u64 = 1 << 16;
+
+/// An owner leaves the plan once this many of its jobs have found no slot, so that it cannot use up the budget.
+const MAX_MISSES: u32 = 8;
+
+/// The rule for when an attempt may be stopped.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Protection {
+    /// The time until its turn begins, in milliseconds, or [`NEVER`] if it cannot be stopped.
+    pub(crate) delay_ms: u64,
+    pub(crate) turn: Turn,
+    /// The part of the turn that has passed, in milliseconds.
+    pub(crate) run_ms: u64,
+}
+
+impl Protection {
+    /// Returns a protection that lasts for `ms`, whoever needs the slot.
+    pub(crate) fn of(ms: u64) -> Self {
+        Self {
+            delay_ms: ms,
+            ..Self::default()
+        }
+    }
+
+    /// Returns the time until the attempt may be stopped for `request`, in milliseconds.
+    const fn against(self, request: Request) -> u64 {
+        let turn_ms = self.turn.length_against(request.turn);
+        self.delay_ms
+            .saturating_add(turn_ms.saturating_sub(self.run_ms))
+    }
+}
+
+/// A running attempt.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Occupant {
+    pub(crate) holder: Holder,
+    pub(crate) job: JobId,
+    /// The work that is lost if it is stopped, in milliseconds.
+    pub(crate) loss_ms: u64,
+    pub(crate) protection: Protection,
+}
+
+/// A job's need for more slots.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Request {
+    pub(crate) job: JobId,
+    pub(crate) slots: u64,
+    /// The turn of its next shard.
+    pub(crate) turn: Turn,
+}
+
+/// An owner's slots and needs. Attempts without a share form a party of their own, with a weight of 0.
+#[derive(Debug, Default)]
+pub(crate) struct Party {
+    pub(crate) owner: Owner,
+    pub(crate) weight: u64,
+    pub(crate) slots: u64,
+    /// In the order in which they should be stopped.
+    pub(crate) occupants: VecDeque<Occupant>,
+    /// In the order in which they should be served.
+    pub(crate) requests: VecDeque<Request>,
+    /// The time for which the owner has been below its share, in milliseconds.
+    pub(crate) waited_ms: u64,
+    has_given: bool,
+    misses: u32,
+}
+
+impl Party {
+    pub(crate) fn new(owner: Owner) -> Self {
+        Self {
+            owner,
+            ..Self::default()
+        }
+    }
+
+    fn level(&self) -> u64 {
+        let level = (self.slots * SCALE).checked_div(self.weight);
+        level.unwrap_or(u64::MAX)
+    }
+
+    const fn has_none(&self) -> bool {
+        self.slots == 0 && !self.has_given
+    }
+
+    fn may_take_from(&self, giver: &Self) -> bool {
+        let stays_ahead = || (giver.slots - 1) * self.weight >= (self.slots + 1) * giver.weight;
+        giver.owner != self.owner && giver.slots > 0 && (self.has_none() || stays_ahead())
+    }
+}
+
+/// A slot that should pass to another owner's job.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Transfer {
+    pub(crate) from: Occupant,
+    pub(crate) owner: Owner,
+    pub(crate) job: JobId,
+    /// The time until the transfer is due, in milliseconds, or [`NEVER`].
+    pub(crate) wait_ms: u64,
+}
+
+/// Plans transfers, and changes `parties` as if they had happened. An owner must wait for `patience_ms` before any is
+/// due. `may_replace` says whether a job could run in an occupant's slot.
+///
+/// Each party and occupant that is examined uses up one unit of `budget`. The plan is incomplete if none is left.
+pub(crate) fn plan(
+    parties: &mut [Party],
+    patience_ms: u64,
+    budget: &mut usize,
+    may_replace: impl Fn(JobId, &Occupant) -> bool,
+) -> Vec<Transfer> {
+    let mut transfers = Vec::new();
+    while *budget > 0
+        && let Some(taker) = neediest(parties)
+    {
+        *budget = budget.saturating_sub(parties.len());
+        let request = parties[taker].requests[0];
+        let is_suitable = |occupant: &Occupant| {
+            *budget = budget.saturating_sub(1);
+            may_replace(request.job, occupant)
+        };
+        let Some((giver, position)) = choose(parties, taker, request, is_suitable) else {
+            give_up_request(&mut parties[taker]);
+            continue;
+        };
+        let giver = &mut parties[giver];
+        let from = giver.occupants.remove(position).expect("just chosen");
+        giver.slots -= 1;
+        giver.has_given = true;
+
+        let taker = &mut parties[taker];
+        let due_ms = match patience_ms {
+            NEVER => NEVER,
+            _ => patience_ms.saturating_sub(taker.waited_ms),
+        };
+        let transfer = Transfer {
+            from,
+            owner: taker.owner,
+            job: request.job,
+            wait_ms: due_ms.max(from.protection.against(request)),
+        };
+        receive(taker, transfer);
+        transfers.push(transfer);
+    }
+    transfers
+}
+
+fn neediest(parties: &[Party]) -> Option<usize> {
+    let ranks = parties.iter().enumerate().filter_map(|(index, party)| {
+        let turn_ms = party.requests.front()?.turn.length_ms;
+        Some((party.level(), turn_ms, Reverse(party.waited_ms), index))
+    });
+    ranks.min().map(|(.., index)| index)
+}
+
+/// Returns the party that gives a slot for `request`, and the position of its occupant.
+fn choose(
+    parties: &[Party],
+    taker: usize,
+    request: Request,
+    mut is_suitable: impl FnMut(&Occupant) -> bool,
+) -> Option<(usize, usize)> {
+    let taker = &parties[taker];
+    let givers = parties.iter().enumerate();
+    let givers = givers.filter(|(_, giver)| taker.may_take_from(giver));
+    let offers = givers.filter_map(|(index, giver)| {
+        let position = giver.occupants.iter().position(&mut is_suitable)?;
+        let occupant = giver.occupants[position];
+        let wait_ms = occupant.protection.against(request);
+        // An owner without any slot takes the first that it can get. Others wait for the owner that has the most.
+        let is_urgent = taker.has_none() || wait_ms == NEVER;
+        let urgent_ms = if is_urgent { wait_ms } else { 0 };
+        let rank = (urgent_ms, Reverse(giver.level()), wait_ms, occupant.loss_ms);
+        Some((rank, (index, position)))
+    });
+    offers.min().map(|(_, choice)| choice)
+}
+
+fn give_up_request(party: &mut Party) {
+    party.requests.pop_front();
+    party.misses += 1;
+    if party.misses == MAX_MISSES {
+        party.requests.clear();
+    }
+}
+
+/// Gives a slot to the party's first request, whose further needs then wait behind its other requests.
+fn receive(party: &mut Party, transfer: Transfer) {
+    let mut request = party.requests.pop_front().expect("a taker has a request");
+    request.slots -= 1;
+    if request.slots > 0 {
+        party.requests.push_back(request);
+    }
+    // Later owners may have to wait for this slot in turn, which tells them for how long.
+    if party.slots == 0 {
+        party.occupants.push_back(Occupant {
+            protection: Protection {
+                delay_ms: transfer.wait_ms,
+                turn: request.turn,
+                run_ms: 0,
+            },
+            ..transfer.from
+        });
+    }
+    party.slots += 1;
+}

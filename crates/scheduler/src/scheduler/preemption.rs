@@ -1,0 +1,365 @@
+//! Preemption: an owner that has been below its fair share for `preempt_after_ms` gets slots from owners above theirs.
+//!
+//! The fair queue shares out the slots that become free, which is enough while shards are short. So while several
+//! owners have jobs, a periodic review counts their slots (`census`), plans transfers (`crate::fair_shares`), and
+//! carries out those that are due. It also sets each owner's *ceiling*: the number of shards of its
+//! [long jobs](Job::is_long) that workers may hold, unless a slot would otherwise stay idle. Without a ceiling, a
+//! preempted owner would take back each slot as soon as the other owner's shard has finished.
+
+mod census;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use shared::ids::{JobId, WorkerSessionId};
+use shared::limits::REVOKED_GRACE_MS;
+use shared::time::Millis;
+
+use super::Scheduler;
+use super::filling::{Filling, capacity};
+use crate::assignment_batch::{AssignmentBatch, attempt};
+use crate::event::{BlockedReason, Owner};
+use crate::fair_shares::{NEVER, Occupant, Transfer, plan};
+use crate::job::Job;
+use crate::pending_shards::Holder;
+use crate::session::Session;
+use crate::timers::Timer;
+
+use census::Census;
+
+/// The interval between reviews, in milliseconds.
+const REVIEW_MS: u64 = 500;
+/// A large review is followed by a pause of one millisecond for this many things that it has examined.
+const EXAMINED_PER_MS: usize = 64;
+/// The budget of a plan for each of `config.looks`.
+const BUDGET_PER_LOOK: usize = 4_096;
+/// A job without any result reports that it waits for other owners after this many milliseconds. One that has results
+/// does so after `preempt_after_ms`, because waiting between two shards is normal.
+const FIRST_REPORT_MS: u64 = 2_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Preemption {
+    /// The owners whose keys exist; `None` until that is known.
+    keys: Option<BTreeSet<Owner>>,
+    /// The owners that are below their share, and since when.
+    below_since: BTreeMap<Owner, Millis>,
+    ceilings: BTreeMap<Owner, u64>,
+}
+
+impl Preemption {
+    pub(super) fn set_keys(&mut self, owners: Vec<Owner>) {
+        self.keys = Some(owners.into_iter().collect());
+    }
+
+    fn is_removed(&self, owner: Owner) -> bool {
+        self.keys.as_ref().is_some_and(|it| !it.contains(&owner))
+    }
+
+    fn has_share(&self, job: &Job) -> bool {
+        job.is_open() && !self.is_removed(job.owner)
+    }
+}
+
+impl Scheduler {
+    /// Starts the reviews if a job of `owner` is about to join those of another owner. While there are no reviews, all
+    /// jobs have the same owner.
+    pub(super) fn watch_shares(&mut self, owner: Owner) {
+        let other = self.jobs.values().next();
+        if other.is_some_and(|it| it.owner != owner) && !self.timers.is_set(Timer::Shares) {
+            self.timers.set(Timer::Shares, self.now);
+        }
+    }
+
+    /// Returns how many more shards of a job its owner's ceiling allows; `None` if it does not apply.
+    pub(super) fn room_below_ceiling(&self, job: &Job) -> Option<u32> {
+        if !job.is_long && !self.preemption.is_removed(job.owner) {
+            return None;
+        }
+        let ceiling = self.preemption.ceilings.get(&job.owner)?;
+        let room = ceiling.saturating_sub(self.queues.jobs.long_shards(job.owner));
+        Some(u32::try_from(room).unwrap_or(u32::MAX))
+    }
+
+    pub(super) fn review_shares(&mut self) {
+        let mut owners = self.jobs.values().map(|job| job.owner);
+        let first = owners.next();
+        let is_shared = owners.any(|owner| Some(owner) != first);
+        let is_enforced = is_shared && self.config.preempt_after_ms > 0;
+        self.mark_long_jobs(is_enforced);
+        self.reposition_changed();
+        self.free_clogged_queues(is_enforced);
+
+        let mut census = self.take_census();
+        let budget = BUDGET_PER_LOOK * self.config.looks;
+        let mut budget_left = budget;
+        let transfers = plan(
+            &mut census.parties,
+            self.patience_ms(),
+            &mut budget_left,
+            |job, occupant| self.may_replace(job, occupant, &census.queued),
+        );
+        self.preemption.ceilings = match is_enforced {
+            true => census.ceilings(),
+            false => BTreeMap::new(),
+        };
+        self.note_waits(&transfers, &census);
+        if !self.uncommitted.is_too_much(self.now) {
+            self.carry_out(&transfers, &census);
+        }
+        if is_shared {
+            let examined = census.examined + budget - budget_left;
+            let pause_ms = REVIEW_MS.max((examined / EXAMINED_PER_MS) as u64);
+            self.timers.set(Timer::Shares, self.now.plus(pause_ms));
+        }
+    }
+
+    const fn patience_ms(&self) -> u64 {
+        match self.config.preempt_after_ms {
+            0 => NEVER,
+            ms => ms,
+        }
+    }
+
+    /// Returns the shortest turn of a job's shards. It allows those that are known to be long to finish.
+    fn least_turn_ms(&self, job: &Job) -> u64 {
+        let usual_ms = job.shard_ms().unwrap_or(0);
+        self.config.preempt_after_ms.max(2 * usual_ms)
+    }
+
+    fn mark_long_jobs(&mut self, is_enforced: bool) {
+        let is_long = |job: &Job| {
+            let is_slow = job.shard_ms() >= Some(self.config.preempt_after_ms);
+            is_enforced && (is_slow || job.pending_shards.has_preempted_shards())
+        };
+        let changed = self.jobs.values().filter(|it| it.is_long != is_long(it));
+        let changed: Vec<JobId> = changed.map(|job| job.id).collect();
+        for id in changed {
+            if let Some(job) = self.jobs.change(id) {
+                job.is_long = !job.is_long;
+            }
+        }
+    }
+
+    /// Takes back the shards that are queued on [clogged](Session::is_clogged) workers, so that any slot can get them.
+    fn free_clogged_queues(&mut self, is_enforced: bool) {
+        let is_clogged = |session: &Session| {
+            let runs = session.runs(self.now);
+            let mut begun = runs.iter().filter(|it| !self.is_held_up(session, **it));
+            let is_old = |run_ms: u64| run_ms >= self.config.preempt_after_ms;
+            is_enforced
+                && session.is_active()
+                && runs.len() >= session.slots as usize
+                && begun.next().is_some_and(|run| is_old(run.run_ms))
+                && begun.all(|run| is_old(run.run_ms))
+        };
+        let sessions = self.sessions.iter();
+        let changed = sessions.filter(|(_, it)| it.is_clogged != is_clogged(it));
+        let changed: Vec<WorkerSessionId> = changed.map(|(id, _)| *id).collect();
+        for id in changed {
+            let Some(session) = self.sessions.change(id) else {
+                continue;
+            };
+            session.is_clogged = !session.is_clogged;
+            if session.is_clogged {
+                let queued: Vec<_> = session.waiting().map(|run| run.attempt).collect();
+                for attempt in queued {
+                    self.take_back_freely(Holder {
+                        session: id,
+                        attempt,
+                    });
+                }
+            }
+        }
+        self.reposition_changed();
+    }
+
+    /// Whether a job would get the slot of `occupant` if that were stopped.
+    fn may_replace(&self, id: JobId, occupant: &Occupant, queued: &census::Queued) -> bool {
+        let session_id = occupant.holder.session;
+        let (session, job) = (&self.sessions[&session_id], &self.jobs[&id]);
+        let lacks_gpu = job.needs_gpu() && session.uses_gpu() && !session.holds(id);
+        if job.excludes(session) || (lacks_gpu && !self.jobs[&occupant.job].needs_gpu()) {
+            return false;
+        }
+        let candidates = job.candidates(&self.queues.active);
+        let has_shard = || {
+            self.room_for(session, job) > 0
+                && job
+                    .pending_shards
+                    .has_shard_for(session.identity(), candidates)
+        };
+        queued.contains_key(&(session_id, id)) || has_shard() || self.may_clear_for(session_id, job)
+    }
+
+    /// Returns how many shards of a job a worker may get in place of others.
+    fn room_for(&self, session: &Session, job: &Job) -> u32 {
+        let has_credit = session.busy_slots() + session.unproved.attempts <= session.limit;
+        if !has_credit {
+            return 0;
+        }
+        let held = session.shares.get(&job.id).map_or(0, |it| it.held);
+        let room = capacity(session, job, &self.trust).saturating_sub(held);
+        room.min(job.allowance(session, &self.trust))
+    }
+
+    /// Whether a job has only suspect shards left, for which this worker could be cleared.
+    fn may_clear_for(&self, id: WorkerSessionId, job: &Job) -> bool {
+        !job.has_work()
+            && self.queues.clearing.is_none_or(|it| it == id)
+            && self.may_be_cleared(id, job.id)
+    }
+
+    /// Updates since when each owner is below its share, and tells the jobs without a slot when they will get one.
+    fn note_waits(&mut self, transfers: &[Transfer], census: &Census) {
+        let mut waits: BTreeMap<Owner, u64> = BTreeMap::new();
+        for transfer in transfers {
+            let wait_ms = waits.entry(transfer.owner).or_insert(NEVER);
+            *wait_ms = transfer.wait_ms.min(*wait_ms);
+        }
+        let below_since = &mut self.preemption.below_since;
+        below_since.retain(|owner, _| waits.contains_key(owner));
+        for owner in waits.keys() {
+            below_since.entry(*owner).or_insert(self.now);
+        }
+
+        let reason = |job: &Job| {
+            let report_ms = match job.shard_ms() {
+                Some(_) => self.config.preempt_after_ms.max(FIRST_REPORT_MS),
+                None => FIRST_REPORT_MS,
+            };
+            let is_waiting = census.without_slot.contains(&job.id)
+                && self.now.since(job.advanced_at) >= report_ms;
+            let wait_ms = *waits.get(&job.owner).filter(|_| is_waiting)?;
+            let seconds = (wait_ms != NEVER).then(|| rounded_up(wait_ms));
+            Some(BlockedReason::OtherKeys { seconds })
+        };
+        let reasons = self.jobs.values().map(|job| (job, reason(job)));
+        let changed = reasons.filter(|(job, reason)| job.wait_for_keys != *reason);
+        let changed: Vec<_> = changed.map(|(job, reason)| (job.id, reason)).collect();
+        for (id, reason) in changed {
+            if let Some(job) = self.jobs.get_mut_unmarked(id) {
+                job.wait_for_keys = reason;
+                self.outbox.job_changed(id);
+            }
+        }
+    }
+
+    fn carry_out(&mut self, transfers: &[Transfer], census: &Census) {
+        let mut due: BTreeMap<WorkerSessionId, BTreeMap<JobId, Vec<Holder>>> = BTreeMap::new();
+        for transfer in transfers.iter().filter(|it| it.wait_ms == 0) {
+            let holder = transfer.from.holder;
+            let of_session = due.entry(holder.session).or_default();
+            of_session.entry(transfer.job).or_default().push(holder);
+        }
+        for (id, takers) in due {
+            // A worker starts its attempts in order, so any other that waits there would get the slot.
+            let session = &self.sessions[&id];
+            let held_up = session.runs(self.now).into_iter();
+            let held_up = held_up.filter(|run| self.is_held_up(session, *run));
+            let ahead = session.waiting().chain(held_up);
+            let ahead = ahead.filter(|run| !takers.contains_key(&run.job));
+            for attempt in Vec::from_iter(ahead.map(|run| run.attempt)) {
+                self.take_back_freely(Holder {
+                    session: id,
+                    attempt,
+                });
+            }
+            for (job, occupants) in takers {
+                let queued = census.queued.get(&(id, job)).copied().unwrap_or(0) as usize;
+                let filled =
+                    queued + self.assign_now(id, job, occupants.len().saturating_sub(queued));
+                let is_cleared = filled == 0 && self.may_clear_for(id, &self.jobs[&job]);
+                for holder in occupants.into_iter().take(filled.max(is_cleared.into())) {
+                    self.preempt(holder);
+                }
+                if is_cleared && self.sessions[&id].is_free() {
+                    self.assign_suspect(id, job);
+                } else if is_cleared {
+                    self.set_clearing(id, true);
+                }
+            }
+        }
+        self.reposition_changed();
+    }
+
+    /// Gives a busy worker up to `most` shards of a job, whatever the queues say. Returns their number.
+    fn assign_now(&mut self, id: WorkerSessionId, job_id: JobId, most: usize) -> usize {
+        let (nonce, serial) = self.nonces.peek();
+        let session = &self.sessions[&id];
+        let count = self.room_for(session, &self.jobs[&job_id]);
+        let count = count.min(u32::try_from(most).unwrap_or(u32::MAX));
+        let job = self.jobs.change(job_id).expect("planned in this step");
+        let holder = |index: u32| Holder {
+            session: id,
+            attempt: attempt(nonce, index),
+        };
+        let issued = job.issue(0..count, session.identity(), &self.queues.active, holder);
+        if issued.is_empty() {
+            return 0;
+        }
+        job.wait_for_keys = None;
+        self.queues.reposition_job(job, true);
+        let batch = AssignmentBatch::new(serial, self.now, false);
+        let mut filling = Filling::new(batch, session.fill());
+        let capacity = capacity(session, job, &self.trust);
+        filling.add(job_id, capacity, &issued, self.now);
+        self.note_assigned(id, job_id);
+        self.send(id, filling);
+        issued.len()
+    }
+
+    /// Stops a running attempt.
+    fn preempt(&mut self, holder: Holder) {
+        let mut runs = self.timed_runs(&self.sessions[&holder.session]).into_iter();
+        let Some(run) = runs.find(|it| it.attempt == holder.attempt) else {
+            return;
+        };
+        let least_ms = self.least_turn_ms(&self.jobs[&run.job]);
+        let start_ms = self.jobs[&run.job].start.ms();
+        if let Some(session) = self.sessions.change(holder.session) {
+            session.note_preempted(holder.attempt);
+            // The time until now says nothing about the speed of the job that gets the slot.
+            session.busy_since = self.now;
+            session.block_slot(self.now.plus(REVOKED_GRACE_MS + start_ms));
+        }
+        // The shard must still be held when it stops being a suspect, since that decides which queue it enters.
+        if let Some(job) = self.jobs.change(run.job)
+            && job.pending_shards.holders(run.slot.shard).len() <= 1
+        {
+            let (shards, slot) = (&mut job.pending_shards, run.slot);
+            shards.track(slot.shard, slot.is_tracked, holder);
+            shards.note_preempted(slot.shard, run.run_ms, least_ms);
+            job.is_long = true;
+        }
+        self.take_back_freely(holder);
+        if let Some(job) = self.jobs.change(run.job) {
+            // The job may first have to enter the queue. Then its owner goes behind those that have not had a turn.
+            self.queues.reposition_job(job, false);
+            self.queues.reposition_job(job, true);
+        }
+    }
+
+    /// Revokes an attempt as if it had never been assigned: neither its shard nor its worker is to blame.
+    fn take_back_freely(&mut self, holder: Holder) {
+        let Some((job_id, slot)) = self.find(holder) else {
+            return;
+        };
+        let share = self.sessions[&holder.session].shares.get(&job_id);
+        let unproductive_since = share.and_then(|it| it.unproductive_since);
+        self.take_back(holder);
+        self.revoke(holder);
+        let session = self.sessions.change(holder.session);
+        if let Some(share) = session.and_then(|it| it.shares.get_mut(&job_id)) {
+            share.unproductive_since = unproductive_since;
+        }
+        if let Some(job) = self.jobs.change(job_id) {
+            job.pending_shards.refund_attempt(slot.shard);
+        }
+    }
+}
+
+/// Converts a waiting time to seconds, in steps that are large enough for clients to print each change.
+const fn rounded_up(ms: u64) -> u64 {
+    let step = if ms <= 60_000 { 10 } else { 60 };
+    let steps = ms.div_ceil(1000 * step);
+    step * if steps == 0 { 1 } else { steps }
+}

@@ -1,0 +1,340 @@
+//! Preemption: which attempts are stopped for whom, and what that costs their shards.
+
+use shared::job::{CheckRule, Priority};
+use shared::wire::ShardUpdate;
+
+use super::*;
+use crate::{Group, Owner};
+
+const PATIENCE_MS: u64 = 30_000;
+
+impl Bench {
+    fn submit_as(&mut self, owner: u64, name: u8, shards: u64) -> JobId {
+        self.submit_with(name, shards, |job| job.owner = Owner(owner))
+    }
+
+    /// Waits while all workers send heartbeats, and run the oldest attempts that they hold.
+    fn keep_running(&mut self, ms: u64) {
+        for _ in 0..ms / 1_000 {
+            self.wait(1_000);
+            for view in self.scheduler.workers() {
+                let held = self.held(view.session);
+                let (running, queued) = held.split_at(held.len().min(view.slots.into()));
+                self.beat(view.session, running, Stage::Running);
+                self.beat(view.session, queued, Stage::Queued);
+            }
+        }
+    }
+
+    fn running_shards(&self, job: JobId) -> Vec<u64> {
+        let running = self.scheduler.running(job, usize::MAX);
+        let mut shards: Vec<u64> = running.iter().map(|it| it.shard.0).collect();
+        shards.sort_unstable();
+        shards
+    }
+
+    fn slots_of(&self, job: JobId) -> usize {
+        self.running_shards(job).len()
+    }
+
+    fn wait_of(&self, job: JobId) -> Option<BlockedReason> {
+        self.scheduler.job(job).unwrap().progress.blocked_reason
+    }
+}
+
+/// Returns a worker of four slots, on all of which the job of owner 1 has run for a minute.
+fn occupied() -> (Bench, WorkerSessionId, JobId) {
+    let mut bench = Bench::new();
+    let worker = bench.join(1, 4);
+    let endless = bench.submit_as(1, 1, 100);
+    bench.keep_running(60_000);
+    (bench, worker, endless)
+}
+
+#[test]
+fn a_waiting_key_gets_as_many_slots_as_it_can_use_up_to_its_share() {
+    for (shards, expected) in [(1, 1), (2, 2), (100, 2)] {
+        let (mut bench, _, endless) = occupied();
+        let job = bench.submit_as(2, 2, shards);
+        bench.keep_running(PATIENCE_MS - 1_000);
+        assert_eq!(bench.slots_of(job), 0);
+        bench.keep_running(1_000);
+        assert_eq!(bench.slots_of(job), expected);
+        bench.keep_running(300_000);
+        assert_eq!(bench.slots_of(job), expected);
+        assert_eq!(bench.slots_of(endless), 4 - expected);
+    }
+}
+
+#[test]
+fn a_higher_priority_gets_a_larger_share_but_not_the_last_slot() {
+    let (mut bench, _, endless) = occupied();
+    let job = bench.submit_with(2, 100, |job| {
+        job.owner = Owner(2);
+        job.policy.priority = Priority::new(100).unwrap();
+    });
+    bench.keep_running(10 * PATIENCE_MS);
+    assert_eq!((bench.slots_of(job), bench.slots_of(endless)), (3, 1));
+}
+
+#[test]
+fn jobs_of_one_key_do_not_preempt_each_other() {
+    for is_paused in [false, true] {
+        let (mut bench, _, endless) = occupied();
+        // Another key's job, which needs nothing, keeps the reviews going.
+        bench.submit_with(3, 1, |job| (job.owner, job.is_paused) = (Owner(2), true));
+        if is_paused {
+            let (job, command) = (endless, Command::Pause);
+            bench.step(Event::Control { job, command });
+            bench.commit(&bench.delta());
+        }
+        let job = bench.submit_as(1, 2, 1);
+        bench.keep_running(3 * PATIENCE_MS);
+        assert_eq!((bench.slots_of(job), bench.wait_of(job)), (0, None));
+    }
+}
+
+#[test]
+fn a_paused_job_and_a_removed_key_have_no_share() {
+    let pause = |job| Event::Control {
+        job,
+        command: Command::Pause,
+    };
+    let remove = |_| Event::Keys(vec![Owner(2)]);
+    for event in [pause, remove] {
+        let (mut bench, worker, endless) = occupied();
+        bench.step(event(endless));
+        bench.deltas().iter().for_each(|delta| bench.commit(delta));
+        bench.keep_running(2 * PATIENCE_MS);
+        assert_eq!(bench.slots_of(endless), 4, "nobody waits yet");
+        let job = bench.submit_as(2, 2, 100);
+        bench.keep_running(PATIENCE_MS);
+        assert_eq!(bench.slots_of(job), 4);
+        for _ in 0..5 {
+            let held = bench.held(worker);
+            bench.work(worker, &held[..4]);
+            assert_eq!(bench.slots_of(endless), 0);
+        }
+    }
+}
+
+#[test]
+fn the_attempts_that_lose_the_least_work_are_stopped() {
+    let mut bench = Bench::new();
+    let endless = bench.submit_as(1, 1, 4);
+    let workers = [1, 2, 3, 4].map(|name| {
+        let worker = bench.join_with_credit(name, 1, 1);
+        bench.keep_running(10_000);
+        worker
+    });
+    bench.submit_as(2, 2, 2);
+    bench.keep_running(PATIENCE_MS - 1_000);
+    let second = bench.held(workers[1])[0];
+    let update = ShardUpdate {
+        attempt: attempt(second.nonce, second.index),
+        progress: None,
+        has_checkpoint: true,
+        printed: 0,
+        lines: Vec::new(),
+    };
+    let session = workers[1];
+    bench.step(Event::Update { session, update });
+    bench.keep_running(1_000);
+    assert_eq!(bench.running_shards(endless), [0, 2]);
+}
+
+#[test]
+fn only_workers_that_can_run_the_job_are_preempted() {
+    let mut bench = Bench::new();
+    let lab = Some(Group::named("lab"));
+    bench.step(Event::WorkerJoined {
+        session: session(1),
+        worker: worker(1),
+        device: DeviceIdentity {
+            group: lab,
+            ..device(1)
+        },
+        slots: 2,
+        credit: 2,
+    });
+    let endless = bench.submit_as(1, 1, 100);
+    bench.keep_running(10_000);
+    bench.join(2, 8);
+    let job = bench.submit_with(2, 1, |job| (job.owner, job.group) = (Owner(2), lab));
+    let unfit = bench.submit_with(3, 9, |job| {
+        (job.owner, job.group) = (Owner(3), Some(Group::named("office")));
+    });
+    bench.keep_running(PATIENCE_MS + 1_000);
+    assert_eq!(bench.scheduler.holder(job), Some(&worker(1)));
+    assert_eq!(bench.slots_of(endless), 9);
+    assert_eq!(bench.wait_of(unfit), Some(BlockedReason::Group));
+}
+
+#[test]
+fn a_checked_job_gets_a_slot_on_a_device_that_has_not_voted() {
+    let mut bench = Bench::new();
+    let workers = [bench.join(1, 2), bench.join(2, 2)];
+    bench.submit_as(1, 1, 100);
+    let job = bench.submit_with(2, 1, |job| {
+        job.owner = Owner(2);
+        job.redundancy.rule = CheckRule::Quorum(2);
+    });
+    let mut voters = Vec::new();
+    for _ in 0..2 {
+        bench.keep_running(PATIENCE_MS + 1_000);
+        let voter = bench.scheduler.holder(job).expect("it has a slot").clone();
+        let session = workers[usize::from(voter == worker(2))];
+        let vote = *bench.held(session).last().unwrap();
+        bench.work(session, &[vote]);
+        voters.push(voter);
+    }
+    assert_ne!(voters[0], voters[1]);
+    assert_eq!(bench.scheduler.job(job), None);
+}
+
+#[test]
+fn python_on_webkit_is_not_preempted_but_javascript_is() {
+    for (language, slots) in [(Language::Python, 0), (Language::Javascript, 1)] {
+        let mut bench = Bench::new();
+        bench.step(Event::WorkerJoined {
+            session: session(1),
+            worker: worker(1),
+            device: DeviceIdentity {
+                browser: "Safari 18".parse().ok(),
+                ..device(1)
+            },
+            slots: 2,
+            credit: 100,
+        });
+        bench.submit_with(1, 100, |job| job.language = language);
+        let job = bench.submit_as(2, 2, 1);
+        bench.keep_running(2 * PATIENCE_MS);
+        assert_eq!(bench.slots_of(job), slots);
+        let without_end = BlockedReason::OtherKeys { seconds: None };
+        assert_eq!(bench.wait_of(job), (slots == 0).then_some(without_end));
+    }
+}
+
+#[test]
+fn a_worker_with_fewer_executors_than_slots_loses_an_attempt_that_really_runs() {
+    let mut bench = Bench::new();
+    let worker = bench.join(1, 4);
+    bench.submit_as(1, 1, 100);
+    let first = bench.held(worker);
+    let job = bench.submit_as(2, 2, 1);
+    for _ in 0..3 {
+        bench.wait(10_000);
+        bench.beat(worker, &first[..2], Stage::Running);
+        bench.beat(worker, &first[2..], Stage::Queued);
+    }
+    let held = bench.held(worker);
+    assert!(first[..2].contains(&held[0]) && !first.contains(&held[1]));
+    let next = bench.scheduler.held_shards(worker, 2)[1];
+    assert_eq!(next.job, job);
+}
+
+#[test]
+fn a_preempted_shard_keeps_its_attempt_number_and_never_fails() {
+    let mut bench = Bench::new();
+    let worker = bench.join(1, 2);
+    let job = bench.submit_with(1, 2, |job| job.timeout_ms = 3_600_000);
+    for name in 2..12 {
+        bench.submit_as(2, name, 1);
+        bench.keep_running(PATIENCE_MS + 1_000);
+        assert_eq!(bench.slots_of(job), 1);
+        let quick = *bench.held(worker).last().unwrap();
+        bench.work(worker, &[quick]);
+        assert_eq!(bench.slots_of(job), 2);
+    }
+    let held = bench.held(worker);
+    assert!(held.iter().all(|it| it.number == 1), "{held:?}");
+    bench.results(worker, &held);
+    let delta = bench.delta();
+    assert_eq!((delta.failed_shards, delta.end), (0, Some(JobEnd::Reduced)));
+    assert_eq!(bench.scheduler.workers()[0].strikes, 0);
+}
+
+#[test]
+fn turns_double_if_there_are_more_keys_than_slots() {
+    let mut bench = Bench::new();
+    bench.join(1, 1);
+    let jobs = [1, 2].map(|name| bench.submit_as(name.into(), name, 1));
+    for (job, turn_ms) in jobs.iter().cycle().zip([30, 30, 60, 60, 120, 120, 240]) {
+        let began = bench.now;
+        while bench.slots_of(*job) == 1 {
+            bench.keep_running(1_000);
+        }
+        // A stopped executor blocks its slot for two more seconds.
+        let seconds = (bench.now - began) / 1_000;
+        assert!((turn_ms..turn_ms + 12).contains(&seconds), "{seconds}");
+    }
+}
+
+#[test]
+fn a_suspect_shard_gets_a_whole_worker_although_another_key_loops_there() {
+    let mut bench = Bench::new();
+    bench.join(1, 2);
+    let job = bench.submit_as(2, 2, 1);
+    bench.submit_as(1, 1, 100);
+    bench.join(2, 2);
+    bench.step(Event::WorkerDetached {
+        session: session(1),
+    });
+    bench.wait(31_000);
+    assert!(bench.scheduler.jobs[&job].has_suspects());
+    bench.keep_running(2 * PATIENCE_MS);
+    assert_eq!(bench.slots_of(job), 1);
+    assert_eq!(bench.held(session(2)).len(), 1);
+}
+
+#[test]
+fn a_waiting_job_says_when_it_gets_a_slot() {
+    let (mut bench, _, _) = occupied();
+    let job = bench.submit_as(2, 2, 1);
+    assert_eq!(bench.wait_of(job), None);
+    for (ms, seconds) in [(3_000, 30), (10_000, 20), (10_000, 10)] {
+        bench.keep_running(ms);
+        let seconds = Some(seconds);
+        assert_eq!(
+            bench.wait_of(job),
+            Some(BlockedReason::OtherKeys { seconds })
+        );
+    }
+    bench.keep_running(7_000);
+    assert_eq!(bench.wait_of(job), None);
+}
+
+#[test]
+fn preemption_can_be_turned_off() {
+    let mut bench = Bench::with(SchedulerConfig {
+        preempt_after_ms: 0,
+        ..SchedulerConfig::default()
+    });
+    bench.join(1, 4);
+    bench.submit_as(1, 1, 100);
+    let job = bench.submit_as(2, 2, 1);
+    bench.keep_running(10 * PATIENCE_MS);
+    let seconds = None;
+    assert_eq!(
+        bench.wait_of(job),
+        Some(BlockedReason::OtherKeys { seconds })
+    );
+}
+
+#[test]
+fn a_job_is_stalled_after_two_minutes_without_a_result_unless_it_has_a_time_limit() {
+    let (mut bench, worker, endless) = occupied();
+    let is_stalled = |bench: &Bench, job| bench.scheduler.job(job).unwrap().is_stalled;
+    assert!(!is_stalled(&bench, endless));
+    bench.keep_running(61_000);
+    assert!(is_stalled(&bench, endless));
+    let first = bench.held(worker)[0];
+    bench.work(worker, &[first]);
+    assert!(!is_stalled(&bench, endless));
+
+    let mut bench = Bench::new();
+    bench.join(1, 4);
+    let limited = bench.submit_with(1, 1, |job| job.timeout_ms = 3_600_000);
+    bench.keep_running(600_000);
+    assert!(!is_stalled(&bench, limited));
+}
