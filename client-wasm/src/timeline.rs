@@ -150,12 +150,12 @@ impl Row<'_> {
         bars
     }
 
-    /// Returns the SVG path around all bars of one kind.
-    pub fn outline(&self, bars: &[Bar<'_>], kind: SpanKind) -> String {
+    /// Returns the SVG path around all bars of one [use](Span::use_name).
+    pub fn outline(&self, bars: &[Bar<'_>], name: &str) -> String {
         let (mut path, height) = (String::new(), self.lane_height - 1.0);
         for Bar {
             left, top, width, ..
-        } in bars.iter().filter(|it| it.span.kind == kind)
+        } in bars.iter().filter(|it| it.span.use_name() == name)
         {
             // Writing to a string cannot fail.
             let _ = write!(
@@ -193,7 +193,7 @@ pub fn describe(
     Some(format!(
         "{}: {}, {ms} from {at} · {shards} · {}",
         row.device.name,
-        label(span.kind),
+        label(span.use_name()),
         job_name(timeline, span)
     ))
 }
@@ -205,14 +205,14 @@ pub fn job_name<'a>(timeline: &'a Timeline, span: &Span) -> &'a str {
         .map_or("", String::as_str)
 }
 
-pub const fn label(kind: SpanKind) -> &'static str {
-    match kind {
-        SpanKind::Copy => "copy of a late shard",
-        SpanKind::Overtaken => "overtaken or stopped",
-        SpanKind::Lost => "device lost",
-        SpanKind::Loading | SpanKind::Transfer | SpanKind::Computing | SpanKind::Failed => {
-            kind.name()
-        }
+/// Returns the text for the name of a [use](Span::use_name).
+pub fn label(name: &'static str) -> &'static str {
+    match name {
+        "copy" => "copy of a late shard",
+        "overtaken" => "overtaken or stopped",
+        "lost" => "device lost",
+        "preempted" => "preempted for another key",
+        _ => name,
     }
 }
 
@@ -275,7 +275,7 @@ mod tests {
         );
         let row = &rows(&timeline, 1.0)[0];
         assert_eq!(
-            row.outline(&row.bars(period, 100.0), SpanKind::Computing),
+            row.outline(&row.bars(period, 100.0), "computing"),
             "M0.00 0.0h19.00v21.0H0.00z"
         );
         let at = |point| describe(&timeline, period, [100.0, 1.0], point);

@@ -14,4 +14,5 @@ mod view;
 pub(crate) use fleet_time::Load;
 pub(crate) use part::{MAX_BARS, Part};
 pub(crate) use trace::trace;
+pub(crate) use verdict::Present;
 pub(crate) use view::view;

@@ -15,8 +15,8 @@ use crate::format;
 use crate::store::Store;
 
 const PAGE_ROWS: usize = 50;
-/// The times are in the order of [`TimelineDevice::totals_ms`].
-const COLUMNS: [&str; 9] = [
+/// The times are in the order of [`TimelineDevice::split_totals_ms`].
+const COLUMNS: [&str; 10] = [
     "Device",
     "Attempts",
     "Loading",
@@ -26,6 +26,7 @@ const COLUMNS: [&str; 9] = [
     "Overtaken",
     "Lost",
     "Failed",
+    "Preempted",
 ];
 
 /// Polls the timeline of `subject`, which is `jobs/ID` or `sessions/ID`.
@@ -111,11 +112,12 @@ fn totals(timeline: Polled<Timeline>) -> Element {
         let rows = crate::timeline::rows(&timeline, 1.0)
             .into_iter()
             .take(shown.get());
+        let uses = timeline.use_names().len();
         Some(
             table(
                 "timeline-table",
-                &COLUMNS,
-                rows.map(|it| cells(it.device)).collect(),
+                &COLUMNS[..2 + uses],
+                rows.map(|it| cells(it.device, uses)).collect(),
             )
             .view(),
         )
@@ -133,12 +135,12 @@ fn totals(timeline: Polled<Timeline>) -> Element {
         .child(more.live("hidden", is_complete))
 }
 
-fn cells(device: &TimelineDevice) -> Vec<Element> {
+fn cells(device: &TimelineDevice, uses: usize) -> Vec<Element> {
     let mut cells = vec![
         el("b").set("dir", "auto").text(&device.name),
         el("span").text(format::grouped(device.attempts)),
     ];
-    for ms in device.totals_ms {
+    for ms in device.split_totals_ms().into_iter().take(uses) {
         let time = (ms > 0.0).then(|| format::duration(ms.ceil() as u64));
         cells.push(el("span").text(time.unwrap_or_else(|| "–".to_owned())));
     }

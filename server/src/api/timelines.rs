@@ -11,13 +11,13 @@ use shared::api::Timeline;
 use store::{MAX_TIMELINE_PARTS, TimelineSubject};
 
 use super::extract::ApiClient;
-use super::jobs::lookup;
+use super::jobs::lookup::{self, Found};
 use super::{run_to_completion, sessions};
 use crate::app::App;
 use crate::cluster::rpc::RpcRequest;
-use crate::dispatch::Due;
+use crate::dispatch::{Due, LiveJob, job_status};
 use crate::http::problem::ApiError;
-use crate::timeline::{self, Part};
+use crate::timeline::{self, Part, Present};
 
 /// While the database fails, more bytes of timelines than this are given up.
 const MAX_UNSAVED_BYTES: usize = 32 << 20;
@@ -91,8 +91,23 @@ pub(crate) async fn session_trace(
 
 async fn job(app: App, client: &ApiClient, id: Id, format: Format) -> Result<Response, ApiError> {
     let job = lookup::visible_job(&app, client, id).await?;
-    lookup::find(&app, job).await?;
-    respond(app, TimelineSubject::Job(job), format).await
+    let present = match lookup::find(&app, job).await? {
+        Found::Live(live) => present_of(&live),
+        Found::Stored(_) => None,
+    };
+    respond(app, TimelineSubject::Job(job), format, present).await
+}
+
+fn present_of(live: &LiveJob) -> Option<Present> {
+    let progress = &live.view.progress;
+    if live.has_workers && progress.blocked_reason.is_some() {
+        let reason = job_status::waiting_for(progress, Some(&live.view), live.spec.access(), true);
+        return reason.map(Present::Waiting);
+    }
+    if live.view.is_stalled {
+        return Some(Present::Stalled);
+    }
+    (progress.completed == 0).then_some(Present::WithoutResult)
 }
 
 async fn session(
@@ -104,13 +119,18 @@ async fn session(
     let id = sessions::visible(&app, client, sessions::id_of(id)?)
         .await?
         .id;
-    let response = respond(app.clone(), TimelineSubject::Session(id), format).await?;
+    let response = respond(app.clone(), TimelineSubject::Session(id), format, None).await?;
     // The parts that were just stored may have the session's first private job.
     sessions::visible(&app, client, id).await?;
     Ok(response)
 }
 
-async fn respond(app: App, subject: TimelineSubject, format: Format) -> Result<Response, ApiError> {
+async fn respond(
+    app: App,
+    subject: TimelineSubject,
+    format: Format,
+    present: Option<Present>,
+) -> Result<Response, ApiError> {
     let request = RpcRequest::SaveTimeline(subject);
     tokio::join!(
         save(&app, Due::Read(subject)),
@@ -123,7 +143,7 @@ async fn respond(app: App, subject: TimelineSubject, format: Format) -> Result<R
         let merged = Part::merged(parts, matches!(subject, TimelineSubject::Session(_)));
         let mut part = merged.unwrap_or_else(|| Part::new(app.clock.wall(), false));
         part.name_devices(|it| app.devices.name(it));
-        let mut timeline = timeline::view(&part, format != Format::Totals);
+        let mut timeline = timeline::view(&part, format != Format::Totals, present);
         if stored.len() == MAX_TIMELINE_PARTS {
             timeline
                 .note

@@ -3,13 +3,19 @@
 use serde::{Deserialize, Serialize};
 use shared::api::SpanKind;
 
-/// Microseconds for each of [`SpanKind::ALL`].
+/// The use of slots, in microseconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Times(pub(super) [u64; 7]);
+pub(super) struct Times {
+    /// One for each of [`SpanKind::ALL`].
+    pub(super) by_kind: [u64; 7],
+    /// The part of [`SpanKind::Overtaken`] that preemption has cost. [`Part::encode`](super::Part::encode) stores it.
+    #[serde(skip)]
+    pub(super) preempted: u64,
+}
 
 impl Times {
     pub(super) const fn of(&self, kind: SpanKind) -> u64 {
-        self.0[kind as usize]
+        self.by_kind[kind as usize]
     }
 
     pub(super) const fn useful(&self) -> u64 {
@@ -17,13 +23,14 @@ impl Times {
     }
 
     pub(super) fn total(&self) -> u64 {
-        self.0.iter().sum()
+        self.by_kind.iter().sum()
     }
 
     pub(super) fn add(&mut self, other: &Self) {
-        for (own, other) in self.0.iter_mut().zip(other.0) {
+        for (own, other) in self.by_kind.iter_mut().zip(other.by_kind) {
             *own += other;
         }
+        self.preempted += other.preempted;
     }
 }
 

@@ -46,6 +46,10 @@ impl FleetTime {
             self.caller += slots * us;
             return;
         }
+        if load.demand.waits_for_keys {
+            self.other_jobs += slots * us;
+            return;
+        }
         let (wanted, peak) = (slots.min(shards), slots.min(load.peak_shards));
         self.surplus += (slots - peak) * us;
         self.tail += peak.saturating_sub(wanted) * us;

@@ -1,6 +1,7 @@
 //! One node's record of a job or session. It stays within a number of bars by merging ever longer ones.
 
 use std::collections::HashMap;
+use std::iter::once;
 
 use scheduler::SlotUse;
 use serde::{Deserialize, Serialize};
@@ -101,14 +102,18 @@ impl Part {
     /// if that limits it.
     pub(crate) fn add(&mut self, used: &SlotUse, name: u8, fitting: Option<u32>, max_bars: usize) {
         let mut times = Times::default();
-        times.0[SpanKind::Loading as usize] = used.loading_us;
-        times.0[used.kind as usize] = used.run_us;
+        times.by_kind[SpanKind::Loading as usize] = used.loading_us;
+        times.by_kind[used.kind as usize] = used.run_us;
+        if used.is_preempted && used.kind == SpanKind::Overtaken {
+            times.preempted = used.run_us;
+        }
         let slots = fitting.unwrap_or(used.slots).clamp(1, used.slots);
         if slots < used.slots {
             // The rest of the elapsed time was a wait for an executor.
             self.fleet.memory += used.run_us * u64::from(used.slots - slots) / u64::from(slots);
         } else {
-            times.0[SpanKind::Transfer as usize] = used.elapsed_us.saturating_sub(times.total());
+            times.by_kind[SpanKind::Transfer as usize] =
+                used.elapsed_us.saturating_sub(times.total());
             self.overlap_us += used.run_us.saturating_sub(used.elapsed_us);
         }
         let has_returned = matches!(used.kind, SpanKind::Computing | SpanKind::Copy);
@@ -125,7 +130,8 @@ impl Part {
             attempts: used.attempts,
             results,
             shortest_us: has_returned.then_some(run_us),
-            longest: Some(Attempt {
+            // The length of a preempted attempt says nothing about its shard or its device.
+            longest: (!used.is_preempted).then_some(Attempt {
                 run_us,
                 kind: used.kind,
                 shard,
@@ -253,13 +259,38 @@ impl Part {
         self.shrink(MAX_BARS);
     }
 
-    pub(crate) fn encode(&self) -> Vec<u8> {
-        postcard::to_extend(self, vec![FORMAT]).expect("a part has only numbers, strings and lists")
+    /// Returns all sums of time, in an order that does not depend on the process.
+    fn all_times(&mut self) -> impl Iterator<Item = &mut Times> {
+        let mut devices: Vec<_> = self.devices.iter_mut().collect();
+        devices.sort_unstable_by_key(|(worker, _)| *worker);
+        let of_devices = devices.into_iter().flat_map(|(_, device)| {
+            let bars = device.lanes.iter_mut().flatten();
+            once(&mut device.times).chain(bars.map(|bar| &mut bar.times))
+        });
+        once(&mut self.times).chain(of_devices)
+    }
+
+    /// If any attempt was preempted, those times follow the part as a list, which earlier releases ignore.
+    pub(crate) fn encode(mut self) -> Vec<u8> {
+        let bytes = match self.times.preempted {
+            0 => postcard::to_extend(&self, vec![FORMAT]),
+            _ => {
+                let preempted: Vec<u64> = self.all_times().map(|it| it.preempted).collect();
+                postcard::to_extend(&(&self, preempted), vec![FORMAT])
+            }
+        };
+        bytes.expect("a part has only numbers, strings and lists")
     }
 
     /// Returns `None` for a damaged part, or one of a later release.
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
-        postcard::from_bytes(bytes.strip_prefix(&[FORMAT])?).ok()
+        let bytes = bytes.strip_prefix(&[FORMAT])?;
+        let (mut part, rest): (Self, _) = postcard::take_from_bytes(bytes).ok()?;
+        let preempted: Vec<u64> = postcard::from_bytes(rest).unwrap_or_default();
+        for (times, us) in part.all_times().zip(preempted) {
+            times.preempted = us.min(times.of(SpanKind::Overtaken));
+        }
+        Some(part)
     }
 }
 

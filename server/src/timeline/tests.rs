@@ -45,8 +45,8 @@ fn part(started_at: u64, (devices, slots): (u64, u32), rounds: u64) -> Part {
 fn million_shards_on_a_thousand_devices_fit_two_megabytes_and_keep_their_totals() {
     let mut part = part(0, (1_000, 8), 125);
     part.name_devices(|_| Some("💻".repeat(40)));
-    assert!(part.encode().len() < 2_000_000 && part.bars() <= MAX_BARS);
-    let timeline = view(&part, true);
+    assert!(part.clone().encode().len() < 2_000_000 && part.bars() <= MAX_BARS);
+    let timeline = view(&part, true, None);
     assert!(timeline.note.unwrap().ends_with("are summarised."));
     let spans = timeline.devices.iter().flat_map(|it| &it.slots).flatten();
     let computing = spans.filter(|it| it.kind == SpanKind::Computing);
@@ -58,7 +58,7 @@ fn million_shards_on_a_thousand_devices_fit_two_megabytes_and_keep_their_totals(
 
 #[test]
 fn devices_beyond_the_limit_still_count_in_the_verdict() {
-    let timeline = view(&part(0, (3_000, 1), 1), false);
+    let timeline = view(&part(0, (3_000, 1), 1), false, None);
     assert_eq!(timeline.devices.len(), 2_000);
     assert!(timeline.note.unwrap().contains("left out"));
     assert!(timeline.verdict.text.starts_with("Used 95 % of 3000 slots"));
@@ -67,7 +67,7 @@ fn devices_beyond_the_limit_still_count_in_the_verdict() {
 #[test]
 fn merged_parts_keep_their_times_and_names_and_the_gap_is_the_callers() {
     let parts = vec![part(9_000, (1, 1), 1), part(0, (1, 1), 1)];
-    let timeline = view(&Part::merged(parts, true).unwrap(), true);
+    let timeline = view(&Part::merged(parts, true).unwrap(), true, None);
     let last = timeline.devices[0].slots[0].last().unwrap();
     assert_eq!(
         (last.at as u64, &*timeline.names[usize::from(last.name)]),
@@ -77,13 +77,50 @@ fn merged_parts_keep_their_times_and_names_and_the_gap_is_the_callers() {
 }
 
 #[test]
+fn preempted_attempts_are_stored_shown_and_charged_to_other_jobs() {
+    let mut part = part(0, (3, 1), 1);
+    let mut load = Load {
+        jobs: 1,
+        peak_shards: 3,
+        has_other_jobs: true,
+        ..Load::default()
+    };
+    (load.demand.slots, load.demand.shards) = (3, 3);
+    part.extend(31_000_000, &load);
+    for (worker, is_preempted) in [("worker-1", true), ("worker-2", false)] {
+        let stopped = SlotUse {
+            job: JobId::from_random([0; 16]),
+            worker: worker.parse().unwrap(),
+            slots: 1,
+            first_shard: 7,
+            attempts: 1,
+            kind: SpanKind::Overtaken,
+            is_preempted,
+            elapsed_us: 1_000_000 + 29_000_000 * u64::from(is_preempted),
+            loading_us: 0,
+            run_us: 1_000_000 + 29_000_000 * u64::from(is_preempted),
+        };
+        part.add(&stopped, 0, None, MAX_BARS);
+    }
+    let stored = Part::decode(&part.clone().encode()).unwrap();
+    assert_eq!(stored, part);
+
+    let timeline = view(&stored, true, None);
+    let last = |device: &shared::api::TimelineDevice| device.slots[0].last().unwrap().use_name();
+    let uses: Vec<_> = timeline.devices.iter().map(last).collect();
+    assert_eq!(uses, ["computing", "preempted", "overtaken"]);
+    assert_eq!(timeline.devices[1].preempted_ms, 30_000.0);
+    assert_eq!(timeline.verdict.losses[0].cause, LossCause::OtherJobs);
+}
+
+#[test]
 fn stored_format_is_unchanged() {
     use base64::prelude::{BASE64_STANDARD, Engine};
     let (part, stored) = (
         part(5, (1, 1), 1),
         "AQXAhD0AAcCEPQAAAAAAAADAhD0AANCGA/D9OQAAAAABAAECZjUBCHdvcmtlci0wAAEBAMCEPQDQhgPw/TkAAAAAAQEAANCGA/D9OQAAAAABAQHw/TkB8P05AgEAAAABAQ==",
     );
-    assert_eq!(BASE64_STANDARD.encode(part.encode()), stored);
+    assert_eq!(BASE64_STANDARD.encode(part.clone().encode()), stored);
     assert_eq!(
         Part::decode(&BASE64_STANDARD.decode(stored).unwrap()),
         Some(part)

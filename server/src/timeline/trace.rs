@@ -25,7 +25,7 @@ pub(crate) fn trace(timeline: &Timeline) -> String {
                     .get(usize::from(span.name))
                     .filter(|_| span.kind == SpanKind::Computing);
                 add(json!({
-                    "ph": "X", "name": job.map_or(span.kind.name(), String::as_str), "cat": span.kind,
+                    "ph": "X", "name": job.map_or(span.use_name(), String::as_str), "cat": span.kind,
                     "ts": us(span.at), "dur": us(span.ms), "pid": pid, "tid": tid,
                     "args": {"shard": span.shard, "attempts": span.attempts},
                 }));

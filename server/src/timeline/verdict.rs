@@ -1,6 +1,6 @@
 //! The verdict: divides the fleet's slot time into use and losses, and words the largest loss with its remedy.
 
-use shared::api::{Loss, LossCause, SpanKind, Verdict, device_label};
+use shared::api::{JobState, Loss, LossCause, SpanKind, Verdict, device_label};
 use shared::ids::WorkerId;
 
 use super::part::{Attempt, Part};
@@ -20,7 +20,16 @@ struct Straggler<'p> {
     usual_us: u64,
 }
 
-pub(super) fn verdict(part: &Part) -> Verdict {
+/// The state of an unfinished job, if it explains more than the past does.
+#[derive(Debug, Clone)]
+pub(crate) enum Present {
+    /// The job waits for this.
+    Waiting(String),
+    Stalled,
+    WithoutResult,
+}
+
+pub(super) fn verdict(part: &Part, present: Option<Present>) -> Verdict {
     let straggler = straggler(part);
     let times = loss_times(
         part,
@@ -45,13 +54,16 @@ pub(super) fn verdict(part: &Part) -> Verdict {
         slots(part),
         duration(part.duration_us)
     );
-    let text = match largest {
+    let text = match (present, largest) {
         _ if part.names.is_empty() => "No timeline was recorded for this job or script.".into(),
         _ if part.fleet.capacity == 0 && part.times.total() == 0 => {
             "No device has worked on this yet. Check `cluster workers`, or add some with `cluster invite`.".into()
         }
-        None => format!("{usage} Little was lost, so only more devices or faster code would help."),
-        Some(loss) => {
+        (Some(Present::Waiting(reason)), _) => format!("{usage} The job waits for {reason}."),
+        (Some(Present::Stalled), _) => format!("{usage} However, {}.", JobState::STALLED),
+        (Some(Present::WithoutResult), None) => format!("{usage} No shard has finished yet."),
+        (None, None) => format!("{usage} Little was lost, so only more devices or faster code would help."),
+        (None | Some(Present::WithoutResult), Some(loss)) => {
             let (reason, remedy) = explanation(part, loss.cause, straggler.as_ref());
             format!("{usage} The largest loss, {:.0} %, was {reason}: {remedy}.", 100.0 * loss.share)
         }
@@ -75,7 +87,9 @@ fn loss_times(part: &Part, tail_cause: LossCause) -> Vec<(LossCause, u64)> {
         ),
         (LossCause::LostDevices, times.of(SpanKind::Lost)),
         (LossCause::Failures, times.of(SpanKind::Failed)),
+        (LossCause::OtherJobs, times.preempted),
     ];
+    let overtaken = times.of(SpanKind::Overtaken) - times.preempted;
     // Overtaken attempts count as idle: only a slot without other work runs a copy.
     let busy = times.useful() + losses.iter().map(|(_, us)| us).sum::<u64>();
     let mut idle = fleet.capacity.saturating_sub(busy);
@@ -88,7 +102,7 @@ fn loss_times(part: &Part, tail_cause: LossCause) -> Vec<(LossCause, u64)> {
             LossCause::Loading,
             fleet.loading.saturating_sub(times.of(SpanKind::Loading)),
         ),
-        (tail_cause, fleet.tail + times.of(SpanKind::Overtaken)),
+        (tail_cause, fleet.tail + overtaken),
         (LossCause::OtherJobs, fleet.other_jobs),
         (LossCause::Unassigned, u64::MAX),
     ] {

@@ -4,17 +4,19 @@ use shared::api::{IsoTime, Span, SpanKind, Timeline, TimelineDevice};
 
 use super::bar::Bar;
 use super::part::Part;
-use super::verdict::{duration, verdict};
+use super::verdict::{Present, duration, verdict};
 
 /// Loading and transfer get no span if they take less than a bar divided by this.
 const MIN_FRACTION: u64 = 200;
 
-pub(crate) fn view(part: &Part, has_spans: bool) -> Timeline {
+/// See [`verdict`] for `present`.
+pub(crate) fn view(part: &Part, has_spans: bool, present: Option<Present>) -> Timeline {
     let devices = part.devices.iter().map(|(worker, device)| TimelineDevice {
         worker_id: worker.clone(),
         name: device.name.clone().unwrap_or_else(|| worker.to_string()),
         attempts: device.attempts,
-        totals_ms: device.times.0.map(ms),
+        totals_ms: device.times.by_kind.map(ms),
+        preempted_ms: ms(device.times.preempted),
         slots: device
             .lanes
             .iter()
@@ -36,7 +38,7 @@ pub(crate) fn view(part: &Part, has_spans: bool) -> Timeline {
     Timeline {
         started_at: IsoTime(part.started_at()),
         duration_ms: part.duration_us / 1000,
-        verdict: verdict(part),
+        verdict: verdict(part, present),
         note: note(part),
         names: part.names.clone(),
         devices,
@@ -69,7 +71,7 @@ fn spans(lane: &[Bar]) -> Vec<Span> {
         at = bar.start.max(at);
         let total = bar.times.total();
         let scale = (bar.end().saturating_sub(at) as f64 / total.max(1) as f64).min(1.0);
-        for (kind, us) in SpanKind::ALL.into_iter().zip(bar.times.0) {
+        for (kind, us) in SpanKind::ALL.into_iter().zip(bar.times.by_kind) {
             let length = (us as f64 * scale) as u64;
             if us > 0 && (kind >= SpanKind::Computing || us >= total / MIN_FRACTION) {
                 let Bar {
@@ -82,6 +84,7 @@ fn spans(lane: &[Bar]) -> Vec<Span> {
                     at: ms(at),
                     ms: ms(length),
                     kind,
+                    preempted: kind == SpanKind::Overtaken && 2 * bar.times.preempted > us,
                     shard,
                     attempts,
                     name,

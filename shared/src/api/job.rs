@@ -226,6 +226,9 @@ pub struct JobList {
 }
 
 impl JobState {
+    /// The note of a job whose shards have run for minutes without a result or progress. Clients show it at once.
+    pub const STALLED: &str = "the program has run for minutes without a result or progress; if it may be in an endless loop, cancel the job, and give the next one a time limit with --timeout-ms";
+
     pub fn is_sharded(&self) -> bool {
         self.execution_model == ExecutionModel::Sharded
     }

@@ -5,6 +5,8 @@ use serde::{Deserialize, Serialize};
 use super::IsoTime;
 use crate::ids::WorkerId;
 
+const PREEMPTED: &str = "preempted";
+
 /// A use of a slot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -18,7 +20,7 @@ pub enum SpanKind {
     Computing,
     /// Running a copy of a shard that was late on another device.
     Copy,
-    /// An attempt that was stopped, mostly because another device finished its shard first.
+    /// An attempt that was stopped, mostly because another device finished its shard first, or by preemption.
     Overtaken,
     /// An attempt whose device fell silent or left.
     Lost,
@@ -61,12 +63,25 @@ pub struct Span {
     pub ms: f64,
     /// The slot's use.
     pub kind: SpanKind,
+    /// Only with `overtaken`: the attempt was stopped to give its slot to another API key.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub preempted: bool,
     /// The index of the first shard in its job.
     pub shard: u64,
     /// Above 1, the span is the sum over this many consecutive attempts.
     pub attempts: u64,
     /// The name of the first shard's job, as an index into `names`.
     pub name: u8,
+}
+
+impl Span {
+    /// Returns the name of its kind, or "preempted".
+    pub const fn use_name(&self) -> &'static str {
+        match self.preempted {
+            true => PREEMPTED,
+            false => self.kind.name(),
+        }
+    }
 }
 
 /// One device's part.
@@ -82,11 +97,22 @@ pub struct TimelineDevice {
     pub attempts: u64,
     /// Total milliseconds of loading, transfer, computing, copy, overtaken, lost and failed, in this order.
     pub totals_ms: [f64; 7],
+    /// The part of the overtaken milliseconds that preempted attempts took.
+    #[serde(default)]
+    pub preempted_ms: f64,
     /// The spans of each slot, in order and without overlap; empty with `spans=0`.
     pub slots: Vec<Vec<Span>>,
 }
 
 impl TimelineDevice {
+    /// Returns `totals_ms` with the preempted time taken out of the overtaken, and appended.
+    pub fn split_totals_ms(&self) -> [f64; 8] {
+        let mut totals = [self.preempted_ms; 8];
+        totals[..7].copy_from_slice(&self.totals_ms);
+        totals[SpanKind::Overtaken as usize] -= self.preempted_ms;
+        totals
+    }
+
     /// Returns the text that identifies this device to users, as formatted by [`device_label`].
     pub fn label(&self) -> String {
         device_label(&self.worker_id, &self.name)
@@ -177,6 +203,16 @@ pub struct Timeline {
     pub names: Vec<String>,
     /// Sorted by name.
     pub devices: Vec<TimelineDevice>,
+}
+
+impl Timeline {
+    /// Returns the names of the uses that its spans may have, in the order of [`TimelineDevice::split_totals_ms`].
+    /// Preemption is listed only if there was any.
+    pub fn use_names(&self) -> Vec<&'static str> {
+        let has_preempted = self.devices.iter().any(|it| it.preempted_ms > 0.0);
+        let kinds = SpanKind::ALL.into_iter().map(SpanKind::name);
+        kinds.chain(has_preempted.then_some(PREEMPTED)).collect()
+    }
 }
 
 #[cfg(test)]

@@ -60,17 +60,10 @@ pub(super) fn plot(timeline: Polled<Timeline>) -> Element {
         .on("wheel", move |event| plot.on_wheel(event.unchecked_ref()))
         .child(el("div#axis").child(dynamic(move || plot.ticks())))
         .child(el("div#rows").child(dynamic(move || plot.rows())));
-    let legend = SpanKind::ALL.map(|kind| {
-        el("span")
-            .child(layer(kind))
-            .child(el("span").text(timeline::label(kind)))
-    });
+    let uses = Memo::new(move |_| timeline.get().map(|it| it.use_names()));
+    let legend = dynamic(move || Some(legend(uses.get()?).view()));
     el("figure#plot")
-        .child(
-            el("div.row-end")
-                .child(el("p.legend").children(legend.into()))
-                .child(plot.controls()),
-        )
+        .child(el("div.row-end").child(legend).child(plot.controls()))
         .child(el("p#span-told.hint").live_text(text(move || Some(plot.selected.get()))))
         .child(lanes)
 }
@@ -196,10 +189,10 @@ impl Plot {
             row.bottom - row.lanes_top,
             row.lane_height
         ));
-        for kind in SpanKind::ALL {
-            let outline = row.outline(&bars, kind);
+        for name in timeline.use_names() {
+            let outline = row.outline(&bars, name);
             if !outline.is_empty() {
-                slots = slots.child(layer(kind).style(format!("clip-path:path('{outline}')")));
+                slots = slots.child(layer(name).style(format!("clip-path:path('{outline}')")));
             }
         }
         if timeline.names.len() > 1 && row.lane_height >= LABEL_HEIGHT * scale {
@@ -231,8 +224,17 @@ impl Plot {
     }
 }
 
-fn layer(kind: SpanKind) -> Element {
-    el("i").set("data-span", kind.name())
+fn legend(uses: Vec<&'static str>) -> Element {
+    let entries = uses.into_iter().map(|name| {
+        el("span")
+            .child(layer(name))
+            .child(el("span").text(timeline::label(name)))
+    });
+    el("p.legend").children(entries.collect())
+}
+
+fn layer(name: &'static str) -> Element {
+    el("i").set("data-span", name)
 }
 
 fn moved(x: f64, y: f64) -> String {

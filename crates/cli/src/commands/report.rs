@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use serde_json::Value;
-use shared::api::{CallException, JobState, SessionView, SpanKind, Timeline};
+use shared::api::{CallException, JobState, SessionView, Timeline};
 
 use crate::connection::job_names::{JobArgs, Namesakes};
 use crate::listing::aligned;
@@ -106,12 +106,11 @@ fn devices(timeline: &Timeline) -> Vec<String> {
     devices.sort_by_key(|it| {
         std::cmp::Reverse(it.totals_ms.iter().sum::<f64>() as u64 / it.attempts.max(1))
     });
-    let header = ["device", "attempts"]
-        .into_iter()
-        .chain(SpanKind::ALL.map(SpanKind::name));
+    let uses = timeline.use_names();
+    let header = ["device", "attempts"].into_iter().chain(uses.clone());
     let mut rows: Vec<Vec<String>> = vec![header.map(str::to_uppercase).collect()];
     for device in devices.iter().take(MAX_DEVICES) {
-        let times = device.totals_ms.map(|ms| {
+        let times = device.split_totals_ms().map(|ms| {
             if ms > 0.0 {
                 format!("{:.1} s", ms / 1000.0)
             } else {
@@ -121,7 +120,7 @@ fn devices(timeline: &Timeline) -> Vec<String> {
         rows.push(
             [device.label(), device.attempts.to_string()]
                 .into_iter()
-                .chain(times)
+                .chain(times.into_iter().take(uses.len()))
                 .collect(),
         );
     }

@@ -1,6 +1,6 @@
 //! Notes about why a job is blocked.
 
-use shared::api::ControlState;
+use shared::api::{ControlState, JobState};
 
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
@@ -16,12 +16,21 @@ pub(crate) struct BlockedNotice {
     reported: Option<String>,
     /// Whether loading has been reported. It recurs for each device that joins the job, but is reported once.
     has_reported_loading: bool,
+    has_reported_stall: bool,
 }
 
 impl BlockedNotice {
     /// Returns whether the job was blocked at the last call of `report`.
     pub(crate) fn is_blocked(&self) -> bool {
         self.reported.is_some()
+    }
+
+    /// Prints once that the job is stalled, if its `notes` say so. The other notes can wait for its end.
+    pub(crate) fn report_stall(&mut self, progress: &Progress, notes: &[String]) {
+        if !self.has_reported_stall && notes.iter().any(|note| note == JobState::STALLED) {
+            self.has_reported_stall = true;
+            progress.suspend(|| output::err(&format!("Note: {}", JobState::STALLED)));
+        }
     }
 
     /// Prints why a job is waiting, if that reason has changed since it was last printed. `control_state`, `waiting`

@@ -112,6 +112,7 @@ fn watch(
     polling::until_ended(client, job, options, progress, |state: &JobState| {
         let (waiting, is_loading) = (state.waiting.as_deref(), state.loading.is_some());
         blocked.report(progress, state.control_state, waiting, is_loading);
+        blocked.report_stall(progress, &state.notes);
         live.start(state);
         if blocked.is_blocked() {
             progress.reset_estimate();

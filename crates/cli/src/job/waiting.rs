@@ -131,6 +131,7 @@ pub(crate) fn follow(client: &Client, job: &str, wait: Wait) -> Result<(), Failu
                         let (waiting, is_loading) =
                             (state.waiting.as_deref(), state.loading.is_some());
                         blocked.report(&progress, state.control_state, waiting, is_loading);
+                        blocked.report_stall(&progress, &state.notes);
                     }
                     progress.show(state);
                 }

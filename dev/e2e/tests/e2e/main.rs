@@ -76,6 +76,7 @@ mod scripts;
 mod secrets;
 mod sessions;
 mod settings;
+mod sharing;
 mod spinning;
 mod sweeps;
 mod timeline;

@@ -44,6 +44,9 @@ pub(super) fn of_live(job: JobId, live: &LiveJob) -> JobState {
     state.partial = partial(&live.spec, &live.view.reducer_state, completed);
     state.checks = live.view.checked.clone();
     state.notes = notes(&live.spec, &live.view.incompatible, failed);
+    if live.view.is_stalled {
+        state.notes.push(JobState::STALLED.to_owned());
+    }
     state.loading = live.loading();
     state.progress = live.progress();
     state.time_left_ms = live.time_left_ms();

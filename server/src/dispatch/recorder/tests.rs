@@ -261,7 +261,7 @@ impl Fleet {
     }
 
     fn read(&mut self, subject: TimelineSubject) -> Timeline {
-        view(&self.take(Due::Read(subject))[0].1, true)
+        view(&self.take(Due::Read(subject))[0].1, true, None)
     }
 }
 
