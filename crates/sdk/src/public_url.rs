@@ -1,6 +1,7 @@
 //! The address at which devices reach a server, behind any tunnel or proxy.
 
 use std::fmt;
+use std::net::IpAddr;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
@@ -15,8 +16,15 @@ pub struct PublicUrl(Host);
 
 /// An invalid [`PublicUrl`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("write it like https://cluster.example.org, without a login, a page or a query")]
-pub struct InvalidPublicUrl;
+pub enum InvalidPublicUrl {
+    #[error("write it like https://cluster.example.org, without a login, a page or a query")]
+    Malformed,
+    #[error(
+        "a server can listen on 0.0.0.0 or [::], but no device can open that address; give this machine's name or \
+         network address, or that of its tunnel or proxy"
+    )]
+    Unspecified,
+}
 
 impl PublicUrl {
     pub const fn host(&self) -> &Host {
@@ -40,8 +48,19 @@ impl FromStr for PublicUrl {
         };
         let host = Host::typed(text).ok().filter(is_exact);
         let host = host.filter(|_| text.chars().all(is_plain));
-        host.map(Self).ok_or(InvalidPublicUrl)
+        let host = host.ok_or(InvalidPublicUrl::Malformed)?;
+        match is_unspecified(host.name()) {
+            true => Err(InvalidPublicUrl::Unspecified),
+            false => Ok(Self(host)),
+        }
     }
+}
+
+/// Whether a host name means "all interfaces". Browsers read short forms such as `0` as 0.0.0.0 too.
+fn is_unspecified(name: &str) -> bool {
+    let address = name.parse::<IpAddr>();
+    address.is_ok_and(|it| it.to_canonical().is_unspecified())
+        || name.split('.').all(|it| it == "0")
 }
 
 /// Writes the address without a default port or a trailing slash.
@@ -101,5 +120,20 @@ mod tests {
         ] {
             assert!(wrong.parse::<PublicUrl>().is_err(), "{wrong}");
         }
+    }
+
+    #[test]
+    fn address_of_all_interfaces_is_rejected() {
+        for name in [
+            "0.0.0.0",
+            "0.0.0.0:8080/grid",
+            "0:8080",
+            "[::]:8080",
+            "[::ffff:0:0]",
+        ] {
+            let parsed = format!("http://{name}").parse::<PublicUrl>();
+            assert_eq!(parsed.err(), Some(InvalidPublicUrl::Unspecified), "{name}");
+        }
+        assert!("http://10.0.0.0:8080".parse::<PublicUrl>().is_ok());
     }
 }

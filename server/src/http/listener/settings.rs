@@ -20,7 +20,7 @@ settings! {
     /// Prefix of every URL path, such as /cluster.
     BASE_PATH = "", text("a path of letters, digits and . _ ~ - between single slashes, other than /health, /healthz, /readyz, /client.html and /worker.html", base_path) => base_path: String;
     /// Address at which devices reach the server, behind any tunnel or proxy. Invites and QR codes use it.
-    PUBLIC_URL = "", text("an address such as https://cluster.example.org, without a login, a page or a query", public_url) => public_url: Option<PublicUrl>;
+    PUBLIC_URL = "", text("an address that devices can open, such as https://cluster.example.org, not 0.0.0.0, and without a login, a page or a query", public_url) => public_url: Option<PublicUrl>;
     /// Reverse proxies whose X-Forwarded-For, -Proto and -Host headers are trusted: 1 for a single proxy that all
     /// requests pass through, local for one on this machine, or a list of the proxies' networks. With PUBLIC_URL, the
     /// default is local.
