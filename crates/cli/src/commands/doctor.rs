@@ -81,6 +81,7 @@ pub(super) fn run(args: &DoctorArgs) -> Result<(), Failure> {
         invite: args.invite.as_deref(),
         files,
         runs_jobs,
+        means_stopped_cluster: args.server.means_stopped_cluster(),
     }
     .examine();
     if args.json == Some(true) {
@@ -102,6 +103,7 @@ struct Doctor<'a> {
     invite: Option<&'a str>,
     files: Files,
     runs_jobs: bool,
+    means_stopped_cluster: bool,
 }
 
 impl Doctor<'_> {
@@ -114,6 +116,10 @@ impl Doctor<'_> {
                 info
             }
             Err(finding) => {
+                let finding = match self.means_stopped_cluster {
+                    true => server::stopped_cluster(&finding),
+                    false => finding,
+                };
                 report.add("server", finding);
                 for name in OTHERS.iter().chain(self.job_checks()) {
                     report.add(name, Finding::skipped(NEEDS_SERVER));

@@ -61,14 +61,22 @@ impl ServerArgs {
         Ok(Client::new(host, &key).on_rate_limit(report_rate_limit))
     }
 
+    /// Whether the command would use this user's local cluster if that were running.
+    pub(crate) fn means_stopped_cluster(&self) -> bool {
+        !self.names_server() && connection_file::has_stopped()
+    }
+
+    fn names_server(&self) -> bool {
+        self.host.is_some() || !matches!(configured_host(), Ok(None))
+    }
+
     fn missing_key(&self) -> Failure {
         const MISSING: &str =
             "Missing client token. Provide --client-token or set CLIENT_API_KEY env var.";
         const USE_UP: &str = "`cluster up` starts a cluster on this machine that needs neither";
-        let names_server = self.host.is_some() || !matches!(configured_host(), Ok(None));
-        let text = if names_server {
+        let text = if self.names_server() {
             format!("{MISSING}{}", output::hint(USE_UP))
-        } else if connection_file::has_stopped() {
+        } else if self.means_stopped_cluster() {
             "The local cluster is not running. Start it with `cluster up`; its jobs and results are still there. \
              For another server, use `cluster login`."
                 .into()

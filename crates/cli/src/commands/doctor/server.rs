@@ -38,6 +38,17 @@ pub(super) fn check(probe: &Probe, host: &Host) -> Result<(Finding, ServerInfo),
     Ok((Finding::ok(seen), info))
 }
 
+/// Replaces the diagnosis of the default address, which was only tried because the local cluster has stopped.
+pub(super) fn stopped_cluster(at_default_address: &Finding) -> Finding {
+    Finding::fail(
+        format!(
+            "the local cluster is not running, and {}",
+            at_default_address.seen()
+        ),
+        "start it with `cluster up`; for another server, use `cluster login` or --host",
+    )
+}
+
 /// Checks with `/readyz` that the server can store jobs.
 pub(super) fn check_store(probe: &Probe, host: &Host) -> Finding {
     let response = match probe.get("/readyz", &[]) {
