@@ -5,6 +5,7 @@ use shared::api::{CallCounts, ScriptReport, SessionView};
 use shared::ids::ClientSessionId;
 
 use crate::listing::{aligned, time_left_cell};
+use crate::terminal::key_column::KeyColumn;
 use crate::terminal::output;
 
 pub(crate) const COUNT_HEADERS: [&str; 5] = ["CALLS", "RUNNING", "DONE", "RAISED", "CANCELLED"];
@@ -33,21 +34,20 @@ pub(crate) fn count_cells(calls: CallCounts) -> Vec<String> {
 }
 
 /// Returns no lines if there are no scripts.
-pub(crate) fn table(scripts: &[ScriptReport]) -> Vec<String> {
+pub(crate) fn table(scripts: &[ScriptReport], keys: KeyColumn) -> Vec<String> {
     let header = ["SCRIPT", "NAME", "STATE"].into_iter().chain(COUNT_HEADERS);
+    let header = header.chain(keys.header());
     let header = scripts.first().map(|_| header.map(str::to_owned).collect());
     let rows = scripts.iter().map(|it| {
-        let cells = vec![
+        let mut cells = vec![
             it.id.to_string(),
             output::one_line(&it.name),
             output::api_name(it.status),
         ];
-        [
-            cells,
-            count_cells(it.calls),
-            vec![time_left_cell(it.time_left_ms)],
-        ]
-        .concat()
+        cells.extend(count_cells(it.calls));
+        cells.extend(keys.cell(it.key.as_deref()));
+        cells.push(time_left_cell(it.time_left_ms));
+        cells
     });
     aligned(&header.into_iter().chain(rows).collect::<Vec<_>>())
 }

@@ -148,6 +148,7 @@ pub struct JobMetricsView {
     #[serde(default)]
     pub threw: bool,
     pub name: Option<String>,
+    pub key: Option<String>,
     pub time_left_ms: Option<u64>,
 }
 

@@ -214,8 +214,8 @@ pub struct EndedJob {
     /// The job's end in running time, from which its retention counts.
     pub kept_from: UnixMillis,
     pub name: Option<String>,
-    /// The job's owner, if it is private.
-    pub private_to: Option<String>,
+    pub owner: String,
+    pub is_private: bool,
     pub task: TaskBrief,
     /// The division into shards.
     pub plan: Plan,

@@ -287,6 +287,7 @@ impl RunningJob {
     pub(super) fn brief(&self) -> Brief {
         Brief {
             name: self.spec.program().map(|program| program.name.clone()),
+            owner: Arc::clone(&self.owner),
             access: self.spec.access().clone(),
             task: (&*self.spec).into(),
             plan: self.spec.plan(),
@@ -301,6 +302,7 @@ impl RunningJob {
 #[derive(Debug, Clone)]
 pub(super) struct Brief {
     pub(super) name: Option<String>,
+    pub(super) owner: Arc<str>,
     pub(super) access: Access,
     pub(super) task: TaskBrief,
     pub(super) plan: Plan,

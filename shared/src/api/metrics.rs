@@ -284,6 +284,9 @@ pub struct JobMetrics {
     /// Display name; omitted if it has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
+    /// Name of the key that submitted it; omitted for `CLIENT_API_KEY`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
     /// Single or sharded.
     pub execution_model: ExecutionModel,
     /// For a single run, its current or last worker; null if unknown.
@@ -420,6 +423,7 @@ mod tests {
     fn job(task: TaskBrief, shards: Option<ShardProgress>) -> JobMetrics {
         JobMetrics {
             name: None,
+            key: None,
             job_id: "0b1e0000-0000-4000-8000-000000000000".parse().unwrap(),
             status: JobStatus::Running,
             control_state: ControlState::Running,

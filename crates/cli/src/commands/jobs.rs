@@ -14,6 +14,7 @@ use crate::job::waiting::{self, Wait};
 use crate::listing::{self, ListArgs};
 use crate::scripts;
 use crate::terminal::failure::Failure;
+use crate::terminal::key_column::KeyColumn;
 use crate::terminal::output;
 
 #[derive(Debug, clap::Args)]
@@ -69,7 +70,7 @@ pub(super) fn list(args: &JobsArgs) -> Result<(), Failure> {
             "jobs outside scripts"
         }
     };
-    let scripts = if filters.is_empty() {
+    let (scripts, keys) = if filters.is_empty() {
         let (mut metrics, scripts) = (client.job_metrics()?, list_scripts()?);
         let jobs = &mut metrics.parsed.runtime.jobs;
         jobs.retain(|it| !is_folded(&scripts, &it.job_id));
@@ -79,21 +80,25 @@ pub(super) fn list(args: &JobsArgs) -> Result<(), Failure> {
             true => searches(&client),
             false => HashMap::new(),
         };
-        let columns = |job: &JobMetricsView| metrics_columns(job, found.get(&job.job_id).copied());
+        let keys = KeyColumn::of(jobs.iter().map(|it| &it.key), &scripts);
+        let columns =
+            |job: &JobMetricsView| metrics_columns(job, found.get(&job.job_id).copied(), keys);
         listing::show(&args.list, noun(&scripts), &metrics.json, jobs, columns);
-        scripts
+        (scripts, keys)
     } else {
         let (mut list, scripts) = (client.jobs(&filters)?, list_scripts()?);
         let jobs = &mut list.parsed.jobs;
         jobs.retain(|it| !is_folded(&scripts, &it.job_id));
-        listing::show(&args.list, noun(&scripts), &list.json, jobs, list_columns);
+        let keys = KeyColumn::of(jobs.iter().map(|it| &it.key), &scripts);
+        let columns = |job: &JobView| list_columns(job, keys);
+        listing::show(&args.list, noun(&scripts), &list.json, jobs, columns);
         if list.parsed.next.is_some() {
             output::err("Note: only the newest are listed; --status and --search narrow them down");
         }
-        scripts
+        (scripts, keys)
     };
     if !scripts.is_empty() {
-        output::out(&format!("\n{}", scripts::table(&scripts).join("\n")));
+        output::out(&format!("\n{}", scripts::table(&scripts, keys).join("\n")));
     }
     Ok(())
 }
@@ -123,23 +128,21 @@ pub(super) fn stop_all(server: &ServerArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-fn list_columns(job: &JobView) -> Vec<String> {
+fn list_columns(job: &JobView, keys: KeyColumn) -> Vec<String> {
     vec![
         job.job_id.clone(),
         job.status.word(job.control_state).to_owned(),
         shards_cell(job.task.shards.map(|it| (it.completed, it.total))),
         since_cell(job.created_at),
         job.task.name.clone().unwrap_or_default(),
-        job.key
-            .as_ref()
-            .map_or_else(String::new, |key| format!("by {key}")),
+        keys.labelled_cell(job.key.as_deref()),
         listing::time_left_cell(job.time_left_ms),
         failures_cell(job.task.shards.map(|it| it.failed), job.failures > 0),
         found_words(job.found).into(),
     ]
 }
 
-fn metrics_columns(job: &JobMetricsView, found: Option<bool>) -> Vec<String> {
+fn metrics_columns(job: &JobMetricsView, found: Option<bool>, keys: KeyColumn) -> Vec<String> {
     vec![
         job.job_id.clone(),
         job.status.word(job.control_state).to_owned(),
@@ -149,6 +152,7 @@ fn metrics_columns(job: &JobMetricsView, found: Option<bool>) -> Vec<String> {
         job.name.clone().unwrap_or_default(),
         failures_cell(job.failed_shards, job.threw),
         found_words(found).into(),
+        keys.labelled_cell(job.key.as_deref()),
     ]
 }
 

@@ -12,6 +12,7 @@ use crate::connection::settings::ServerArgs;
 use crate::listing::{aligned, time_left_cell};
 use crate::scripts;
 use crate::terminal::failure::Failure;
+use crate::terminal::key_column::KeyColumn;
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
 
@@ -76,18 +77,17 @@ fn page(
         ),
         String::new(),
     ];
-    let mut rows = vec![
-        ["JOB", "NAME", "STATE", "SHARDS", "FAILED"]
-            .map(str::to_owned)
-            .to_vec(),
-    ];
+    let keys = KeyColumn::of(jobs.iter().map(|it| &it.key), scripts);
+    let header = ["JOB", "NAME", "STATE", "SHARDS", "FAILED"];
+    let header = header.into_iter().chain(keys.header());
+    let mut rows = vec![Vec::from_iter(header.map(str::to_owned))];
     // A job that waits keeps its row, which has the reason.
     rows.extend(
         jobs.iter()
             .filter(|it| it.waiting.is_some() || !scripts::have_job(scripts, &it.job_id))
-            .map(job_row),
+            .map(|job| job_row(job, keys)),
     );
-    page.extend(scripts::table(scripts));
+    page.extend(scripts::table(scripts, keys));
     page.extend(scripts.first().map(|_| String::new()));
     page.extend(aligned(&rows));
     page.push(String::new());
@@ -101,7 +101,7 @@ fn page(
     page
 }
 
-fn job_row(job: &JobView) -> Vec<String> {
+fn job_row(job: &JobView, keys: KeyColumn) -> Vec<String> {
     let state = match &job.waiting {
         Some(waiting) if job.control_state == ControlState::Running => format!("waits: {waiting}"),
         Some(_) | None => job.status.word(job.control_state).to_owned(),
@@ -114,14 +114,10 @@ fn job_row(job: &JobView) -> Vec<String> {
         None => ("as a whole".to_owned(), String::new()),
     };
     let name = job.task.name.clone().unwrap_or_default();
-    vec![
-        job.job_id.clone(),
-        name,
-        state,
-        done,
-        failed,
-        time_left_cell(job.time_left_ms),
-    ]
+    let mut cells = vec![job.job_id.clone(), name, state, done, failed];
+    cells.extend(keys.cell(job.key.as_deref()));
+    cells.push(time_left_cell(job.time_left_ms));
+    cells
 }
 
 fn worker_row(worker: &WorkerMetrics) -> Vec<String> {

@@ -95,14 +95,14 @@ pub(crate) fn ended_jobs(
 
 pub(crate) fn ended_job(row: &Row<'_>) -> SqlResult<EndedJob> {
     let spec: JobSpec = decode_spec(&row.get::<Vec<u8>>("spec")?)?;
-    let owner = spec.access().is_private.then(|| row.get("owner"));
     Ok(EndedJob {
         job: JobId::from_bytes(row.get("id")?),
         created_at: row.time("created_ms")?,
         ended_at: row.time("updated_ms")?,
         kept_from: row.time("ended_ms")?,
         name: spec.program().map(|program| program.name.clone()),
-        private_to: owner.transpose()?,
+        owner: row.get("owner")?,
+        is_private: spec.access().is_private,
         task: TaskBrief::from(&spec),
         plan: spec.plan(),
         completed: row.get("completed")?,

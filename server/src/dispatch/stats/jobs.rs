@@ -12,7 +12,7 @@ use shared::api::{IsoTime, JobCounters, JobMetrics, JobStatus, ShardProgress};
 use shared::ids::{JobId, WorkerId};
 use shared::plan::Plan;
 use shared::time::UnixMillis;
-use store::{EndedJob, EndedJobs};
+use store::{EndedJob, EndedJobs, key_name};
 
 use crate::dispatch::job_status;
 use crate::dispatch::running::Brief;
@@ -182,6 +182,7 @@ impl Brief {
             control_state,
             task: self.task,
             name: self.name,
+            key: key_name(&self.owner),
             execution_model: self.plan.into(),
             assigned_worker_id: assigned,
             created_at: IsoTime(self.created_at),
@@ -200,7 +201,7 @@ impl From<EndedJob> for Ended {
     fn from(job: EndedJob) -> Self {
         Self {
             kept_from: job.kept_from,
-            private_to: job.private_to.as_deref().map(Arc::from),
+            private_to: job.is_private.then(|| job.owner.as_str().into()),
             line: line_of_ended(job),
         }
     }
@@ -214,6 +215,7 @@ fn line_of_ended(job: EndedJob) -> JobMetrics {
         control_state,
         task: job.task,
         name: job.name,
+        key: key_name(&job.owner),
         execution_model: job.plan.into(),
         assigned_worker_id: None,
         created_at: IsoTime(job.created_at),
@@ -260,6 +262,7 @@ mod tests {
 
     fn brief(plan: Plan, updated_at: u64) -> Brief {
         Brief {
+            owner: "".into(),
             access: Default::default(),
             name: None,
             task: TaskBrief::RunJs { timeout_ms: 0 },
@@ -272,7 +275,8 @@ mod tests {
 
     fn done(number: u64, plan: Plan, at: u64) -> EndedJob {
         EndedJob {
-            private_to: None,
+            owner: String::new(),
+            is_private: false,
             job: job(number),
             created_at: UnixMillis(1),
             ended_at: UnixMillis(at),
