@@ -6,6 +6,7 @@ use shared::ids::{ClientSessionId, JobId};
 
 use super::settings::ServerArgs;
 use crate::terminal::failure::Failure;
+use crate::terminal::key_column::KeyColumn;
 use crate::terminal::output;
 
 const LAST: &str = "last";
@@ -21,10 +22,11 @@ pub(crate) struct JobArgs {
     pub(crate) server: ServerArgs,
 }
 
-/// The handling of a name that several jobs have.
+/// The handling of a name that several jobs have. The jobs of other keys count only if the caller's key has no job of
+/// that name, so that another key can neither take a name over nor make it ambiguous.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Namesakes {
-    /// Take the newest. The key's own jobs come first, so that another key cannot take a name over.
+    /// Take the newest.
     Newest,
     /// Fail, because the command cannot be undone.
     Refuse,
@@ -54,38 +56,45 @@ fn look_up(client: &Client, typed: &str, namesakes: Namesakes) -> Result<String,
             .ok_or_else(|| Failure::message("This key has no jobs"));
     }
     let has_name = |job: &JobView| job.task.name.as_deref() == Some(typed);
-    if namesakes == Namesakes::Newest {
-        for mine in ["1", "0"] {
-            if let Some(job) = find(client, &[("q", typed), ("mine", mine)], 1, has_name)?.pop() {
-                return Ok(job.job_id);
-            }
-        }
-    }
-    let prefix = typed.to_lowercase();
-    let matches = |job: &JobView| {
-        has_name(job) || (prefix.len() >= MIN_PREFIX_CHARS && job.job_id.starts_with(&prefix))
+    let named = |mine, most| find(client, &[("q", typed), ("mine", mine)], most, has_name);
+    let mut jobs = match namesakes {
+        Namesakes::Newest => named("1", 1)?,
+        Namesakes::Refuse => named("1", MAX_MATCHES)?,
     };
+    if jobs.is_empty() && namesakes == Namesakes::Newest {
+        jobs = named("0", 1)?;
+    }
+    if jobs.is_empty() {
+        let prefix = typed.to_lowercase();
+        let matches = |job: &JobView| {
+            has_name(job) || (prefix.len() >= MIN_PREFIX_CHARS && job.job_id.starts_with(&prefix))
+        };
+        jobs = find(client, &[("q", typed)], MAX_MATCHES, matches)?;
+    }
     let shown = output::one_line(typed);
-    match find(client, &[("q", typed)], MAX_MATCHES, matches)?.as_slice() {
+    match jobs.as_slice() {
         [job] => Ok(job.job_id.clone()),
         [] => Err(Failure::message(format!(
             "'{shown}' is neither the name of a job nor four or more characters of its id; `cluster jobs` lists them"
         ))),
-        jobs => {
-            let lines = jobs.iter().map(|job| {
-                let since = job.created_at.map(String::from).unwrap_or_default();
-                output::one_line(&format!(
-                    "{}  since {since}  {}",
-                    job.job_id,
-                    job.status.word(job.control_state)
-                ))
-            });
-            Err(Failure::message(format!(
-                "'{shown}' matches several jobs; give one of their ids:\n{}",
-                Vec::from_iter(lines).join("\n")
-            )))
-        }
+        jobs => Err(Failure::message(format!(
+            "'{shown}' matches several jobs; give one of their ids:\n{}",
+            describe(jobs)
+        ))),
     }
+}
+
+/// Returns a line for each job, with what tells it from the others.
+fn describe(jobs: &[JobView]) -> String {
+    let keys = KeyColumn::of(jobs.iter().map(|it| &it.key), &[]);
+    let lines = jobs.iter().map(|job| {
+        let since = job.created_at.map(String::from).unwrap_or_default();
+        let status = job.status.word(job.control_state);
+        let key = keys.labelled_cell(job.key.as_deref());
+        let line = format!("{}  since {since}  {status}  {key}", job.job_id);
+        output::one_line(line.trim_end())
+    });
+    Vec::from_iter(lines).join("\n")
 }
 
 /// Returns the newest `most` jobs that pass both the server's `filters` and `matches`.
