@@ -62,7 +62,7 @@ pub use job::{
     AddCreated, ControlState, Controlled, JobCreated, JobList, JobState, JobStatus, RunJsTask,
     ShardConfig, ShardCounts, Stopped, TaskView, found_words,
 };
-pub use keys::{KeyCreated, KeyList, KeyRequest, KeyRole, KeyRow, KeyStorage};
+pub use keys::{KeyCreated, KeyList, KeyRequest, KeyRole, KeyRow, KeySlots, KeyStorage};
 pub use live::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
 pub use logs::{LogLine, NOTE_PREFIX, is_same_note_kind};
 pub use members::{AwayDevice, DeviceSelection, DevicesPaused};

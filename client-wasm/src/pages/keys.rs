@@ -1,15 +1,17 @@
-//! The "Keys" view: creating, listing and revoking API keys, with their storage quotas.
+//! The "Keys" view: creating, listing and revoking API keys, with their slots and storage quotas.
 
 use leptos::prelude::*;
 use leptos::task::spawn_local;
 use serde::Deserialize;
-use shared::api::{KeyList, KeyRequest, KeyRow, KeyStorage};
+use shared::api::{KeyList, KeyRequest, KeyRow};
 
 use crate::api;
 use crate::browser;
-use crate::components::elements::{Element, alert, button, el, labelled, option, table, titled};
-use crate::components::field::{FormErrors, dynamic};
-use crate::components::polled::{Polled, SLOWLY};
+use crate::components::elements::{
+    Element, alert, button, el, keyed, labelled, option, table_row, table_with_body, titled,
+};
+use crate::components::field::{FormErrors, dynamic, text};
+use crate::components::polled::{Polled, REGULARLY};
 use crate::format;
 use crate::lazy::confirmed;
 use crate::store::Store;
@@ -19,6 +21,7 @@ const ROLES: [(&str, &str); 3] = [
     ("read", "read: only sees jobs"),
     ("admin", "admin: everything"),
 ];
+const HEADS: [&str; 6] = ["Key", "Role", "Slots now", "Storage", "Created", ""];
 const QUOTAS: &str = "Keys share the server's storage (STORAGE_MAX_BYTES): each may use seven eighths of what the others leave free. \
     Compute time has no quota, since keys take turns on the devices.";
 
@@ -40,7 +43,7 @@ struct Keys {
 pub(super) fn page() -> AnyView {
     let keys = Keys {
         store: expect_context(),
-        list: Polled::new("api/keys".into(), || SLOWLY),
+        list: Polled::new("api/keys".into(), || REGULARLY),
         errors: FormErrors::default(),
         created: RwSignal::default(),
         secret: RwSignal::default(),
@@ -54,7 +57,10 @@ pub(super) fn page() -> AnyView {
                 .child(dynamic(move || keys.new_key())),
         )
         .child(alert(keys.list.error()))
-        .child(dynamic(move || keys.table()))
+        .child(keys.table())
+        .child(
+            el("p#revoked-slots.notice").live_text(text(move || revoked_slots(&*keys.list.get()?))),
+        )
         .child(el("p.hint.below").text(QUOTAS));
     el("main").child(section).view()
 }
@@ -112,35 +118,59 @@ impl Keys {
         Some(notice.view())
     }
 
-    fn table(self) -> Option<AnyView> {
-        let list = self.list.get()?;
-        let storage_of = |name| storage(list.storage.iter().find(|it| it.name.as_ref() == name));
-        let cell = |text: &str| el("span").text(text);
-        let mut rows = vec![vec![
-            el("b").text("CLIENT_API_KEY"),
-            cell("admin"),
-            storage_of(None),
-            cell("At setup"),
-            cell(""),
-        ]];
-        for KeyRow {
-            name,
-            role,
-            created_at,
-        } in &list.keys
-        {
-            let revoked = name.clone();
-            rows.push(vec![
-                el("b").text(name),
-                cell(&role.to_string()),
-                storage_of(Some(name)),
-                cell(&format!("{:.10}", created_at.to_string())),
-                button("button", "Revoke", move || {
-                    spawn_local(self.revoke(revoked.clone()))
-                }),
-            ]);
-        }
-        Some(table("keys", &["Key", "Role", "Storage", "Created", ""], rows).view())
+    /// The rows stay while their numbers change, so that a button keeps the focus. The empty name stands for
+    /// `CLIENT_API_KEY`.
+    fn table(self) -> Element {
+        let names = move || {
+            let mut names = vec![String::new()];
+            names.extend(self.list.get()?.keys.iter().map(|it| it.name.clone()));
+            Some(names)
+        };
+        let rows = keyed(names, move |name| {
+            Some(self.row(Some(name).filter(|it| !it.is_empty())).view())
+        });
+        table_with_body("keys", &HEADS, el("tbody").child(rows))
+            .shown_if(move || self.list.get().is_some())
+    }
+
+    fn row(self, name: Option<String>) -> Element {
+        let live = |read: fn(&KeyList, Option<&str>) -> Option<String>| {
+            let name = name.clone();
+            text(move || read(&*self.list.get()?, name.as_deref()))
+        };
+        let bar = el("progress")
+            .set("aria-label", "Storage used")
+            .live(
+                "max",
+                live(|list, name| Some(storage(list, name)?.1.max(1).to_string())),
+            )
+            .live(
+                "value",
+                live(|list, name| Some(storage(list, name)?.0.to_string())),
+            )
+            .live(
+                "hidden",
+                live(|list, name| storage(list, name).is_none().then(String::new)),
+            );
+        let revoke = match name.clone() {
+            Some(name) => button("button", "Revoke", move || {
+                spawn_local(self.revoke(name.clone()))
+            }),
+            None => el("span"),
+        };
+        let cells = [
+            el("b").text(name.as_deref().unwrap_or("CLIENT_API_KEY")),
+            el("span").live_text(live(role)),
+            el("span").live_text(live(|list, name| {
+                Some(format::grouped(list.slots_of(name)))
+            })),
+            el("span")
+                .child(bar)
+                .child(el("span").live_text(live(storage_words))),
+            el("span").live_text(live(creation_date)),
+            revoke,
+        ];
+        table_row(&HEADS, cells.map(Element::view).into())
     }
 
     async fn revoke(self, name: String) {
@@ -159,23 +189,43 @@ impl Keys {
     }
 }
 
-fn storage(storage: Option<&KeyStorage>) -> Element {
-    let Some(&KeyStorage {
-        used_bytes,
-        quota_bytes,
-        ..
-    }) = storage
-    else {
-        return el("span").text("–");
-    };
-    let bar = el("progress")
-        .set("aria-label", "Storage used")
-        .set("max", quota_bytes.max(1).to_string())
-        .set("value", used_bytes.to_string());
-    let words = format!(
-        "{} of {}",
-        format::bytes(used_bytes),
-        format::bytes(quota_bytes)
-    );
-    el("span").child(bar).child(el("span").text(words))
+fn named<'a>(list: &'a KeyList, name: &str) -> Option<&'a KeyRow> {
+    list.keys.iter().find(|it| it.name == name)
+}
+
+fn role(list: &KeyList, name: Option<&str>) -> Option<String> {
+    match name {
+        Some(name) => Some(named(list, name)?.role.to_string()),
+        None => Some("admin".into()),
+    }
+}
+
+fn creation_date(list: &KeyList, name: Option<&str>) -> Option<String> {
+    match name {
+        Some(name) => Some(format!("{:.10}", named(list, name)?.created_at.to_string())),
+        None => Some("At setup".into()),
+    }
+}
+
+/// Returns a key's used bytes and its quota; `None` for a key that may not submit.
+fn storage(list: &KeyList, name: Option<&str>) -> Option<(u64, u64)> {
+    let storage = list.storage.iter().find(|it| it.name.as_deref() == name)?;
+    Some((storage.used_bytes, storage.quota_bytes))
+}
+
+fn storage_words(list: &KeyList, name: Option<&str>) -> Option<String> {
+    Some(match storage(list, name) {
+        Some((used, quota)) => format!("{} of {}", format::bytes(used), format::bytes(quota)),
+        None => "–".into(),
+    })
+}
+
+/// Describes the slots of revoked keys, which have no row.
+fn revoked_slots(list: &KeyList) -> Option<String> {
+    let mut words = String::new();
+    for key in list.slots.iter().filter(|it| it.revoked) {
+        let (name, slots) = (key.name.as_ref()?, format::counted(key.held, "slot"));
+        words += &format!("The revoked key {name} still holds {slots}. ");
+    }
+    (!words.is_empty()).then(|| words + "You can cancel such jobs under “Jobs”.")
 }

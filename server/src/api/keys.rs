@@ -1,19 +1,22 @@
 //! Routes that list, create and revoke named API keys.
 
+use std::collections::BTreeMap;
+
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use scheduler::Owner;
 use serde_json::Value;
-use shared::api::{IsoTime, KeyCreated, KeyList, KeyRole, KeyRow};
+use shared::api::{IsoTime, KeyCreated, KeyList, KeyRole, KeyRow, KeySlots};
 use shared::mnemonic::{self, ClientKey};
-use store::{StoreError, StoredKey, random};
+use store::{StoreError, StoredKey, key_name, random};
 
 use super::body::JsonBody;
 use super::run_to_completion;
 use crate::api::extract::Admin;
 use crate::app::App;
+use crate::cluster::rpc::RpcRequest;
 use crate::http::problem::ApiError;
 
 /// Limited because each request's key is compared with all keys.
@@ -28,8 +31,28 @@ pub(crate) async fn list(State(app): State<App>, _: Admin) -> Result<Json<KeyLis
     let claims = Vec::from_iter(owners.map(|it| app.client_keys.claim_to_submit(it)));
     Ok(Json(KeyList {
         storage: app.storage.storage_of(&claims).await?,
+        slots: slots(&app, &keys).await?,
         keys: keys.iter().map(row).collect(),
     }))
+}
+
+/// Counts the slots that each key holds, on all nodes. `keys` are the named keys that exist.
+async fn slots(app: &App, keys: &[StoredKey]) -> Result<Vec<KeySlots>, ApiError> {
+    let others: Vec<BTreeMap<String, u64>> = app.node_client.ask(&RpcRequest::HeldSlots).await;
+    let mut held = app.dispatch.held_slots().await?;
+    for (owner, slots) in others.into_iter().flatten() {
+        *held.entry(owner).or_default() += slots;
+    }
+    let rows = held.into_iter().map(|(owner, held)| {
+        let name = key_name(&owner);
+        let revoked = name.is_some() && keys.iter().all(|key| key.owner != owner);
+        KeySlots {
+            name,
+            held,
+            revoked,
+        }
+    });
+    Ok(rows.collect())
 }
 
 /// `POST /api/keys`

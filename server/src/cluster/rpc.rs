@@ -40,6 +40,8 @@ pub(crate) enum RpcRequest {
     Workers(Viewer),
     /// Response: `ClusterMetrics`, with at most this many workers and no jobs.
     Cluster(usize, Viewer),
+    /// Response: `BTreeMap<String, u64>`, the slots that each owner's shards hold on the responding node.
+    HeldSlots,
     /// Response: `JobShards`.
     Shards(JobId),
     /// Response: `WorkerLocation`.

@@ -77,6 +77,24 @@ impl Dispatch {
         self.query(|dispatcher| dispatcher.effects.groups()).await
     }
 
+    /// Counts the slots of this node's workers in which each key's shards run, by the key's owner.
+    pub(crate) async fn held_slots(&self) -> Result<BTreeMap<String, u64>, Overloaded> {
+        self.query(|dispatcher| {
+            let (scheduler, now) = (&dispatcher.scheduler, dispatcher.clock.mono());
+            let mut held = BTreeMap::new();
+            for (job, _) in scheduler.progress() {
+                let slots = scheduler.open_slot_uses(job, now).count() as u64;
+                if slots > 0
+                    && let Some((_, owner)) = dispatcher.effects.submitted(job)
+                {
+                    *held.entry(owner.to_string()).or_default() += slots;
+                }
+            }
+            held
+        })
+        .await
+    }
+
     /// Lists the connected workers, sorted by id.
     pub(crate) async fn workers(&self) -> Result<Vec<LiveWorker>, Overloaded> {
         self.query(|dispatcher| {

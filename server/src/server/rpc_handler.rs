@@ -72,6 +72,7 @@ async fn handle_request(app: &App, request: RpcRequest) -> Result<Box<RawValue>,
             snapshot.redact(&mut cluster, &viewer);
             to_json(&cluster)
         }
+        RpcRequest::HeldSlots => to_json(&app.dispatch.held_slots().await?),
         RpcRequest::Shards(job) => to_json(&jobs::shards::here(app, job).await?),
         RpcRequest::Session(worker) => to_json(&workers::locate_worker(app, &worker).await?),
         RpcRequest::Renamed(worker) => to_json(&workers::show_new_name(app, &worker).await?),

@@ -60,6 +60,31 @@ pub struct KeyList {
     /// The storage of `CLIENT_API_KEY`, and of each key that may submit.
     #[serde(default)]
     pub storage: Vec<KeyStorage>,
+    /// The keys whose shards are running now.
+    #[serde(default)]
+    pub slots: Vec<KeySlots>,
+}
+
+impl KeyList {
+    /// Returns the number of slots that the existing key `name` holds. `None` stands for `CLIENT_API_KEY`.
+    pub fn slots_of(&self, name: Option<&str>) -> u64 {
+        let mut existing = self.slots.iter().filter(|it| !it.revoked);
+        let found = existing.find(|it| it.name.as_deref() == name);
+        found.map_or(0, |it| it.held)
+    }
+}
+
+/// A key's use of the devices.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct KeySlots {
+    /// The key's name; null for `CLIENT_API_KEY`.
+    pub name: Option<String>,
+    /// The slots in which its shards run. Shards that wait on a device for a slot do not count.
+    pub held: u64,
+    /// Whether the key was revoked, which does not end its jobs; omitted if false. A newer key may have the same name.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub revoked: bool,
 }
 
 /// A key's use of the storage quota.

@@ -1,9 +1,10 @@
 //! `cluster keys`: lists, creates and revokes client keys.
 
-use shared::api::{KeyRole, KeyRow};
+use shared::api::{KeyList, KeyRole, KeyRow};
 
 use crate::listing::{self, ListArgs};
 use crate::terminal::failure::Failure;
+use crate::terminal::key_column::key_name;
 use crate::terminal::output;
 
 #[derive(Debug, clap::Args)]
@@ -24,7 +25,11 @@ pub(super) fn run(args: &KeysArgs) -> Result<(), Failure> {
     match (args.action.as_deref(), args.name.as_deref()) {
         (None, _) => {
             let keys = client.keys()?;
+            let columns = |row: &KeyRow| columns(row, &keys.parsed);
             listing::show(&args.list, "keys", &keys.json, &keys.parsed.keys, columns);
+            if !args.list.is_json() {
+                note_unlisted_keys(&keys.parsed);
+            }
             Ok(())
         }
         (Some("add"), Some(name)) => {
@@ -60,10 +65,30 @@ fn role(args: &KeysArgs) -> Result<KeyRole, Failure> {
         .map_err(|error| Failure::usage(format!("--role {error}")))
 }
 
-fn columns(row: &KeyRow) -> Vec<String> {
+fn columns(row: &KeyRow, list: &KeyList) -> Vec<String> {
+    let slots = match list.slots_of(Some(&row.name)) {
+        0 => String::new(),
+        held => format!("holds {}", output::counted(held, "slot")),
+    };
     vec![
         row.name.clone(),
         row.role.to_string(),
         format!("since {}", row.created_at),
+        slots,
     ]
+}
+
+/// Reports the slots of the server's own key and of removed keys, which have no row.
+fn note_unlisted_keys(list: &KeyList) {
+    for key in &list.slots {
+        let name = output::one_line(key_name(key.name.as_deref()));
+        let slots = output::counted(key.held, "slot");
+        if key.revoked {
+            output::err(&format!(
+                "Note: the removed key {name} still holds {slots}; `cluster top` lists its jobs, and `cluster cancel JOB` ends one"
+            ));
+        } else if key.name.is_none() {
+            output::err(&format!("Note: {name} holds {slots}"));
+        }
+    }
 }

@@ -244,6 +244,9 @@ async fn job_controls_and_keys_propagate_between_nodes() -> Result<()> {
     let path = format!("/api/jobs/{id}");
     let completed = |state: &Value| state["task"]["shards"]["completed"].as_u64().unwrap_or(0);
     until(&three, &path, |state| completed(state) > 100).await?;
+    // Each node has one worker with two slots.
+    let holds_slots_elsewhere = |keys: &Value| keys["slots"][0]["held"].as_u64() > Some(2);
+    until(&one, "/api/keys", holds_slots_elsewhere).await?;
 
     two.post(&format!("{path}/pause"), &json!({}))?;
     for api in [&one, &three] {
