@@ -1,7 +1,7 @@
 //! Trial runs of a program in this tab's sandbox.
 
 use serde::Serialize;
-use shared::api::{DatasetItems, RunEnvelope};
+use shared::api::RunEnvelope;
 use shared::ids::JobId;
 use wasm_bindgen::JsValue;
 
@@ -52,12 +52,7 @@ pub(crate) async fn repeat_shard(key: &Key, id: JobId, shard: u64) -> Result<Str
         .ok()
         .and_then(|it| json::string(it.get("items")?))
     {
-        let mut page: DatasetItems = api::get(
-            key,
-            &format!("api/datasets/{dataset}/items?from={shard}&limit=1"),
-        )
-        .await?;
-        item = page.items.pop();
+        item = api::items(key, &dataset, id, shard, 1).await?.items.pop();
     }
     let request = js_sys::JSON::parse(&request).map_err(|_| CallError::InvalidResponse)?;
     let run = match run_shard(request, shard, item.as_ref().map(|it| it.get()), key).await {

@@ -142,7 +142,7 @@ async fn fill(store: Store, typed: Inputs, id: JobId, is_wanted: impl Fn() -> bo
     let Some(Source { dataset, file }) = typed.load_request(&request) else {
         return;
     };
-    let table = stored_input(&key, &dataset, &file).await;
+    let table = stored_input(&key, id, &dataset, &file).await;
     if !is_wanted() {
         return;
     }
@@ -164,13 +164,18 @@ async fn fill(store: Store, typed: Inputs, id: JobId, is_wanted: impl Fn() -> bo
     }
 }
 
-async fn stored_input(key: &Key, dataset: &str, name: &str) -> Result<Table, CallError> {
-    let view = api::dataset(key, dataset).await?;
+async fn stored_input(
+    key: &Key,
+    job: JobId,
+    dataset: &str,
+    name: &str,
+) -> Result<Table, CallError> {
+    let view = api::dataset(key, dataset, job).await?;
     if view.format != DataFormat::Grid {
         return Ok(Table::of(view, name));
     }
     let definitions = match view.items <= MAX_ITEMS {
-        true => api::grid_axes(key, &view)
+        true => api::grid_axes(key, &view, job)
             .await?
             .iter()
             .map(Axis::definition)

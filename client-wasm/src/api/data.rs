@@ -74,9 +74,22 @@ fn bytes(blob: &Blob) -> Body {
     }
 }
 
-/// Fetches the format, columns and sample of a dataset.
-pub(crate) async fn dataset(key: &Key, id: &str) -> Result<DatasetView, CallError> {
-    parse_response(&fetch_text(key.into(), &format!("api/datasets/{id}"), None).await?)
+/// Fetches the format, columns and sample of the dataset of `job`, which may belong to another key.
+pub(crate) async fn dataset(key: &Key, id: &str, job: JobId) -> Result<DatasetView, CallError> {
+    let path = format!("api/datasets/{id}?job={job}");
+    parse_response(&fetch_text(key.into(), &path, None).await?)
+}
+
+/// Fetches up to `limit` items of the dataset of `job`, which may belong to another key.
+pub(crate) async fn items(
+    key: &Key,
+    dataset: &str,
+    job: JobId,
+    from: u64,
+    limit: usize,
+) -> Result<DatasetItems, CallError> {
+    let path = format!("api/datasets/{dataset}/items?from={from}&limit={limit}&job={job}");
+    parse_response(&fetch_text(key.into(), &path, None).await?)
 }
 
 /// Creates a dataset from each parameter's `NAME=VALUES`.
@@ -92,18 +105,18 @@ pub(crate) async fn create_grid(
 }
 
 /// Downloads all items of a grid, and returns its parameters.
-pub(crate) async fn grid_axes(key: &Key, grid: &DatasetView) -> Result<Vec<Axis>, CallError> {
-    let (mut items, mut next) = (Vec::new(), Some(0));
+pub(crate) async fn grid_axes(
+    key: &Key,
+    grid: &DatasetView,
+    job: JobId,
+) -> Result<Vec<Axis>, CallError> {
+    let (mut all, mut next) = (Vec::new(), Some(0));
     while let Some(from) = next {
-        let path = format!(
-            "api/datasets/{}/items?from={from}&limit=10000",
-            grid.dataset
-        );
-        let page: DatasetItems = parse_response(&fetch_text(key.into(), &path, None).await?)?;
-        items.extend(page.items);
+        let page = items(key, &grid.dataset.to_string(), job, from, 10_000).await?;
+        all.extend(page.items);
         next = page.next;
     }
-    Ok(Axis::all_of(&items))
+    Ok(Axis::all_of(&all))
 }
 
 /// Guesses the dataset format from a file name.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use leptos::prelude::*;
-use shared::api::{DatasetItems, ResultLine, ShardCounts};
+use shared::api::{ResultLine, ShardCounts};
 use shared::ids::JobId;
 
 use crate::api::{self, CallError};
@@ -188,10 +188,9 @@ async fn page(
     let lines: Vec<ResultLine> =
         api::lines(&key, &format!("api/jobs/{id}/results?{range}")).await?;
     let mut items = Vec::new();
-    // The dataset may be deleted, or belong to another key.
+    // The dataset may have been deleted.
     if let Some(dataset) = dataset.filter(|_| !lines.is_empty())
-        && let Ok(page) =
-            api::get::<DatasetItems>(&key, &format!("api/datasets/{dataset}/items?{range}")).await
+        && let Ok(page) = api::items(&key, &dataset, id, from, PAGE_ROWS).await
     {
         items = page.items;
     }

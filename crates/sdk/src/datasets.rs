@@ -97,6 +97,19 @@ impl Client {
             "/api/datasets/{dataset}/items?from={from}&limit={limit}"
         ))
     }
+
+    /// Works like [`Self::dataset_items`] for the dataset of `job`, which may belong to another key.
+    pub fn job_items(
+        &self,
+        job: &str,
+        dataset: &str,
+        from: u64,
+        limit: u64,
+    ) -> Result<DatasetItems, CallError> {
+        self.get(&format!(
+            "/api/datasets/{dataset}/items?from={from}&limit={limit}&job={job}"
+        ))
+    }
 }
 
 #[cfg(test)]

@@ -11,10 +11,12 @@ use axum::response::{IntoResponse, Response};
 use datasets::Options;
 use shared::api::{DatasetItems, DatasetList, DatasetView, FilePieces, PIECES_CONTENT_TYPE};
 use shared::ids::{DatasetId, Digest32};
+use store::Viewer;
 use store::blobs::{BlobError, Draft};
 
 use super::files::{page, removed};
 use super::idempotency::Attempt;
+use super::jobs::lookup;
 use super::upload::{receive, reject};
 use super::{body, run_to_completion};
 use crate::api::extract::{ApiClient, Submitter};
@@ -100,9 +102,10 @@ pub(crate) async fn show(
     State(app): State<App>,
     client: ApiClient,
     dataset: IdInPath,
+    Query(query): Query<HashMap<String, String>>,
 ) -> Result<Json<DatasetView>, ApiError> {
-    let found = app.storage.use_dataset(parse(dataset)?, client.owner());
-    found.await?.map(Json).ok_or(ApiError::UnknownDataset)
+    let view = readable(&app, &client, parse(dataset)?, &query).await?;
+    Ok(Json(view))
 }
 
 /// `GET /api/datasets/<id>/items`
@@ -113,13 +116,37 @@ pub(crate) async fn items(
     Query(query): Query<HashMap<String, String>>,
 ) -> Result<Json<DatasetItems>, ApiError> {
     let dataset = parse(dataset)?;
-    let found = app.storage.use_dataset(dataset, client.owner()).await?;
-    found.ok_or(ApiError::UnknownDataset)?;
+    readable(&app, &client, dataset, &query).await?;
     let number = |name: &str| query.get(name).and_then(|text| text.parse().ok());
     let (usual, most) = ITEMS;
     let limit = number("limit").unwrap_or(usual).clamp(1, most);
     let from = number("from").unwrap_or_default();
     Ok(Json(app.storage.items_of(dataset, from, limit).await?))
+}
+
+/// Returns a dataset that the client may read: its own, or the input of the job that the parameter `job` names, if the
+/// client may see that job. The dataset's id alone grants nothing, and neither do the hashes in its items.
+async fn readable(
+    app: &App,
+    client: &ApiClient,
+    dataset: DatasetId,
+    query: &HashMap<String, String>,
+) -> Result<DatasetView, ApiError> {
+    if let Some(own) = app.storage.use_dataset(dataset, client.owner()).await? {
+        return Ok(own);
+    }
+    if let Some(job) = query.get("job").and_then(|it| it.parse().ok())
+        && lookup::is_visible(app, &client.viewer(), job).await?
+        && let Some(stored) = app.store.job(job).await?
+        && let Some(data) = stored.spec.program().and_then(|it| it.data)
+        && data.dataset == dataset
+        // The job gives the right to read, also if its dataset belongs to yet another key.
+        && let Some(view) = app.storage.dataset(dataset, Viewer::Admin).await?
+    {
+        app.storage.bring_items(&stored.spec).await;
+        return Ok(view);
+    }
+    Err(ApiError::UnknownDataset)
 }
 
 /// `DELETE /api/datasets/<id>`

@@ -311,6 +311,7 @@ fn control(description: &'static str) -> Operation {
 }
 
 fn data() -> Vec<Route> {
+    let through_job = "a visible job that runs over the dataset; needed for another key's dataset";
     let unknown = "no such file for this key";
     let unknown_dataset = "no such dataset for this key";
     vec![
@@ -425,6 +426,7 @@ fn data() -> Vec<Route> {
             .get(
                 datasets::show,
                 Operation::read("Returns a dataset's metadata and how it was parsed")
+                    .query("job", text(), through_job)
                     .gives::<DatasetView>(200)
                     .error(404, unknown_dataset),
             )
@@ -438,6 +440,7 @@ fn data() -> Vec<Route> {
         at("/api/datasets/{dataset}/items").get(
             datasets::items,
             Operation::read("Returns items of a dataset")
+                .query("job", text(), through_job)
                 .query("from", count(), "the first index")
                 .query("limit", count(), "page size, at most 10,000")
                 .gives::<DatasetItems>(200)

@@ -1,4 +1,5 @@
-//! Every operation of the API, called by a key that knows the ids and hashes of another key's private job.
+//! Every operation of the API, called by a key that knows the ids and hashes of another key's private job, and
+//! the little that a job which is not private lets other keys read.
 
 use serde_json::{Value, json};
 use shared::api::PIECES_CONTENT_TYPE;
@@ -134,6 +135,11 @@ fn probes(method: &str, path: &str) -> Vec<Probe> {
         "GET /jobs/{job}/results" => ["", "?follow=1", "?format=csv", "?format=zip"]
             .map(|query| Probe { query, ..bare(404) })
             .into(),
+        "GET /datasets/{dataset}"
+        | "GET /datasets/{dataset}/items"
+        | "DELETE /datasets/{dataset}" => ["", "?job={job}"]
+            .map(|query| Probe { query, ..bare(404) })
+            .into(),
         "GET /jobs/{job}"
         | "DELETE /jobs/{job}"
         | "GET /jobs/{job}/request"
@@ -149,10 +155,7 @@ fn probes(method: &str, path: &str) -> Vec<Probe> {
         | "POST /sessions/{session}/cancel"
         | "GET /sessions/{session}/timeline"
         | "GET /sessions/{session}/trace"
-        | "DELETE /files/{hash}"
-        | "GET /datasets/{dataset}"
-        | "DELETE /datasets/{dataset}"
-        | "GET /datasets/{dataset}/items" => vec![bare(404)],
+        | "DELETE /files/{hash}" => vec![bare(404)],
         "POST /jobs/{job}/pause" | "POST /jobs/{job}/resume" | "POST /jobs/{job}/cancel" => {
             vec![bare(400)]
         }
@@ -206,7 +209,7 @@ impl Probe {
         (method, path): (&str, &str),
         names: &Names,
     ) -> (u16, String) {
-        let path = names.fill(path).replace(['{', '}'], "") + self.query;
+        let path = names.fill(path).replace(['{', '}'], "") + &names.fill(self.query);
         let body = names.fill(&self.body).into_bytes();
         let response = client.send(method, &path, &[self.header], body).await;
         (response.status, response.text)
@@ -318,4 +321,74 @@ async fn no_operation_reveals_or_changes_the_data_of_another_key() {
         let (status, text) = joining.send(&owner, ("POST", "/api/datasets"), names).await;
         assert!(status == 201 && text.contains(SECRET), "{text}");
     }
+}
+
+#[tokio::test]
+async fn visible_job_reveals_its_items_but_no_file_and_no_other_dataset() {
+    let server = TestServer::start().await;
+    let owner = holder(&server, "ada", "submit").await;
+    let submitter = holder(&server, "ben", "submit").await;
+    let reader = holder(&server, "eve", "read").await;
+    let mut worker = Worker::join(&server.url, &invite_to(&server.client, "lab").await).await;
+    let [private, of_item, _] = private_jobs(&server, &owner, &mut worker).await;
+    let item = json!({"fruit": "quince", "file": {"$file": of_item.hash}});
+    let created = owner.send(
+        "POST",
+        "/api/datasets?format=ndjson",
+        &[],
+        item.to_string().into(),
+    );
+    let dataset = created.await.json()["dataset"].as_str().unwrap().to_owned();
+    let body = json!({"code": "return 1", "items": dataset});
+    let job = owner.submit("/api/jobs/run", &body).await;
+
+    let (view, items) = (
+        format!("/api/datasets/{dataset}"),
+        format!("/api/datasets/{dataset}/items"),
+    );
+    for client in [&submitter, &reader, &server.client] {
+        assert_eq!(
+            client.get(&format!("{items}?job={job}")).await.json()["items"],
+            json!([item])
+        );
+        assert_eq!(
+            client.get(&format!("{view}?job={job}")).await.json()["items"],
+            1
+        );
+        for path in [
+            view.clone(),
+            items.clone(),
+            format!("{items}?job={}", private.job),
+            format!("{items}?job=last"),
+            format!("/api/datasets/{}?job={job}", private.dataset),
+            format!("/api/datasets/{}/items?job={job}", private.dataset),
+            format!("/api/files/{}?job={job}", of_item.hash),
+        ] {
+            assert_eq!(client.get(&path).await.status, 404, "{path}");
+        }
+    }
+    let of_private_job = private.fill("/api/datasets/{dataset}/items?job={job}");
+    assert!(
+        server
+            .client
+            .get(&of_private_job)
+            .await
+            .text
+            .contains(SECRET)
+    );
+
+    // A job may run over another key's dataset, which does not become its own by that.
+    let copy = submitter.submit("/api/jobs/run", &body).await;
+    assert_eq!(reader.get(&format!("{items}?job={copy}")).await.status, 200);
+    assert_eq!(
+        submitter.delete(&format!("{view}?job={job}")).await.status,
+        404
+    );
+
+    owner
+        .post(&format!("/api/jobs/{job}/cancel"), &json!({}))
+        .await;
+    assert_eq!(reader.get(&format!("{items}?job={job}")).await.status, 200);
+    assert!(owner.delete(&format!("/api/jobs/{job}")).await.status < 300);
+    assert_eq!(reader.get(&format!("{items}?job={job}")).await.status, 404);
 }

@@ -76,7 +76,7 @@ async fn load(key: Key, job: Option<FollowedJob>) -> Result<Loaded, CallError> {
     else {
         return Ok(Loaded::default());
     };
-    let dataset = api::dataset(&key, dataset).await?;
+    let dataset = api::dataset(&key, dataset, job.id).await?;
     let without_chart = |note: &str| {
         Ok(Loaded {
             sweep: None,
@@ -92,7 +92,7 @@ async fn load(key: Key, job: Option<FollowedJob>) -> Result<Loaded, CallError> {
             grouped(MAX_ITEMS)
         ));
     }
-    let Some(mut sweep) = Sweep::new(api::grid_axes(&key, &dataset).await?) else {
+    let Some(mut sweep) = Sweep::new(api::grid_axes(&key, &dataset, job.id).await?) else {
         return without_chart("Only grids in which one or two parameters vary are charted.");
     };
     let note = if job.keeps_results() {

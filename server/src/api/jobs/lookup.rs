@@ -30,7 +30,11 @@ pub(in crate::api) async fn visible_job(
 }
 
 /// Returns false only for another key's private job. A running job needs no database, which may be unreachable.
-pub(super) async fn is_visible(app: &App, viewer: &Viewer, job: JobId) -> Result<bool, ApiError> {
+pub(in crate::api) async fn is_visible(
+    app: &App,
+    viewer: &Viewer,
+    job: JobId,
+) -> Result<bool, ApiError> {
     if *viewer == Viewer::Admin {
         return Ok(true);
     }

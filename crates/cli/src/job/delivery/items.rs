@@ -11,6 +11,7 @@ const PAGE: u64 = 1000;
 
 pub(super) struct Items<'c> {
     client: &'c Client,
+    job: String,
     dataset: Option<String>,
     first: u64,
     page: Vec<Box<RawValue>>,
@@ -20,6 +21,7 @@ impl<'c> Items<'c> {
     pub(super) fn of(client: &'c Client, job: &str) -> Result<Self, Failure> {
         Ok(Self {
             client,
+            job: job.to_owned(),
             dataset: dataset_of(client, job)?,
             first: 0,
             page: Vec::new(),
@@ -31,7 +33,7 @@ impl<'c> Items<'c> {
         if self.in_page(index).is_none()
             && let Some(dataset) = &self.dataset
         {
-            let page = self.client.dataset_items(dataset, index, PAGE)?;
+            let page = self.client.job_items(&self.job, dataset, index, PAGE)?;
             self.page = page.items;
             self.first = index;
         }
