@@ -60,6 +60,7 @@ mod oldest_browsers;
 mod optimised;
 mod out_of_memory;
 mod outputs;
+mod owners;
 mod pi;
 mod pictures;
 mod plain_pages;
