@@ -1,5 +1,8 @@
 //! A per-test server with its data, and a browser for the volunteers.
 
+use std::fs::File;
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -9,6 +12,9 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64URL;
 use hmac::{Hmac, KeyInit, Mac};
 use serde_json::{Value, json};
 use sha2::Sha256;
+use shared::envelope::vectors::KEYS_JSON;
+use shared::ids::Digest32;
+use shared::secrets::Secrets;
 use tempfile::TempDir;
 use testkit::{ApiClient, Browser, BrowserKind, ServerProcess, ServerSetup, WorkerTab, artifacts};
 
@@ -97,8 +103,33 @@ impl Cluster {
     }
 }
 
-/// Configures a server with its data in `data`. It logs at trace level, so that the leak scanner sees every message.
+/// Configures a server with its data in `data`. Unless that has secrets already, the server gets the signing key of
+/// the test vectors, because generating an RSA key is the slowest part of its start.
 pub(crate) fn setup(data: &TempDir) -> Result<ServerSetup> {
+    let path = data.path().join("secrets.env");
+    if !path.exists() {
+        let keys: Value = serde_json::from_str(KEYS_JSON)?;
+        let secrets = Secrets {
+            client_api_key: KEY.into(),
+            // An invite of one test server must not be valid on another.
+            worker_invite_secret: Digest32::of(path.as_os_str().as_encoded_bytes()).to_string(),
+            private_key_b64: text(&keys["signer"], "pkcs8")?.into(),
+            public_key_b64: text(&keys["signer"], "spki")?.into(),
+        };
+        let mut options = File::options();
+        let mut file = options
+            .write(true)
+            .create_new(true)
+            .mode(0o600)
+            .open(path)?;
+        file.write_all(secrets.to_lines().as_bytes())?;
+    }
+    setup_with_own_key(data)
+}
+
+/// Configures a server that generates its secrets at its first start. It logs at trace level, so that the leak scanner
+/// sees every message.
+pub(crate) fn setup_with_own_key(data: &TempDir) -> Result<ServerSetup> {
     let program = artifacts::program("cluster-server")?;
     Ok(ServerSetup::new(program, data.path(), KEY)?.env("LOG_LEVEL", "trace"))
 }

@@ -525,7 +525,9 @@ fn trusted_proxy_networks_are_checked_per_hop() -> Result<()> {
 
 #[test]
 fn foreign_signing_key_is_detected_in_env_files_and_invites() -> Result<()> {
-    let [ours, other] = [serve(|setup| setup)?, serve(|setup| setup)?];
+    let ours = serve(|setup| setup)?;
+    let other_data = TempDir::new()?;
+    let other = cluster::setup_with_own_key(&other_data)?.start()?;
     let host = ours.server.base();
     let own = ours.data.path().join("secrets.env");
     let report = doctor(host, &["--env-file", own.to_str().unwrap()])?;
@@ -536,7 +538,7 @@ fn foreign_signing_key_is_detected_in_env_files_and_invites() -> Result<()> {
         "{line}"
     );
 
-    let foreign = other.data.path().join("secrets.env");
+    let foreign = other_data.path().join("secrets.env");
     let report = doctor(host, &["--env-file", foreign.to_str().unwrap()])?;
     assert_eq!(report.code, Some(1), "{report:?}");
     let (line, fix) = report.lines_of("signing key");
@@ -550,7 +552,7 @@ fn foreign_signing_key_is_detected_in_env_files_and_invites() -> Result<()> {
         "{fix}"
     );
 
-    let invite = other.server.api().invite_url()?;
+    let invite = other.api().invite_url()?;
     let report = doctor(host, &["--invite", &invite])?;
     assert_eq!(report.code, Some(1), "{report:?}");
     let (line, _) = report.lines_of("invite");

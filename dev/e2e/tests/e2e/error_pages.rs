@@ -13,7 +13,8 @@ use tokio::task::JoinSet;
 use crate::accessibility;
 use crate::bad_frames::RawSocket;
 use crate::cluster::{
-    AWAY, Cluster, INVITE_SECRET, JOB_LIMIT, claims, invite_that_ends_in, setup, sharded, text,
+    AWAY, Cluster, INVITE_SECRET, JOB_LIMIT, claims, invite_that_ends_in, setup_with_own_key,
+    sharded, text,
 };
 use crate::filter::{FRAMES, Filter, SOCKET, behind_filter};
 use crate::hostile_server::HostileServer;
@@ -248,10 +249,10 @@ async fn changed_signing_key_blocks_the_tab() -> Result<()> {
     cluster.close().await
 }
 
-/// Replaces the server's generated secrets. The invite secret stays, because it is set in the environment.
+/// Replaces the server's stored secrets. The invite secret stays, because it is set in the environment.
 pub(crate) fn change_signing_key(cluster: &Cluster) -> Result<()> {
     let other = TempDir::new()?;
-    drop(setup(&other)?.start()?);
+    drop(setup_with_own_key(&other)?.start()?);
     let secrets = std::fs::read(other.path().join("secrets.env"))?;
     Ok(std::fs::write(cluster.data().join("secrets.env"), secrets)?)
 }

@@ -17,7 +17,7 @@ fn refused(change: impl FnOnce(ServerSetup) -> ServerSetup) -> Result<Ended> {
 }
 
 fn refused_in(data: &TempDir, change: impl FnOnce(ServerSetup) -> ServerSetup) -> Result<Ended> {
-    let ended = change(cluster::setup(data)?).run_until_exit()?;
+    let ended = change(cluster::setup_with_own_key(data)?).run_until_exit()?;
     assert!(!ended.status.success(), "it started: {ended:?}");
     assert!(
         ended.stderr.lines().count() <= 3,
@@ -125,7 +125,7 @@ fn unreadable_key_file_is_reported_and_not_replaced() -> Result<()> {
 #[test]
 fn empty_or_truncated_key_file_is_reported() -> Result<()> {
     let data = TempDir::new()?;
-    drop(cluster::setup(&data)?.start()?);
+    drop(cluster::setup_with_own_key(&data)?.start()?);
     let file = data.path().join("secrets.env");
     let whole = fs::read_to_string(&file)?;
     let private = whole

@@ -11,7 +11,7 @@ use testkit::{Browser, BrowserKind, ServerSetup, WorkerTab};
 
 use super::{Nodes, SERVERS, counting, until};
 use crate::cable::Cable;
-use crate::cluster::{JOB_LIMIT, setup};
+use crate::cluster::{JOB_LIMIT, setup, setup_with_own_key};
 
 type Secrets = BTreeMap<String, String>;
 
@@ -39,7 +39,7 @@ async fn signing_keys_rotate_node_by_node_while_a_tab_works() -> Result<()> {
     let postgres = Postgres::start();
     let mut nodes = Nodes::without_workers(&postgres)?;
     let fresh = TempDir::new()?;
-    drop(setup(&fresh)?.start()?);
+    drop(setup_with_own_key(&fresh)?.start()?);
     let (old, new) = (secrets_in(&nodes.data[0])?, secrets_in(&fresh)?);
     let cable = Cable::to(nodes.servers[0].base()).await?;
     let link = nodes.servers[0].api().invite_url()?;
