@@ -34,6 +34,8 @@ def pytest_collection_modifyitems(items):
             item.add_marker(pytest.mark.scientific)
         if {"state", "account", "real_pool"}.intersection(item.fixturenames):
             item.add_marker(pytest.mark.device)
+        if {"account", "real_pool"}.intersection(item.fixturenames):
+            item.add_marker(pytest.mark.browser)
         if os.name == "nt" and item.get_closest_marker("posix"):
             item.add_marker(pytest.mark.skip(reason="needs a POSIX system"))
         if "PIP_NO_INDEX" in os.environ and item.get_closest_marker("package_index"):

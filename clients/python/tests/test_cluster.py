@@ -21,10 +21,13 @@ from test_futures import until
 from cluster_client import Cluster, ClusterExecutor, Job, KeyRefused, LogLine, Refused, RemoteError, current_job
 from cluster_client._transport._http import Http
 
-pytestmark = pytest.mark.skipif(
-    not (os.environ.get("CLUSTER_HOST") and os.environ.get("CLIENT_API_KEY")),
-    reason="needs a server with devices: set CLUSTER_HOST and CLIENT_API_KEY",
-)
+pytestmark = [
+    pytest.mark.browser,
+    pytest.mark.skipif(
+        not (os.environ.get("CLUSTER_HOST") and os.environ.get("CLIENT_API_KEY")),
+        reason="needs a server with devices: set CLUSTER_HOST and CLIENT_API_KEY",
+    ),
+]
 
 
 @pytest.fixture

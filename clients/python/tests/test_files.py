@@ -25,7 +25,10 @@ from cluster_client._dispatch._batch import Batch
 from cluster_client._dispatch._dispatcher import Dispatcher
 from cluster_client._files import _sharing
 
-pytestmark = pytest.mark.skipif(not all(REAL.values()), reason="needs devices: set CLUSTER_HOST and CLIENT_API_KEY")
+pytestmark = [
+    pytest.mark.browser,
+    pytest.mark.skipif(not all(REAL.values()), reason="needs devices: set CLUSTER_HOST and CLIENT_API_KEY"),
+]
 
 
 def write(files):

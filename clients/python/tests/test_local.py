@@ -22,7 +22,10 @@ from cluster_client._api._view import rendered
 
 psutil = pytest.importorskip("psutil")
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="only Linux lets tests move the user's directories")
+pytestmark = [
+    pytest.mark.browser,
+    pytest.mark.skipif(sys.platform != "linux", reason="only Linux lets tests move the user's directories"),
+]
 
 
 @pytest.fixture(autouse=True)

@@ -44,6 +44,7 @@ def test_readme_examples_pass_with_the_test_server(state: server.State, monkeypa
     not (os.environ.get("CLUSTER_HOST") and os.environ.get("CLIENT_API_KEY")),
     reason="needs a server with devices: set CLUSTER_HOST and CLIENT_API_KEY",
 )
+@pytest.mark.browser
 @pytest.mark.slow
 def test_readme_examples_pass_with_a_real_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)

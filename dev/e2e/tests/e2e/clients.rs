@@ -18,6 +18,8 @@ use crate::wine::Wine;
 const SKIPPED: &str = "SKIPPED [";
 /// The pytest marker expression (`-m`) that selects the Python tests for a default test run.
 const MAIN_PATHS: &str = "not (scientific or slow or full or faults or interpreters or platform)";
+/// The arguments of pytest-xdist: a process for each of the three slots that `.config/nextest.toml` gives such a test.
+const IN_PARALLEL: [&str; 2] = ["--numprocesses=3", "--dist=worksteal"];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn javascript_client_suite_passes() -> Result<()> {
@@ -30,26 +32,24 @@ fn worker_script_unit_tests_pass() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn python_client_suite_passes_from_a_to_g() -> Result<()> {
-    pass_python_files_but("*/test_[!a-g]*.py").await
+async fn python_tests_that_need_a_browser_pass() -> Result<()> {
+    let tests = pytest(&format!("{MAIN_PATHS} and browser"))?;
+    pass_with_workers(tests, None, forbidden_skips()?).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn python_client_suite_passes_from_h_to_z() -> Result<()> {
-    pass_python_files_but("*/test_[a-g]*.py").await
+#[test]
+fn python_tests_that_need_no_browser_pass() -> Result<()> {
+    pass(pytest_without_a_browser(MAIN_PATHS)?, forbidden_skips()?)
 }
 
-/// The suite is serial and takes minutes, so its halves run side by side.
-async fn pass_python_files_but(ignored: &str) -> Result<()> {
-    let mut tests = pytest(MAIN_PATHS)?;
-    tests.arg(format!("--ignore-glob={ignored}"));
-    // Skipped tests normally count as a failure. They are allowed if the environment has the oldest supported Python,
-    // on which the tests of newer features and packages cannot run.
+/// Skipped tests normally count as a failure. They are allowed if the environment has the oldest supported Python, on
+/// which the tests of newer features and packages cannot run.
+fn forbidden_skips() -> Result<Option<&'static str>> {
     let environment = artifacts::python_client_directory(&artifacts::target_dir()?);
     let is_oldest = environment
         .join(format!("lib/python{}", artifacts::OLDEST_PYTHON))
         .exists();
-    pass_with_workers(tests, None, (!is_oldest).then_some(SKIPPED)).await
+    Ok((!is_oldest).then_some(SKIPPED))
 }
 
 mod oldest_python {
@@ -76,6 +76,7 @@ mod oldest_python {
         let mut pytest = Command::new(environment.join("bin/pytest"));
         pytest
             .args(["-m", &format!("{MAIN_PATHS} and {markers}")])
+            .args(IN_PARALLEL)
             .env_remove("CLUSTER_HOST")
             .current_dir(artifacts::root().join("clients/python"));
         pass(pytest, None)
@@ -85,11 +86,18 @@ mod oldest_python {
 mod scientific {
     use super::*;
 
+    const EXTENDED: &str =
+        "(scientific or slow) and not (full or faults or interpreters or platform)";
+
     #[tokio::test(flavor = "multi_thread")]
-    async fn python_client_suite_passes() -> Result<()> {
-        let tests =
-            pytest("(scientific or slow) and not (full or faults or interpreters or platform)")?;
+    async fn python_tests_that_need_a_browser_pass() -> Result<()> {
+        let tests = pytest(&format!("{EXTENDED} and browser"))?;
         pass_with_workers(tests, Some(PackageMirror::scientific()?), SKIPPED).await
+    }
+
+    #[test]
+    fn python_tests_that_need_no_browser_pass() -> Result<()> {
+        pass(pytest_without_a_browser(EXTENDED)?, SKIPPED)
     }
 
     mod side_paths {
@@ -204,6 +212,12 @@ fn pytest(markers: &str) -> Result<Command> {
         .chain(env::split_paths(&inherited));
     pytest.env("PATH", env::join_paths(path)?);
     Ok(pytest)
+}
+
+fn pytest_without_a_browser(markers: &str) -> Result<Command> {
+    let mut tests = pytest(&format!("{markers} and not browser"))?;
+    tests.args(IN_PARALLEL).env_remove("CLUSTER_HOST");
+    Ok(tests)
 }
 
 pub(crate) async fn pass_with_workers(
