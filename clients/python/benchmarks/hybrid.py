@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from fleet_links import Links
-from hybrid_scripts import DEVICE_SLOWNESS, PROCESSES
+from hybrid_scripts import DEVICE_SLOWNESS, PROCESSES, call_lengths
 
 IS_BRIEF = "--brief" in sys.argv
 DEVICES, ROUND_TRIP = 1 if IS_BRIEF else 6, 0.04
@@ -36,7 +36,7 @@ OWN_MACHINE = (
 
 
 class Scenario(NamedTuple):
-    """A benchmark scenario: rounds of equal calls. The calls sleep, so that one machine can simulate all slots."""
+    """A benchmark scenario: rounds of calls. The calls sleep, so that one machine can simulate all slots."""
 
     title: str
     rounds: int
@@ -44,12 +44,19 @@ class Scenario(NamedTuple):
     seconds: float
     goal: float
     loses_devices: bool = False
+    #: See `call_lengths`.
+    order: str = "even"
 
     def ideal_seconds(self, slots: int = SLOTS) -> float:
-        """Returns the run time if each call goes to the local process or device slot that finishes it first."""
-        durations = [self.seconds] * PROCESSES + [self.seconds * DEVICE_SLOWNESS] * slots * (not self.loses_devices)
-        ends = (duration * count for duration in durations for count in range(1, self.calls + 1))
-        return self.rounds * heapq.nsmallest(self.calls, ends)[-1]
+        """Returns the run time if each call, in order, goes to the process or device slot that finishes it first."""
+        # For each slowness, a heap of the times at which its processes or slots become free.
+        free = {1: [0.0] * PROCESSES}
+        if not self.loses_devices:
+            free[DEVICE_SLOWNESS] = [0.0] * slots
+        for seconds in call_lengths(self.calls, self.seconds, self.order):
+            end, slowness = min((times[0] + slowness * seconds, slowness) for slowness, times in free.items())
+            heapq.heapreplace(free[slowness], end)
+        return self.rounds * max(map(max, free.values()))
 
 
 SCENARIOS = [

@@ -10,6 +10,7 @@ import importlib
 import json
 import math
 import multiprocessing
+import random
 import sys
 import time
 from collections.abc import Callable
@@ -125,12 +126,24 @@ def with_joblib(rounds: int, calls: list[float]) -> None:
         Parallel(PROCESSES)(map(delayed(sleep), calls))
 
 
-def loops(plan: list[tuple[str, int, int, float]]) -> list[float]:
-    """Runs the functions above that `plan` names, each with its rounds, calls and their length. Returns their times."""
+def call_lengths(calls: int, seconds: float, order: str) -> list[float]:
+    """Returns the length of each call of a loop. `seconds` is the longest."""
+    if order == "even":
+        return [seconds] * calls
+    if order == "skewed":
+        generator = random.Random(0)
+        return [min(seconds / 13 * generator.lognormvariate(0, 1), seconds) for _ in range(calls)]
+    growing = [seconds * (number / calls) ** 3 for number in range(calls)]
+    return sorted(growing, reverse=order == "falling")
+
+
+def loops(plan: list[tuple[str, int, int, float, str]]) -> list[float]:
+    """Runs the functions above that `plan` names, each with its rounds and `call_lengths`. Returns their times."""
     times = []
-    for name, rounds, calls, seconds in plan:
+    for name, rounds, calls, seconds, order in plan:
+        lengths = call_lengths(calls, seconds, order)
         began = time.monotonic()
-        globals()[name](rounds, [seconds] * calls)
+        globals()[name](rounds, lengths)
         times.append(time.monotonic() - began)
     return times
 
