@@ -546,6 +546,59 @@ def test_short_calls_reach_devices_in_batches_and_keep_their_own_arguments(state
     assert re.search(r"on 1 device, about ([\d.]+ times )?as fast as this machine alone\n", messages)
 
 
+OVERRUNNING_LOOPS = {
+    "plain": ("multiprocessing.Pool(1)", "pool.imap(late, range(60))"),
+    "chunks": ("ProcessPoolExecutor(1)", "pool.map(late, range(60), chunksize=2)"),
+    "own executor": ("ClusterExecutor(hybrid=True, local_workers=1)", "pool.map(late, range(60))"),
+}
+
+
+def run_overrunning(directory, kind, statement, *options, rounds=None):
+    """Repeats a loop `rounds` times, or until the result of a batch that has overrun is accepted."""
+    definitions = f"""
+        from cluster_client import ClusterExecutor
+
+        def late(number):
+            if is_device():
+                sys.modules["cluster_client._device._chunks"].BATCH_SECONDS = 0.005
+            time.sleep(0.003 if is_device() else 0.041)
+            {statement}
+            return number
+    """
+    pool, loop = OVERRUNNING_LOOPS[kind]
+    body = f"""
+        from cluster_client._hybrid._device_side import DeviceSide
+        overruns, requeue = [], DeviceSide._requeue_unstarted
+        DeviceSide._requeue_unstarted = lambda side, it, count: overruns.append(it) or requeue(side, it, count)
+        with {pool} as pool:
+            for count in range(1, 30):
+                assert list({loop}) == list(range(60))
+                has_overrun = any(it.result and it.work.attempt is None for it in overruns)
+                if count == {rounds} or (has_overrun and not {rounds}):
+                    break
+            else:
+                sys.exit("no batch has overrun")
+        print(count)
+    """
+    (*output, count), messages = run(directory, body, "--hybrid", *options, definitions=definitions)
+    return output, int(count), messages
+
+
+@pytest.mark.parametrize("kind", ["plain", pytest.param("own executor", marks=pytest.mark.slow)])
+def test_batch_that_overruns_hands_back_its_unstarted_calls_and_each_prints_once(state, directory, kind):
+    output, rounds, messages = run_overrunning(directory, kind, "print(f'{number}\\n', end='', flush=True)")
+    assert sorted(map(int, output)) == sorted([*range(60)] * rounds)
+    assert "run on this machine" not in messages
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["plain", "chunks"])
+def test_finished_calls_of_a_batch_that_overruns_are_kept_for_resuming(state, directory, kind):
+    _, rounds, _ = run_overrunning(directory, kind, "pass")
+    _, _, messages = run_overrunning(directory, kind, "pass", "--resume", rounds=rounds)
+    assert f"Reused {60 * rounds:,} of {60 * rounds:,} calls" in messages
+
+
 @pytest.mark.slow
 def test_pools_share_interpreters_unless_an_initializer_may_have_configured_a_library(state, directory):
     definitions = """

@@ -5,9 +5,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from cluster_client import ClusterError
 from cluster_client._hybrid._check import Check, Sample
 from cluster_client._hybrid._forecast import Forecast, Slots
 from cluster_client._hybrid._functions import Function
+from cluster_client._hybrid._work import Attempt, Sendable
 from cluster_client._results._comparison import compared
 
 
@@ -33,14 +35,16 @@ def offered(calls, seconds, slowness=(2,), slots=72, processes=4, **facts):
     forecast.remote.capacity, function.has_effects = slots, facts.get("has_effects", False)
     function.local.add(seconds)
     function.local.is_stale = facts.get("is_stale", False)
+    function.saved_seconds = facts.get("saved_seconds", 0)
     for factor in slowness:
         function.slowness.add(factor)
-    waiting = [SimpleNamespace(function=function, calls=1, goes_alone=False, number=n) for n in range(calls)]
+    waiting = [SimpleNamespace(function=function, calls=1, max_batch_size=calls, number=n) for n in range(calls)]
     return [[work.number for work in batch] for batch in forecast.offers(waiting, calls, 0)]
 
 
-def test_one_quick_device_result_does_not_offer_devices_the_tasks_that_local_processes_start_soon():
-    assert 2 < offered(100, 1, (2, 2, 0.1), slots=1, processes=1)[0][0] < 10
+def test_devices_get_the_last_tasks_until_they_have_helped_and_then_the_first_that_no_idle_process_takes():
+    assert offered(100, 1, slots=1, processes=1)[0] == [99]
+    assert offered(100, 1, slots=1, processes=1, saved_seconds=1)[0] == [1]
 
 
 @pytest.mark.parametrize(("calls", "seconds"), [(80, 10), (160, 0.5), (3000, 0.2), (10_000, 0.015)])
@@ -56,6 +60,16 @@ def test_devices_get_nothing_that_an_idle_process_can_take():
 
 def test_tasks_are_not_batched_by_the_timing_of_an_earlier_loop_or_if_their_files_must_be_kept():
     assert {*map(len, offered(800, 0.01, is_stale=True) + offered(800, 0.1, has_effects=True))} == {1}
+
+
+@pytest.mark.parametrize(
+    ("widths", "is_list", "values"), [([1, 1], True, [[]]), ([1, 1], True, [[1, 2, 3]]), ([1, 2], False, [1, 2])]
+)
+def test_result_with_no_task_or_too_many_or_a_part_of_one_is_malformed(widths, is_list, values):
+    attempt = Attempt([SimpleNamespace(function=None, calls=width, width=width) for width in widths])
+    attempt.fit_to(Sendable("the code", None, None, len(widths), is_list))
+    with pytest.raises(ClusterError, match="malformed"):
+        attempt.divide([(value, None) for value in values])
 
 
 def test_first_timing_of_a_loop_replaces_those_of_quite_another_length():

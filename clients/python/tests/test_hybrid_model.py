@@ -169,9 +169,12 @@ class World:
         if self.happens(0.1):
             attempt.set_exception(self.random.choice([Unreachable("lost"), CancelledError(), MemoryError()]))
         else:
-            values = [task.number if task.function is self.right else -1 for task in attempt.tasks]
+            tasks = attempt.tasks
+            if self.happens(0.3):  # The batch overruns.
+                tasks = tasks[: self.random.randint(1, len(tasks))]
+            values = [task.number if task.function is self.right else -1 for task in tasks]
             objection = "it overflowed" if self.happens(0.1) else None
-            attempt.set_result(Result(attempt.tasks, values, objection, is_refused=self.happens(0.05)))
+            attempt.set_result(Result(tasks, values, objection, is_refused=self.happens(0.05)))
 
     def cancel(self):
         if self.happens(0.3) and self.tasks and not (task := self.random.choice(self.tasks)).is_claimed:

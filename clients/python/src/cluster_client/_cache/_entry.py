@@ -387,5 +387,9 @@ class Entry:
         failed = [position for position, (_, error) in enumerate(outcomes) if error is not None]
         if len(failed) == len(outcomes):
             return
-        for label in self.labels(reader, failed):
+        finished = self
+        if self.is_batch:  # It may have handed back its last calls.
+            finished = self.select(range(sum(len(values) for values, error in outcomes if error is None)))
+            failed = []
+        for label in finished.labels(reader, failed):
             self.lookup.cache.store.keep(label, line["value"], line.get("digest"))

@@ -195,6 +195,7 @@ class ExactTasks:
         listener: Listener | None,
         *,
         needs_other_machine: bool,
+        is_divisible: bool,
     ) -> Task:
         """Creates a task that tries calls on a device in hybrid mode, where a local process may run them too.
 
@@ -207,7 +208,7 @@ class ExactTasks:
             raise CannotTravel(problem)
         self._warn_of_differences(definitions)
         reader = self.reader(name, definitions, parts)
-        sending = self.sending.for_attempts(needs_other_machine=needs_other_machine)
+        sending = self.sending.for_attempts(needs_other_machine=needs_other_machine, is_divisible=is_divisible)
         request = self._request(name, definitions, parts, reader.files)._replace(sending=sending)
         reader.listener = listener
         return Task(request, TentativeReader(reader), Submitted())

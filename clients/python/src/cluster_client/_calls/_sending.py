@@ -123,10 +123,12 @@ class Sending:
     needs_other_machine: bool = False
     #: Whether devices report the state that calls leave behind.
     watches_state: bool = False
+    #: Whether a device hands back the unstarted calls of a task that overruns.
+    stops_overruns: bool = False
     progress: MapProgress = field(default_factory=MapProgress)
     #: The blobs of those `files` that were given as bytes. Copies share them, so that each is hashed once.
     _fixed: dict[str, Blob] = field(default_factory=dict)
-    _for_attempts: dict[bool, Sending] = field(default_factory=dict, init=False)
+    _for_attempts: dict[tuple[bool, bool], Sending] = field(default_factory=dict, init=False)
 
     def __post_init__(self) -> None:
         for name, content in self.options.files.items():
@@ -137,13 +139,21 @@ class Sending:
     def is_private(self) -> bool:
         return is_private(self.options.fields)
 
-    def for_attempts(self, *, needs_other_machine: bool) -> Sending:
-        """Returns the variant for a hybrid run's attempts, in which devices run whole chunks and report state."""
-        if needs_other_machine not in self._for_attempts:
-            self._for_attempts[needs_other_machine] = replace(
-                self, may_split=False, watches_state=True, needs_other_machine=needs_other_machine
+    def for_attempts(self, *, needs_other_machine: bool, is_divisible: bool) -> Sending:
+        """Returns the variant for a hybrid run's attempts, in which devices report state.
+
+        `is_divisible` means that an attempt may end after any call. Devices that check each other must run the same.
+        """
+        key = needs_other_machine, is_divisible
+        if key not in self._for_attempts:
+            self._for_attempts[key] = replace(
+                self,
+                may_split=False,
+                watches_state=True,
+                needs_other_machine=needs_other_machine,
+                stops_overruns=is_divisible and self.options.is_captured,
             )
-        return self._for_attempts[needs_other_machine]
+        return self._for_attempts[key]
 
     def files(self) -> dict[str, Blob]:
         """Returns the blobs for `files=`, with their current content."""

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from .. import _current
+from ._chunks import until_overrun
 from ._concern import Concern, Item
 from ._files import DEVICE_TEMPORARY
 from ._state import Call, Monitor, Watch, shared_among
@@ -34,15 +35,19 @@ def run_batch(nesting_level: int, calls: Sequence[Call]) -> list[Any]:
         return call_each(calls)
 
 
-def call_each(calls: Sequence[Call], others: Sequence[Call] = ()) -> list[Any]:
-    """Runs a batch. `others` are calls of the same chunk, which only show which objects are shared."""
+def call_each(calls: Sequence[Call], others: Sequence[Call] = (), stops_overruns: bool = False) -> list[Any]:
+    """Runs a batch. `others` are calls of the same chunk, which only show which objects are shared.
+
+    With `stops_overruns`, it may return the values of only the first calls.
+    """
+    numbered = until_overrun if stops_overruns else enumerate
     # An item may have several batches. Once one has left state, the monitor keeps the evidence.
     if monitor and not monitor.possible_change():
         monitor.unchanged = monitor.watch or monitor.unchanged
         monitor.begin(calls, shared_among(calls, others))
     # Several calls would read each other's checkpoints, so they get none.
     with _current.running(None) if len(calls) > 1 else contextlib.nullcontext():
-        return [(monitor or Monitor()).call(position, call) for position, call in enumerate(calls)]
+        return [(monitor or Monitor()).call(position, call) for position, call in numbered(calls)]
 
 
 class Leftovers(Concern):

@@ -1,6 +1,8 @@
-"""Decides how many calls of a `map` chunk a device runs, if the client chose the chunk size automatically.
+"""Decides how many calls a device runs, if the client has put them together by a guess of their length.
 
-After a slow call, the device returns the chunk's remaining calls unrun, and the client resubmits them one by one. That
+A hybrid run's batch stops when it overruns, and its remaining tasks wait in the client's queue again.
+
+The automatic chunk of a `map` stops after a slow call, and the client resubmits its remaining calls one by one. That
 would leave the devices idle while the client is disconnected. So once several chunks of a job in a row were slow, the
 device reports the job as slow and runs its chunks to the end. If the client is connected, it then cancels the job and
 resubmits the unfinished chunks as single calls.
@@ -12,6 +14,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from time import monotonic
 from typing import Any
 
+#: A hybrid run's batch has *overrun* once it has run for this long.
+BATCH_SECONDS = 1.5
 _SLOW_SECONDS = 0.2
 #: A job counts as slow once this many of its chunks in a row have each had a slow call on this interpreter.
 _SLOW_ITEMS = 3
@@ -22,17 +26,30 @@ _MAX_JOBS = 256
 _streaks: dict[str, int] = {}
 
 
+def until_overrun(calls: Sequence[Any]) -> Iterator[tuple[int, Any]]:
+    """Yields `(position, call)` for the first call, and for the others that start within `BATCH_SECONDS`."""
+    deadline = monotonic() + BATCH_SECONDS
+    for numbered in enumerate(calls):
+        yield numbered
+        if monotonic() >= deadline:
+            return
+
+
 class ItemCalls:
     """The function calls that a device gets as one job item. Iterating over them may stop early after a slow call."""
 
     def __init__(self, calls: Sequence[Any], args: Mapping[str, Any]) -> None:
         self._calls, self._job = calls, args.get("maySplit")
+        self._stops_overruns = args.get("stopsOverruns")
 
     def __iter__(self) -> Iterator[tuple[int, Any]]:
         """Yields `(position, call)` for each call to run, and may stop after a slow one.
 
         The runner reports each call that was not yielded with null as its error, so that the client resubmits it.
         """
+        if self._stops_overruns:
+            yield from until_overrun(self._calls)
+            return
         if not self._job:
             yield from enumerate(self._calls)
             return

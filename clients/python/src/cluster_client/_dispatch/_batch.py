@@ -153,6 +153,7 @@ class Batch:
         calls |= {"types": [it.__qualname__ for it in options.result_types]} if options.result_types else {}
         calls |= {"maySplit": uuid.uuid4().hex} if sending.may_split else {}
         calls |= {"watchesState": True} if sending.watches_state else {}
+        calls |= {"stopsOverruns": True} if sending.stops_overruns else {}
         calls |= {"maxTasks": sending.task_limit.max_tasks} if sending.task_limit else {}
         job = {
             "language": "python",

@@ -22,8 +22,6 @@ from ._work import Attempt, Sendable, State, Work
 _MAX_OFFERS = 256
 #: Each job has a cost on the server and on every device, so more batches wait until this share of the slots is free.
 _REFILL_SHARE = 0.25
-#: A function's tasks do not count as trivial until devices have had none of them for this long.
-_QUEUED_SECONDS = 2.0
 #: The user is told that a function has too few tasks for devices once it has run for this long.
 _FEW_TASKS_SECONDS = 5.0
 #: joblib submits tasks only on demand. It is asked to keep this many unfinished tasks for each local process, in
@@ -129,6 +127,7 @@ class DeviceSide:
                 if len(offers) == min(free, _MAX_OFFERS):
                     self._host.wake()
                     break
+            forecast.revise(now)
         for attempt in offers:
             self._pack_and_start(attempt)
 
@@ -137,8 +136,6 @@ class DeviceSide:
         with queue.lock:
             now = self._host.now()
             queue.forecast.revise(now)
-            for attempt in queue.forecast.remote:
-                attempt.function.queued_until = now + _QUEUED_SECONDS
             latest = next(reversed(queue.works), None)
             if latest and queue.forecast.remote:
                 queue.batch_size = queue.forecast.batch_size(latest, now)
@@ -336,9 +333,11 @@ class DeviceSide:
             result = attempt.future.result()
             if attempt.sample and result.objection:
                 result.judge(is_sample=True)
+            finished = []
             if not result.objection:
-                for each, own in attempt.divide([(it, None) for it in result.values]):
-                    each.check(own)
+                finished = attempt.divide([(it, None) for it in result.values])
+            for each, own in finished:
+                each.check(own)
         except BaseException as error:
             self._leave_to_local_processes(attempt, error)
             return
@@ -351,8 +350,11 @@ class DeviceSide:
             function.failures = 0
             forecast = self._queue.forecast
             seconds = forecast.remote.finish(attempt, ended_at)
+            has_overrun = 0 < len(finished) < len(attempt.works)
+            if has_overrun:
+                self._requeue_unstarted(attempt, len(finished))
             if seconds is not None:
-                function.slowness.add(forecast.slowness(attempt, seconds, ended_at))
+                forecast.add_remote(attempt, seconds, ended_at)
             attempt.expected_at = ended_at
             seconds = forecast.typical_seconds(function, ended_at)
         function.has_effects = function.has_effects or result.has_effects
@@ -361,10 +363,19 @@ class DeviceSide:
             function.sampled_seconds += seconds * attempt.calls
             attempt.sample.remote.append(result.values)
         else:
-            if seconds * attempt.planned_calls >= CHEAP_SECONDS:  # Otherwise a full batch would have cost less.
+            is_full = seconds * attempt.planned_calls >= CHEAP_SECONDS and not has_overrun
+            if is_full:  # Otherwise a full batch would have cost less for each call.
                 function.overhead.add((attempt.cpu_seconds + result.cpu_seconds) / attempt.calls)
             attempt.result = result
             self._awaiting_comparison.append(attempt)
+
+    def _requeue_unstarted(self, attempt: Attempt, finished: int) -> None:
+        """Takes back the tasks of a batch that has overrun, for batches no larger than the part that has fitted."""
+        unstarted = attempt.works[finished:]
+        for work in unstarted:
+            work.max_batch_size = finished
+        self._queue.release(unstarted)
+        attempt.shorten(finished)
 
     def _accept_compared_results(self) -> None:
         held = self._awaiting_comparison
@@ -433,7 +444,7 @@ class DeviceSide:
             function = work.function
             if reason and len(attempt.works) > 1:
                 for each in attempt.works:
-                    each.goes_alone = True
+                    each.max_batch_size = 1
             elif reason and (is_open or has_succeeded_here):
                 function.failures += 1
                 work.objection = reason

@@ -6,6 +6,10 @@ work. It is applied again whenever a task ends, so neither the length of a call 
 Sending a batch to an idle slot cannot delay the program, because a local process can still take it over. So that
 decision assumes the best speed that devices have recently had. Waiting for a device can delay the program, so that
 decision assumes their median speed, and all waits together risk no more time than devices have already saved.
+
+Both sides take tasks from the front of the queue. They therefore run calls of similar length at any time, also if calls
+grow or shrink during a loop, so that the recent local calls are a fair measure for those on devices. Until devices have
+helped, they get tasks from the end instead, because they may load for longer than processes need to reach the first.
 """
 
 from __future__ import annotations
@@ -14,7 +18,6 @@ import heapq
 import math
 from collections.abc import Hashable, Iterator
 from functools import cache, partial
-from itertools import takewhile
 from typing import Generic, TypeVar
 
 from ._functions import CHEAP_SECONDS, WORTH_LOADING_SECONDS, Function
@@ -43,14 +46,14 @@ _MIN_TIME_PER_OVERHEAD = 4
 #: measurements are too high, because they include imports.
 _ASSUMED_OVERHEAD_SECONDS = 50e-6
 _MIN_OVERHEADS = 5
-#: Devices get tasks from so far back in the queue that local processes would need this many times the devices' usual
-#: response time to reach them. Taking tasks from the very end would be as fast overall, but a program that reads
-#: results in order would then get them at the pace of this machine alone.
-_HEAD_START_FACTOR = 3
 #: Devices that have seemed too slow get one batch after this long, to find out whether they still are.
 _RETRY_SECONDS = 2.0
 #: A local process stops waiting for a device's result once it is late by this fraction of the batch's local run time.
 _OVERDUE_FRACTION = 0.5
+#: One that has other tasks takes those instead, until the batch has taken this many times its forecast, plus this long.
+#: It may just have longer calls, but a program that reads results in order is waiting for it.
+_STUCK_FACTOR = 3
+_STUCK_SECONDS = 1.0
 
 
 class Slots(Generic[_K]):
@@ -141,10 +144,12 @@ class Forecast:
         """Like `call_seconds`, but one long call counts only until another of this loop has ended."""
         return (not function.local.is_stale and function.local.mean) or self.call_seconds(function, now)
 
-    def slowness(self, attempt: Attempt, seconds: float, now: float) -> float:
-        """Converts an attempt's duration to a multiple of its local run time."""
-        local = attempt.calls * self.typical_seconds(attempt.function, now)
-        return max(seconds - _TRANSIT_SECONDS, seconds / 2, 0) / local
+    def add_remote(self, attempt: Attempt, seconds: float, now: float) -> None:
+        """Records an attempt's duration, as a multiple of its local run time."""
+        function = attempt.function
+        local = attempt.calls * self.typical_seconds(function, now)
+        function.slowness.add(max(seconds - _TRANSIT_SECONDS, seconds / 2, 0) / local)
+        function.timed_batch_seconds = local
 
     def batch_size(self, work: Work, now: float, tasks: float = math.inf) -> int:
         """The number of tasks like this one that a device should get together, if there are `tasks` in all."""
@@ -184,6 +189,7 @@ class Forecast:
             heapq.heappush(free, max(end, now))
             if slowness is not None:
                 attempt.expected_at = end
+                attempt.stuck_at = began + _STUCK_FACTOR * (end - began) + _STUCK_SECONDS
                 attempt.overdue_at = end + _TRANSIT_SECONDS + _OVERDUE_FRACTION * seconds
         return free
 
@@ -210,14 +216,13 @@ class Forecast:
             if usual is None:
                 if function.total_local_seconds + local_end < WORTH_LOADING_SECONDS:
                     return
-            elif delay + self._hoped_slowness(function, usual) * size * mean < local_end:
-                head_start = _HEAD_START_FACTOR * (delay + usual * size * mean)
-                position = min(position, math.ceil(head_start / mean) * processes)
+            elif delay + self._hoped_seconds(function, usual, size * mean) < local_end:
+                if function.has_helped:
+                    position = idle_processes
             elif self.remote or now < function.last_sent_to_device_at + _RETRY_SECONDS:
                 return
             first = waiting[position]
-            others = waiting[position + 1 : position + min(self.batch_size(first, now, tasks), spare)]
-            batch = [first, *takewhile(partial(_may_join, first), others)]
+            batch = _batch_from(waiting[position : position + min(self.batch_size(first, now, tasks), spare)])
             del waiting[position : position + len(batch)]
             seconds = seconds_of(first.function) * sum(work.calls for work in batch)
             backlog -= seconds
@@ -225,11 +230,17 @@ class Forecast:
             function.last_sent_to_device_at = now
             yield batch
 
-    def _hoped_slowness(self, function: Function, usual: float) -> float:
-        """A batch for an idle slot cannot delay the program, so it is judged by the devices' best recent speed."""
+    def _hoped_seconds(self, function: Function, usual: float, seconds: float) -> float:
+        """The time that a device would take for `seconds` of local work.
+
+        A batch for an idle slot cannot delay the program, so it is judged by the devices' best recent speed. What they
+        have lost on a shorter batch may have been a fixed cost.
+        """
         if self.remote.is_full:
-            return usual
-        return min(function.slowness.latest)
+            return usual * seconds
+        best = min(function.slowness.latest)
+        timed = min(seconds, function.timed_batch_seconds)
+        return best * timed + min(best, 1) * (seconds - timed)
 
     def is_faster_here(self, attempt: Attempt, now: float) -> bool:
         """Whether the local processes would finish a batch before its device does."""
@@ -237,7 +248,14 @@ class Forecast:
         return now + self.typical_seconds(attempt.function, now) * attempt.calls / processes < attempt.expected_at
 
 
-def _may_join(first: Work, other: Work) -> bool:
-    return (
-        other.function is first.function and other.calls <= first.calls and not (first.goes_alone or other.goes_alone)
-    )
+def _batch_from(works: list[Work]) -> list[Work]:
+    """Returns the first task, and as many of those that follow it as may go with it."""
+    first = works[0]
+    limit = first.max_batch_size
+    batch = [first]
+    for work in works[1:]:
+        limit = min(limit, work.max_batch_size)
+        if len(batch) >= limit or work.function is not first.function or work.calls > first.calls:
+            break
+        batch.append(work)
+    return batch

@@ -12,8 +12,8 @@ from typing import Any
 from .._pickling._program import Packed
 from .._results._comparison import Field
 
-#: A shorter task is *trivial*: it goes straight to a local process, and is neither timed nor observed, unless so many
-#: wait that devices can take them in batches.
+#: A shorter task is *trivial*: it goes straight to a local process, and is neither timed nor observed. The limit is
+#: lower if devices could take such tasks in batches.
 CHEAP_SECONDS = 0.02
 #: After a task that took this long, `_TIMED_AFTER_SLOW` tasks are timed even if they seem trivial, since slow ones may
 #: hide among them.
@@ -81,8 +81,9 @@ class Function:
         self.name = name
         #: The time per call in a local process.
         self.local = Durations()
-        #: The time on a device as a multiple of the local time, which stays valid when the length of calls changes.
+        #: The time on a device as a multiple of the local time, and the local time of the latest batch among those.
         self.slowness = Durations(64)
+        self.timed_batch_seconds = float("inf")
         #: The CPU time that this machine spends on serialising a call for a device and on decoding its result.
         self.overhead = Durations()
         #: The wall-clock time that the local processes have spent on the function.
@@ -106,8 +107,6 @@ class Function:
         self.objection: str | None = None
         #: The most tasks that were unfinished at once.
         self.most_tasks = 0
-        #: No task counts as trivial before this time.
-        self.queued_until = -float("inf")
         #: No task counts as trivial until this many more were timed.
         self.timed_tasks_due = 0
         #: The local run time of the attempts on devices: of all, and of those that only served a comparison.
@@ -120,6 +119,11 @@ class Function:
     @property
     def stays_local(self) -> bool:
         return self.is_banned or self.failures >= _MAX_FAILURES
+
+    @property
+    def has_helped(self) -> bool:
+        """Whether devices have saved time with this function, and may go on."""
+        return self.saved_seconds > 0 and not self.stays_local
 
     @property
     def may_batch(self) -> bool:
@@ -143,12 +147,12 @@ class Function:
         else:
             self.timed_tasks_due = max(self.timed_tasks_due - 1, 0)
 
-    def is_trivial(self, calls: int, now: float) -> bool:
+    def is_trivial(self, calls: int, limit_seconds: float) -> bool:
         mean = self.local.mean
-        is_short = mean is not None and mean * calls < CHEAP_SECONDS
-        return is_short and not self.timed_tasks_due and now >= self.queued_until
+        is_short = mean is not None and mean * calls < limit_seconds
+        return is_short and not self.timed_tasks_due
 
-    def take_bypass(self, now: float, processes: int) -> bool:
+    def take_bypass(self, now: float, pace_seconds: float) -> bool:
         """Whether one more trivial task may skip the queue. If they have fallen behind, the timings are discarded."""
         latest = now + _BYPASS_SLACK_SECONDS
         until = latest if self._bypass_until is None else self._bypass_until
@@ -157,7 +161,7 @@ class Function:
             self.timed_tasks_due = _TIMED_AFTER_DELAY
             self.local.clear()
             return False
-        self._bypass_until = min(until + CHEAP_SECONDS / processes, latest)
+        self._bypass_until = min(until + pace_seconds, latest)
         return True
 
 

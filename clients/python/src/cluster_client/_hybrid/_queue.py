@@ -6,16 +6,18 @@ Devices work on tasks that are still in the queue, so their attempts can always 
 
 from __future__ import annotations
 
+import bisect
+import itertools
 import threading
-from collections import Counter, OrderedDict
+from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import Future
-from itertools import islice
+from operator import attrgetter
 from typing import Any, Protocol
 
 from .._results._reading import TentativeResult
 from ._forecast import MIN_TASK_SECONDS, Forecast
-from ._functions import Function
+from ._functions import CHEAP_SECONDS, Function
 from ._work import TRANSITIONS, Attempt, State, Work
 
 #: A pool's input is read ahead by this many tasks or bytes, so that devices have tasks to choose from. That is about as
@@ -26,10 +28,6 @@ _AHEAD_BYTES = 32 << 20
 #: to this many tasks for each local process and each device slot.
 _SHORT_QUEUE_TASKS_PER_SLOT = 4
 _MAX_AHEAD_TASKS = 10_000
-#: Only the queue shows how much work is waiting. So while there are devices, trivial tasks enter it for
-#: `_PROBE_SECONDS` after each `_PROBE_PAUSE_SECONDS`.
-_PROBE_SECONDS = 0.1
-_PROBE_PAUSE_SECONDS = 1.0
 
 
 #: Gets the reason why devices have failed, and returns the lines that tell the user what to do about it.
@@ -70,6 +68,7 @@ class Host(Protocol):
 
 LOCAL = "local"
 DEVICES = "devices"
+_position_of = attrgetter("position")
 
 
 class SharedQueue:
@@ -89,7 +88,11 @@ class SharedQueue:
         self.forecast = Forecast(processes)
         #: All unfinished tasks, and those that are `QUEUED` or `OFFERED`.
         self.works: dict[Work, None] = {}
-        self.waiting: OrderedDict[Work, None] = OrderedDict()
+        self.waiting: set[Work] = set()
+        #: The `QUEUED` tasks by their position, and the batches of the `OFFERED` ones.
+        self._queued: list[Work] = []
+        self._offered: dict[Attempt, None] = {}
+        self._positions = itertools.count()
         #: The waiting tasks that are followers of a local one. Nothing else may complete them.
         self.reserved: set[Work] = set()
         #: The `DEVICE_ONLY` tasks that have no attempt yet.
@@ -138,18 +141,27 @@ class SharedQueue:
             limit = self.capacity
         return len(self.waiting) - len(self.reserved) >= limit
 
-    def is_trivial(self, function: Function, calls: int) -> bool:
-        """With devices, a new pool first times a task, because those that skip the queue are lost to devices."""
-        return function.is_trivial(calls, self.host.now()) and bool(self._ended_local_tasks or not self.host.slots)
+    def is_trivial(self, function: Function, calls: int, is_one_of_few: bool = False) -> bool:
+        """With devices, a new pool first times a task, because those that skip the queue are lost to devices.
 
-    def bypass(self, function: Function, calls: int) -> bool:
-        """Whether a trivial task may skip this queue now."""
-        now = self.host.now()
-        may_be_sent = (function.local.mean or 0) * calls >= MIN_TASK_SECONDS and not function.stays_local
-        if may_be_sent and self.host.slots and now >= function.queued_until + _PROBE_PAUSE_SECONDS:
-            function.queued_until = now + _PROBE_SECONDS
+        `is_one_of_few` means that the loop has only a few such tasks for each process.
+        """
+        if self.host.slots and not self._ended_local_tasks:
             return False
-        if self.waiting or self.host.cancellation() or not function.take_bypass(now, self.processes):
+        return function.is_trivial(calls, self._trivial_seconds(function, is_one_of_few))
+
+    def _trivial_seconds(self, function: Function, is_one_of_few: bool) -> float:
+        """Only the queue shows how much work is waiting, so a task that devices might take must enter it."""
+        if self.host.slots and not (function.stays_local or is_one_of_few):
+            return MIN_TASK_SECONDS
+        return CHEAP_SECONDS
+
+    def bypass(self, function: Function, calls: int, is_one_of_few: bool = False) -> bool:
+        """Whether a trivial task may skip this queue now."""
+        if self.waiting or self.host.cancellation():
+            return False
+        pace_seconds = self._trivial_seconds(function, is_one_of_few) / self.processes
+        if not function.take_bypass(self.host.now(), pace_seconds):
             return False
         with self.lock:
             self._bypassed_calls[function] += calls
@@ -173,13 +185,21 @@ class SharedQueue:
         now = self.host.now()
         attempt = work.attempt
         if state is State.QUEUED and before is not State.OFFERED:
-            self.works[work] = self.waiting[work] = None
-            self.waiting.move_to_end(work, last=before is State.NEW)
+            self.works[work] = None
+            self.waiting.add(work)
             self._queued_bytes += work.size
         elif state not in (State.QUEUED, State.OFFERED) and work in self.waiting:
-            del self.waiting[work]
+            self.waiting.remove(work)
             self.reserved.discard(work)
             self._queued_bytes -= work.size
+        if before is State.QUEUED:
+            del self._queued[bisect.bisect_left(self._queued, work.position, key=_position_of)]
+        if state is State.QUEUED:
+            bisect.insort(self._queued, work, key=_position_of)
+        if attempt and before is State.OFFERED:
+            self._offered.pop(attempt, None)
+        if attempt and state is State.OFFERED:
+            self._offered[attempt] = None
         if before is State.LOCAL:
             self.forecast.local.remove(work, now)
         if state is State.LOCAL:
@@ -248,6 +268,7 @@ class SharedQueue:
                 self._busy_since = self.host.now()
                 function.local.is_stale = True
             for work in works:
+                work.position = next(self._positions)
                 self.move(work, State.QUEUED)
             function.most_tasks = max(function.most_tasks, len(self.works))
         self.host.wake()
@@ -284,14 +305,24 @@ class SharedQueue:
         # A single process must make its calls in order, so nothing may overtake followers that it has not run yet.
         if local.capacity == 1 and self.reserved:
             return None, None
+        due = [attempt.works for attempt in self._offered if not attempt.may_be_passed(now)]
+        candidates = filter(None, map(self._first_unreserved, [self._queued, *due]))
+        first = min(candidates, key=_position_of, default=None)
+        if first or local.is_full:
+            return first, None
+        return self._task_from_devices(now)
+
+    def _task_from_devices(self, now: float) -> tuple[Work | None, float | None]:
+        """Like `_next_local_task`, for an idle process when devices have all waiting tasks."""
         awaited: dict[Attempt, Work] = {}
-        for work in self.waiting:
-            if work.attempt in awaited or work in self.reserved:
+        for attempt in self._offered:
+            work = self._first_unreserved(attempt.works)
+            if work is None:
                 continue
-            if not (work.attempt and self._may_wait_for(work.attempt, now)):
+            if not self._may_wait_for(attempt, now):
                 return work, None
-            awaited[work.attempt] = work
-        if not awaited or local.is_full:
+            awaited[attempt] = work
+        if not awaited:
             return None, None
         last = max(awaited, key=lambda it: it.expected_at)
         if self.forecast.is_faster_here(last, now):
@@ -301,6 +332,9 @@ class SharedQueue:
             return None, None
         self._next_wake_at = deadline
         return None, deadline
+
+    def _first_unreserved(self, works: Sequence[Work]) -> Work | None:
+        return next((work for work in works if work not in self.reserved), None)
 
     def _wake_for_deadline(self) -> None:
         self._next_wake_at = -float("inf")
@@ -321,7 +355,7 @@ class SharedQueue:
             # The attempt is cut short, so its time is only a lower bound. But that already exceeds the forecast.
             seconds = self.forecast.remote.remove(attempt, now)
             if seconds is not None:
-                work.function.slowness.add(self.forecast.slowness(attempt, seconds, now))
+                self.forecast.add_remote(attempt, seconds, now)
         return self.move(work, State.LOCAL)
 
     def end_local(
@@ -398,7 +432,7 @@ class SharedQueue:
         with self.lock:
             among: Collection[Work] = self.works
             if only_waiting:
-                among = self.waiting.keys() - self.reserved
+                among = self.waiting - self.reserved
             dropped = [work for work in works if work in among]
             attempts = [attempt for work in dropped for attempt in self.move(work, State.DONE)]
         self.host.abandon(attempts)
@@ -425,4 +459,4 @@ class SharedQueue:
 
     def unassigned(self) -> list[Work]:
         """The tasks near the front that no device is working on or has failed at. The caller holds the lock."""
-        return [work for work in islice(self.waiting, self.capacity) if not (work.attempt or work.objection)]
+        return [work for work in self._queued[: self.capacity] if not work.objection]

@@ -99,7 +99,9 @@ class HybridTasks(ExactTasks):
         task.unpacked = partial(self.function, *arguments, **named), error
         return task
 
-    def sendable(self, request: Request, listener: Listener | None, *, needs_other_machine: bool) -> Sendable:
+    def sendable(
+        self, request: Request, listener: Listener | None, *, needs_other_machine: bool, is_divisible: bool
+    ) -> Sendable:
         super().check(request.definitions)
         new_attempt = partial(
             self.attempt,
@@ -108,6 +110,7 @@ class HybridTasks(ExactTasks):
             request.parts,
             listener,
             needs_other_machine=needs_other_machine,
+            is_divisible=is_divisible,
         )
         return Sendable(identities_of(request.definitions), None, new_attempt)
 
@@ -163,7 +166,12 @@ class _Work(Work):
         works = [self, *takewhile(self._goes_with, others)]
         calls = [*fitting(work.request.parts[1:] for work in works)]
         request = self.request._replace(parts=[self.request.parts[0], *chain.from_iterable(calls)])
-        sendable = self.factory.sendable(request, self.listener, needs_other_machine=self._run.needs_other_machine)
+        sendable = self.factory.sendable(
+            request,
+            self.listener,
+            needs_other_machine=self._run.needs_other_machine,
+            is_divisible=all(work.width == 1 for work in works),
+        )
         return sendable._replace(tasks=len(calls))
 
     def _goes_with(self, other: _Work) -> bool:

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import enum
 import math
+import sys
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
 from itertools import islice
@@ -16,6 +17,8 @@ from .._results._reading import TentativeResult
 from .._support._task import Outcome
 from ._check import Check, Sample
 from ._functions import Function
+
+_MALFORMED = "A device returned a malformed result"
 
 
 class State(enum.Enum):
@@ -77,6 +80,8 @@ class Attempt:
     #: The forecast time of the result, and the time after which local processes no longer wait for it.
     expected_at: float = math.inf
     overdue_at: float = math.inf
+    #: The time after which they take the tasks even if they have others.
+    stuck_at: float = -math.inf
     #: When a local process first left the tasks to the device.
     awaited_since: float | None = None
 
@@ -86,36 +91,49 @@ class Attempt:
         self._is_list = False
         self.calls = self.planned_calls = sum(work.calls for work in self.works)
 
+    def may_be_passed(self, now: float) -> bool:
+        """Whether local processes may take later tasks first. They keep the order until devices have helped."""
+        return now < self.stuck_at and self.function.has_helped
+
     def fit_to(self, sendable: Sendable) -> None:
-        del self.works[sendable.tasks :]
-        self.calls = sum(work.calls for work in self.works)
+        self.shorten(sendable.tasks)
         self._is_list = sendable.is_list
 
-    def divide(self, outcomes: list[Outcome]) -> Iterator[tuple[Work, list[Outcome]]]:
-        """Pairs each task with its part of a result."""
+    def shorten(self, tasks: int) -> None:
+        del self.works[tasks:]
+        self.calls = sum(work.calls for work in self.works)
+
+    def divide(self, outcomes: list[Outcome]) -> list[tuple[Work, list[Outcome]]]:
+        """Pairs each task that has run with its part of a result. A batch that overruns hands back its last tasks."""
         if self._is_list:
             values = outcomes[0][0]
-            check_list(values, len(self.works))
+            if type(values) is not list or not 0 < len(values) <= len(self.works):
+                raise ClusterError(_MALFORMED)
             outcomes = [(value, None) for value in values]
         remaining = iter(outcomes)
-        return ((work, [*islice(remaining, work.width)]) for work in self.works)
+        parts = [(work, own) for work in self.works if (own := [*islice(remaining, work.width)])]
+        if any(len(own) < work.width for work, own in parts):
+            raise ClusterError(_MALFORMED)
+        return parts
 
 
 def check_list(value: object, length: int) -> None:
     if type(value) is not list or len(value) != length:
-        raise ClusterError("A device returned a malformed result")
+        raise ClusterError(_MALFORMED)
 
 
 class Work(ABC):
     """A task: one or more calls of a function, which run together, locally or on a device."""
 
     state = State.NEW
+    #: The number of tasks that have entered its queue before it.
+    position = 0
     attempt: Attempt | None = None
     sample: Sample | None = None
     #: Why a device has failed at the task, which then runs locally.
     objection: str | None = None
-    #: Whether a batch with this task has failed. It is then sent by itself, to find the task at fault.
-    goes_alone = False
+    #: The most tasks in a batch with this one. It is lowered once such a batch has overrun, or has failed.
+    max_batch_size = sys.maxsize
     #: The number of values that a device returns for the task.
     width = 1
     #: Why the task is `DEVICE_ONLY`.

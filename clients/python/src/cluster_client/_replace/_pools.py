@@ -27,6 +27,8 @@ _Task = tuple[int, int, Any, Any, Any]
 #: A pool that lacks one of these private attributes runs its tasks locally.
 _REQUIRED_ATTRIBUTES = ("_taskqueue", "_cache", "_outqueue", "_task_handler", "_result_handler", "_processes")
 _POLL_SECONDS = 0.25
+#: The pool's own default for a map.
+_CHUNKS_PER_PROCESS = 4
 #: A map without `chunksize` is divided into about `_MIN_PIECES`, or `_PIECES_PER_SLOT` per process and device slot.
 _MIN_PIECES = 256
 _PIECES_PER_SLOT = 16
@@ -34,10 +36,10 @@ _PIECES_PER_SLOT = 16
 _MIN_PIECE_SECONDS = 0.15
 #: The most bytes that are pickled again for all pieces of a map, such as its function.
 _MAX_REPEATED_BYTES = 32 << 20
-#: The pool's pipe must not fill with tasks that only seem trivial. So one in every `_MARKER_STRIDE` for each process is
-#: followed to its end, and at most `_MAX_MARKERS` of those are unfinished.
-_MARKER_STRIDE = 8
-_MAX_MARKERS = 3
+#: The pool's pipe must not fill with tasks that only seem trivial. So one in every `MARKER_STRIDE` for each process is
+#: followed to its end, and at most `MAX_MARKERS` of those are unfinished.
+MARKER_STRIDE = 2
+MAX_MARKERS = 3
 
 
 def attach_to_pool(pool: Any, shared: SharedPool) -> SharedPool | None:
@@ -102,8 +104,8 @@ class _TaskQueueGate:
         self._read_condition: Callable[[], object] = bool
         #: The keys of our own entries among the pool's jobs, which count from zero.
         self._keys = itertools.count(-1, -1)
-        self._markers = threading.Semaphore(_MAX_MARKERS)
-        self._is_marker = itertools.cycle([False] * (_MARKER_STRIDE * pool._processes - 1) + [True])
+        self._markers = threading.Semaphore(MAX_MARKERS)
+        self._is_marker = itertools.cycle([False] * (MARKER_STRIDE * pool._processes - 1) + [True])
         self._ended_tasks = 0
         #: The outcomes that other threads have for the result thread, and whether it was told of them.
         self._outcomes: deque[tuple[int, int, tuple[bool, Any]]] = deque()
@@ -204,7 +206,8 @@ class _TaskQueueGate:
 
     def _bypassing(self, tasks: _TaskInput) -> Iterator[_Task]:
         for task in tasks:
-            if not self._shared.bypass(*tasks.measure(task, self._shared.run.function)):
+            function, calls = tasks.measure(task, self._shared.run.function)
+            if not self._shared.bypass(function, calls, self._is_one_of_few(task)):
                 tasks.put_back(task)
                 return
             self._ended_tasks += 1
@@ -213,6 +216,14 @@ class _TaskQueueGate:
                 key = self._expect(self._end_marker, *task[:2])
                 task = key, key, *task[2:]
             yield task
+
+    def _is_one_of_few(self, task: _Task) -> bool:
+        """Whether the task is of a map with no more chunks than by default."""
+        result = self._jobs.get(task[0])
+        size = getattr(result, "_chunksize", None)
+        if size is None or type(result._value) is not list:
+            return False
+        return bool(len(result._value) <= _CHUNKS_PER_PROCESS * self._shared.queue.processes * size)
 
     def _read_inputs(self) -> None:
         while self._wait_until(lambda: self._inputs):
@@ -228,9 +239,10 @@ class _TaskQueueGate:
                 calls = calls_in(*task[2:])
                 function = shared.run.function(calls.chunk.function)
                 # A task that `bypass` has just refused comes back here, and must then enter the queue.
-                tries_bypass = not tries_bypass and shared.is_trivial(function, len(calls.chunk.items))
+                is_trivial = partial(shared.is_trivial, function, len(calls.chunk.items), self._is_one_of_few(task))
+                tries_bypass = not tries_bypass and is_trivial()
                 if tries_bypass:
-                    self._wait_until(partial(self._is_decided, function, len(calls.chunk.items)))
+                    self._wait_until(partial(self._is_decided, is_trivial))
                     tasks.put_back(task)
                     is_returned = threading.Event()
                     self._tasks.put((self._trivial_tasks(tasks, is_returned), None))
@@ -247,9 +259,9 @@ class _TaskQueueGate:
             if not self._wait_until(is_ready):
                 return
 
-    def _is_decided(self, function: Function, calls: int) -> bool:
+    def _is_decided(self, is_trivial: Callable[[], bool]) -> bool:
         """A trivial task must not overtake those in the shared queue, but joins them if devices begin to take them."""
-        return not (self._shared.queue.waiting and self._shared.is_trivial(function, calls))
+        return not (self._shared.queue.waiting and is_trivial())
 
     def _has_space(self, function: Function, tasks: _TaskInput) -> bool:
         return not self._shared.queue.is_full(function, is_eager=tasks.is_single)
@@ -274,7 +286,7 @@ class _TaskQueueGate:
         if not (hasattr(result, "_chunksize") and type(result._value) is list):
             return None
         count = len(result._value)
-        if self._max_tasks or not 1 < len(chunk.items) == -(-count // (4 * processes)):
+        if self._max_tasks or not 1 < len(chunk.items) == -(-count // (_CHUNKS_PER_PROCESS * processes)):
             return None
         try:
             # The items often share a large object, which is pickled for each piece like the function.
@@ -282,16 +294,25 @@ class _TaskQueueGate:
         except Exception:
             return None
 
+        earlier_seconds = function.local.mean
+
         def size() -> int:
-            slots = processes + (run.slots or 0)
-            even = -(-count // max(_MIN_PIECES, _PIECES_PER_SLOT * slots))
-            # The mean may be that of an earlier map with shorter calls, so each slot still gets several pieces.
-            timed = min(int(_MIN_PIECE_SECONDS / (function.local.mean or 1)), -(-count // (4 * slots)))
             if function.stays_local:
                 return count
-            return max(least, even, timed)
+            seconds = function.local.mean
+            if run.slots:  # A piece is never split again, and the first calls of a map may be its shortest.
+                seconds = earlier_seconds
+            return max(least, piece_size(count, processes + (run.slots or 0), seconds))
 
         return Division(size)
+
+
+def piece_size(count: int, slots: int, call_seconds: float | None) -> int:
+    """The number of calls in each piece of a map of `count` calls. `slots` includes the local processes."""
+    even = -(-count // max(_MIN_PIECES, _PIECES_PER_SLOT * slots))
+    # The time may be that of an earlier map with shorter calls, so each slot still gets several pieces.
+    timed = min(int(_MIN_PIECE_SECONDS / (call_seconds or 1)), -(-count // (4 * slots)))
+    return max(even, timed)
 
 
 class _Owner(NamedTuple):

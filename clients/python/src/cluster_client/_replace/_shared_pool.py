@@ -103,12 +103,13 @@ class SharedPool:
     def resumes(self) -> bool:
         return bool(self._cache and self._cache.reuses)
 
-    def is_trivial(self, function: Function, calls: int) -> bool:
+    def is_trivial(self, function: Function, calls: int, is_one_of_few: bool = False) -> bool:
         """Whether a task is so short that it should go straight to a process, past the cache and the queue."""
-        return self.queue.is_trivial(function, calls) and not (self._cache and self._cache.has_results(function.name))
+        is_short = self.queue.is_trivial(function, calls, is_one_of_few)
+        return is_short and not (self._cache and self._cache.has_results(function.name))
 
-    def bypass(self, function: Function, calls: int) -> bool:
-        return self.is_trivial(function, calls) and self.queue.bypass(function, calls)
+    def bypass(self, function: Function, calls: int, is_one_of_few: bool = False) -> bool:
+        return self.is_trivial(function, calls, is_one_of_few) and self.queue.bypass(function, calls, is_one_of_few)
 
     def _count_skipped(self, function: Function, calls: int) -> None:
         if self._cache:
@@ -150,6 +151,11 @@ class SharedPool:
         return seconds * calls >= _MIN_KEPT_SECONDS and seconds >= 20 * hashing_seconds
 
     # Devices
+
+    @property
+    def stops_overruns(self) -> bool:
+        """Devices that check each other must run the same calls."""
+        return replace(self._jobs.options, fields=self._fields).is_captured
 
     @cached_property
     def _packed_initializer(self) -> Packed | None:
@@ -208,6 +214,7 @@ class SharedPool:
             [packer.callee, *parts],
             entry_of(len(parts)),
             needs_other_machine=self.run.needs_other_machine,
+            is_divisible=True,
         )
         return Sendable(identities_of(definitions), definitions.key, new_attempt, len(parts))
 

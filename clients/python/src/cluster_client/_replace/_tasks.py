@@ -210,7 +210,8 @@ class Piece(Work):
         # Calls that need no copies of their own travel as one, which is much cheaper on both sides.
         if len(calls) > 1 and all(call[0] is calls[0][0] and is_plain(call) for call in calls):
             entry = _joined_entry(pieces, len(pieces), is_batch=True)
-            sendable = self._pool.pack(iter([_as_one(calls, [])]), lambda _: entry, is_joblib=False)
+            call = _as_one(calls, [], stops_overruns=self._pool.stops_overruns)
+            sendable = self._pool.pack(iter([call]), lambda _: entry, is_joblib=False)
             sendable = sendable._replace(tasks=len(pieces), is_list=True)
         else:
             entry_of = partial(_joined_entry, pieces, is_batch=self._is_batch)
@@ -307,10 +308,10 @@ class Piece(Work):
         return partial(advisor.advise, self.function.name, report.values)
 
 
-def _as_one(calls: list[Call], shared: list[object]) -> Call:
+def _as_one(calls: list[Call], shared: list[object], *, stops_overruns: bool = False) -> Call:
     batch = partial(call_each)
     batch.__qualname__ = name_of(calls[0][0]).removesuffix("()")  # type: ignore[attr-defined]
-    return batch, (calls, [(None, shared, {})]), {}
+    return batch, (calls, [(None, shared, {})], stops_overruns), {}
 
 
 def _joined_entry(pieces: Sequence[Piece], count: int, *, is_batch: bool) -> Entry | None:

@@ -112,7 +112,7 @@ class ExactReader:
             raise ClusterError("a shared file has changed")
         if is_strict and (objection := self.objection(message._replace(outcomes=[]))):
             raise ClusterError(objection)
-        lists = [value for value, _ in outcomes] if is_batch else []
+        lists = [value for value, _ in _started(outcomes)] if is_batch else []
         is_malformed = is_batch and (any(type(it) is not list for it in lists) or sum(map(len, lists)) != calls)
         if is_malformed or (self.code.refuses_pickles and holds_pickle(value for value, _ in outcomes)):
             return {}
@@ -181,6 +181,14 @@ class ExactReader:
             self.files.read(message.sections["files"], message.outcomes)
 
 
+def _started(outcomes: list[Outcome]) -> list[Outcome]:
+    """Leaves out the calls at the end that a device has handed back. It must always run the first."""
+    count = len(outcomes)
+    while count > 1 and isinstance(outcomes[count - 1][1], Postponed):
+        count -= 1
+    return outcomes[:count]
+
+
 def _has_effects(message: Message) -> bool:
     return bool(message.output) or "logs" in message.sections or "files" in message.sections
 
@@ -205,7 +213,8 @@ class TentativeResult:
         self._line = line if reader.listener else {}
         change = self._message.sections.get("state")
         self.change = change[:200] if type(change) is str else None
-        self.values = [value for value, _ in self._message.outcomes]
+        #: The values of the calls that have run.
+        self.values = [value for value, _ in _started(self._message.outcomes)]
         self.has_effects = _has_effects(self._message)
         self._has_temporary_path = any(it in line["value"] for it in _TEMPORARY_PREFIXES)
         self.judge(is_sample=False)
@@ -213,7 +222,8 @@ class TentativeResult:
 
     def judge(self, *, is_sample: bool) -> None:
         """Looks for a reason to reject the result. `is_sample` means that it only serves a comparison."""
-        self.objection: str | None = self._reader.objection(self._message, is_sample=is_sample)
+        message = self._message._replace(outcomes=_started(self._message.outcomes))
+        self.objection: str | None = self._reader.objection(message, is_sample=is_sample)
         #: Whether the objection is an exception, which the call may raise anywhere.
         self.has_raised = (self.objection or "").startswith(_RAISED)
         if not self.objection and self._has_temporary_path:
@@ -224,11 +234,12 @@ class TentativeResult:
             # Write the files before showing the output. If a file is rejected, the calls run again locally, and their
             # output would otherwise appear twice.
             self._reader.write_files(self._message)
-            if self.objection or all(error is None for _, error in self._message.outcomes):
+            outcomes = self._message.outcomes[: len(self.values)]
+            if self.objection or all(error is None for _, error in outcomes):
                 self._reader.show(self._message)
         if self._reader.listener and not (self.objection or self.change):
             self._reader.listener.on_device_result(self._reader, self._line, self._message.outcomes)
-        return self._message.outcomes
+        return outcomes
 
 
 class TentativeReader(NamedTuple):
