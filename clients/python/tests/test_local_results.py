@@ -1,9 +1,11 @@
 """A hybrid run keeps the results of its local processes, and reuses each unless something that it has used changes."""
 
+import os
 import re
 import sqlite3
 import subprocess
 import sys
+import time
 from contextlib import closing
 
 import pytest
@@ -123,10 +125,13 @@ def test_only_calls_whose_own_files_have_changed_run_again_and_all_output_appear
     for number in range(6):
         (directory / f"{number}.in").write_text("old")
     first, _, _ = resume(directory, body, definitions)
+    time.sleep(0.1)  # Otherwise the change might be taken for one of the script's own.
     (directory / "2.in").write_text("new")
     (directory / "out/4").unlink()
     second, reused, messages = resume(directory, body, definitions)
     assert (sorted(second), len(second), reused) == (sorted(first), 12, 4), messages
+    assert f"because 2.in has changed; out{os.sep}4 has changed. " in messages
+    assert "since they were kept" not in messages and "Changed since" not in messages
     assert [(directory / "out" / name).read_text() for name in "24"] == ["new", "old"]
     assert (directory / "table.csv").read_text().split() == [*"01234524"]
 

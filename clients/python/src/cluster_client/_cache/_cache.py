@@ -30,6 +30,7 @@ from ._project import ChangedFiles, project_roots
 from ._record import Record
 from ._report import Report, note_on_changed_files
 from ._store import Index, Label, Store, default_directory
+from ._validation import unobserved
 
 _MAX_FINGERPRINTS = 256
 #: The pause between two collections of the records of local processes.
@@ -255,6 +256,8 @@ class ResultCache:
             # A result that depends on more of a loaded module than its scope covers has that file among its inputs.
             checked_code = self._checked_code.union(map(os.path.realpath, _loaded_code.module_files()))
             changed = set(self._scan.since(record.run_began, checked_code)) - checked_files
+            # A file that another call was seen to read is compared for that call, and so is no news.
+            changed = unobserved(changed, self.store, self._program_path, record.run_began)
             is_first = not report.changed_files
             report.changed_files |= changed
         if changed and is_first:

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Collection
 from dataclasses import dataclass, field
 
-from .._calls._exact import working_directory
-from .._support._display import counted
+from .._support._display import counted, listed_paths
 from ._accesses import PROGRAM
 from ._versions import Access
 
 _MAX_REASONS = 3
-_MAX_NAMED_FILES = 10
 _CUT_SHORT = "The search for changed files was cut short, because the project has too many"
 
 
@@ -46,7 +43,7 @@ class Report:
             inputs = sorted(map(_described, self.unchecked))
             sentences.append(f"Not checked: {', '.join(inputs[:_MAX_REASONS])}")
         if self.changed_files:
-            sentences.append(f"Changed since the results were kept: {_listed(self.changed_files)}")
+            sentences.append(f"Changed since the results were kept: {listed_paths(self.changed_files)}")
         if not self.is_scan_complete:
             sentences.append(_CUT_SHORT)
         return ". ".join(sentences)
@@ -54,7 +51,7 @@ class Report:
 
 def note_on_changed_files(paths: Collection[str], *, is_scan_complete: bool) -> str:
     note = (
-        f"note: results are reused, although these have changed since they were kept: {_listed(paths)}. "
+        f"note: results are reused, although these have changed since they were kept: {listed_paths(paths)}. "
         "If calls read one of them through compiled code or another program, run again without resuming"
     )
     if is_scan_complete:
@@ -67,12 +64,3 @@ def _described(unchecked: Access) -> str:
     if kind == PROGRAM:
         return f"what `{name}` read"
     return "the network"
-
-
-def _listed(paths: Collection[str]) -> str:
-    start = os.path.join(working_directory(), "")
-    names = sorted(it.removeprefix(start) for it in paths)
-    text = ", ".join(names[:_MAX_NAMED_FILES])
-    if len(names) > _MAX_NAMED_FILES:
-        text += f" and {len(names) - _MAX_NAMED_FILES:,} more"
-    return text

@@ -352,6 +352,13 @@ class Store:
         found.pop(NO_KEY, None)
         return found
 
+    def rows_of(self, program: str) -> list[int]:
+        """Returns the ids of all rows of a program, the latest first."""
+        with self._reporting_errors():
+            query = "SELECT id FROM results JOIN scopes USING (scope) WHERE program = ? ORDER BY id DESC"
+            return [number for (number,) in self._open_database.execute(query, [program])]
+        return []
+
     def message(self, number: int) -> tuple[Label, bytes] | None:
         """Reads a stored result and its label. Returns None if it was evicted, or is damaged and therefore deleted."""
         with self._reporting_errors(), self._open_database as database:

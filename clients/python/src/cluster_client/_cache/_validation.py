@@ -2,12 +2,21 @@
 
 from __future__ import annotations
 
+import contextlib
+import os
+import time
 from collections.abc import Mapping
 
 from .._errors import ClusterError
+from .._support._display import listed_paths
+from .._support._forking import no_fork
 from . import _keys
+from ._conditions import LOCAL
 from ._record import Record
+from ._store import Store
 from ._versions import CALL, HASH_SEED, INHERITED, VARIABLE, is_unchanged
+
+_SEARCH_SECONDS = 1.0
 
 
 def check_record(record: Record, environment: Mapping[str, bytes], inherited: Mapping[str, object]) -> set[str]:
@@ -28,6 +37,32 @@ def check_record(record: Record, environment: Mapping[str, bytes], inherited: Ma
     return files
 
 
+def unobserved(paths: set[str], store: Store, program: str, since: int) -> set[str]:
+    """Returns the paths that no local record of the runs `since` that time has among its inputs.
+
+    A directory ends with a separator. After `_SEARCH_SECONDS`, the remaining paths count as unobserved.
+    """
+    if not paths:
+        return paths
+    remaining = {path.removesuffix(os.sep): path for path in paths}
+    deadline = time.monotonic() + _SEARCH_SECONDS
+    for row in store.rows_of(program):
+        if not remaining or time.monotonic() > deadline:
+            break
+        stored = store.message(row)
+        if stored is None or LOCAL not in stored[0].conditions:
+            continue
+        # Unpickling also builds the results, so skip the records that cannot have one of these paths.
+        if not any(name.encode(errors="surrogatepass") in stored[1] for name in remaining):
+            continue
+        with contextlib.suppress(Exception), no_fork():  # Its results may be of a class that no longer exists.
+            record = Record.unpickled(stored[1])
+            if record.run_began >= since:
+                for (_, name), _ in record.versions:
+                    remaining.pop(name, None)
+    return set(remaining.values())
+
+
 def _described(kind: str, name: str) -> str:
     if (kind, name) == (VARIABLE, "."):
         return "the directory"
@@ -39,4 +74,4 @@ def _described(kind: str, name: str) -> str:
         return f"the seed of {name}"
     if kind == CALL:
         return "an earlier call that sets a variable"
-    return name
+    return listed_paths([name])

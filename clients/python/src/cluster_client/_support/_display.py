@@ -12,7 +12,7 @@ import sys
 import threading
 import time
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Any, NamedTuple
 
 from .._codec._exceptions import printable
@@ -21,6 +21,7 @@ from ._forking import no_fork
 #: 1 for standard output or 2 for standard error, and text.
 Piece = tuple[int, str]
 
+_MAX_NAMED_PATHS = 10
 # A map that ends sooner gets no bar.
 _FIRST_DRAW_SECONDS = 0.7
 _REDRAW_SECONDS = 1.0
@@ -136,6 +137,18 @@ def counted(count: int, noun: str) -> str:
     if count == 1:
         return f"1 {noun}"
     return f"{count:,} {noun}s"
+
+
+def listed_paths(paths: Collection[str]) -> str:
+    """Names the first of some absolute paths, relative to the working directory if they are inside it."""
+    start = ""
+    with contextlib.suppress(OSError):  # The working directory was deleted.
+        start = os.getcwd() + os.sep  # noqa: PTH109
+    names = sorted(it.removeprefix(start) or os.curdir for it in paths)
+    text = ", ".join(names[:_MAX_NAMED_PATHS])
+    if len(names) > _MAX_NAMED_PATHS:
+        text += f" and {len(names) - _MAX_NAMED_PATHS:,} more"
+    return text
 
 
 def write_line(line: str) -> None:
