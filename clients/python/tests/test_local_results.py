@@ -136,6 +136,21 @@ def test_only_calls_whose_own_files_have_changed_run_again_and_all_output_appear
     assert (directory / "table.csv").read_text().split() == [*"01234524"]
 
 
+def test_reason_names_the_shared_files_that_were_changed_added_or_removed(directory):
+    def resumed():
+        body = "with multiprocessing.Pool(1) as pool: pool.apply(pause)"
+        return run(directory, body, "--hybrid", "--resume", "--share", "data")[1]
+
+    (directory / "data").mkdir()
+    for name in "changed", "removed", "rewritten":
+        (directory / "data" / name).write_text("old")
+    resumed()
+    for name, text in ("added", "new"), ("changed", "new"), ("rewritten", "old"):
+        (directory / "data" / name).write_text(text)
+    (directory / "data/removed").unlink()
+    assert "a shared file has changed (data/added, data/changed, data/removed)".replace("/", os.sep) in resumed()
+
+
 def test_call_that_sets_a_variable_runs_again_and_later_calls_depend_on_it(directory):
     definitions = """
         def scaled(number):

@@ -147,7 +147,7 @@ def test_changed_inputs_cause_recomputation_and_unrelated_edits_do_not(real_proj
         ("`Point`", {"script": SCRIPT.replace("= 5", "= 6")}),
         ("this code and data", {"script": SCRIPT.replace("    with multi", "    Point.weight = 6\n    with multi")}),
         ("this code and data", {"script": SCRIPT.replace("[7]", "[8]")}),
-        ("a shared file", {"data": "y"}),
+        (f"a shared file has changed (data{os.sep}in.txt)", {"data": "y"}),
         ("an environment variable", {"options": ("--share", "data", "--env", "MODE=b")}),
     ]
     for reason, change in changes:

@@ -25,6 +25,7 @@ from ._fingerprint import Fingerprint, fingerprint_of
 from ._inputs import Scope, describe_part, digest_of
 from ._journal import Journal
 from ._left_jobs import LeftJobs
+from ._listings import Listings
 from ._policy import ReusePolicy
 from ._project import ChangedFiles, project_roots
 from ._record import Record
@@ -134,6 +135,7 @@ class ResultCache:
         self.before_report: Callable[[], object] = bool
         self._fingerprints: dict[Hashable, Fingerprint] = {}
         self._program_path = os.path.realpath(sys.argv[0]) if sys.argv and sys.argv[0] else ""
+        self.listings = Listings(store, self._program_path)
         self._roots = project_roots()
         self._report = Report()
         self._begun_scopes: set[str] = set()

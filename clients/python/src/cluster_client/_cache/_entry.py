@@ -17,6 +17,7 @@ from .._device._state import Monitor
 from .._errors import ClusterError, OutOfTime
 from .._files._snapshot import SharedFiles
 from .._results._reading import ExactReader
+from .._support._display import listed_paths
 from .._support._forking import no_fork
 from .._support._task import Outcome, Part
 from .._transport._results import Line
@@ -136,6 +137,7 @@ class Lookup:
         elif name == SHARED_FILES:
             shared = shared or files.state(()).snapshot
             value = shared.digest, scope.reads_times and shared.manifest.hash
+            self.cache.listings.remember(f"{name}={digest_of(value)}", shared)
         else:
             value = scope.local_packages
         return f"{name}={digest_of(value)}"
@@ -166,10 +168,18 @@ class Lookup:
             name = _conditions.name_of(condition)
             try:
                 if self._is_checked(name, conditions) and self.condition(name, scope) != condition:
-                    return f"{_conditions.DESCRIPTIONS[name]} has changed"
+                    return self._describe_change(name, condition)
             except (ClusterError, OSError, OutOfTime):
                 return f"{_conditions.DESCRIPTIONS[name]} could not be checked"
         return None
+
+    def _describe_change(self, name: str, condition: str) -> str:
+        reason = f"{_conditions.DESCRIPTIONS[name]} has changed"
+        if name == SHARED_FILES:
+            paths = self.cache.listings.changed_paths(condition, self.tasks.files.state(()).snapshot)
+            if paths:
+                return f"{reason} ({listed_paths(paths)})"
+        return reason
 
     def _is_checked(self, name: str, conditions: Sequence[str]) -> bool:
         if name == LOCAL_PACKAGES:

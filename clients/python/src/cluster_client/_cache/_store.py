@@ -212,6 +212,12 @@ class Store:
             )
             self._delete_superseded(database, [scope])
 
+    def parts_of(self, scope: str) -> dict[str, str] | None:
+        with self._reporting_errors():
+            for (parts,) in self._open_database.execute("SELECT parts FROM scopes WHERE scope = ?", [scope]).fetchall():
+                return dict(json.loads(parts))
+        return None
+
     def earlier_parts(self, program: str, function: str, *, or_other_program: bool = False) -> Mapping[str, str] | None:
         """Returns the hashes of the code, packages and other inputs with which an earlier run last used the function.
 

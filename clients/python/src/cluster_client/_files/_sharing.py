@@ -291,10 +291,13 @@ class ItemFiles:
         """The shared files that the device has got."""
         return self._state.snapshot if self._state else None
 
-    def has_changed(self, seen: object) -> bool:
-        """Whether a file in the section `seen` has changed since the last scan of all shared files."""
+    def changed_paths(self, seen: object) -> list[str]:
+        """Returns the paths in the section `seen` that have changed since the last scan of all shared files."""
         snapshot, is_exact, _ = self._submission.state(())
-        return not is_exact and any(snapshot.change_of(it) is not None for it in _report.read_seen(seen))
+        if is_exact:
+            return []
+        keys = [it for it in _report.read_seen(seen) if snapshot.change_of(it) is not None]
+        return [str((snapshot.files.get(it) or snapshot.directories[it]).path) for it in keys]
 
     def changes_existing_files(self, section: object, calls: int) -> bool:
         outputs = _report.read_report(section, calls).outputs.values()

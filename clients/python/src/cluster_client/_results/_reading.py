@@ -13,7 +13,7 @@ from .._device._output import MAX_OUTPUT_BYTES
 from .._device._state import Monitor
 from .._errors import CannotTravel, ClusterError, mention_hybrid
 from .._files._sharing import ItemFiles
-from .._support._display import show
+from .._support._display import listed_paths, show
 from .._support._forking import no_fork
 from .._support._notices import Explain, Notices, Origin, explained
 from .._support._task import Outcome, Postponed
@@ -108,8 +108,8 @@ class ExactReader:
             raise ClusterError("a chunk with output or files now has other calls")
         if "files" in sections and self.files.changes_existing_files(sections["files"], self._calls):
             raise ClusterError(f"{self.code.name} changes existing files")
-        if "seen" in sections and self.files.has_changed(sections["seen"]):
-            raise ClusterError("a shared file has changed")
+        if "seen" in sections and (changed := self.files.changed_paths(sections["seen"])):
+            raise ClusterError(f"a shared file has changed ({listed_paths(changed)})")
         if is_strict and (objection := self.objection(message._replace(outcomes=[]))):
             raise ClusterError(objection)
         lists = [value for value, _ in _started(outcomes)] if is_batch else []
