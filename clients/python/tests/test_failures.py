@@ -135,7 +135,7 @@ def test_server_that_never_responded_is_soon_unreachable(monkeypatch: pytest.Mon
     pauses: list[float] = []
     clock = SimpleNamespace(monotonic=lambda: sum(pauses), sleep=pauses.append)
     monkeypatch.setattr("cluster_client._transport._api.time", clock)
-    with socket.socket() as unused, pytest.raises(Unreachable, match="Is the server running"):
+    with socket.socket() as unused, pytest.raises(Unreachable, match=r"Is the server running.*`cluster up`"):
         unused.bind(("127.0.0.1", 0))
         Cluster(f"http://127.0.0.1:{unused.getsockname()[1]}", "key").map(square, [1])
     assert 0 < sum(pauses) < 10

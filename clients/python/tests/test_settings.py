@@ -57,6 +57,8 @@ def test_key_of_a_killed_local_cluster_is_never_sent(home: Path, lock: IO[bytes]
             http.request("GET", "/api/workers")
         with pytest.raises(ClusterError, match="No key"):
             Cluster(state.url)
+        with pytest.raises(ClusterError, match=r"The local cluster is not running\. Start it with `cluster up`"):
+            Cluster()
         assert len(state.requests) == 1
 
 

@@ -255,7 +255,10 @@ class Http:
             if self._tls and not self._tls.cert_store_stats()["x509"]:
                 advice += ". If this Python has no CA certificates, run pip install certifi"
             return Unreachable(f"The certificate of {self.url} is not trusted: {error.verify_message}. {advice}")
-        return Unreachable(f"Cannot reach {self.url}: {cause}. Is the server running, and is this its address?")
+        message = f"Cannot reach {self.url}: {cause}. Is the server running, and is this its address?"
+        if self.is_loopback and isinstance(error, ConnectionRefusedError):
+            message += " If it is your local cluster, start it with `cluster up`"
+        return Unreachable(message)
 
 
 _pools: weakref.WeakSet[Http] = weakref.WeakSet()

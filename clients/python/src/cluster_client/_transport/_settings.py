@@ -39,6 +39,11 @@ def account(url: str | None, key: str | None) -> Account:
     default = saved or (local if local and key in (None, "", local.key) else None)
     checked = checked_url(url or (default.url if default else DEFAULT_URL))
     key = key or next((it.key for it in (saved, local) if it and it.url == checked), None)
+    if not (key or url) and _has_local_stopped():
+        raise ClusterError(
+            "The local cluster is not running. Start it with `cluster up`; its jobs and results are still there. "
+            "For another server, run `cluster login`, or pass its address and key"
+        )
     if not key:
         raise ClusterError(
             f"No key for {checked}: pass key=…, set CLIENT_API_KEY, or run `cluster login` once. "
@@ -96,6 +101,13 @@ def _local() -> Account | None:
             case {"host": str(host), "key": str(key)} if _is_locked(path.with_suffix(".lock")):
                 return Account(checked_url(host), key)
     return None
+
+
+def _has_local_stopped() -> bool:
+    """Whether `cluster up` has run here before, but does not now."""
+    with contextlib.suppress(OSError):
+        return not _is_locked(_local_data() / "cluster" / "local.lock")
+    return False
 
 
 def _is_locked(path: Path) -> bool:
