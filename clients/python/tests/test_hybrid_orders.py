@@ -49,9 +49,12 @@ def test_other_fleets_help_with_growing_calls(slowness):
     assert Classroom(0, slowness).efficiency("imap", GROWING) >= 0.65
 
 
-def test_fixed_cost_of_short_batches_does_not_keep_long_calls_from_idle_devices():
-    room = Classroom(0, overhead=0.9)
-    room.efficiency("submit", [0.05] * 3000)
+@pytest.mark.parametrize(
+    ("overhead", "earlier_calls"), [(0.9, [0.05] * 3000), (0.01, [2] * 300)], ids=["short", "long"]
+)
+def test_few_long_calls_take_at_most_one_more_local_round_whatever_came_before(overhead, earlier_calls):
+    room = Classroom(0, overhead=overhead)
+    room.efficiency("submit", earlier_calls)
     assert room.efficiency("map", [10] * 80) >= 0.6
 
 

@@ -50,8 +50,8 @@ _MIN_OVERHEADS = 5
 _RETRY_SECONDS = 2.0
 #: A local process stops waiting for a device's result once it is late by this fraction of the batch's local run time.
 _OVERDUE_FRACTION = 0.5
-#: One that has other tasks takes those instead, until the batch has taken this many times its forecast, plus this long.
-#: It may just have longer calls, but a program that reads results in order is waiting for it.
+#: One that has other tasks takes those instead, until the batch has taken this many times both its forecast and its
+#: local run time, plus this long. It may just have longer calls, but a program that reads in order is waiting.
 _STUCK_FACTOR = 3
 _STUCK_SECONDS = 1.0
 
@@ -101,14 +101,15 @@ class Slots(Generic[_K]):
         """Removes a finished task, and returns its estimated run time.
 
         Tasks that were added almost together may really start in any order. The first of them to finish is
-        therefore assumed to be the one that started first.
+        therefore assumed to be the one that started first, and the others to have kept their order.
         """
         batch = self._added_at.get(key, math.inf)
         first = next((other for other in self.running if abs(self._added_at[other] - batch) < _REORDER_SECONDS), key)
         if first != key:
-            swapped = {first: key, key: first}
-            self.running = {swapped.get(other, other): began for other, began in self.running.items()}
-            self.waiting = {swapped.get(other, other): None for other in self.waiting}
+            order = [other for other in self if other != key]
+            order.insert(order.index(first), key)
+            self.running = dict(zip(order, self.running.values()))
+            self.waiting = dict.fromkeys(order[len(self.running) :])
         return self.remove(key, now)
 
     def _start_waiting(self, now: float) -> None:
@@ -189,7 +190,7 @@ class Forecast:
             heapq.heappush(free, max(end, now))
             if slowness is not None:
                 attempt.expected_at = end
-                attempt.stuck_at = began + _STUCK_FACTOR * (end - began) + _STUCK_SECONDS
+                attempt.stuck_at = began + _STUCK_FACTOR * max(end - began, seconds) + _STUCK_SECONDS
                 attempt.overdue_at = end + _TRANSIT_SECONDS + _OVERDUE_FRACTION * seconds
         return free
 
