@@ -14,7 +14,7 @@ from cluster_client._hybrid._device_side import DeviceSide
 from cluster_client._hybrid._functions import Function
 from cluster_client._hybrid._queue import SharedQueue
 from cluster_client._hybrid._work import Sendable, Work
-from cluster_client._replace._pools import MARKER_STRIDE, MAX_MARKERS, piece_size
+from cluster_client._replace._pools import MAX_MARKERS, SHARED_MARKER_STRIDE, piece_size
 
 PROCESSES = 4
 ROUND_TRIP = 0.04
@@ -198,7 +198,7 @@ class Classroom:
         """An executor queues one task more than it has processes. A `Pool` waits half a second for a marker."""
         if self._style == "submit":
             return len(self._pipe) > PROCESSES
-        if len(self._pipe) < MAX_MARKERS * MARKER_STRIDE * PROCESSES:
+        if len(self._pipe) < MAX_MARKERS * SHARED_MARKER_STRIDE * PROCESSES:
             self._pipe_is_stuck_at = None
             return False
         self._pipe_is_stuck_at = self._pipe_is_stuck_at or self.time

@@ -36,10 +36,12 @@ _PIECES_PER_SLOT = 16
 _MIN_PIECE_SECONDS = 0.15
 #: The most bytes that are pickled again for all pieces of a map, such as its function.
 _MAX_REPEATED_BYTES = 32 << 20
-#: The pool's pipe must not fill with tasks that only seem trivial. So one in every `MARKER_STRIDE` for each process is
+#: The pool's pipe must not fill with tasks that only seem trivial. So one in every `_MARKER_STRIDE` for each process is
 #: followed to its end, and at most `MAX_MARKERS` of those are unfinished.
-MARKER_STRIDE = 2
+_MARKER_STRIDE = 8
 MAX_MARKERS = 3
+#: Devices cannot help with the tasks in the pipe, so it is kept shorter for them, at some cost in CPU time.
+SHARED_MARKER_STRIDE = 2
 
 
 def attach_to_pool(pool: Any, shared: SharedPool) -> SharedPool | None:
@@ -105,7 +107,7 @@ class _TaskQueueGate:
         #: The keys of our own entries among the pool's jobs, which count from zero.
         self._keys = itertools.count(-1, -1)
         self._markers = threading.Semaphore(MAX_MARKERS)
-        self._is_marker = itertools.cycle([False] * (MARKER_STRIDE * pool._processes - 1) + [True])
+        self._tasks_until_marker = self._marker_stride(pool._processes)
         self._ended_tasks = 0
         #: The outcomes that other threads have for the result thread, and whether it was told of them.
         self._outcomes: deque[tuple[int, int, tuple[bool, Any]]] = deque()
@@ -212,10 +214,22 @@ class _TaskQueueGate:
                 return
             self._ended_tasks += 1
             # After a timeout, earlier tasks are slow, and `bypass` notices the delay.
-            if next(self._is_marker) and self._markers.acquire(timeout=2 * _POLL_SECONDS):
+            if self._is_marker_due() and self._markers.acquire(timeout=2 * _POLL_SECONDS):
                 key = self._expect(self._end_marker, *task[:2])
                 task = key, key, *task[2:]
             yield task
+
+    def _is_marker_due(self) -> bool:
+        self._tasks_until_marker -= 1
+        if self._tasks_until_marker:
+            return False
+        self._tasks_until_marker = self._marker_stride(self._shared.queue.processes)
+        return True
+
+    def _marker_stride(self, processes: int) -> int:
+        if self._shared.run.slots:
+            return SHARED_MARKER_STRIDE * processes
+        return _MARKER_STRIDE * processes
 
     def _is_one_of_few(self, task: _Task) -> bool:
         """Whether the task is of a map with no more chunks than by default."""
