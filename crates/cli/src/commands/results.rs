@@ -6,7 +6,6 @@ use crate::connection::job_names::{JobArgs, Namesakes};
 use crate::job::delivery::{self, Destination, OutputArgs, Screening};
 use crate::job::outcome::{self, OutputOptions};
 use crate::job::resume::Bookmark;
-use crate::job::trial;
 use crate::terminal::failure::Failure;
 
 #[derive(Debug, clap::Args)]
@@ -42,7 +41,10 @@ pub(super) fn run(args: &ResultsArgs) -> Result<(), Failure> {
         Some(_) | None => destination?,
     };
     destination.check_name(|| match delivery::dataset_of(&client, job)? {
-        Some(dataset) => trial::first_item(&client, &dataset),
+        Some(dataset) => {
+            let page = client.job_items(job, &dataset, 0, 1)?;
+            Ok(page.items.first().map(|item| item.get().to_owned()))
+        }
         None => Ok(None),
     })?;
     let options = OutputOptions {
