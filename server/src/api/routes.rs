@@ -104,7 +104,11 @@ fn jobs_and_results() -> Vec<Route> {
                         ),
                         "filter by status",
                     )
-                    .query("q", text(), "filter by a substring of the name")
+                    .query(
+                        "q",
+                        text(),
+                        "filter by a part of the name or the key's name",
+                    )
                     .query("mine", one_of("0, 1"), "1 lists only this key's jobs")
                     .query(
                         "session",
@@ -275,7 +279,7 @@ fn scripts_and_timelines() -> Vec<Route> {
                 sessions::list,
                 Operation::read("Lists scripts with their calls, newest first")
                     .query("status", one_of("running, done, failed, cancelled"), "filter by status")
-                    .query("q", text(), "filter by a substring of the name")
+                    .query("q", text(), "filter by a part of the name or the key's name")
                     .query("limit", count(), "page size, at most 500")
                     .query("after", text(), "the 'next' value of the previous response")
                     .gives::<SessionList>(200)

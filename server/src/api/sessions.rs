@@ -94,9 +94,11 @@ pub(crate) async fn list(
             }
             after = Some((stored.created_at, stored.id));
             let row = row(stored);
+            let has_text = |name: &str| name.to_lowercase().contains(&text);
             if has_status(&row)
-                && (row.name.to_lowercase().contains(&text)
-                    || row.id.to_string().starts_with(&text))
+                && (has_text(&row.name)
+                    || row.id.to_string().starts_with(&text)
+                    || row.key.as_deref().is_some_and(has_text))
             {
                 sessions.push(row);
             }

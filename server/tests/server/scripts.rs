@@ -142,6 +142,25 @@ async fn cancelling_a_script_stops_only_its_jobs() {
 }
 
 #[tokio::test]
+async fn search_finds_jobs_and_scripts_by_the_name_of_their_key() {
+    let server = TestServer::start().await;
+    let grace = holder(&server, "grace", "submit").await;
+    for client in [&server.client, &grace] {
+        client.submit("/api/jobs/run", &json!({"code": "1"})).await;
+        report(client, json!({})).await;
+    }
+    for list in ["jobs", "sessions"] {
+        let found = server
+            .client
+            .get(&format!("/api/{list}?q=RACE"))
+            .await
+            .json();
+        let keys = found[list].as_array().unwrap().iter().map(|it| &it["key"]);
+        assert_eq!(Vec::from_iter(keys), ["grace"], "{found}");
+    }
+}
+
+#[tokio::test]
 async fn pages_list_each_script_once() {
     let server = TestServer::start().await;
     for number in 0..3 {

@@ -99,6 +99,8 @@ impl ListQuery {
             && self.text.as_ref().is_none_or(|text| {
                 header.name.to_lowercase().contains(text)
                     || header.job.to_string().starts_with(text)
+                    || store::key_name(&header.owner)
+                        .is_some_and(|key| key.to_lowercase().contains(text))
             })
     }
 
