@@ -157,6 +157,8 @@ pub(crate) struct RuntimeStatus {
     pub(crate) day_bytes: u64,
     /// The scripts that are running, or ran a moment ago.
     pub(crate) jobs: Vec<JobView>,
+    /// Of the jobs that ran here, the one that has ended most recently.
+    pub(crate) ended: Option<JobView>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -168,7 +170,7 @@ pub(crate) struct PauseView {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct JobView {
-    /// The first job of its script that ran here.
+    /// The first job of its script that ran here, or the last one if it has ended.
     pub(crate) job: JobId,
     pub(crate) purpose: Option<JobPurpose>,
     /// The script has had further jobs, and `progress` is that of a recent one.

@@ -87,6 +87,8 @@ impl Dom {
             ("computing-time", &old.computing_time, &new.computing_time),
             ("data-limit-text", &old.data_limit, &new.data_limit),
             ("device", &old.device, &new.device),
+            ("ended-job", &old.ended_job, &new.ended_job),
+            ("ended-text", old.ended, new.ended),
         ] {
             if old != new {
                 self.set_text(id, new);
@@ -105,7 +107,8 @@ impl Dom {
         self.set_hidden("data-limit", new.data_limit.is_empty());
         self.set_hidden("haunted", !new.has_runaway_code);
         self.set_hidden("settings", !new.are_settings_shown);
-        self.set_hidden("current", new.jobs.is_empty() && new.source.is_none());
+        self.set_hidden("current", !new.can_leave);
+        self.set_hidden("no-jobs", !new.jobs.is_empty());
         self.set_hidden("refused", new.rejections.is_empty());
         if let Some(start) = self.element("start") {
             let start: HtmlButtonElement = start.unchecked_into();

@@ -21,7 +21,7 @@ const MOTION: &str = "[...document.getAnimations().map(it => it.animationName ??
     ...[...document.querySelectorAll('*')].filter(it => getComputedStyle(it).transitionDuration.split(', ')\
     .some(time => parseFloat(time) > 0)).map(it => it.outerHTML.slice(0, 80))]";
 
-async fn show_on(page: &Page, (width, height): (u32, u32)) -> Result<()> {
+pub(crate) async fn show_on(page: &Page, (width, height): (u32, u32)) -> Result<()> {
     let screen =
         json!({"width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 500});
     page.call("Emulation.setDeviceMetricsOverride", screen)

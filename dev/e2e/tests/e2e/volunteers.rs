@@ -196,6 +196,39 @@ async fn script_is_one_entry_with_its_purpose_and_is_refused_as_a_whole() -> Res
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn page_shows_its_job_above_the_buttons_and_then_its_end() -> Result<()> {
+    let cluster = Cluster::start().await?;
+    let (api, tab) = (cluster.api(), cluster.join().await?);
+    let page = tab.page();
+    crate::views::show_on(page, (320, 640)).await?;
+    let gap = "document.querySelector('#controls').offsetTop - document.querySelector('#current').offsetTop";
+    shows(page, "#current", "Nothing at the moment.").await?;
+    let while_idle = page.evaluate(gap).await?;
+    assert!(while_idle.as_i64() > Some(0), "{while_idle}");
+    let job = run(
+        &api,
+        &json!({
+            "code": "await new Promise((it) => setTimeout(it, 100))", "units": 100_000, "unitsPerShard": 1,
+            "reducer": {"type": "count"}, "name": "Secret", "purpose": "<i>Malaria</i>", "private": true,
+        }),
+    )?;
+    shows(page, "#jobs", "<i>Malaria</i>").await?;
+    assert_eq!(page.evaluate(gap).await?, while_idle, "the buttons stay");
+
+    api.post(&format!("/api/jobs/{job}/pause"), &json!({}))?;
+    tab.wait_for_state(&["idle"], LIMIT).await?;
+    assert_eq!(page.text("#ended").await?, "", "a pause is no end");
+    api.cancel(&job)?;
+    shows(page, "#ended", "<i>Malaria</i>\nThis job has ended.").await?;
+    assert!(!page.text("body").await?.contains("Secret"));
+    accessibility::check(page, "a job has ended").await?;
+    set(page, "language", "de").await?;
+    shows(page, "#ended", "Dieser Auftrag ist beendet.").await?;
+    tab.check_console(&[])?;
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn unused_cores_are_explained_and_a_crash_lowers_the_memory() -> Result<()> {
     let cluster = Cluster::start().await?;
     let api = cluster.api();

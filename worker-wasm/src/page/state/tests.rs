@@ -50,6 +50,7 @@ fn status(link: LinkView) -> RuntimeStatus {
         day: 0,
         day_bytes: 0,
         jobs: Vec::new(),
+        ended: None,
     }
 }
 

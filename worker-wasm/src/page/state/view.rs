@@ -63,6 +63,10 @@ pub(in crate::page) struct View {
     pub(in crate::page) chart: String,
     pub(in crate::page) chart_text: String,
     pub(in crate::page) jobs: Vec<JobLine>,
+    /// The notice that a job which ran here has ended; empty for none.
+    pub(in crate::page) ended: &'static str,
+    /// The purpose or the short id of that job.
+    pub(in crate::page) ended_job: String,
     pub(in crate::page) source: Option<SourceView>,
     pub(in crate::page) device: String,
     pub(in crate::page) rejections: Vec<String>,
@@ -93,6 +97,7 @@ impl State {
         let is_open = pause.is_none() && !is_finishing;
         // There is nothing to pause or finish before the worker has joined.
         let can_pause = can_leave && mode != Mode::Connecting && !is_finishing;
+        let ended = status.and_then(|it| it.ended.as_ref());
         let earlier = self.record.totals;
         let done = format::grouped(
             earlier
@@ -197,6 +202,14 @@ impl State {
             jobs: status
                 .filter(|status| can_leave && (status.running > 0 || is_open))
                 .map_or_else(Vec::new, |status| status.jobs.iter().map(line_of).collect()),
+            ended: match ended {
+                Some(job) if job.has_steps => {
+                    tr("The latest step of this job has ended. Thank you for your help!")
+                }
+                Some(_) => tr("This job has ended. Thank you for your help!"),
+                None => "",
+            },
+            ended_job: ended.map_or_else(String::new, |it| line_of(it).text),
             source: self.source.as_ref().filter(|_| can_leave).map(Source::view),
             device: self
                 .worker

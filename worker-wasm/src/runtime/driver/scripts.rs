@@ -15,7 +15,7 @@ use crate::messages::{FromRuntime, JobView};
 const DEFINITIONS: &str = "cluster-client/";
 
 impl Runtime {
-    /// Asks only about running jobs: the request then precedes their results, so the server still has them.
+    /// A request about a running job precedes its results, so the server still has that job.
     pub(super) fn request_briefing(&mut self, now: Reading) {
         let scripts = self.pool.current(now.mono);
         let jobs = scripts.filter_map(|it| self.pool.running_in_script(it.first).next());
@@ -24,15 +24,13 @@ impl Runtime {
             cores: self.cores,
             jobs: jobs.collect(),
         };
-        if self.briefings.take_turn(now.mono, &request) {
+        if let Some(request) = self.briefings.next_request(now.mono, request) {
             self.input(now, Input::Brief(Box::new(request)));
         }
     }
 
     pub(super) fn briefed(&mut self, now: Reading, Briefing { mut device, jobs }: Briefing) {
-        for note in jobs {
-            self.briefings.keep(note);
-        }
+        self.briefings.keep(jobs);
         let done = self
             .session
             .as_ref()
@@ -54,6 +52,19 @@ impl Runtime {
             }
         });
         views.collect()
+    }
+
+    /// Returns the job that has ended most recently, once the page no longer lists its script as running.
+    pub(super) fn ended_job(&self, now: Millis) -> Option<JobView> {
+        let ended = self.briefings.ended()?;
+        let (job, mut current) = (ended.note.job, self.pool.current(now));
+        let is_listed = current.any(|it| it.first.script() == job.script());
+        (!is_listed).then(|| JobView {
+            job,
+            purpose: ended.note.purpose.clone(),
+            has_steps: ended.has_steps,
+            progress: None,
+        })
     }
 
     /// Sends the verified code and args of a script's latest job to the page, and for `pages/python-source.js` the args and
@@ -84,6 +95,7 @@ impl Runtime {
         }
         self.refuse_job(now, job, job.to_string());
         self.pool.forget_job(job);
+        self.briefings.forget(job);
     }
 
     /// Refuses a job of a refused script before it starts or downloads more. Returns whether there was one.

@@ -48,6 +48,7 @@ impl Runtime {
             day: self.traffic.day,
             day_bytes: self.traffic.bytes,
             jobs: self.jobs(now.mono),
+            ended: self.ended_job(now.mono),
         })
     }
 
