@@ -11,6 +11,7 @@ pub(crate) mod copy;
 pub(crate) mod elements;
 pub(crate) mod envelope;
 pub(crate) mod field;
+pub(crate) mod figures;
 pub(crate) mod file_form;
 pub(crate) mod gallery;
 pub(crate) mod input_form;

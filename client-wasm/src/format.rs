@@ -99,6 +99,18 @@ pub fn joined(parts: &[&str]) -> String {
     Vec::from_iter(parts.iter().copied().filter(|it| !it.is_empty())).join(" · ")
 }
 
+/// Whether a character changes the writing direction, with which it can reorder the text after it.
+pub const fn is_direction_control(it: char) -> bool {
+    matches!(it, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Removes the direction controls from somebody's text. Arabic and Hebrew need none to run from right to left.
+pub fn undirected(text: &str) -> String {
+    text.chars()
+        .filter(|it| !is_direction_control(*it))
+        .collect()
+}
+
 /// Formats a time as `0:07`, `59:32` or `1:02:03`, rounded up to the second.
 pub fn clock(ms: u64) -> String {
     let seconds = ms.div_ceil(SECOND);

@@ -10,7 +10,7 @@ use shared::api::{
 use shared::reduce::Parameter;
 use shared::time::UnixMillis;
 
-use crate::format::{self, counted, grouped, joined};
+use crate::format::{self, counted, grouped, joined, undirected};
 use crate::route::Route;
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -24,7 +24,7 @@ pub struct Row {
     pub state: &'static str,
     /// The name of the key that submitted it.
     pub owner: Option<String>,
-    /// The reducer, the owner and the restrictions.
+    /// The reducer and the restrictions.
     pub details: String,
     /// The blocked reason or the time left; empty if there is neither.
     pub outlook: String,
@@ -152,7 +152,7 @@ impl Page {
 fn job_row(job: &JobState, now: UnixMillis) -> Row {
     let (task, name) = match &job.task {
         TaskView::Add { a, b } => (None, Some(format!("{a} + {b}"))),
-        TaskView::RunJs(task) => (Some(&**task), task.name.clone()),
+        TaskView::RunJs(task) => (Some(&**task), task.name.as_deref().map(undirected)),
     };
     let (id, shards) = (job.job_id, task.and_then(|it| it.shards));
     let (completed, failed) = shards.map_or((0, 0), |it| (it.completed, it.failed));
@@ -202,11 +202,7 @@ fn job_row(job: &JobState, now: UnixMillis) -> Row {
         name: name.unwrap_or_else(|| format!("Job {:.8}", id.to_string())),
         state,
         owner: job.key.clone(),
-        details: joined(&[
-            &reducer,
-            &by(job.key.as_ref()),
-            &task.map(access).unwrap_or_default(),
-        ]),
+        details: joined(&[&undirected(&reducer), &task.map(access).unwrap_or_default()]),
         outlook,
         progress: job
             .progress
@@ -241,10 +237,10 @@ fn script_row(script: &ScriptReport, now: UnixMillis) -> Row {
     Row {
         path: format!("api/sessions/{}", script.id),
         route: Route::Script(script.id),
-        name: script.name.clone(),
+        name: undirected(&script.name),
         state,
         owner: script.key.clone(),
-        details: joined(&["script", &by(script.key.as_ref())]),
+        details: "script".into(),
         outlook: script.time_left_ms.map(format::left).unwrap_or_default(),
         progress: is_running.then(|| {
             calls.done.saturating_add(calls.raised) as f64 / calls.submitted.max(1) as f64
@@ -275,10 +271,6 @@ fn further_count(count: u64, word: &str) -> String {
         0 => String::new(),
         _ => format!(", {} {word}", grouped(count)),
     }
-}
-
-fn by(key: Option<&String>) -> String {
-    key.map_or_else(String::new, |key| format!("by {key}"))
 }
 
 /// Describes a reducer: `sum of hits, samples`.

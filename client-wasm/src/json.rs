@@ -8,6 +8,8 @@ use std::str::Chars;
 use serde_json::value::RawValue;
 use shared::api::AggregateObject;
 
+use crate::format::is_direction_control;
+
 /// The fields of an object in their order, with unparsed values.
 pub type Object = AggregateObject<Box<RawValue>>;
 
@@ -104,7 +106,7 @@ impl Layout {
 
 /// Returns the first `limit` characters of `text` on one line, with `…` if there are more.
 pub fn preview(text: &str, limit: usize) -> String {
-    let mut characters = text.chars();
+    let mut characters = text.chars().filter(|it| !is_direction_control(*it));
     let mut line: String = characters
         .by_ref()
         .take(limit)

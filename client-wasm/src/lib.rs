@@ -22,6 +22,7 @@ pub mod devices;
 mod download;
 pub mod form;
 pub mod format;
+pub mod headline;
 #[cfg(target_family = "wasm")]
 mod inputs;
 pub mod invite;

@@ -131,6 +131,11 @@ impl State {
         self.holder.as_ref().map_or(KeyRole::Admin, |it| it.1)
     }
 
+    /// Whether the key is another one than the operator's `CLIENT_API_KEY`, which has no name.
+    pub fn has_named_key(&self) -> bool {
+        self.holder.as_ref().is_some_and(|it| !it.0.is_empty())
+    }
+
     /// Whether the key has at least the role `needed`.
     pub fn may(&self, needed: KeyRole) -> bool {
         needed == KeyRole::Read || [needed, KeyRole::Admin].contains(&self.role())

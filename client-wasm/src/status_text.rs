@@ -150,7 +150,7 @@ pub fn partial_title(job: &FollowedJob) -> &'static str {
 pub fn selection(job: &FollowedJob) -> Option<String> {
     let result = job.reduced()?;
     let subject = match (
-        result.reducer.text("field"),
+        result.reducer.text("field").map(format::undirected),
         result.aggregate.selected().is_empty(),
     ) {
         (None, true) if job.outcome.is_some() => "No hit was found".into(),
@@ -254,6 +254,12 @@ pub fn holder(state: &State) -> String {
         Some((name, role)) => format!("{name} · {role} key"),
         None => "admin key".to_owned(),
     }
+}
+
+/// Names the key that submitted a job, unless nothing suggests that the server has more than the operator's.
+pub fn submitter(state: &State, key: Option<&str>) -> Option<String> {
+    (key.is_some() || state.has_named_key())
+        .then(|| format!("by {}", key.unwrap_or("the operator")))
 }
 
 /// Describes a run's exit code.

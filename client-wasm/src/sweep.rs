@@ -13,6 +13,8 @@ use crate::json;
 pub const MAX_ITEMS: u64 = 50_000;
 const MAX_SERIES: usize = 30;
 const MAX_LABEL_CHARS: usize = 40;
+/// The name of the series of results that are plain numbers.
+const PLAIN: &str = "result";
 
 /// A parameter of a grid.
 #[derive(Debug)]
@@ -72,6 +74,19 @@ pub struct Series {
     pub values: Vec<f64>,
 }
 
+/// The results that a sweep has, which decide what can be said about the whole grid.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Coverage {
+    /// Those of all items that did not fail.
+    Whole,
+    /// Those with the greatest values of this field.
+    Top(String),
+    /// Those with the least values of this field.
+    Bottom(String),
+    /// Any others, such as those of a cancelled job.
+    Part,
+}
+
 /// The results of a grid in which one or two parameters vary.
 #[derive(Debug)]
 pub struct Sweep {
@@ -79,6 +94,7 @@ pub struct Sweep {
     /// The parameter of the rows, whose first value is at the bottom.
     pub up: Option<Axis>,
     pub series: Vec<Series>,
+    pub coverage: Coverage,
 }
 
 impl Sweep {
@@ -89,6 +105,7 @@ impl Sweep {
             across: axes.pop()?,
             up: axes.pop(),
             series: Vec::new(),
+            coverage: Coverage::Whole,
         };
         axes.is_empty().then_some(sweep)
     }
@@ -107,7 +124,7 @@ impl Sweep {
             return;
         };
         let fields =
-            json::object(&value).unwrap_or_else(|| AggregateObject(vec![("result".into(), value)]));
+            json::object(&value).unwrap_or_else(|| AggregateObject(vec![(PLAIN.into(), value)]));
         for (name, value) in fields.0 {
             let is_parameter = self
                 .up
@@ -160,14 +177,34 @@ impl Sweep {
         )
     }
 
-    /// Describes the cells with the greatest and the least value.
+    /// Returns the position of the series by which a reducer ranks `field`. A plain number is ranked by itself.
+    pub fn ranked(&self, field: &str) -> Option<usize> {
+        let position = |name| self.series.iter().position(|it| it.name == name);
+        position(field).or_else(|| position(PLAIN))
+    }
+
+    /// Describes the cells with the greatest and the least value of the whole grid, as far as they are known.
     pub fn extremes(&self, series: &Series) -> String {
         let [greatest, least] = [-1.0, 1.0].map(|sign| {
             let known = series.values.iter().enumerate().filter(|it| !it.1.is_nan());
             let best = known.min_by(|one, other| (sign * one.1).total_cmp(&(sign * other.1)));
             self.describe(series, best.map_or(0, |it| it.0))
         });
-        format!("Greatest at {greatest}. Least at {least}.")
+        let is_ranked = |field| {
+            self.ranked(field)
+                .is_some_and(|it| self.series[it].name == series.name)
+        };
+        match &self.coverage {
+            Coverage::Whole => format!("Greatest at {greatest}. Least at {least}."),
+            Coverage::Top(field) if is_ranked(field) => format!("Greatest at {greatest}."),
+            Coverage::Bottom(field) if is_ranked(field) => format!("Least at {least}."),
+            Coverage::Top(_) | Coverage::Bottom(_) | Coverage::Part => {
+                let known = series.values.iter().filter(|it| !it.is_nan()).count();
+                let [known, all] =
+                    [known, series.values.len()].map(|it| format::grouped(it as u64));
+                format!("The chart has {known} of the grid's {all} values.")
+            }
+        }
     }
 
     fn cell_of(&self, index: u64) -> Option<usize> {
@@ -221,6 +258,23 @@ mod tests {
             "Greatest at s = a,b, x = 2: y = 5. Least at s = 7, x = 1: y = -1."
         );
         assert_eq!(sweep.describe(series, 1), "s = 7, x = 2: no value");
+    }
+
+    #[test]
+    fn part_of_a_grid_names_only_the_extreme_that_it_was_ranked_by() {
+        let mut sweep = Sweep::new(axes(r#"[{"x":1},{"x":2},{"x":3}]"#)).unwrap();
+        sweep.add(from_str(r#"{"index":0,"value":{"y":5,"z":1}}"#).unwrap());
+        sweep.add(from_str(r#"{"index":1,"value":{"y":6,"z":2}}"#).unwrap());
+        let neither = "The chart has 2 of the grid's 3 values.";
+        for (coverage, expected) in [
+            (Coverage::Top("y".into()), "Greatest at x = 2: y = 6."),
+            (Coverage::Bottom("y".into()), "Least at x = 1: y = 5."),
+            (Coverage::Top("z".into()), neither),
+            (Coverage::Part, neither),
+        ] {
+            sweep.coverage = coverage;
+            assert_eq!(sweep.extremes(&sweep.series[0]), expected);
+        }
     }
 
     #[test]

@@ -2,20 +2,14 @@
 
 use shared::api::{AggregateValue, AggregateView, JsNumber, ReducedResult};
 
+use crate::headline::Figure;
+
 /// A partial or final aggregate.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Totals {
     /// The estimate of pi from the `hits` and `samples` fields.
     pub pi: Option<String>,
-    pub rows: Vec<Total>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Total {
-    pub name: String,
-    pub value: String,
-    /// The exact decimal value, if `value` is rounded.
-    pub exact: Option<String>,
+    pub rows: Vec<Figure>,
 }
 
 impl Totals {
@@ -45,7 +39,7 @@ impl Totals {
 
 /// Formats one number. An integer is shown with all its digits, even beyond 2^53. A fraction is shown as the nearest
 /// double, because its summands were already rounded.
-fn row(result: &ReducedResult, name: &str, nearest: JsNumber) -> Total {
+fn row(result: &ReducedResult, name: &str, nearest: JsNumber) -> Figure {
     let exact = result.aggregate_exact.get(name).cloned();
     let is_whole = |digits: &String| {
         digits
@@ -64,20 +58,15 @@ fn row(result: &ReducedResult, name: &str, nearest: JsNumber) -> Total {
         "mean" => format!("mean {name}"),
         _ => name.to_owned(),
     };
-    Total {
-        name,
-        value: or_none(value),
+    Figure {
         exact,
+        ..Figure::new(&name, &or_none(value))
     }
 }
 
-fn list(name: &str, counts: &[u64]) -> Total {
+fn list(name: &str, counts: &[u64]) -> Figure {
     let counts: Vec<String> = counts.iter().map(u64::to_string).collect();
-    Total {
-        name: name.to_owned(),
-        value: counts.join(" "),
-        exact: None,
-    }
+    Figure::new(name, &counts.join(" "))
 }
 
 fn or_none(value: String) -> String {
@@ -114,8 +103,8 @@ mod tests {
         Totals::of(&serde_json::from_value(result).unwrap(), true)
     }
 
-    fn rows(rows: &[(&str, &str)]) -> Vec<Total> {
-        let owned = |&(name, value): &(&str, &str)| Total {
+    fn rows(rows: &[(&str, &str)]) -> Vec<Figure> {
+        let owned = |&(name, value): &(&str, &str)| Figure {
             name: name.to_owned(),
             value: value.to_owned(),
             exact: None,
@@ -147,7 +136,7 @@ mod tests {
             json!({"type": "sum", "fields": ["x"]}),
             json!({"aggregate": {"x": 2}, "aggregateExact": {"x": digits}}),
         );
-        let expected = Total {
+        let expected = Figure {
             name: "x".into(),
             value: "2".into(),
             exact: Some(digits.into()),

@@ -9,9 +9,10 @@ use shared::ids::JobId;
 
 use crate::api::{self, CallError};
 use crate::browser;
-use crate::components::elements::{Element, block, el};
+use crate::components::elements::{Element, block, card, el};
 use crate::components::field::text;
 use crate::components::polled::{OFTEN, ON_DEMAND, Polled};
+use crate::format::is_direction_control;
 use crate::state::Key;
 use crate::store::Store;
 
@@ -64,9 +65,8 @@ pub(crate) fn console(id: JobId) -> Element {
         });
     let count = move || log.get().map_or(0, |it| it.lines.len());
     let more = el("p.hint").text("These are the newest lines. The command \"cluster logs\" prints all that the server has kept.");
-    el("div")
+    card("console", "Console", None)
         .shown_if(move || count() > 0)
-        .child(el("h3").text("Console"))
         .child(lines)
         .child(more.shown_if(move || count() == MAX_LINES))
 }
@@ -89,6 +89,5 @@ async fn extended(key: Key, id: JobId, earlier: Option<Arc<Log>>) -> Result<Log,
 
 /// Whether a character could hide or reorder the text around it.
 fn is_control(it: char) -> bool {
-    (it.is_control() && it != '\t')
-        || matches!(it, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+    (it.is_control() && it != '\t') || is_direction_control(it)
 }

@@ -14,7 +14,7 @@ use leptos::{ev, html, svg};
 
 use attributes::Attributes;
 
-use crate::components::field::{Text, dynamic, flag, text};
+use crate::components::field::{Text, dynamic, flag, text, truth};
 
 pub(crate) struct Element {
     tag: String,
@@ -270,4 +270,20 @@ pub(crate) fn table_row(heads: &[&str], cells: Vec<AnyView>) -> Element {
         false => el("td").set("data-label", name).child(content),
     };
     el("tr").children(cells.into_iter().zip(heads).map(cell).collect())
+}
+
+/// Ends a row of a table that has the attribute `data-dense` with the button that expands it. Until then, the row keeps to one line, or two on a phone,
+/// and hides its elements of the class `more`.
+pub(crate) fn expandable_row(row: Element, name: Text) -> Element {
+    let is_open = RwSignal::new(false);
+    let toggle = button("button.expand", "", move || {
+        is_open.set(!is_open.get_untracked())
+    })
+    .live(
+        "aria-label",
+        text(move || Some(format!("Details of {}", name.get()?))),
+    )
+    .live("aria-expanded", truth(move || is_open.get()));
+    row.live("data-brief", flag(move || !is_open.get()))
+        .child(el("td.expander").child(toggle))
 }

@@ -3,7 +3,10 @@
 use leptos::prelude::*;
 use shared::api::RunEnvelope;
 
+use crate::components::elements::{card, el};
+use crate::components::figures::{figures, sized};
 use crate::format;
+use crate::headline;
 use crate::json;
 use crate::results::NOTHING_RETURNED;
 use crate::state::Collected;
@@ -74,9 +77,15 @@ fn value(run: &RunEnvelope, position: Position) -> AnyView {
     });
     let nothing = status_text::nothing_returned(run).map(|text| hint(text.to_owned()));
     let id = (position == Position::Job).then_some("result");
+    let answer = id.and(run.return_value.as_deref());
+    let content = match answer.and_then(headline::fields) {
+        Some(fields) => figures(&fields).view(),
+        None if answer.is_some_and(headline::is_brief) => sized("p", &text).view(),
+        None => block("value", "Result", text),
+    };
     view! {
         <h3 prop:textContent="Result"></h3>
-        <div id=id>{block("value", "Result", text)}</div>
+        <div id=id>{content}</div>
         {cut}
         {nothing}
     }
@@ -110,13 +119,11 @@ pub(crate) fn collected_view(collected: &Collected) -> AnyView {
             .all(|it| it.ok && it.return_value.is_none());
     let note = is_empty.then(|| hint(NOTHING_RETURNED.to_owned()));
     let rows: Vec<AnyView> = collected.rows.iter().enumerate().map(row).collect();
-    view! {
-        <h3 prop:textContent="Results"></h3>
-        {hint(summary)}
-        {note}
-        <div id="result" class="rows">{rows}</div>
-    }
-    .into_any()
+    card("collected", "Results", None)
+        .child(hint(summary))
+        .child(note.into_any())
+        .child(el("div#result.rows").child(rows.into_any()))
+        .view()
 }
 
 fn row((at, run): (usize, &RunEnvelope)) -> AnyView {

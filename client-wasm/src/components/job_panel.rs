@@ -1,4 +1,4 @@
-//! The progress and result of the current job.
+//! The answer and the progress of the current job. Its tables and charts follow in sections of their own.
 
 use leptos::prelude::*;
 use shared::api::{JobStatus, ShardCounts};
@@ -6,18 +6,17 @@ use shared::group::GroupName;
 use shared::time::UnixMillis;
 
 use crate::browser;
-use crate::components::console::console;
-use crate::components::elements::{el, when};
+use crate::components::elements::{Element, el, when};
 use crate::components::field::{dynamic, flag, text};
 use crate::components::job_actions::JobActions;
-use crate::components::outcome::{OutcomeView, totals_view};
+use crate::components::outcome::{final_answer, totals_view};
 use crate::components::part::part;
-use crate::components::results::{all_results, selected_results};
+use crate::components::results::best_result;
 use crate::form;
 use crate::format;
 use crate::job_stats::JobStats;
 use crate::route::Route;
-use crate::state::{FollowedJob, Outcome, State};
+use crate::state::{FollowedJob, State};
 use crate::status_text;
 use crate::store::Store;
 use crate::totals::Totals;
@@ -26,12 +25,19 @@ use crate::totals::Totals;
 pub(crate) fn JobPanel() -> impl IntoView {
     let store = expect_context::<Store>();
     let id = store.select(|state| Some(state.job.as_ref()?.id.to_string()));
-    let name = store.select(|state| state.job.as_ref()?.name().cloned());
+    let name = store.select(|state| {
+        let name = state.job.as_ref().and_then(FollowedJob::name);
+        Some(name.map_or("Job".into(), |it| format::undirected(it)))
+    });
+    let submitter = store.select(|state| {
+        status_text::submitter(state, state.job.as_ref()?.state.as_ref()?.key.as_deref())
+    });
     let status = store.select(|state| Some(status_name(state.job.as_ref()).to_owned()));
     view! {
         <section id="job-panel" aria-labelledby="job-title" data-status=status>
             <div class="heading">
-                <h2 id="job-title" tabindex="-1">"Job "<small class="hint" dir="auto" prop:textContent=name></small></h2>
+                <h2 id="job-title" tabindex="-1" dir="auto" prop:textContent=name></h2>
+                <span class="hint" id="job-key" prop:textContent=submitter></span>
                 <span class="hint mono" id="job-id" prop:textContent=id></span>
             </div>
             {move || if id.with(Option::is_some) {
@@ -66,38 +72,8 @@ fn ActiveJob() -> impl IntoView {
         let error = state.job.as_ref()?.state.as_ref()?.error.as_ref()?;
         status_text::job_error(error)
     });
-    let note = store.select(|state| state.job.as_ref()?.note.clone());
-    let checks = store.select(|state| {
-        let state = state.job.as_ref()?.state.as_ref()?;
-        Some(status_text::checks(state.checks.as_deref()?))
-    });
     let notes =
         store.select(|state| status_text::notes(&state.job.as_ref()?.state.as_ref()?.notes));
-    let link = store.select(|state| status_text::link(state.job.as_ref()?.link).map(str::to_owned));
-    let partial = store.select(partial);
-    let partial_title =
-        store.select(|state| Some(status_text::partial_title(state.job.as_ref()?).to_owned()));
-    let has_partial = flag(move || partial.with(Option::is_some));
-    // A picture of tiles needs the results of the individual shards.
-    let pictured = store.select(|state| {
-        let job = state.job.as_ref().filter(|job| job.keeps_results())?;
-        Some(job.id.to_string())
-    });
-    let listed = store.select(|state| {
-        let job = state
-            .job
-            .as_ref()
-            .filter(|job| job.keeps_items() || job.has_single_output())?;
-        Some(job.id.to_string())
-    });
-    // A single run's result already includes its console output.
-    let printing = store.select(|state| {
-        let job = state.job.as_ref().filter(|job| job.is_script())?;
-        let has_console = matches!(job.outcome.as_deref(), Some(Outcome::Run(_)));
-        (!has_console).then(|| job.id.to_string())
-    });
-    let selects = store.select(|state| state.job.as_ref()?.selects().then(String::new));
-    let packages = store.select(|state| status_text::packages(state.job.as_ref()?.packages()));
     let script = store.select(|state| {
         let id = state.job.as_ref()?.state.as_ref()?.session_id.as_ref()?;
         Some(browser::address(Route::Script(id.parse().ok()?)))
@@ -109,36 +85,78 @@ fn ActiveJob() -> impl IntoView {
                 .live("href", script)
                 .text("See all calls of its script"),
         );
-    let audience = store.select(audience);
     let tone = store.select(|state| {
         let job = state.job.as_ref()?;
         let has_failed = job.is_over() && job.failures() > 0;
         has_failed.then(|| "error".to_owned())
     });
-    view! {
-        <p id="job-status" class=tone role="status" prop:textContent=status></p>
-        <p class="error" id="job-error" role="alert" prop:textContent=error></p>
-        <p id="job-notes" prop:textContent=notes></p>
-        {script.view()}
-        <Progress/>
-        <JobActions/>
-        <p class="hint" id="job-audience" prop:textContent=audience></p>
-        <p class="hint" id="job-note" prop:textContent=note></p>
-        <p class="hint" id="job-packages" prop:textContent=packages></p>
-        <p class="hint" id="job-checks" prop:textContent=checks></p>
-        <p class="hint" id="job-link" prop:textContent=link></p>
-        {move || has_partial.get().map(|_| view! {
-            <div id="partial">
-                <h3 prop:textContent=partial_title></h3>
-                {totals_view(partial)}
-            </div>
-        }.into_any())}
-        {move || pictured.get().map(|id| part("picture", id))}
-        {dynamic(move || Some(all_results(listed.get()?.parse().ok()?).view()))}
-        {when(move || selects.with(Option::is_some), selected_results)}
-        <OutcomeView/>
-        {dynamic(move || Some(console(printing.get()?.parse().ok()?).view()))}
-    }
+    let standing = el("div#job-standing")
+        .child(
+            el("p#job-status")
+                .live("class", tone)
+                .set("role", "status")
+                .live_text(status),
+        )
+        .child(
+            el("p#job-error.error")
+                .set("role", "alert")
+                .live_text(error),
+        )
+        .child(el("p#job-notes").live_text(notes))
+        .child(script);
+    // Until the answer is final, it follows the buttons, so that it cannot move them on a phone as it grows.
+    let is_pending = store.select(|state| state.job.as_ref()?.awaited().map(|_| String::new()));
+    el("div#job-body")
+        .child(standing)
+        .child(when(move || is_pending.with(Option::is_some), controls))
+        .child(answer(store))
+        .child(when(move || is_pending.with(Option::is_none), controls))
+        .view()
+}
+
+/// Renders the hit, the best row, the aggregate, the single value or the picture.
+fn answer(store: Store) -> Element {
+    let partial = store.select(partial);
+    let partial_title =
+        store.select(|state| Some(status_text::partial_title(state.job.as_ref()?).to_owned()));
+    let so_far = move || {
+        el("div#partial")
+            .child(el("h3").live_text(partial_title))
+            .child(totals_view(partial))
+    };
+    // A picture of tiles needs the results of the individual shards.
+    let pictured = store.select(|state| {
+        let job = state.job.as_ref().filter(|job| job.keeps_results())?;
+        Some(job.id.to_string())
+    });
+    let selects = store.select(|state| state.job.as_ref()?.selects().then(String::new));
+    el("div#job-answer")
+        .child(when(move || partial.with(Option::is_some), so_far))
+        .child(dynamic(move || Some(part("picture", pictured.get()?))))
+        .child(when(move || selects.with(Option::is_some), best_result))
+        .child(final_answer())
+}
+
+/// Renders the progress, the buttons and the small print.
+fn controls() -> Element {
+    let store = expect_context::<Store>();
+    let hint = |id, part: fn(&State) -> Option<String>| {
+        el("p.hint").set("id", id).live_text(store.select(part))
+    };
+    el("div#job-controls")
+        .child(view! { <Progress/> <JobActions/> }.into_any())
+        .child(hint("job-audience", audience))
+        .child(hint("job-note", |state| state.job.as_ref()?.note.clone()))
+        .child(hint("job-packages", |state| {
+            status_text::packages(state.job.as_ref()?.packages())
+        }))
+        .child(hint("job-checks", |state| {
+            let state = state.job.as_ref()?.state.as_ref()?;
+            Some(status_text::checks(state.checks.as_deref()?))
+        }))
+        .child(hint("job-link", |state| {
+            status_text::link(state.job.as_ref()?.link).map(str::to_owned)
+        }))
 }
 
 /// Describes the job's restrictions and purpose, if it has any.
@@ -162,7 +180,8 @@ fn partial(state: &State) -> Option<Totals> {
         .as_ref()
         .filter(|job| job.outcome.is_none() && !job.selects())?;
     let partial = job.state.as_ref()?.partial.as_ref()?;
-    (partial.completed_shards > 0).then(|| Totals::of(partial, job.is_about_pi()))
+    let totals = Totals::of(partial, job.is_about_pi());
+    (partial.completed_shards > 0 && !totals.rows.is_empty()).then_some(totals)
 }
 
 fn figures(state: &State, now: UnixMillis) -> Option<JobStats> {

@@ -7,6 +7,7 @@ use crate::components::elements::{Element, el, keyed, link};
 use crate::components::field::{Text, text};
 use crate::components::polled::Polled;
 use crate::jobs::{Page, Row};
+use crate::store::Store;
 
 /// A row that is updated in place, so that the focus and selected text stay with their job.
 #[derive(Clone, Copy)]
@@ -23,6 +24,12 @@ pub(crate) fn rows(
     })
 }
 
+/// Whether to name the key of each row: a server whose only key is the operator's needs no such column.
+pub(crate) fn shows_keys(store: Store, page: Polled<Page>) -> bool {
+    let has_named = |page: &Page| page.rows.iter().any(|it| it.owner.is_some());
+    page.get().is_some_and(|it| has_named(&it)) || store.peek(|state| state.has_named_key())
+}
+
 impl LiveRow {
     pub(crate) fn peek(self) -> Row {
         self.0.get_untracked()
@@ -36,6 +43,11 @@ impl LiveRow {
         link("a", browser::address(self.peek().route))
             .set("dir", "auto")
             .live_text(self.text(|it| it.name.clone()))
+    }
+
+    /// Returns the name of the key that submitted the job.
+    pub(crate) fn key(self) -> Text {
+        self.text(|it| it.owner.as_deref().unwrap_or("the operator").into())
     }
 
     pub(crate) fn state(self) -> Element {

@@ -4,11 +4,13 @@ use std::sync::Arc;
 
 use leptos::prelude::*;
 
+use crate::components::elements::el;
 use crate::components::envelope::{Position, collected_view, run_view};
-use crate::components::field::{flag, text};
-use crate::state::{FollowedJob, Outcome};
+use crate::components::field::{dynamic, text};
+use crate::components::figures::{figures, sized};
+use crate::state::{FollowedJob, Outcome, State};
 use crate::store::Store;
-use crate::totals::{Total, Totals};
+use crate::totals::Totals;
 
 /// Compares outcomes by pointer, which suffices because they are immutable.
 #[derive(Clone)]
@@ -20,70 +22,56 @@ impl PartialEq for Same {
     }
 }
 
-#[component]
-pub(crate) fn OutcomeView() -> impl IntoView {
-    let store = expect_context::<Store>();
-    let outcome = store.select(|state| {
-        state
-            .job
-            .as_ref()
-            .filter(|it| !it.selects())?
-            .outcome
-            .clone()
-            .map(Same)
-    });
-    move || {
-        let Same(outcome) = outcome.get()?;
-        let is_about_pi =
-            store.peek(|state| state.job.as_ref().is_some_and(FollowedJob::is_about_pi));
-        Some(shown(&outcome, is_about_pi))
-    }
+fn outcome(state: &State) -> Option<Same> {
+    let job = state.job.as_ref().filter(|it| !it.selects())?;
+    job.outcome.clone().map(Same)
 }
 
-fn shown(outcome: &Outcome, is_about_pi: bool) -> AnyView {
-    match outcome {
-        Outcome::Sum(sum) => {
-            let sum = sum.clone();
-            view! {
-                <h3 prop:textContent="Sum"></h3>
-                <p class="figure" id="result" prop:textContent=sum></p>
+/// Renders a result that is a single value or an aggregate.
+pub(crate) fn final_answer() -> AnyView {
+    let store = expect_context::<Store>();
+    let outcome = store.select(outcome);
+    dynamic(move || {
+        let (title, content) = match &*outcome.get()?.0 {
+            Outcome::Run(run) => return Some(run_view(run, Position::Job)),
+            Outcome::Collected(_) | Outcome::Items => return None,
+            Outcome::Sum(sum) => ("Sum", sized("p", sum).view()),
+            Outcome::Reduced(result) => {
+                let is_about_pi =
+                    store.peek(|state| state.job.as_ref().is_some_and(FollowedJob::is_about_pi));
+                let totals = Totals::of(result, is_about_pi);
+                (
+                    "Result",
+                    totals_view(Memo::new(move |_| Some(totals.clone()))),
+                )
             }
-            .into_any()
-        }
-        Outcome::Run(run) => run_view(run, Position::Job),
-        Outcome::Reduced(result) => {
-            let totals = Totals::of(result, is_about_pi);
-            let totals = Memo::new(move |_| Some(totals.clone()));
-            view! {
-                <h3 prop:textContent="Result"></h3>
-                <div id="result">{totals_view(totals)}</div>
-            }
-            .into_any()
-        }
-        Outcome::Collected(collected) => collected_view(collected),
-        // `results::all_results` shows these as they arrive.
-        Outcome::Items => ().into_any(),
-    }
+        };
+        let result = el("div#result").child(content);
+        Some(el("div").child(el("h3").text(title)).child(result).view())
+    })
+}
+
+/// Renders the list of results of a job that collects those of its shards.
+pub(crate) fn collected_results() -> AnyView {
+    let outcome = expect_context::<Store>().select(outcome);
+    dynamic(move || match &*outcome.get()?.0 {
+        Outcome::Collected(collected) => Some(collected_view(collected)),
+        Outcome::Run(_) | Outcome::Sum(_) | Outcome::Reduced(_) | Outcome::Items => None,
+    })
 }
 
 /// Renders a partial or final aggregate.
 pub(crate) fn totals_view(totals: Memo<Option<Totals>>) -> AnyView {
-    let pi = text(move || totals.with(|totals| totals.as_ref()?.pi.clone()));
-    let rows = move || {
-        let rows = totals.with(|totals| totals.as_ref().map(|totals| totals.rows.clone()));
-        let rows = rows.unwrap_or_default().into_iter();
-        rows.map(total_row).collect::<Vec<_>>()
-    };
-    view! {
-        <div hidden=flag(move || pi.with(Option::is_none))>
-            <p class="label" prop:textContent="Estimate of pi: 4 × hits ÷ samples"></p>
-            <p class="figure pi" prop:textContent=pi></p>
-        </div>
-        <dl class="values">{rows}</dl>
-    }
-    .into_any()
-}
-
-fn total_row(total: Total) -> AnyView {
-    view! { <dt prop:textContent={total.name}></dt> <dd class="mono" title=total.exact.unwrap_or_default() prop:textContent={total.value}></dd> }.into_any()
+    let pi = text(move || totals.get()?.pi);
+    let estimate = dynamic(move || {
+        let label = el("p.label").text("Estimate of pi: 4 × hits ÷ samples");
+        Some(
+            el("div.pi")
+                .child(label)
+                .child(sized("p", &pi.get()?))
+                .view(),
+        )
+    });
+    let rows = dynamic(move || Some(figures(&totals.get()?.rows).view()));
+    el("div").child(estimate).child(rows).view()
 }

@@ -8,12 +8,16 @@ use shared::ids::JobId;
 
 use crate::api::{self, CallError};
 use crate::browser;
-use crate::components::elements::{Element, alert, block, button, el, keyed, labelled, scrolling};
+use crate::components::elements::{
+    Element, alert, block, button, card, el, keyed, labelled, scrolling,
+};
 use crate::components::field::{FormErrors, dynamic, flag, text, truth};
+use crate::components::figures::figures;
 use crate::components::part::part_with_id;
 use crate::components::polled::{OFTEN, ON_DEMAND, Polled};
 use crate::download;
 use crate::format::{counted, grouped};
+use crate::headline::BestRow;
 use crate::results::{Cell, Entry, ResultTable};
 use crate::state::{Key, State};
 use crate::status_text;
@@ -107,9 +111,9 @@ pub(crate) fn all_results(id: JobId) -> Element {
             && table.get().is_some_and(|it| it.has_files)
             && shards.get().is_none_or(|it| it.failed < it.total)
     };
-    el("div#item-results.results")
+    card("item-results", "Results", None)
+        .set("class", "results")
         .shown_if(move || from() > 0 || table.get().is_some_and(|it| !it.entries.is_empty()))
-        .child(el("h3").text("Results"))
         .child(el("p.hint").live_text(text(move || {
             Some(summary(shards.get()?, is_over.get().is_some()))
         })))
@@ -127,10 +131,27 @@ pub(crate) fn all_results(id: JobId) -> Element {
         .child(paging)
 }
 
-/// Renders the results that the reducer `top`, `bottom` or `first` has selected.
+/// Renders the first of the results that the reducer `top`, `bottom` or `first` has selected.
+pub(crate) fn best_result() -> Element {
+    let store = expect_context::<Store>();
+    let best = store.select(best_row);
+    let id = store.select(|state| {
+        let is_final = state.job.as_ref()?.outcome.is_some();
+        Some(if is_final { "result" } else { "partial" }.to_owned())
+    });
+    let title = store.select(|state| status_text::selection(state.job.as_ref()?));
+    el("div.selected")
+        .live("id", id)
+        .child(el("h3").live_text(title))
+        .child(dynamic(move || Some(figures(&best.get()?.figures).view())))
+        .child(el("p.hint").live_text(text(move || Some(best.get()?.origin))))
+}
+
+/// Renders the table of all selected results, unless [`best_result`] has everything.
 pub(crate) fn selected_results() -> Element {
     let store = expect_context::<Store>();
     let best = store.select(selection);
+    let has_more = store.select(|state| best_row(state)?.has_more.then(String::new));
     let limit = RwSignal::new(BEST_ROWS);
     let table = Memo::new(move |_| {
         let mut table = Arc::unwrap_or_clone(best.get()?);
@@ -138,32 +159,20 @@ pub(crate) fn selected_results() -> Element {
         Some(Arc::new(table))
     });
     let count = move || best.get().map_or(0, |it| it.entries.len());
-    let id = store.select(|state| {
-        Some(
-            if state.job.as_ref()?.outcome.is_some() {
-                "result"
-            } else {
-                "partial"
-            }
-            .to_owned(),
-        )
-    });
-    el("div.results")
-        .live("id", id)
-        .child(
-            el("h3").live_text(store.select(|state| status_text::selection(state.job.as_ref()?))),
-        )
-        .child(
-            scrolling("div#best.scroll", "Selected results")
-                .shown_if(move || count() > 0)
-                .child(table_view(table)),
-        )
+    card("kept", "Kept results", None)
+        .set("class", "results")
+        .shown_if(move || has_more.with(Option::is_some))
+        .child(scrolling("div#best.scroll", "Selected results").child(table_view(table)))
         .child(
             button("button#more-best.below", "More rows", move || {
                 limit.update(|it| *it *= 10)
             })
             .shown_if(move || count() > limit.get()),
         )
+}
+
+fn best_row(state: &State) -> Option<BestRow> {
+    BestRow::of(&*selection(state)?, state.job.as_ref()?.ranked_field())
 }
 
 fn selection(state: &State) -> Option<Arc<ResultTable>> {

@@ -17,6 +17,17 @@ pub struct Row {
     pub actions: Vec<Action>,
 }
 
+impl Row {
+    /// Returns the device's name, or else its id.
+    pub fn title(&self) -> &str {
+        if self.name.is_empty() {
+            &self.key
+        } else {
+            &self.name
+        }
+    }
+}
+
 /// An element in a cell.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Piece {
@@ -79,6 +90,14 @@ pub(super) fn hint(facts: &[Option<String>]) -> Piece {
     piece("span.hint.wraps", known.join(" · "))
 }
 
+/// Like [`hint`], for facts that only an expanded row shows.
+pub(super) fn more(facts: &[Option<String>]) -> Piece {
+    Piece {
+        selector: "span.hint.wraps.more",
+        ..hint(facts)
+    }
+}
+
 pub(super) fn state(word: &str, is_on: bool, detail: Option<String>) -> Vec<Piece> {
     let dot = if is_on { "span.dot.on" } else { "span.dot" };
     vec![piece(dot, ""), piece("span", word), hint(&[detail])]
@@ -87,10 +106,12 @@ pub(super) fn state(word: &str, is_on: bool, detail: Option<String>) -> Vec<Piec
 /// Starts the row of a device. Its first cell has the name, the id and `details`.
 pub(super) fn device_row(worker: &WorkerId, name: Option<&DeviceName>, details: Vec<Piece>) -> Row {
     let name = name.map_or("", DeviceName::as_str);
-    let mut first = vec![
-        piece("bdi.device-name", name),
-        piece("span.mono", worker.as_str()),
-    ];
+    let id = if name.is_empty() {
+        "span.mono"
+    } else {
+        "span.mono.more"
+    };
+    let mut first = vec![piece("bdi.device-name", name), piece(id, worker.as_str())];
     first.extend(details);
     Row {
         key: worker.to_string(),

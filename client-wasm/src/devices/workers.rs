@@ -8,9 +8,9 @@ use shared::caption::Caption;
 use shared::ids::JobId;
 
 use super::row::{
-    Action, Piece, Row, age, by_admin, device_row, hint, or_dash, piece, plain, state,
+    Action, Piece, Row, age, by_admin, device_row, hint, more, or_dash, piece, plain, state,
 };
-use crate::format::{ago, counted, duration, grouped};
+use crate::format::{ago, counted, duration, grouped, undirected};
 
 pub const HEADS: &[&str] = &[
     "Device",
@@ -43,9 +43,9 @@ fn row(worker: &WorkerMetrics, metrics: &ClusterMetrics, list: &WorkerList) -> R
         ..
     } = worker;
     let listed = list.workers.iter().find(|it| it.worker_id == *worker_id);
-    let mut details = Vec::from_iter(listed.map(software));
+    let mut details = vec![outline(worker, listed)];
     details.extend(worker.capabilities.as_ref().map(hardware));
-    details.extend(listed.into_iter().flat_map(limits));
+    details.extend(listed.into_iter().flat_map(offer));
     let mut row = device_row(
         worker_id,
         listed.and_then(|it| it.device.device_name.as_ref()),
@@ -70,7 +70,7 @@ fn row(worker: &WorkerMetrics, metrics: &ClusterMetrics, list: &WorkerList) -> R
         or_dash(connected.then(|| format!("{busy_slots} of {max_slots}"))),
         vec![
             piece("span", grouped(work.completed_shards)),
-            piece("span.hint", mean.unwrap_or_default()),
+            piece("span.hint.more", mean.unwrap_or_default()),
         ],
         or_dash(contribution.map(|it| duration((1000.0 * it.compute_seconds.0) as u64))),
         or_dash(reputation(condition)),
@@ -93,11 +93,16 @@ fn row(worker: &WorkerMetrics, metrics: &ClusterMetrics, list: &WorkerList) -> R
     row
 }
 
-fn software(worker: &WorkerRow) -> Piece {
-    let languages = Vec::from_iter(worker.languages.iter().map(|it| it.title()));
+/// Lists what may keep a device from working, and then what tells it from the others.
+fn outline(worker: &WorkerMetrics, listed: Option<&WorkerRow>) -> Piece {
+    let device = worker.capabilities.as_ref();
+    let is_hidden = device.is_some_and(|it| it.visibility.as_deref() == Some("hidden"));
+    let has_reached_limit = listed.is_some_and(|it| it.data_limit_reached);
     hint(&[
-        worker.browser.map(String::from),
-        (!languages.is_empty()).then(|| languages.join(", ")),
+        is_hidden.then(|| "tab hidden".into()),
+        has_reached_limit.then(|| "daily data limit reached".into()),
+        listed.and_then(|it| Some(format!("group {}", it.condition.group.as_ref()?))),
+        listed.and_then(|it| it.browser).map(String::from),
     ])
 }
 
@@ -110,7 +115,7 @@ fn hardware(device: &Capabilities) -> Piece {
         ""
     };
     let percent = device.battery_level.map(|it| (100.0 * it.0).round() as u64);
-    hint(&[
+    more(&[
         platform
             .and_then(Caption::unless_blank)
             .map(|it| it.as_str().to_owned()),
@@ -119,28 +124,21 @@ fn hardware(device: &Capabilities) -> Piece {
             .map(|it| counted(it.into(), "core")),
         device.device_memory_gb.map(|it| format!("{} GB", it.0)),
         percent.map(|it| format!("battery {it} %{charging}")),
-        (device.visibility.as_deref() == Some("hidden")).then(|| "tab hidden".into()),
     ])
 }
 
-fn limits(worker: &WorkerRow) -> [Piece; 2] {
+fn offer(worker: &WorkerRow) -> [Piece; 2] {
+    let languages = Vec::from_iter(worker.languages.iter().map(|it| it.title()));
     let memory_mb = worker.memory_mb.filter(|it| *it > 0);
-    let offer = hint(&[
-        worker
-            .condition
-            .group
-            .as_ref()
-            .map(|it| format!("group {it}")),
+    let offer = more(&[
+        (!languages.is_empty()).then(|| languages.join(", ")),
         memory_mb.map(|it| format!("{} MB for a job", grouped(it.into()))),
         worker.gpu.then(|| "GPU".into()),
-        worker
-            .data_limit_reached
-            .then(|| "daily data limit reached".into()),
     ]);
     let unused = worker.device.unused_cores.as_ref();
     let unused =
         unused.map(|it| format!("{} unused: {}", counted(it.count.into(), "core"), it.advice));
-    [offer, hint(&[unused])]
+    [offer, more(&[unused])]
 }
 
 fn job_link(job: Option<JobId>, jobs: &[JobMetrics]) -> Vec<Piece> {
@@ -152,7 +150,7 @@ fn job_link(job: Option<JobId>, jobs: &[JobMetrics]) -> Vec<Piece> {
         .find(|it| it.job_id == id)
         .and_then(|it| match it.task {
             TaskBrief::Add { a, b } => Some(format!("{a} + {b}")),
-            TaskBrief::RunJs { .. } => it.name.clone(),
+            TaskBrief::RunJs { .. } => it.name.as_deref().map(undirected),
         });
     let text = name.unwrap_or_else(|| format!("Job {:.8}", id.to_string()));
     vec![Piece {

@@ -24,33 +24,25 @@ pub(crate) fn sections() -> Element {
     let list = Polled::<WorkerList>::new("api/workers?all=1".into(), || REGULARLY);
     let node_list = Polled::<NodeList>::new("api/nodes".into(), || REGULARLY);
     let admin = Admin::of_signed_in_key(list);
-    let absent = |id, title, heads, rows: fn(&WorkerList, IsoTime) -> Vec<Row>| {
+    let absent = |id, heads, rows: fn(&WorkerList, IsoTime) -> Vec<Row>| {
         let rows = move || Some(rows(&*list.get()?, metrics.get()?.now));
-        Table::new(id, heads, admin, Box::new(rows)).section(title)
+        Table::new(id, heads, admin, Box::new(rows))
     };
     let node_rows = move || Some(nodes::rows(&*node_list.get()?, metrics.get()?.now));
     let errors = [metrics.error(), list.error()];
     el("div#part-devices.part")
         .live("data-stale", text(move || errors.iter().find_map(Get::get)))
         .child(connected(metrics, list, admin))
-        .child(absent(
-            "refusals",
-            "Refused in the last seven days",
-            absent::REFUSAL_HEADS,
-            absent::refusals,
-        ))
-        .child(absent(
-            "away",
-            "Members that are away",
-            absent::AWAY_HEADS,
-            absent::away,
-        ))
-        .child(absent(
-            "banned",
-            "Banned devices",
-            absent::BAN_HEADS,
-            absent::bans,
-        ))
+        .child(
+            absent("refusals", absent::REFUSAL_HEADS, absent::refusals)
+                .section("Refused in the last seven days"),
+        )
+        .child(
+            absent("away", absent::AWAY_HEADS, absent::away)
+                .dense()
+                .section("Members that are away"),
+        )
+        .child(absent("banned", absent::BAN_HEADS, absent::bans).section("Banned devices"))
         .child(Table::new("servers", nodes::HEADS, None, Box::new(node_rows)).section("Servers"))
 }
 
@@ -113,6 +105,7 @@ fn connected(
         .child(none)
         .child(
             Table::new("workers", workers::HEADS, admin, Box::new(rows))
+                .dense()
                 .scrollable("List of devices"),
         )
         .child(footer)

@@ -62,7 +62,7 @@ pub(crate) fn page() -> Element {
         .optional(may_submit.then_some(starts))
         .child(alert(errors.text()).set("id", "join-error"))
         .child(tiles(metrics, jobs))
-        .child(latest(jobs, may_submit))
+        .child(latest(store, jobs, may_submit))
 }
 
 fn first_device() -> Element {
@@ -156,7 +156,7 @@ fn rates(activity: &Activity) -> Vec<f64> {
         .collect()
 }
 
-fn latest(jobs: Polled<Page>, may_submit: bool) -> Element {
+fn latest(store: Store, jobs: Polled<Page>, may_submit: bool) -> Element {
     let first_step = el("span")
         .child(link("a", browser::address(Route::New)).text("Run the first one"))
         .child(el("span").text(": an example is ready."));
@@ -172,10 +172,14 @@ fn latest(jobs: Polled<Page>, may_submit: bool) -> Element {
                 .child(link("a", browser::address(Route::Jobs)).text("All jobs")),
         )
         .child(none)
-        .child(el("ul#recent.jobs").child(job_row::rows(jobs, row)))
+        .child(el("ul#recent.jobs").child(job_row::rows(jobs, move |it| {
+            row(it, move || job_row::shows_keys(store, jobs))
+        })))
 }
 
-fn row(row: LiveRow) -> Element {
+fn row(row: LiveRow, shows_key: impl Fn() -> bool + Send + Sync + 'static) -> Element {
+    let key = row.key();
+    let submitter = text(move || Some(format!("by {}", key.get().filter(|_| shows_key())?)));
     let summary = row.text(|it| match it.outlook.as_str() {
         "" => joined(&[&it.counts, &ago(it.unchanged_ms)]),
         outlook => joined(&[&it.counts, outlook]),
@@ -190,6 +194,7 @@ fn row(row: LiveRow) -> Element {
     });
     el("li")
         .child(el("span.first").child(row.name()).child(row.state()))
+        .child(el("span.hint.key").live_text(submitter))
         .child(row.progress())
-        .child(el("span").live("class", class).live_text(summary))
+        .child(el("span.summary").child(el("span").live("class", class).live_text(summary)))
 }

@@ -1,4 +1,4 @@
-//! The page of a job: its state and result, its timeline, and its shards.
+//! The page of a job: its answer and state, then its errors, its chart and tables, its timeline, and its shards.
 
 mod shards;
 mod sweep;
@@ -10,12 +10,15 @@ use shared::ids::JobId;
 use shards::Shards;
 
 use crate::browser;
+use crate::components::console::console;
 use crate::components::elements::{el, when};
 use crate::components::field::dynamic;
 use crate::components::job_panel::JobPanel;
+use crate::components::outcome::collected_results;
 use crate::components::polled::{OFTEN, Polled, SLOWLY};
+use crate::components::results::{all_results, selected_results};
 use crate::components::timeline;
-use crate::state::{Event, JobEvent};
+use crate::state::{Event, JobEvent, Outcome};
 use crate::store::Store;
 
 pub(super) fn page(id: JobId) -> AnyView {
@@ -67,11 +70,33 @@ fn details(store: Store, id: JobId) -> AnyView {
         );
     });
     let has_chart = store.select(|state| state.job.as_ref()?.may_have_chart().then(String::new));
+    let selects = store.select(|state| state.job.as_ref()?.selects().then(String::new));
+    let is_listed = store.select(|state| {
+        let job = state.job.as_ref()?;
+        (job.keeps_items() || job.has_single_output()).then(String::new)
+    });
+    // A single run's result already includes its console output.
+    let is_run = store.select(|state| {
+        matches!(state.job.as_ref()?.outcome.as_deref()?, Outcome::Run(_)).then(String::new)
+    });
     let sections = [
         shards.map(|it| it.errors().view()),
         Some(when(
             move || has_chart.with(Option::is_some),
             sweep::section,
+        )),
+        Some(when(
+            move || selects.with(Option::is_some),
+            selected_results,
+        )),
+        Some(when(
+            move || is_listed.with(Option::is_some),
+            move || all_results(id),
+        )),
+        Some(collected_results()),
+        Some(when(
+            move || is_run.with(Option::is_none),
+            move || console(id),
         )),
         Some(timeline::section(subject, timeline).view()),
         shards.map(|it| it.drawings().view()),

@@ -7,18 +7,26 @@ use shared::api::KeyRole;
 
 use crate::api;
 use crate::browser;
-use crate::components::elements::{Element, alert, button, el, link, scrolling};
+use crate::components::elements::{Element, alert, button, el, expandable_row, link, scrolling};
 use crate::components::field::{FormErrors, after_typing, text};
 use crate::components::job_row::{self, LiveRow};
 use crate::components::polled::{OFTEN, Polled, SLOWLY};
-use crate::format::{ago, counted, duration, grouped, joined};
+use crate::format::{ago, counted, duration, grouped};
 use crate::jobs::{Action, Page, Row};
 use crate::lazy::confirmed;
 use crate::route::Route;
 use crate::store::Store;
 
 const PAGE_ROWS: usize = 25;
-const HEADS: [&str; 6] = ["Job", "State", "Progress", "Devices", "Submitted", "Took"];
+const HEADS: [&str; 7] = [
+    "Job",
+    "Key",
+    "State",
+    "Progress",
+    "Devices",
+    "Submitted",
+    "Took",
+];
 const FILTERS: [(&str, &str); 6] = [
     ("", "All"),
     ("unfinished", "Active"),
@@ -103,6 +111,10 @@ impl Jobs {
         self.store.peek(|state| state.may(KeyRole::Submit))
     }
 
+    fn shows_keys(self) -> bool {
+        job_row::shows_keys(self.store, self.page)
+    }
+
     fn parameter(self, name: &str) -> String {
         browser::parameter(&self.fragment.get(), name)
     }
@@ -146,7 +158,7 @@ impl Jobs {
         let search = el("input#search")
             .set("type", "search")
             .set("aria-label", "Search")
-            .set("placeholder", "Name or id")
+            .set("placeholder", "Name, id or key")
             .set("autocomplete", "off")
             .set("spellcheck", "false")
             .live_property("value", text(move || Some(self.parameter("q"))))
@@ -181,10 +193,16 @@ impl Jobs {
             })
             .set("aria-label", "Select all on this page")
             .live_switch("indeterminate", move || self.has_selection() && !has_all());
+        let head = |name| {
+            let head = el("th").set("scope", "col").text(name);
+            head.shown_if(move || name != "Key" || self.shows_keys())
+        };
         let heads = el("tr")
             .child(el("td").child(all))
-            .children(HEADS.map(|it| el("th").set("scope", "col").text(it)).into());
+            .children(HEADS.map(head).into())
+            .child(el("td"));
         el("table#jobs.list")
+            .set("data-dense", "")
             .child(el("thead").child(heads))
             .child(el("tbody").child(job_row::rows(self.page, move |it| self.row(it))))
     }
@@ -196,12 +214,11 @@ impl Jobs {
                 move |is_on| self.select(row.peek(), is_on),
             )
             .live("aria-label", row.text(|it| format!("Choose {}", it.name)));
-        let details =
-            el("span.hint.wraps").live_text(row.text(|it| joined(&[&it.details, &it.outlook])));
+        let hint = |part| el("span.hint").live_text(row.text(part));
         let counts = el("span")
             .live(
                 "class",
-                row.text(|it| if it.has_failures { "error wraps" } else { "" }.into()),
+                row.text(|it| if it.has_failures { "error" } else { "" }.into()),
             )
             .live_text(row.text(|it| {
                 if it.counts.is_empty() {
@@ -212,15 +229,24 @@ impl Jobs {
                 .into()
             }));
         let cell = |label: &str| el("td").set("data-label", label);
-        el("tr").children(vec![
-            el("td").child(checkbox),
-            el("td").child(row.name()).child(details),
-            el("td").child(row.state()),
-            cell("Progress").child(row.progress()).child(counts),
+        let cells = el("tr").children(vec![
+            el("td.choice").child(checkbox),
+            el("td.subject")
+                .child(row.name())
+                .child(hint(|it| it.details.clone())),
+            cell("Key")
+                .shown_if(move || self.shows_keys())
+                .live_text(row.key()),
+            el("td.standing").child(row.state()),
+            cell("Progress")
+                .child(row.progress())
+                .child(counts)
+                .child(hint(|it| it.outlook.clone())),
             cell("Devices").live_text(row.text(|it| it.devices.map_or("–".into(), grouped))),
             cell("Submitted").live_text(row.text(|it| ago(it.age_ms))),
             cell("Took").live_text(row.text(|it| duration(it.took_ms))),
-        ])
+        ]);
+        expandable_row(cells, row.text(|it| it.name.clone()))
     }
 
     fn checkbox(

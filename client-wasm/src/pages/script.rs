@@ -59,7 +59,7 @@ fn panel(id: ClientSessionId, script: Polled<Script>) -> Element {
         Some(
             script
                 .get()
-                .map_or_else(|| "Script".to_owned(), |it| it.name.clone()),
+                .map_or_else(|| "Script".to_owned(), |it| format::undirected(&it.name)),
         )
     });
     let cannot_cancel = flag(move || {
@@ -102,7 +102,16 @@ fn panel(id: ClientSessionId, script: Polled<Script>) -> Element {
                 .live_text(status),
         )
         .child(dynamic(move || Some(calls(&*script.get()?).view())))
-        .child(el("p.hint.below").text(format!("Script {id}")))
+        .child(el("p#script-id.hint.below").live_text(text(move || {
+            let script = script.get();
+            let by = script.and_then(|it| {
+                store.peek(|state| status_text::submitter(state, it.key.as_deref()))
+            });
+            Some(format::joined(&[
+                &format!("Script {id}"),
+                &by.unwrap_or_default(),
+            ]))
+        })))
 }
 
 async fn cancel(store: Store, id: ClientSessionId, errors: FormErrors) {

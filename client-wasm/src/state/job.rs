@@ -305,6 +305,15 @@ impl FollowedJob {
         matches!(self.reducer_name(), Some("top" | "bottom" | "first"))
     }
 
+    /// Returns the field by which the reducer `top` or `bottom` ranks the results.
+    pub fn ranked_field(&self) -> Option<&str> {
+        self.task()?
+            .reducer
+            .as_ref()?
+            .text("field")
+            .filter(|_| self.selects())
+    }
+
     /// Whether the job has ended with results of several items, which are charted if those form a grid.
     pub fn may_have_chart(&self) -> bool {
         let is_ranked = self.has_items() && matches!(self.reducer_name(), Some("top" | "bottom"));
@@ -339,7 +348,7 @@ impl FollowedJob {
             .collect()
     }
 
-    fn reducer_name(&self) -> Option<&str> {
+    pub fn reducer_name(&self) -> Option<&str> {
         Some(&self.task()?.reducer.as_ref()?.name)
     }
 

@@ -8,9 +8,9 @@ use web_sys::{Event, FocusEvent, KeyboardEvent};
 use super::admin::Admin;
 use crate::browser;
 use crate::components::elements::{
-    Element, button, el, keyed, link, scrolling, table_row, table_with_body,
+    Element, button, el, expandable_row, keyed, link, scrolling, table_row, table_with_body,
 };
-use crate::components::field::{Text, dynamic, flag};
+use crate::components::field::{Text, dynamic, flag, text};
 use crate::devices::{Action, Piece, Row};
 use crate::route::Route;
 
@@ -22,6 +22,7 @@ pub(super) struct Table {
     admin: Option<Admin>,
     rows: Memo<Vec<Row>>,
     is_empty: Text,
+    is_dense: bool,
 }
 
 impl Table {
@@ -40,7 +41,14 @@ impl Table {
             admin,
             rows,
             is_empty,
+            is_dense: false,
         }
+    }
+
+    /// Gives each row one line until it is expanded, for lists that may hold a whole class.
+    pub(super) const fn dense(mut self) -> Self {
+        self.is_dense = true;
+        self
     }
 
     /// Renders the table as a section, which is hidden while there are no rows.
@@ -59,13 +67,16 @@ impl Table {
             )
         };
         let rows = keyed(keys, move |key| Some(self.row(key)));
+        let body = el("tbody").child(rows);
+        let table = match self.is_dense {
+            true => {
+                table_with_body(self.id, &[self.heads, &[""]].concat(), body).set("data-dense", "")
+            }
+            false => table_with_body(self.id, self.heads, body),
+        };
         scrolling("div.scroll", label)
             .live("hidden", self.is_empty)
-            .child(table_with_body(
-                self.id,
-                self.heads,
-                el("tbody").child(rows),
-            ))
+            .child(table)
     }
 
     fn row(self, key: String) -> AnyView {
@@ -83,10 +94,14 @@ impl Table {
             let pieces = Memo::new(move |_| row.with(|it| it.cells.get(column).cloned()));
             dynamic(move || Some(Vec::from_iter(pieces.get()?.into_iter().map(piece)).into_any()))
         };
-        table_row(
+        let cells = table_row(
             self.heads,
             self.heads.iter().enumerate().map(cell).collect(),
-        )
+        );
+        match self.is_dense {
+            true => expandable_row(cells, text(move || Some(row.with(|it| it.title().into())))),
+            false => cells,
+        }
         .view()
     }
 }

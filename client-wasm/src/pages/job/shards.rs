@@ -12,7 +12,7 @@ use crate::components::charts::{axis, cursor, drawing, explorable, line_plot};
 use crate::components::elements::{Element, alert, block, button, card, el, keyed, option, when};
 use crate::components::field::{FormErrors, Text, dynamic, text, truth};
 use crate::components::polled::Polled;
-use crate::format::{brief, counted, duration, grouped};
+use crate::format::{brief, counted, duration, grouped, undirected};
 use crate::local_run;
 use crate::shard_map::{self, LAYERS, ShardGrid, fatal_error};
 use crate::store::Store;
@@ -279,7 +279,7 @@ impl Shards {
 }
 
 fn with_line(message: &str, line: Option<u32>) -> String {
-    line.map_or(message.into(), |line| format!("{message} (line {line})"))
+    undirected(message) + &line.map(|it| format!(" (line {it})")).unwrap_or_default()
 }
 
 fn history_chart(history: &ShardHistory, name: &str) -> Option<Element> {

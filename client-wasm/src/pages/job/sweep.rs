@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use leptos::prelude::*;
-use shared::api::{DataFormat, ResultLine};
+use shared::api::{DataFormat, JobStatus, ResultLine};
 use shared::ids::JobId;
 
 use crate::api::{self, CallError};
@@ -18,11 +18,16 @@ use crate::components::polled::{ON_DEMAND, Polled};
 use crate::format::grouped;
 use crate::state::{FollowedJob, Key};
 use crate::store::Store;
-use crate::sweep::{Axis, MAX_ITEMS, Series, Sweep};
+use crate::sweep::{Axis, Coverage, MAX_ITEMS, Series, Sweep};
 
 const SHADES: usize = 48;
 const MAX_RESULT_BYTES: usize = 32 * 1024 * 1024;
 const MOST_MARKED_POINTS: usize = 60;
+
+const KEPT_ONLY: &str = "The job kept only these results. To chart the whole grid, keep more of them, or collect them all.";
+const ENDED_EARLY: &str = "The job ended before it had all results.";
+const TOO_LARGE: &str =
+    "The results are too large for this page, so only the first ones are charted.";
 
 #[derive(Default)]
 struct Loaded {
@@ -37,18 +42,7 @@ pub(super) fn section() -> Element {
         move |key, _| load(key, store.peek(|state| state.job.clone())),
         || ON_DEMAND,
     );
-    let ranked = store.peek(|state| {
-        Some(
-            state
-                .job
-                .as_ref()?
-                .task()?
-                .reducer
-                .as_ref()?
-                .text("field")?
-                .to_owned(),
-        )
-    });
+    let ranked = store.peek(|state| Some(state.job.as_ref()?.ranked_field()?.to_owned()));
     el("div#sweep-place").child(dynamic(move || {
         let loaded = loaded
             .get()
@@ -95,17 +89,27 @@ async fn load(key: Key, job: Option<FollowedJob>) -> Result<Loaded, CallError> {
     let Some(mut sweep) = Sweep::new(api::grid_axes(&key, &dataset, job.id).await?) else {
         return without_chart("Only grids in which one or two parameters vary are charted.");
     };
-    let note = if job.keeps_results() {
-        let is_whole = add_results(&key, job.id, &mut sweep).await?;
-        (!is_whole).then_some(
-            "The results are too large for this page, so only the first ones are charted.",
-        )
-    } else {
-        let selected = job.selected();
-        let is_whole = selected.len() as u64 + job.failures() >= dataset.items;
-        selected.into_iter().for_each(|(line, _)| sweep.add(line));
-        (!is_whole).then_some("The job kept only these results. To chart the whole grid, keep more of them, or collect them all.")
+    let is_done = job
+        .state
+        .as_ref()
+        .is_some_and(|it| it.status == JobStatus::Done);
+    let (coverage, note) = match job.ranked_field() {
+        Some(field) => {
+            let selected = job.selected();
+            let is_whole = selected.len() as u64 + job.failures() >= dataset.items;
+            selected.into_iter().for_each(|(line, _)| sweep.add(line));
+            match job.reducer_name() {
+                _ if is_whole => (Coverage::Whole, None),
+                _ if !is_done => (Coverage::Part, Some(ENDED_EARLY)),
+                Some("top") => (Coverage::Top(field.into()), Some(KEPT_ONLY)),
+                _ => (Coverage::Bottom(field.into()), Some(KEPT_ONLY)),
+            }
+        }
+        None if !add_results(&key, job.id, &mut sweep).await? => (Coverage::Part, Some(TOO_LARGE)),
+        None if !is_done => (Coverage::Part, Some(ENDED_EARLY)),
+        None => (Coverage::Whole, None),
     };
+    sweep.coverage = coverage;
     match sweep.series.is_empty() {
         true => without_chart("The results have no numbers to chart."),
         false => Ok(Loaded {
@@ -132,11 +136,7 @@ async fn add_results(key: &Key, id: JobId, sweep: &mut Sweep) -> Result<bool, Ca
 
 /// Starts with the field by which the results are `ranked`, or else the first one.
 fn charted(sweep: Arc<Sweep>, ranked: Option<&str>) -> Element {
-    let first = sweep
-        .series
-        .iter()
-        .position(|it| Some(&*it.name) == ranked)
-        .unwrap_or(0);
+    let first = ranked.and_then(|it| sweep.ranked(it)).unwrap_or(0);
     let chosen = RwSignal::new(first);
     let options = sweep.series.iter().enumerate().map(|(at, it)| {
         option(&at.to_string(), &it.name).live_switch("selected", move || at == first)

@@ -100,6 +100,7 @@ async fn admin_names_bans_and_unbans_a_device() -> Result<()> {
     let cluster = Cluster::start().await?;
     let _tab = cluster.join().await?;
     let page = open_at(&cluster, "devices").await?;
+    page.click("#workers .expand").await?;
     shows(&page, "#workers", "MB for a job").await?;
     page.click("#workers .menu summary").await?;
     page.click("#workers .menu button:nth-of-type(4)").await?;
@@ -134,6 +135,7 @@ async fn admin_pauses_a_device_and_sees_absent_and_refused_ones() -> Result<()> 
     )
     .await?;
     shows(&page, "#workers", "Chromium ").await?;
+    page.click("#workers .expand").await?;
     shows(&page, "#workers", "JavaScript, ").await?;
     page.click("#workers .menu summary").await?;
     page.click("#workers .menu button:nth-of-type(5)").await?;
@@ -151,12 +153,7 @@ async fn admin_pauses_a_device_and_sees_absent_and_refused_ones() -> Result<()> 
     shows(&page, "#workers [data-label=Shards]", "20").await?;
     page.click("#workers .menu summary").await?;
     api.run_js(&sharded("return {hits: 1, samples: 1}", 7, 1))?;
-    shows(
-        &page,
-        "#workers:has(.menu[open]) [data-label=Shards]",
-        "27\n",
-    )
-    .await?;
+    shows(&page, "#workers:has(.menu[open]) [data-label=Shards]", "27").await?;
     assert_eq!(api.result(&job, JOB_LIMIT).await?["aggregate"]["hits"], 20);
     tab.check_console(&[])?;
     tab.close().await?;

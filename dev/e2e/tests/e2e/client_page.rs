@@ -762,6 +762,7 @@ async fn a_long_shard_shows_its_progress_and_output() -> Result<()> {
     page.wait_until("document.querySelector('#more[open] #gpu')?.value === 'yes'")
         .await?;
     go(&page, "devices").await?;
+    page.click("#workers .expand").await?;
     page.wait_until("document.querySelector('#workers')?.innerText.includes('MB for a job')")
         .await?;
     page.check_console(&[])?;

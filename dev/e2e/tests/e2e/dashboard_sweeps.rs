@@ -32,6 +32,19 @@ async fn grid_is_ranked_and_charted_and_its_copy_can_be_changed() -> Result<()> 
     page.click("#run-items").await?;
     shows(&page, "#result h3", "Greatest lift").await?;
     assert_eq!(
+        texts(&page, "#result :is(dt, dd)").await?,
+        [
+            "lift",
+            "12",
+            "shape",
+            "<b>round</b>",
+            "angle",
+            "1",
+            "other",
+            "1"
+        ]
+    );
+    assert_eq!(
         texts(&page, "#best tr").await?,
         [
             "Item\tshape\tangle\tother\tlift",
@@ -46,6 +59,9 @@ async fn grid_is_ranked_and_charted_and_its_copy_can_be_changed() -> Result<()> 
     )
     .await?;
     shows(&page, "#sweep-note", "kept only these").await?;
+    assert!(!page.text("#sweep-told").await?.contains("Least"));
+    choose(&page, "#sweep-field", "0").await?;
+    shows(&page, "#sweep-told", "has 2 of the grid's 6 values").await?;
     check(&page, "a heat map").await?;
 
     page.click("#clone").await?;
@@ -117,7 +133,7 @@ mod side_paths {
         cluster.api().cancel(&page.text("#job-id").await?)?;
         shows(&page, "#partial h3", "before it ended").await?;
 
-        for (units, answer) in [("1000000000", "4\t16"), ("3", "No hit")] {
+        for (units, answer) in [("1000000000", "Result\n16\nShard 4"), ("3", "No hit")] {
             page.click("#clone").await?;
             page.wait_until("document.querySelector('.cm-content#code')")
                 .await?;

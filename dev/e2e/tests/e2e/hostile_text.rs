@@ -12,7 +12,7 @@ use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use serde_json::{Value, json};
 use testkit::{Page, WorkerTab};
 
-use crate::client_page::open_signed_in;
+use crate::client_page::{open_signed_in, texts};
 use crate::cluster::{Cluster, JOB_LIMIT, KEY};
 use crate::command_line::{cluster as command, prepared};
 
@@ -181,6 +181,13 @@ async fn hostile_text_is_inert_in_pages_exports_and_terminal() -> Result<()> {
             .await?;
         page.wait_until(&is_there).await?;
         is_unharmed(&page, &view).await?;
+        let names = texts(&page, "#job-title, #jobs tr, #recent li")
+            .await?
+            .concat();
+        ensure!(
+            !names.contains(['\u{202e}', '\u{2066}']),
+            "{view}: {names:?}"
+        );
     }
     page.evaluate("location.hash = 'jobs'; 0").await?;
     page.wait_until(

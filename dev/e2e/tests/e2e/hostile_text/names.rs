@@ -80,6 +80,11 @@ async fn hostile_worker_names_are_rejected_or_inert() -> Result<()> {
         .await?;
         is_unharmed(&page, view).await?;
     }
+    page.evaluate("document.querySelectorAll('.expand').forEach(it => it.click())")
+        .await?;
+    page.wait_until("!document.querySelector('[data-brief]')")
+        .await?;
+    is_unharmed(&page, "expanded devices").await?;
     let facts = page.text("#workers").await?;
     ensure!(
         facts.contains("owned") && !facts.contains(CONTROL_CHARS),
