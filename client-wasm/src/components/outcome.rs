@@ -27,6 +27,10 @@ fn outcome(state: &State) -> Option<Same> {
     job.outcome.clone().map(Same)
 }
 
+fn has_only_failures(state: &State) -> bool {
+    state.job.iter().any(FollowedJob::has_only_failures)
+}
+
 /// Renders a result that is a single value or an aggregate.
 pub(crate) fn final_answer() -> AnyView {
     let store = expect_context::<Store>();
@@ -35,6 +39,8 @@ pub(crate) fn final_answer() -> AnyView {
         let (title, content) = match &*outcome.get()?.0 {
             Outcome::Run(run) => return Some(run_view(run, Position::Job)),
             Outcome::Collected(_) | Outcome::Items => return None,
+            // The aggregate of no results, such as a sum of 0, is no answer.
+            Outcome::Reduced(_) if store.peek(has_only_failures) => return None,
             Outcome::Sum(sum) => ("Sum", sized("p", sum).view()),
             Outcome::Reduced(result) => {
                 let is_about_pi =
