@@ -133,7 +133,7 @@ mod side_paths {
         cluster.api().cancel(&page.text("#job-id").await?)?;
         shows(&page, "#partial h3", "before it ended").await?;
 
-        for (units, answer) in [("1000000000", "Result\n16\nShard 4"), ("3", "No hit")] {
+        for (units, answer) in [("1000000000", "Result\n16\n\nShard 4"), ("3", "No hit")] {
             page.click("#clone").await?;
             page.wait_until("document.querySelector('.cm-content#code')")
                 .await?;
