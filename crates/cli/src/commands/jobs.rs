@@ -23,7 +23,7 @@ pub(crate) struct JobsArgs {
     /// Filter by status: queued, running, done, failed, paused, cancelled, unfinished or errors (newest first)
     #[arg(long)]
     status: Option<String>,
-    /// Filter by a part of the job name (newest first)
+    /// Filter by a part of the name of the job or of its key (newest first)
     #[arg(long, value_name = "TEXT")]
     search: Option<String>,
     #[command(flatten)]
