@@ -46,12 +46,13 @@ impl FromStr for PublicUrl {
                 && !host.base_path().contains([':', '[', ']'])
                 && !host.base_path().contains("//")
         };
-        let host = Host::typed(text).ok().filter(is_exact);
-        let host = host.filter(|_| text.chars().all(is_plain));
-        let host = host.ok_or(InvalidPublicUrl::Malformed)?;
-        match is_unspecified(host.name()) {
-            true => Err(InvalidPublicUrl::Unspecified),
-            false => Ok(Self(host)),
+        let host = Host::typed(text).map_err(|_| InvalidPublicUrl::Malformed)?;
+        if is_unspecified(host.name()) {
+            return Err(InvalidPublicUrl::Unspecified);
+        }
+        match is_exact(&host) && text.chars().all(is_plain) {
+            true => Ok(Self(host)),
+            false => Err(InvalidPublicUrl::Malformed),
         }
     }
 }
