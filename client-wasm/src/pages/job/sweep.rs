@@ -147,7 +147,8 @@ fn charted(sweep: Arc<Sweep>, ranked: Option<&str>) -> Element {
         .on("change", move |_| {
             chosen.set(browser::value_of("sweep-field").parse().unwrap_or(0))
         });
-    card("sweep", "Grid", Some(choice)).child(dynamic(move || {
+    let choice = (sweep.series.len() > 1).then_some(choice);
+    card("sweep", "Grid", choice).child(dynamic(move || {
         figure(Arc::clone(&sweep), chosen.get()).map(Element::view)
     }))
 }
