@@ -10,6 +10,12 @@ const NO_WORKER: &str = "no worker";
 /// Stands in for the `waiting` of a paused job, which has none.
 const PAUSED: &str = "`cluster resume`, because it is paused";
 
+/// Returns a reason for waiting without its estimate of the time, which changes too often to print each one.
+fn cause(reason: &str) -> &str {
+    let parts = reason.split_once(", and this key gets one");
+    parts.map_or(reason, |(cause, _)| cause)
+}
+
 /// Reports each reason for waiting, also one that returns.
 #[derive(Debug, Default)]
 pub(crate) struct BlockedNotice {
@@ -43,7 +49,7 @@ impl BlockedNotice {
         is_loading: bool,
     ) {
         let waiting = waiting.or((control_state == ControlState::Paused).then_some(PAUSED));
-        if self.reported.as_deref() == waiting {
+        if self.reported.as_deref().map(cause) == waiting.map(cause) {
             return;
         }
         self.reported = waiting.map(str::to_owned);
