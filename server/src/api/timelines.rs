@@ -100,12 +100,12 @@ async fn job(app: App, client: &ApiClient, id: Id, format: Format) -> Result<Res
 
 fn present_of(live: &LiveJob) -> Option<Present> {
     let progress = &live.view.progress;
+    if live.view.is_stalled {
+        return Some(Present::Stalled);
+    }
     if live.has_workers && progress.blocked_reason.is_some() {
         let reason = job_status::waiting_for(progress, Some(&live.view), live.spec.access(), true);
         return reason.map(Present::Waiting);
-    }
-    if live.view.is_stalled {
-        return Some(Present::Stalled);
     }
     (progress.completed == 0).then_some(Present::WithoutResult)
 }

@@ -11,6 +11,8 @@ pub(crate) struct Turn {
     pub(crate) length_ms: u64,
     /// The run time of the attempts that were stopped early since the last full turn.
     cut_ms: u64,
+    /// The run time of all its preempted attempts.
+    pub(crate) spent_ms: u64,
 }
 
 impl Turn {
@@ -23,14 +25,17 @@ impl Turn {
     }
 
     const fn after(self, run_ms: u64) -> Self {
+        let spent_ms = self.spent_ms + run_ms;
         match run_ms >= self.length_ms {
             true => Self {
                 length_ms: run_ms.saturating_mul(2),
                 cut_ms: 0,
+                spent_ms,
             },
             false => Self {
                 length_ms: self.length_ms,
                 cut_ms: self.cut_ms + run_ms,
+                spent_ms,
             },
         }
     }

@@ -33,6 +33,9 @@ impl Scheduler {
                 self.outbox.job_changed(job.id);
             }
         }
+        if session.status.loading().is_empty() && !report.loading.is_empty() {
+            session.note_loading_begins(self.now);
+        }
         let previous = session.status.replace(report, self.now);
         let (affinity, idle) = (&mut self.queues.affinity, session.positions.idle);
         affinity.remove_report(id, &previous, idle);

@@ -79,8 +79,11 @@ impl Scheduler {
             return false;
         }
         let sessions = self.holders(job).take(MAX_LOOKED_AT);
-        let mut runs = sessions.flat_map(|session| self.timed_runs(session));
-        runs.any(|run| run.job == job.id && run.run_ms >= limit_ms)
+        let runs = sessions.flat_map(|session| self.timed_runs(session));
+        let spent_ms = |shard| job.pending_shards.turn(shard, 0).spent_ms;
+        let mut own = runs.filter(|run| run.job == job.id);
+        spent_ms(None) >= limit_ms
+            || own.any(|run| spent_ms(Some(run.slot.shard)) + run.run_ms >= limit_ms)
     }
 
     /// Returns the number of workers that hold shards of a job, up to `most`.

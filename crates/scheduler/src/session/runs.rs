@@ -20,6 +20,8 @@ pub(super) struct Started {
     pub(super) since: Millis,
     pub(super) has_result: bool,
     pub(super) is_preempted: bool,
+    /// The end of its own loading, once the worker has begun to load for a later attempt.
+    pub(super) loaded_at: Option<Millis>,
 }
 
 impl Started {
@@ -31,6 +33,7 @@ impl Started {
             since,
             has_result: false,
             is_preempted: false,
+            loaded_at: None,
         }
     }
 }

@@ -12,6 +12,9 @@ use crate::assignment_batch::attempt;
 /// Results below this run time are summed without a look at their attempts, which would cost 5 % of the throughput.
 const TINY_US: u64 = 1_000;
 
+/// The loading of an attempt's own executor begins within this many milliseconds of its getting a slot.
+const OWN_LOAD_MS: u64 = 2_000;
+
 /// Consecutive attempts of one job in one slot, which end now.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SlotUse {
@@ -41,9 +44,23 @@ impl SlotUse {
 }
 
 impl Session {
+    /// Call this before a status in which the worker begins to load. Attempts that have had their slots for a while do
+    /// not wait for that executor.
+    pub(crate) fn note_loading_begins(&mut self, now: Millis) {
+        let loaded_at = self.status.last_loading(now).unwrap_or_default();
+        for started in &mut self.started {
+            if now.since(started.since) > OWN_LOAD_MS {
+                started.loaded_at.get_or_insert(loaded_at);
+            }
+        }
+    }
+
     /// Describes an attempt without a result.
     fn slot_use(&self, started: &Started, kind: SpanKind, now: Millis) -> SlotUse {
-        let loaded = self.status.last_loading(now).unwrap_or_default();
+        let own_load = started.loaded_at.filter(|_| !started.has_result);
+        let loaded = own_load
+            .or(self.status.last_loading(now))
+            .unwrap_or_default();
         let [elapsed_us, loading_us] = [now, loaded].map(|it| it.since(started.since) * 1000);
         SlotUse {
             job: started.job,

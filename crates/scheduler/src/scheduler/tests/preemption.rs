@@ -338,3 +338,25 @@ fn a_job_is_stalled_after_two_minutes_without_a_result_unless_it_has_a_time_limi
     bench.keep_running(600_000);
     assert!(!is_stalled(&bench, limited));
 }
+
+#[test]
+fn a_loop_that_takes_turns_is_stalled_once_they_add_up_to_two_minutes() {
+    let mut bench = Bench::new();
+    bench.join(1, 1);
+    let [job, _] = [1, 2].map(|name| bench.submit_as(name.into(), name, 1));
+    bench.keep_running(180_000);
+    assert!(!bench.scheduler.job(job).unwrap().is_stalled);
+    bench.keep_running(60_000);
+    assert!(bench.scheduler.job(job).unwrap().is_stalled);
+}
+
+#[test]
+fn loading_for_another_key_does_not_count_for_the_attempts_that_run_on() {
+    let (mut bench, worker, endless) = occupied();
+    let environment = crate::Environment(2);
+    bench.report(worker, |status| status.loading = vec![environment]);
+    bench.keep_running(5_000);
+    let uses = bench.scheduler.open_slot_uses(endless, Millis(bench.now));
+    let times: Vec<_> = uses.map(|it| (it.loading_us, it.run_us)).collect();
+    assert_eq!(times, [(0, 65_000_000); 4]);
+}
