@@ -132,7 +132,8 @@ async fn twenty_jobs_fit_one_screen_and_name_their_keys() -> Result<()> {
     page.wait_until("document.querySelectorAll('#jobs tbody tr').length === 3")
         .await?;
     assert_eq!(texts(&page, "#jobs [data-label=Key]").await?, ["ida"; 3]);
-    page.click("#jobs a").await?;
+    // The middle of this long link lies in the part that its cell cuts off.
+    press_button(&page, "#jobs a").await?;
     shows(&page, "#job-key", "by ida").await?;
     page.check_console(&[])?;
     cluster.close().await
