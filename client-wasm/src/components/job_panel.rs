@@ -104,13 +104,14 @@ fn ActiveJob() -> impl IntoView {
         )
         .child(el("p#job-notes").live_text(notes))
         .child(script);
-    // Until the answer is final, it follows the buttons, so that it cannot move them on a phone as it grows.
+    // Until the answer is final, the style sheet puts it after the buttons, so that it cannot move them on a phone as it
+    // grows. The buttons themselves stay, and so keep their focus and their labels when the job ends.
     let is_pending = store.select(|state| state.job.as_ref()?.awaited().map(|_| String::new()));
     el("div#job-body")
+        .live("data-pending", is_pending)
         .child(standing)
-        .child(when(move || is_pending.with(Option::is_some), controls))
         .child(answer(store))
-        .child(when(move || is_pending.with(Option::is_none), controls))
+        .child(controls())
         .view()
 }
 
