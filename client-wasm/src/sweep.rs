@@ -77,11 +77,11 @@ pub struct Series {
 /// The results that a sweep has, which decide what can be said about the whole grid.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Coverage {
-    /// Those of all items that did not fail.
+    /// The results of all items that did not fail.
     Whole,
-    /// Those with the greatest values of this field.
+    /// The results with the greatest values of this field.
     Top(String),
-    /// Those with the least values of this field.
+    /// The results with the least values of this field.
     Bottom(String),
     /// Any others, such as those of a cancelled job.
     Part,

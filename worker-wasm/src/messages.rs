@@ -157,7 +157,7 @@ pub(crate) struct RuntimeStatus {
     pub(crate) day_bytes: u64,
     /// The scripts that are running, or ran a moment ago.
     pub(crate) jobs: Vec<JobView>,
-    /// Of the jobs that ran here, the one that has ended most recently.
+    /// The most recently ended job that this device has worked on.
     pub(crate) ended: Option<JobView>,
 }
 
