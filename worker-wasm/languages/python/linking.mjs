@@ -22,6 +22,11 @@ export const FASTER_LINKING = [
     'var value=exports[symName];if(!replace&&!GOT[symName]){if(exportedFunctions.has(symName))continue;'
       + 'if(typeof value=="function"){exportedFunctions.set(symName,value);continue}}var existingEntry=',
   ],
+  // `dlopen` keeps a copy of each file in Python's memory, which only threads would need: 37 MB for scikit-learn.
+  [
+    'var libData=HEAP8.slice(data,data+dataSize);',
+    'var libData=HEAPU8.slice(data,data+dataSize);_free(data);HEAPU32[handle+28>>>2]=HEAPU32[handle+32>>>2]=0;',
+  ],
   // Each exported global is probed by provoking an exception, whose stack trace is the expensive part.
   [
     'for(var e in exports){relocated[e]=relocateExport(e,exports[e])}',
