@@ -97,16 +97,18 @@ impl fmt::Display for BuildError {
 
 impl std::error::Error for BuildError {}
 
-/// Returns the Python client's modules that the Python runtime contains too, for the format of checkpoints.
+/// Returns the modules that the Python client sends to devices. The Python runtime has their bytecode, and uses some for
+/// the format of checkpoints.
 pub fn python_client_modules(root: &Path) -> io::Result<Vec<PathBuf>> {
     let package = root.join("clients/python/src/cluster_client");
     let entries = fs::read_dir(package.join("_codec"))?
         .chain(fs::read_dir(package.join("_adapters"))?)
+        .chain(fs::read_dir(package.join("_device"))?)
         .map(|entry| Ok(entry?.path()));
     let mut modules = entries.collect::<io::Result<Vec<_>>>()?;
     modules.retain(|path| path.extension().is_some_and(|it| it == "py"));
     modules.sort();
-    modules.push(package.join("_errors.py"));
+    modules.extend(["_current.py", "_errors.py"].map(|name| package.join(name)));
     Ok(modules)
 }
 
@@ -219,6 +221,7 @@ mod tests {
         let modules = python_client_modules(&root).unwrap();
         assert!(modules.iter().any(|it| it.ends_with("_codec/__init__.py")));
         assert!(modules.iter().any(|it| it.ends_with("_adapters/_numpy.py")));
+        assert!(modules.iter().any(|it| it.ends_with("_device/_runner.py")));
         assert!(modules.iter().all(|it| it.is_file()));
     }
 

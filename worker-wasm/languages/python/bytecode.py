@@ -1,10 +1,12 @@
-"""Bytecode for the server's wheels, compiled without running any of their code."""
+"""Bytecode for the server's wheels, compiled without running any of their code, and for the Python client's modules."""
 
 import importlib.util
 import marshal
 import re
 import warnings
 from collections.abc import Callable, Iterable
+from pathlib import Path
+from types import CodeType
 from typing import Any
 
 from .imports import SITE, imported_by, with_parents
@@ -43,3 +45,23 @@ def compile_reachable(
             pending += imported_by(_DEFERRED.sub('', source.decode(errors='replace')), package)
             if name.endswith(_CLONES_NUMPY):
                 pending += [*_LAZY_NUMPY, f'{name}.fft']
+
+
+def compile_for_client(source: str, name: str) -> bytes:
+    """Returns the file that `prepare.mjs` ships for a module of the Python client: its source's hash, and its code."""
+    return importlib.util.source_hash(source.encode()) + marshal.dumps(_compiled(source, name))
+
+
+def client_code(source: str, name: str) -> CodeType:
+    """Returns the code of a module that the Python client has sent. That of another release is compiled here."""
+    shipped = Path(__file__).with_name(f'{name}.pyc')
+    content = shipped.read_bytes() if shipped.is_file() else b''
+    source_hash = importlib.util.source_hash(source.encode())
+    if not content.startswith(source_hash):
+        return _compiled(source, name)
+    code: CodeType = marshal.loads(content.removeprefix(source_hash))
+    return code
+
+
+def _compiled(source: str, name: str) -> CodeType:
+    return compile(source, f'<{name}>', 'exec', dont_inherit=True)

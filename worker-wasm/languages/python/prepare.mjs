@@ -1,8 +1,8 @@
 // This file, which changes files of Pyodide, is under their licence: MPL 2.0, https://www.mozilla.org/MPL/2.0/
 //
 // Makes what executors start Python from: `node prepare.mjs FOLDER QUALITY MODULE…` writes FOLDER/python.pack. FOLDER
-// holds `node_modules` and the compiled `numpy-loops`. Each MODULE is a file of the Python client that joins those of
-// this directory.
+// holds `node_modules` and the compiled `numpy-loops`. Each MODULE is a file that the Python client sends to devices. The
+// pack has its bytecode, and those of the value format also join the modules of this directory.
 //
 // A pack is compressed with Brotli. In it are eight digits, the length of a script; that script, which is the body of a
 // function; and the bytes that it is given.
@@ -16,6 +16,7 @@ const [folder, quality, ...clientModules] = process.argv.slice(2);
 const read = (name) => readFileSync(join(resolve(folder), 'node_modules/pyodide', name));
 const here = (name) => readFileSync(new URL(name, import.meta.url));
 const belowPackage = (path) => path.replaceAll('\\', '/').split('/cluster_client/').at(-1);
+const VALUE_FORMAT = /^_(codec|adapters|errors)\b/;
 
 function replaceOnce(text, from, to) {
   if (text.split(from).length !== 2) throw new Error(`not exactly once: ${from}`);
@@ -41,7 +42,7 @@ const files = {
   ...Object.fromEntries(['numpy-loops.wasm', 'numpy-loops-simd.wasm'].map((name) => [name, readFileSync(join(folder, name))])),
   'python_stdlib.zip': read('python_stdlib.zip'),
   'lock.json': Buffer.from(JSON.stringify({ info, packages: {} })),
-  ...Object.fromEntries(clientModules.map((path) => [belowPackage(path), readFileSync(path)])),
+  ...Object.fromEntries(clientModules.map((path) => [belowPackage(path), readFileSync(path)]).filter(([name]) => VALUE_FORMAT.test(name))),
   ...Object.fromEntries(modules.map((name) => [name, here(name)])),
 };
 const startPython = new Function(`${here('start.js')}\nreturn startPython;`)();
@@ -65,6 +66,16 @@ async function repackedLibrary() {
   const pyodide = await startPython(files, {});
   pyodide.runPython(REPACK);
   return Buffer.from(pyodide.FS.readFile('/tmp/stored.zip'));
+}
+
+async function clientBytecode() {
+  const pyodide = await startPython(files, {});
+  const { compile_for_client: compile } = pyodide.pyimport('_cluster.bytecode');
+  return Object.fromEntries(clientModules.map((path) => {
+    const name = `cluster_client.${belowPackage(path).replace(/(\/__init__)?\.py$/, '').replaceAll('/', '.')}`;
+    // The client reads its modules with universal newlines.
+    return [`${name}.pyc`, Buffer.from(compile(readFileSync(path, 'utf8').replaceAll('\r\n', '\n'), name).toJs())];
+  }));
 }
 
 async function snapshot() {
@@ -111,7 +122,8 @@ const { 'python_stdlib.zip': library, 'lock.json': lock, ...programs } = files;
 const memory = await snapshot();
 const stretches = stretchesOf(memory);
 const kept = Buffer.concat(stretches.map(([from, to]) => memory.subarray(from, to)));
-const given = { ...programs, 'lock.json': lock, snapshot: kept, 'python_stdlib.zip': library };
+makeReproducible();
+const given = { ...programs, ...(await clientBytecode()), 'lock.json': lock, snapshot: kept, 'python_stdlib.zip': library };
 globalThis.process = node;
 // They are in the snapshot, except for the checkpoint format, which is imported on demand.
 for (const name of modules) if (name !== 'checkpoints.py') delete given[name];

@@ -35,7 +35,7 @@ async function startPython(files, options, randomByte = () => Math.random() * 25
   pyodide.FS.mkdir(`${folder}/_cluster/_codec`);
   pyodide.FS.mkdir(`${folder}/_cluster/_adapters`);
   for (const name of Object.keys(files)) {
-    if (name.endsWith('.py')) pyodide.FS.writeFile(`${folder}/_cluster/${name}`, files[name]);
+    if (/\.pyc?$/.test(name)) pyodide.FS.writeFile(`${folder}/_cluster/${name}`, files[name]);
   }
   // An engine without SIMD rejects the first. Both compute the same bits.
   const loops = files[WebAssembly.validate(files['numpy-loops-simd.wasm']) ? 'numpy-loops-simd.wasm' : 'numpy-loops.wasm'];

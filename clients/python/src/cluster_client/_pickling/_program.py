@@ -53,7 +53,10 @@ class Importer:
         return None
 
     def exec_module(self, module):
-        exec(compile(SOURCES[module.__name__], "<" + module.__name__ + ">", "exec"), vars(module))
+        name = module.__name__
+        shipped = getattr(sys.modules.get("_cluster.bytecode"), "client_code", None)
+        code = shipped(SOURCES[name], name) if shipped else compile(SOURCES[name], "<" + name + ">", "exec")
+        exec(code, vars(module))
 
 
 if "cluster_client" not in sys.modules:
