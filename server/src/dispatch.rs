@@ -37,7 +37,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use scheduler::{Command, JobView, Reputation, Scheduler, SchedulerConfig};
-use shared::ids::{ClientSessionId, Digest32, JobId, WorkerSessionId};
+use shared::ids::{ClientSessionId, Digest32, JobId, ScriptId, WorkerSessionId};
 use shared::job::JobSpec;
 use shared::time::Millis;
 use shared::wire::DeviceRecord;
@@ -223,6 +223,11 @@ impl Dispatch {
     /// Pauses and resumes sessions to match the admin actions. Later calls see the effect.
     pub(crate) async fn apply_pauses(&self) {
         let _ = self.mailbox.send(Message::ApplyPauses).await;
+    }
+
+    /// Lets this node's workers drop the interpreters of a script that has ended, and prepares no others for it.
+    pub(crate) async fn end_script(&self, script: ScriptId) {
+        let _ = self.mailbox.send(Message::EndScript(script)).await;
     }
 
     /// Tells a worker whether an admin has paused it, now and after each change.

@@ -1,10 +1,14 @@
 """What the server shows of a script: its name, its calls by function, their exceptions, and the verdict."""
 
+import json
 import subprocess
 import sys
 import uuid
+from collections import Counter
 
 import pytest
+
+from cluster_client import ClusterExecutor
 
 SCRIPT = """
 from cluster_client import ClusterExecutor
@@ -49,6 +53,17 @@ def test_script_is_one_row_that_names_its_exceptions_and_can_be_cancelled(real_p
                 break
         assert line == "CancelledError\n"
     assert real_pool._api.get(f"/api/sessions/{row['id']}")["status"] == "cancelled"
+
+
+@pytest.mark.parametrize(
+    ("options", "has_ended"), [({}, True), ({"session": uuid.uuid4().hex}, False)], ids=["unnamed", "named"]
+)
+def test_only_a_session_that_the_executor_has_named_ends_with_it(options, has_ended):
+    pool = ClusterExecutor("http://127.0.0.1:1", "key", progress=False, **options)
+    script = pool._connection.script
+    assert "ended" not in json.loads(script._body(Counter()))
+    pool.shutdown()
+    assert json.loads(script._body(Counter())).get("ended", False) is has_ended
 
 
 @pytest.mark.slow

@@ -55,6 +55,9 @@ pub(crate) async fn report(
         .dispatch
         .estimate_script(id, report.client.as_str().into(), calls);
     report.time_left_ms = estimate.await.unwrap_or_default();
+    if report.ended {
+        app.dispatch.end_script(id.script()).await;
+    }
     let report = NewReport::new(id, client.owner(), &report);
     let claim = app.client_keys.claim_to_submit(client.owner());
     // Store the progress report in a task that survives a disconnect of the client. Otherwise the storage quota

@@ -167,6 +167,7 @@ impl Dispatcher {
                     self.step(event).await;
                 }
             }
+            Message::EndScript(script) => self.effects.end_script(script),
             Message::WatchPause(session) => self.effects.watch_pause(session),
             Message::ReleaseSession(session, since) => {
                 if !self.effects.keeps_socket(session, since) {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use scheduler::{Command, JobView, Profile, Reputation, SpareSlots};
 use serde::{Deserialize, Serialize};
-use shared::ids::{ClientSessionId, JobId, WorkerSessionId};
+use shared::ids::{ClientSessionId, JobId, ScriptId, WorkerSessionId};
 use shared::job::JobSpec;
 use shared::time::Millis;
 use shared::wire::DeviceRecord;
@@ -39,6 +39,7 @@ pub(super) enum Message<D> {
     Drain(WorkerSessionId, oneshot::Sender<()>),
     ApplyPauses,
     WatchPause(WorkerSessionId),
+    EndScript(ScriptId),
     ReleaseSession(WorkerSessionId, Duration),
     Learn(Box<Reputation>),
     Pardon(Profile, oneshot::Sender<()>),

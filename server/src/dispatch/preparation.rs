@@ -14,7 +14,7 @@ use scheduler::Resources;
 use shared::api::Language;
 use shared::envelope::{LeafJob, Task};
 use shared::group::GroupName;
-use shared::ids::{Digest32, JobId, Nonce, ShardIndex};
+use shared::ids::{Digest32, JobId, Nonce, ScriptId, ShardIndex};
 use shared::job::{SharedText, environment_id, read_file_list};
 use shared::time::Millis;
 use shared::wire::WorkerStatus;
@@ -22,7 +22,7 @@ use shared::wire::WorkerStatus;
 use super::running::RunningJobs;
 use super::worker::Report;
 
-/// A session is active for this long after its last result, in milliseconds. Clients do not announce its end.
+/// A session is active for this long after its last result, in milliseconds, unless its client announces its end.
 const ACTIVE_MS: u64 = 300_000;
 const MAX_PROGRAMS: usize = 8;
 /// Maximum size of a program's code and file list together, which are sent with the assignment.
@@ -119,6 +119,13 @@ impl ActivePrograms {
 
     pub(super) fn forget(&mut self, job: JobId) {
         self.0.retain(|(it, _)| it.job != job);
+    }
+
+    /// Returns whether the script had a program.
+    pub(super) fn forget_script(&mut self, script: ScriptId) -> bool {
+        let before = self.0.len();
+        self.0.retain(|(it, _)| it.job.script() != script);
+        self.0.len() < before
     }
 
     pub(super) fn at(&self, now: Millis) -> impl Iterator<Item = &Arc<SessionProgram>> {

@@ -298,6 +298,14 @@ impl Sessions {
         self.known.values().any(|session| session.socket.is_some())
     }
 
+    pub(super) fn send_to_all(&self, message: &ToWorker) {
+        let sockets = self.known.values().filter_map(|it| it.socket.as_ref());
+        // Nothing may precede a welcome.
+        for socket in sockets.filter(|it| it.greeting.is_none()) {
+            socket.outbox.send(message);
+        }
+    }
+
     pub(super) fn outbox(&self, session: WorkerSessionId) -> Option<&Outbox> {
         let socket = self.known.get(&session)?.socket.as_ref()?;
         Some(&socket.outbox)

@@ -4,7 +4,9 @@ use serde_json::{Value, json};
 use shared::envelope::Task;
 use shared::ids::Digest32;
 use shared::job::environment_id;
-use shared::wire::{Rejected, RejectionReason, Stage, ToServer, ToWorker, WorkerStatus};
+use shared::wire::{
+    AttemptRange, Rejected, RejectionReason, Stage, ToServer, ToWorker, WorkerStatus,
+};
 
 use crate::groups::{as_worker, credential, invite_to};
 use crate::support::{Assigned, Offer, TestServer, Worker, held, returned};
@@ -117,6 +119,32 @@ async fn worker_that_joins_between_jobs_loads_the_program() {
     let forget = ToWorker::Revoke(vec![preparation.range()]);
     assert_eq!(newcomer.next().await, forget);
     assert_eq!(file_status(&server, &newcomer, 2).await, 404);
+}
+
+#[tokio::test]
+async fn end_of_a_script_is_announced_once_and_ends_its_preparations() {
+    let server = TestServer::start().await;
+    let invite = server.client.invite().await;
+    let (mut first, done) = start_session(&server, &invite, &json!({})).await;
+    let report = async |ended: bool| {
+        let body = json!({
+            "session": "a", "client": "c", "name": "s.py", "functions": [], "closed": true, "ended": ended,
+        });
+        let headers = [("content-type", "application/json")];
+        let body = body.to_string().into_bytes();
+        let response = server.client.send("POST", "/api/sessions", &headers, body);
+        assert_eq!(response.await.status, 200);
+    };
+    report(false).await;
+    assert_left_alone(&mut first, &done).await;
+
+    report(true).await;
+    let end = AttemptRange::end_of(done.leaf.jobs[0].job.script());
+    assert_eq!(first.next().await, ToWorker::Revoke(vec![end]));
+    report(true).await;
+    assert_left_alone(&mut first, &done).await;
+    let mut newcomer = join(&server, 2, &invite, cold()).await;
+    assert_left_alone(&mut newcomer, &done).await;
 }
 
 #[tokio::test]

@@ -95,6 +95,9 @@ pub struct SessionReport {
     /// Whether the client has shut down.
     #[serde(default)]
     pub closed: bool,
+    /// Whether no job will use the session again, so that devices can drop its interpreters.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ended: bool,
     /// Whether Ctrl-C ended the script, which then counts as cancelled.
     #[serde(default)]
     pub interrupted: bool,

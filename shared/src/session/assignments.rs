@@ -103,7 +103,10 @@ impl Session {
     pub(super) fn revoked(&mut self, ranges: &[AttemptRange]) {
         let mut stop = Vec::new();
         for range in ranges {
-            stop.extend(self.batches.forget(*range).running);
+            match range.ended_script() {
+                Some(script) => self.notice(Notice::ScriptEnded(script)),
+                None => stop.extend(self.batches.forget(*range).running),
+            }
         }
         if !self.parked.is_empty() {
             let capacity = MAX_REVOKED_EARLY.saturating_sub(self.revoked_early.len());

@@ -844,6 +844,15 @@ fn revoked_attempts_stop_and_are_not_reported() {
 }
 
 #[test]
+fn the_end_of_a_script_is_passed_on() {
+    let mut tab = Tab::joined();
+    let script = JobId::from_bytes([7; 16]).script();
+    tab.frame(&ToWorker::Revoke(vec![AttemptRange::end_of(script)]));
+    let notice = Action::Notice(Notice::ScriptEnded(script));
+    assert!(tab.other.contains(&notice));
+}
+
+#[test]
 fn attempts_of_blocked_job_are_returned() {
     let mut tab = Tab::joined();
     tab.input(Input::RefuseJob(JobId::from_random([9; 16])));

@@ -1,7 +1,7 @@
 //! Inputs and outputs of a session.
 
 use crate::envelope::TimeError;
-use crate::ids::{AttemptId, Digest32, JobId, WorkerId, WorkerSecret};
+use crate::ids::{AttemptId, Digest32, JobId, ScriptId, WorkerId, WorkerSecret};
 use crate::time::Millis;
 use crate::wire::{
     AdminPause, Briefing, BriefingRequest, ByeReason, Credential, DeviceFacts, RejectionReason,
@@ -130,6 +130,8 @@ pub enum Notice {
     Renewed,
     Briefing(Box<Briefing>),
     Pause(Option<AdminPause>),
+    /// No job of this script will follow, so its idle executors are of no use.
+    ScriptEnded(ScriptId),
     /// An envelope was rejected, or fetched content did not match its signed hash.
     Rejected {
         reason: RejectionReason,

@@ -19,7 +19,7 @@ pub enum ToWorker {
     Assign(Box<Assign>),
     /// The worker may forget these results.
     Disposed(Vec<Disposed>),
-    /// Stop and forget these attempts, without reporting them.
+    /// Stop and forget these attempts, without reporting them. See also [`AttemptRange::end_of`].
     Revoke(Vec<AttemptRange>),
     /// The last frame, with the reason for closing.
     Bye {

@@ -20,7 +20,7 @@ use std::collections::VecDeque;
 
 use indexmap::IndexMap;
 use shared::api::Language;
-use shared::ids::{AttemptId, JobId};
+use shared::ids::{AttemptId, JobId, ScriptId};
 use shared::time::Millis;
 use shared::wire::{ResultStatus, ShardResult, is_out_of_memory};
 
@@ -182,8 +182,13 @@ impl Pool {
 
     /// Terminates the idle executors of the job's script, and drops its payload.
     pub(crate) fn forget_job(&mut self, job: JobId) {
-        self.remove_idle(|it| it.script() == job.script());
+        self.drop_idle(job.script());
         self.current.forget(job);
+    }
+
+    /// Terminates the idle executors of a script.
+    pub(crate) fn drop_idle(&mut self, script: ScriptId) {
+        self.remove_idle(|it| it.script() == script);
     }
 
     /// Terminates all warm idle executors, because job code may keep running in them after it has returned. The

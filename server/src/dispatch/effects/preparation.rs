@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use scheduler::{Environment, Scheduler};
-use shared::ids::{AttemptId, Digest32, JobId, Nonce, WorkerSessionId};
+use shared::ids::{AttemptId, Digest32, JobId, Nonce, ScriptId, WorkerSessionId};
 use shared::wire::{AttemptRange, ToWorker, WorkerStatus};
 use store::random;
 
@@ -34,6 +34,14 @@ impl EffectRunner {
             outbox.send(&ToWorker::Revoke(vec![range]));
         }
         follow_up.status.map(Report::Status)
+    }
+
+    /// Only an active script's end is announced, so a client cannot flood the workers by repeating it.
+    pub(in crate::dispatch) fn end_script(&mut self, script: ScriptId) {
+        if self.programs.forget_script(script) {
+            let end = ToWorker::Revoke(vec![AttemptRange::end_of(script)]);
+            self.sessions.send_to_all(&end);
+        }
     }
 
     pub(in crate::dispatch) fn prepares_with(

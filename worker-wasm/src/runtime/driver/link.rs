@@ -139,6 +139,7 @@ impl Runtime {
             Notice::Renewed => self.joined(),
             Notice::Briefing(briefing) => self.briefed(now, *briefing),
             Notice::Pause(pause) => self.notify(&FromRuntime::AdminPause(pause)),
+            Notice::ScriptEnded(script) => self.pool.drop_idle(script),
             Notice::Rejected { reason, detail } => {
                 self.notify(&FromRuntime::Rejected { reason, detail });
             }

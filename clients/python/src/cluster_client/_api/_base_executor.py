@@ -58,10 +58,13 @@ class BaseExecutor(Executor, ABC):
         needs_server: bool = True,
     ) -> None:
         """Without `needs_server`, the executor must keep working while the server is unreachable."""
-        fields = merged({"session": uuid.uuid4().hex}, in_camel_case(fields))
+        unnamed = uuid.uuid4().hex
+        fields = merged({"session": unnamed}, in_camel_case(fields))
         self._connection = Connection(
             url, key, fields["session"], is_exact=self._is_exact, is_optional=not needs_server
         )
+        if fields["session"] == unnamed:
+            self._connection.script.is_named = False
         self._api = self._connection.api
         fields = _restrictions.inherited(self.url, fields)
         self._options = Options(packages, files, fields, initializer, variables or {})

@@ -73,6 +73,8 @@ class Script:
         #: Whether the program may exit without waiting to send its final progress report. True in hybrid mode, which
         #: must also work without a server.
         self.is_optional = False
+        #: False if an executor has made up the session's name, so that nothing can use the session after it.
+        self.is_named = True
 
     def open(self, client: Client) -> None:
         with self._lock:
@@ -158,6 +160,7 @@ class Script:
     def _body(self, running: Counter[str]) -> bytes:
         own = {"session": self._session, "client": self._client_id, "name": self._name}
         state = {"private": self._is_private, "closed": not self._clients, "interrupted": self._is_interrupted}
+        state |= {} if self._clients or self.is_named else {"ended": True}
         return json.dumps(own | state | self._counts.fields(running), ensure_ascii=False).encode()
 
     def _send(self) -> bool:

@@ -52,6 +52,18 @@ fn only_jobs_of_one_session_share_an_executor() {
 }
 
 #[test]
+fn an_ended_script_loses_only_its_idle_executors() {
+    let mut tab = Tab::new(2);
+    let [ended, _other] = [1, 2].map(|it| tab.run_in_session(it, it));
+    let _busy = tab.give_in_session(3, 3, 1);
+    for job in [1, 3] {
+        tab.pool.drop_idle(JobId::from_bytes([job; 16]).script());
+    }
+    tab.collect();
+    assert_eq!(tab.killed, [ended]);
+}
+
+#[test]
 fn the_longest_idle_executor_is_evicted() {
     let mut tab = Tab::new(1);
     let ids: Vec<_> = (0..=WARM_PER_SLOT as u8)
