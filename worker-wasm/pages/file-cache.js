@@ -135,6 +135,44 @@ async function cachePut(key, blob) {
   await orUndefined(CACHE_WRITE_TIMEOUT_MS, writing);
 }
 
+const SNAPSHOT_PREFIX = 'snapshot:';
+// Snapshots are large and can be taken again, so they get this share of the cache, and displace each other beyond it.
+const SNAPSHOT_SHARE = 0.4;
+
+/** The latest snapshot, until the storage has it. Executors wait for it. @type {{ key: string, blob: Blob } | undefined} */
+let unstoredSnapshot;
+
+/** @param {string} key */
+async function snapshotGet(key) {
+  return unstoredSnapshot?.key === key ? unstoredSnapshot.blob : cacheGet(SNAPSHOT_PREFIX + key);
+}
+
+/**
+ * @param {string} key
+ * @param {Blob[]} parts
+ */
+async function snapshotPut(key, parts) {
+  const blob = new Blob(parts);
+  const snapshot = (unstoredSnapshot = { key, blob });
+  let room = (await cacheCapacity()) * SNAPSHOT_SHARE - blob.size;
+  if (room < 0) return;
+  const evicting = cacheTransaction(async (blobs, entries) => {
+    /** @type {CacheEntry[]} */
+    const all = await requestResult(entries.index('usedAt').getAll());
+    let freed = 0;
+    for (const entry of all.reverse().filter((it) => it.key.startsWith(SNAPSHOT_PREFIX))) {
+      if (entry.key !== SNAPSHOT_PREFIX + key && (room -= entry.size) >= 0) continue;
+      blobs.delete(entry.key);
+      entries.delete(entry.key);
+      freed += entry.size;
+    }
+    await evictFiles(blobs, entries, -freed, Infinity);
+  });
+  await orUndefined(CACHE_WRITE_TIMEOUT_MS, evicting);
+  await cachePut(SNAPSHOT_PREFIX + key, blob);
+  if ((await cacheGet(SNAPSHOT_PREFIX + key)) && unstoredSnapshot === snapshot) unstoredSnapshot = undefined;
+}
+
 // A runtime that cannot start leaves a mark, so that it is not downloaded again once its file has been evicted. A mark has
 // no entry, and never expires. It holds for one browser version and one build of the runtimes, which the page builder names.
 const unsupportedMark = () => `{{runtimes}} ${navigator.userAgent}`;
@@ -151,4 +189,4 @@ async function storeUnsupported(language) {
   await orUndefined(CACHE_WRITE_TIMEOUT_MS, writing);
 }
 
-Object.assign(globalThis, { cacheGet, cachePut, wasUnsupported, storeUnsupported });
+Object.assign(globalThis, { cacheGet, cachePut, snapshotGet, snapshotPut, wasUnsupported, storeUnsupported });

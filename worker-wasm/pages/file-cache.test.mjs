@@ -10,7 +10,7 @@ let now = 0;
 
 /** Runs the script as a new tab would, and returns its globals. */
 function tab(indexedDB, globals = {}, runtimes = '') {
-  const scope = { indexedDB, navigator: {}, Date: { now: () => ++now }, setTimeout, clearTimeout, ...globals };
+  const scope = { indexedDB, Blob, navigator: {}, Date: { now: () => ++now }, setTimeout, clearTimeout, ...globals };
   runInNewContext(source.replace('{{runtimes}}', runtimes), scope);
   return scope;
 }
@@ -39,6 +39,28 @@ test('least recently used files are evicted above half of the quota', async () =
   await cache.cachePut('d', bytes(10));
   await cache.cachePut('e', bytes(31));
   assert.equal(await cached(cache, 'abcde'), 'acd');
+});
+
+test('snapshots displace each other beyond their share, and leave files alone', async () => {
+  const storage = new IDBFactory();
+  const cache = tab(storage, withQuota(200));
+  await cache.cachePut('f', bytes(60));
+  for (const key of 'abb') await cache.snapshotPut(key, [bytes(10), bytes(5)]);
+  await cache.snapshotGet('a');
+  await cache.snapshotPut('c', [bytes(15)]);
+  await cache.snapshotPut('d', [bytes(41)]);
+  const later = tab(storage);
+  assert.equal(await cached({ cacheGet: later.snapshotGet }, 'abcd'), 'ac');
+  assert.equal(await cached(later, 'f'), 'f');
+});
+
+test('waiting executors get a snapshot at once, also if the storage fails', async () => {
+  const cache = tab(undefined);
+  const storing = cache.snapshotPut('a', [bytes(3)]);
+  assert.equal((await cache.snapshotGet('a')).size, 3);
+  await storing;
+  assert.equal((await cache.snapshotGet('a')).size, 3);
+  assert.equal(await cache.snapshotGet('b'), undefined);
 });
 
 test('without a known quota the limit is 1 GiB', async () => {

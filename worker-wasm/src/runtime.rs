@@ -15,6 +15,7 @@ mod protocol_vectors;
 mod report;
 mod self_test;
 mod traffic;
+mod turns;
 mod work;
 
 #[cfg(target_family = "wasm")]

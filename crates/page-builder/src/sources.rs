@@ -29,7 +29,7 @@ const RUNTIME_PARTS: [&str; 2] = ["file-cache.js", "transfers.js"];
 /// The sources of the iframe in which job code runs.
 const SANDBOX_DIR: &str = "worker-wasm/sandbox";
 /// The scripts that run before job code. They are concatenated into one function, so each may use the earlier ones.
-const TRAMPOLINE: [&str; 44] = [
+const TRAMPOLINE: [&str; 45] = [
     "primordials",
     "polyfills",
     "text",
@@ -59,6 +59,7 @@ const TRAMPOLINE: [&str; 44] = [
     "recovery",
     "import-guard",
     "compile",
+    "derived",
     "languages",
     "shard",
     "errors",

@@ -1,5 +1,6 @@
 // @ts-check
 // The Python runtime bundle in Node, called as an executor's trampoline calls it.
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,12 +16,19 @@ for (const name of ['process', 'MessageChannel']) Reflect.deleteProperty(globalT
 
 /** @typedef {Record<string, string | Uint8Array>} Contents */
 
+/** @param {Buffer} data */
+const storedFile = (data) => ({
+  size: data.length,
+  bytes: () => new Uint8Array(data),
+  read: (/** @type {number} */ from, /** @type {number} */ to) => new Uint8Array(data.subarray(from, to)),
+});
+
 /** @param {Contents} contents */
 function filesOf(contents) {
   const entries = Object.entries(contents).map(([name, content]) => {
     const data = Buffer.from(content);
     const hash = createHash('sha256').update(data).digest('hex');
-    return /** @type {const} */ ([name, { size: data.length, hash, bytes: () => new Uint8Array(data) }]);
+    return /** @type {const} */ ([name, { ...storedFile(data), hash }]);
   });
   return Object.fromEntries(entries);
 }
@@ -32,6 +40,19 @@ function filesOf(contents) {
 export function wheels(...names) {
   const files = readdirSync(mirror).filter((file) => names.includes(file.split('-')[0]));
   return Object.fromEntries(files.map((file) => [`:wheels/${file.split('-')[0]}.whl`, readFileSync(join(mirror, file))]));
+}
+
+/**
+ * Returns a wheel with these files.
+ * @param {Record<string, string>} members
+ */
+export function wheel(members) {
+  const script = `import io, json, sys, zipfile
+data = io.BytesIO()
+with zipfile.ZipFile(data, 'w', zipfile.ZIP_DEFLATED) as archive:
+    for name, text in json.load(sys.stdin).items(): archive.writestr(name, text)
+sys.stdout.buffer.write(data.getvalue())`;
+  return execFileSync('python3', ['-c', script], { input: JSON.stringify(members) });
 }
 
 /** Returns NumPy's own browser wheel, which is newer than Pyodide's build. */
@@ -57,10 +78,12 @@ export function job(code, { files: contents = {}, args = {}, seed = 1, hasItems 
 }
 
 /**
+ * Starts an executor as a page without turns does, which keeps no snapshots.
  * @param {Record<string, Uint8Array>} cache the device's bytecode
  * @param {boolean} hasUnsafeWasmGc whether the device is like iOS 18
+ * @param {object} members further ones of the host
  */
-export async function startExecutor(cache = {}, hasUnsafeWasmGc = false) {
+export async function startExecutor(cache = {}, hasUnsafeWasmGc = false, members = {}) {
   /** @type {string[]} */
   const lines = [];
   /** @type {Uint8Array[]} */
@@ -77,6 +100,7 @@ export async function startExecutor(cache = {}, hasUnsafeWasmGc = false) {
     itemFiles: () => itemFiles,
     bytesJson: (/** @type {Uint8Array} */ bytes) => `{"$bytes":${buffers.push(bytes.slice()) - 1}}`,
     cached: (/** @type {string} */ name) => cache[name],
+    ...members,
   };
   const end = 8 + Number(pack.toString('latin1', 0, 8));
   const start = new Function('pack', 'host', `"use strict"; return (async () => {${pack.toString('utf8', 8, end)}\n})()`);
@@ -99,4 +123,42 @@ export async function startExecutor(cache = {}, hasUnsafeWasmGc = false) {
     return { error, stack };
   }
   return { runtime, call, lines, buffers };
+}
+
+/** @typedef {{ bytecode: Record<string, Buffer>, snapshots: Record<string, Buffer>, maxSnapshotBytes: number }} Device */
+
+/** @returns {Device} */
+export const newDevice = (maxSnapshotBytes = 256 << 20) => ({ bytecode: {}, snapshots: {}, maxSnapshotBytes });
+
+/**
+ * Starts an executor for a job with what a device has, and stores what it derives. `events` lists the steps of its turn.
+ * @param {Device} device
+ * @param {ReturnType<typeof job>} first
+ * @param {object} members further ones of the host
+ */
+export async function startOn(device, first, members = {}) {
+  const cached = (/** @type {string} */ name) => device.bytecode[name] && storedFile(device.bytecode[name]);
+  const executor = await startExecutor({}, false, { cached, ...members });
+  /** @type {string[]} */
+  const events = [];
+  let key = '';
+  await executor.runtime.preload(first, async (/** @type {string} */ recipe) => {
+    key = recipe + Object.keys(first.files).filter((name) => /^:wheels\/.{1,63}\.whl$/.test(name));
+    return {
+      snapshot: device.snapshots[key] && storedFile(device.snapshots[key]),
+      maxSnapshotBytes: device.maxSnapshotBytes,
+      cache(/** @type {Record<string, Uint8Array>} */ entries) {
+        for (const [name, bytes] of Object.entries(entries)) device.bytecode[name] = Buffer.from(bytes);
+        if (Object.keys(entries).length > 0) events.push('bytecode');
+      },
+      end: () => events.push('end'),
+    };
+  });
+  /** @type {Buffer[]} */
+  const parts = [];
+  if (await executor.runtime.snapshot((/** @type {Uint8Array} */ part) => parts.push(Buffer.from(part)))) {
+    device.snapshots[key] = Buffer.concat(parts);
+    events.push(parts.length > 2 ? 'snapshot' : 'record');
+  }
+  return { ...executor, events, key };
 }

@@ -1,20 +1,11 @@
 // Tests of the Python runtime bundle. `tests/e2e/python_packages.rs` runs them once the bundle is built.
 import assert from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { job, program, startExecutor, wheels } from './executor.mjs';
+import { job, program, startExecutor, wheel, wheels } from './executor.mjs';
 
 const { call, runtime, lines, buffers } = await startExecutor();
 const counter = 'print("top")\ncalls = []\ndef run(n=0):\n  calls.append(n)\n  return calls\n';
-
-function wheel(members) {
-  const script = `import io, json, sys, zipfile
-data = io.BytesIO()
-with zipfile.ZipFile(data, 'w', zipfile.ZIP_DEFLATED) as archive:
-    for name, text in json.load(sys.stdin).items(): archive.writestr(name, text)
-sys.stdout.buffer.write(data.getvalue())`;
-  return execFileSync('python3', ['-c', script], { input: JSON.stringify(members) });
-}
 
 test('a module is reused by later jobs, with their arguments', async () => {
   assert.deepEqual(await call(job(counter, { args: { n: 1 } })), [1]);
@@ -146,6 +137,18 @@ test('wheels are installed by their scheme, and uploaded ones are never compiled
   await cold.runtime.load(loaded);
   assert.deepEqual(cold.lines, ['own', 'pure']);
   assert.equal(await cold.call(loaded), 2);
+});
+
+test("the Python client's modules have bytecode, unless their source differs", async () => {
+  const source = readFileSync(new URL('../../../clients/python/src/cluster_client/_device/_random.py', import.meta.url), 'utf8');
+  const code = `import sys
+from _cluster.bytecode import client_code
+compiled, name = [], "cluster_client._device._random"
+sys.addaudithook(lambda event, args: event == "compile" and compiled.append(args[1]))
+shipped = client_code(source, name)
+[len(compiled), shipped == compile(source, "", "exec"), shipped.co_filename, client_code("n = 1", name).co_names]`;
+  const { call: callFresh } = await startExecutor();
+  assert.deepEqual(await callFresh(job(code, { args: { source } })), [0, true, '<cluster_client._device._random>', ['n']]);
 });
 
 test('NumPy draws the same numbers from source, from cached bytecode and when warm', async () => {

@@ -9,6 +9,8 @@ const NUMPY_LAPACK = /^numpy\/linalg\/_umath_linalg\.[^/]+\.so$/;
 const SCIPY_OPENBLAS = /^scipy\.libs\/lib[^/]*openblas[^/]*\.so$/;
 const BLAS_NAME = /^[sdcz](gem[mv]|gerc?|(sy|he)(mv|rk|r2k)|tr[ms]m|getr[fs]|gesv|potrf|trtrs)$/;
 
+const hasBlas = (/** @type {string} */ path) => NUMPY_LAPACK.test(path) || SCIPY_OPENBLAS.test(path);
+
 /** @typedef {{ name: string, position: number }} BlasCandidate */
 
 /**
@@ -19,7 +21,7 @@ const BLAS_NAME = /^[sdcz](gem[mv]|gerc?|(sy|he)(mv|rk|r2k)|tr[ms]m|getr[fs]|ges
  * @param {Uint8Array} content
  */
 function withFastBlas(python, sitePath, path, content) {
-  if (!NUMPY_LAPACK.test(path) && !SCIPY_OPENBLAS.test(path)) return content;
+  if (!hasBlas(path)) return content;
   try {
     const module = new SideModule(content);
     const candidates = NUMPY_LAPACK.test(path) ? routinesByErrorText(module) : routinesByExport(module);

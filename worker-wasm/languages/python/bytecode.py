@@ -15,9 +15,14 @@ from .imports import SITE, imported_by, with_parents
 _HEADER = importlib.util.MAGIC_NUMBER + (1).to_bytes(4, 'little') + bytes(8)
 # Blocks whose imports do not run with the module.
 _DEFERRED = re.compile(r'\n( *+)(?:def |if (?:\w+\.)?TYPE_CHECKING|if __name__).*+(?:\n\1[ )].*+|\n(?=\n))*+')
-# SciPy's and scikit-learn's copies of this module load all of NumPy's lazy submodules, without an import statement.
-_CLONES_NUMPY = 'array_api_compat.numpy'
 _LAZY_NUMPY = [f'numpy.{name}' for name in ('char', 'ctypeslib', 'f2py', 'fft', 'random', 'rec', 'strings', 'testing')]
+#: Imports that no source shows, by the end of the importing module's name.
+_UNSEEN = {
+    # SciPy's and scikit-learn's copies of this module load all of NumPy's lazy submodules.
+    'array_api_compat.numpy': [*_LAZY_NUMPY, '{}.fft'],
+    'numpy._core': ['numpy._core._exceptions', 'numpy.dtypes'],
+    'scipy.sparse.csgraph': ['{}._validation'],
+}
 
 
 def compile_reachable(
@@ -25,26 +30,32 @@ def compile_reachable(
 ) -> None:
     """Compiles the modules `names` and those that importing them would load.
 
-    `sources` are the paths below site-packages that have no bytecode yet. `read` returns one as a JavaScript buffer,
-    and `keep` takes its `.pyc` file. Going through the file system would be slower, and leave each source in memory.
+    `sources` are the paths below site-packages that have no bytecode yet, and those of Cython's sources, which show
+    what extension modules import. `read` returns one as a JavaScript buffer, and `keep` takes its `.pyc` file, which is
+    empty if it does not compile. Going through the file system would be slower, and leave each source in memory.
     """
-    missing = {path.removesuffix('.py').removesuffix('/__init__').replace('/', '.'): path for path in sources}
+    missing: dict[str, list[str]] = {}
+    for path in sources:
+        missing.setdefault(path.rpartition('.')[0].removesuffix('/__init__').replace('/', '.'), []).append(path)
     pending = [parent for name in names for parent in with_parents(name)]
     with warnings.catch_warnings(action='ignore'):
         for name in pending:
-            path = missing.pop(name, None)
-            if path is None:
-                continue
-            source = read(path).to_bytes()
-            try:
-                code = compile(source, f'{SITE}/{path}', 'exec', dont_inherit=True)
-            except (SyntaxError, ValueError):
-                continue
-            keep(path, _HEADER + marshal.dumps(code))
-            package = path.rpartition('/')[0].replace('/', '.')
-            pending += imported_by(_DEFERRED.sub('', source.decode(errors='replace')), package)
-            if name.endswith(_CLONES_NUMPY):
-                pending += [*_LAZY_NUMPY, f'{name}.fft']
+            for path in missing.pop(name, ()):
+                source = read(path).to_bytes()
+                text = source.decode(errors='replace')
+                if path.endswith('.py'):
+                    keep(path, _pyc(source, path))
+                else:
+                    text = text.replace('cimport', 'import')
+                pending += imported_by(_DEFERRED.sub('', text), path.rpartition('/')[0].replace('/', '.'))
+                pending += [it.format(name) for end, unseen in _UNSEEN.items() if name.endswith(end) for it in unseen]
+
+
+def _pyc(source: bytes, path: str) -> bytes:
+    try:
+        return _HEADER + marshal.dumps(compile(source, f'{SITE}/{path}', 'exec', dont_inherit=True))
+    except (SyntaxError, ValueError):
+        return b''
 
 
 def compile_for_client(source: str, name: str) -> bytes:

@@ -76,3 +76,15 @@ function directoryAt({ FS }, path) {
   FS.mkdirTree(path);
   return FS.lookupPath(path).node;
 }
+
+/**
+ * Lists the files and directories below `directory`, parents first.
+ * @param {FileNode} directory
+ * @param {string} path of `directory`
+ * @param {Map<string, FileNode>} nodes
+ */
+function nodesBelow({ contents }, path = '', nodes = new Map()) {
+  if (ArrayBuffer.isView(contents)) return nodes;
+  for (const name in contents) nodesBelow(contents[name], `${path}/${name}`, nodes.set(`${path}/${name}`, contents[name]));
+  return nodes;
+}

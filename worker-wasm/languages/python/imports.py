@@ -19,9 +19,8 @@ from . import linalg_errors, numpy_hooks, seeding
 DATA = '/data'
 SITE = site.getsitepackages()[0]
 
-_STATEMENT = re.compile(
-    r'(?:^|[;:])[ \t]*(?:from[ \t]+([\w.]+)[ \t]+)?import[ \t]+(\([^()]*\)|(?:[\w., \t*]|\\\n)+)', re.MULTILINE
-)
+# It starts with a set of characters, which lets the search skip all others quickly.
+_STATEMENT = re.compile(r'[\n;:][ \t]*+(?:from[ \t]+([\w.]+)[ \t]+)?import[ \t]+(\([^()]*\)|(?:[\w., \t*]|\\\n)+)')
 _NAME = re.compile(r'#.*|\bas\s+\w+|([\w.]+)')
 
 #: Names of the imported modules that came from the job's files.
@@ -36,7 +35,7 @@ _bootstrap: Any = sys.modules['_frozen_importlib']
 _load_unlocked: Callable[[ModuleSpec], ModuleType] = _bootstrap._load_unlocked
 
 
-def _load(spec: ModuleSpec) -> ModuleType:
+def load(spec: ModuleSpec) -> ModuleType:
     location = spec.origin or next(iter(spec.submodule_search_locations or ()), '')
     if location.startswith(f'{DATA}/'):
         own_modules.add(spec.name)
@@ -63,11 +62,16 @@ def _load(spec: ModuleSpec) -> ModuleType:
     return module
 
 
-def install() -> None:
-    _bootstrap._load_unlocked = _load
-    sys.path.insert(0, DATA)
+def install(loader: Callable[[ModuleSpec], ModuleType] = load) -> None:
+    _bootstrap._load_unlocked = loader
     # File times cannot tell two versions of a job's module apart.
     sys.dont_write_bytecode = True
+
+
+def refresh() -> None:
+    """Makes the wheels importable that were added to the file system."""
+    importlib.invalidate_caches()
+    site.addsitedir(SITE)
 
 
 def forget_data() -> None:
@@ -80,7 +84,7 @@ def forget_data() -> None:
 
 def imported_by(source: str, package: str = '') -> Iterator[str]:
     """Yields the absolute names that `source` imports, parents first. Some are attributes and not modules."""
-    for origin, members in _STATEMENT.findall(source):
+    for origin, members in _STATEMENT.findall(f'\n{source}'):
         if origin.startswith('.'):
             relative = origin.lstrip('.')
             base = package.rsplit('.', len(origin) - len(relative) - 1)[0]

@@ -64,13 +64,15 @@ class Interpreter:
         self.restart_clock = host.restart_clock
         self.item_path = host.item_path
         self.item_bytes = host.item_bytes
-        self.output = streams.Lines('<stdout>', host.log), streams.Lines('<stderr>', host.warn)
+        self.output = streams.OUTPUT
+        streams.connect(host.log, host.warn)
         self.program = Program('', 0, self.output)
         self.args = '{}'
         self.seed = 0
         values.bytes_json = host.bytes_json
         builtins.input = adapter.no_input
         imports.install()
+        sys.path.insert(0, imports.DATA)
 
     def select(self, program: Program, args: str, seed: int) -> bool:
         """Switches to a program, unless its top level has to run again for this job."""

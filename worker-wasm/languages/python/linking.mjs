@@ -34,3 +34,17 @@ export const FASTER_LINKING = [
       + 'for(var e in exports){relocated[e]=relocateExport(e,exports[e])}Error.stackTraceLimit=limit;',
   ],
 ];
+
+/** The same, for what `snapshot.js` needs and Emscripten does not export. */
+export const SNAPSHOT_HOOKS = [
+  [
+    'function postInstantiation(module,instance){',
+    'function postInstantiation(module,instance){'
+      + 'Module.onLibrary?.({name:libName,binary,module,instance,metadata,memoryBase,tableBase,resolveSymbol});',
+  ],
+  [
+    'function ffi_prep_closure_loc_js(closure,cif,fun,user_data,codeloc){',
+    'Module.exportedFunctions=exportedFunctions;Module.mapFunction=(func,slot)=>functionsInTableMap.set(func,slot);'
+      + 'function ffi_prep_closure_loc_js(closure,cif,fun,user_data,codeloc){Module.onClosure?.([closure,cif,fun,user_data,codeloc]);',
+  ],
+];

@@ -9,7 +9,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { brotliCompressSync, constants } from 'node:zlib';
-import { FASTER_LINKING } from './linking.mjs';
+import { FASTER_LINKING, SNAPSHOT_HOOKS } from './linking.mjs';
 import { EXPOSED_TRAMPOLINE, withStackGuards } from './stack-guards.mjs';
 
 const [folder, quality, ...clientModules] = process.argv.slice(2);
@@ -26,7 +26,7 @@ function replaceOnce(text, from, to) {
 // `new Function` takes no module.
 function factory() {
   const text = read('pyodide.asm.mjs').toString().replaceAll('import.meta.url', '""');
-  return [['export default', 'return'], EXPOSED_TRAMPOLINE, ...FASTER_LINKING].reduce((all, [from, to]) => replaceOnce(all, from, to), text);
+  return [['export default', 'return'], EXPOSED_TRAMPOLINE, ...FASTER_LINKING, ...SNAPSHOT_HOOKS].reduce((all, [from, to]) => replaceOnce(all, from, to), text);
 }
 
 // The server has this copy built in.
@@ -132,10 +132,14 @@ const parts = Object.entries(given).map(([name, bytes]) => [name, bytes.length])
 const definitions = Object.entries({
   PARTS: parts,
   SNAPSHOT: { bytes: memory.length, stretches },
+  SITE_PACKAGES: `/lib/python${info.python.split('.', 2).join('.')}/site-packages`,
   BYTECODE_TAG: `cpython-${info.python.split('.', 2).join('')}`,
   BYTECODE_VERSION: `pyodide ${JSON.parse(read('package.json')).version}, format 1`,
 }).map(([name, value]) => `const ${name} = ${JSON.stringify(value)};`);
-const scripts = ['start.js', 'filesystem.js', 'zip.js', 'side-module.js', 'blas.js', 'wheels.js', 'stack.js', 'time-zone.js', 'runtime.js', 'run.js'].map(here);
+const scripts = [
+  'start.js', 'filesystem.js', 'source.js', 'zip.js', 'side-module.js', 'blas.js', 'bytecode-cache.js', 'wheels.js', 'stack.js', 'time-zone.js',
+  'early-imports.js', 'stubs.js', 'snapshot-file.js', 'snapshot.js', 'launch.js', 'runtime.js', 'run.js',
+].map(here);
 const script = Buffer.from([...definitions, ...scripts].join('\n'));
 const pack = Buffer.concat([Buffer.from(String(script.length).padStart(8, '0')), script, ...Object.values(given)]);
 const params = {

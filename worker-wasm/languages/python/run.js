@@ -3,7 +3,23 @@
 //
 // What this answers is job code's own answer to the trampoline: Python reaches everything here.
 
-async function boot(randomByte) {
+const parts = {};
+let partsEnd = 0;
+for (const [name, length] of PARTS) parts[name] = pack.subarray(partsEnd, (partsEnd += length));
+
+// The bare interpreter's snapshot, in Pyodide's format.
+function bareMemory() {
+  const memory = new Uint8Array(SNAPSHOT.bytes);
+  let read = 0;
+  for (const [from, to] of SNAPSHOT.stretches) {
+    memory.set(parts.snapshot.subarray(read, read + to - from), from);
+    read += to - from;
+  }
+  return memory;
+}
+
+// `restore` fills the memory of the new Emscripten module in place of that snapshot.
+async function boot(randomByte, restore) {
   // What is drawn before the first shard is the same in every executor, and none of that shard's numbers.
   const { random } = Math;
   let state = 1;
@@ -32,19 +48,12 @@ async function boot(randomByte) {
     };
   });
   try {
-    const parts = {};
-    let at = 0;
-    for (const [name, length] of PARTS) {
-      parts[name] = pack.subarray(at, at + length);
-      at += length;
-    }
-    const memory = new Uint8Array(SNAPSHOT.bytes);
-    let read = 0;
-    for (const [from, to] of SNAPSHOT.stretches) {
-      memory.set(parts.snapshot.subarray(read, read + to - from), from);
-      read += to - from;
-    }
-    const python = await Promise.race([startPython(parts, { _loadSnapshot: memory }, randomByte), rejection]);
+    const onModule = (module) => {
+      if (restore) module.API.restoreSnapshot = () => restore(module);
+      return module;
+    };
+    const options = { _loadSnapshot: restore ? new Uint8Array(0) : bareMemory() };
+    const python = await Promise.race([startPython(parts, options, randomByte, onModule), rejection]);
     guardStack(python, interpreter, host.hasUnsafeWasmGc);
     return python;
   } finally {
@@ -53,4 +62,4 @@ async function boot(randomByte) {
   }
 }
 
-return createRuntime(boot, host);
+return createRuntime(boot, numpyLoopsIn(parts), host);

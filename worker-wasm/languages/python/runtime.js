@@ -8,7 +8,8 @@
  * @property {string} [timeZone]
  * @property {() => JobFiles} itemFiles
  * @property {(bytes: Uint8Array) => string} bytesJson
- * @property {(fileName: string) => Uint8Array | undefined} cached
+ * @property {boolean} [hidesTime]
+ * @property {(fileName: string) => StoredFile | Uint8Array | undefined} cached
  * @property {(fraction: number) => void} progress
  * @property {(encode: () => Uint8Array) => void} checkpoint
  * @property {() => Uint8Array | undefined} restored
@@ -69,12 +70,12 @@ class Interpreter {
 
   /**
    * @param {Pyodide} python
+   * @param {Wheels} wheels
    * @param {Host} host
    */
-  constructor(python, host) {
+  constructor(python, wheels, host) {
     this.python = python;
-    if (host.timeZone !== undefined) applyTimeZone(python);
-    this.wheels = new Wheels(python, (name) => host.cached(name));
+    this.wheels = wheels;
     const jobs = python.pyimport('_cluster.jobs').Interpreter({
       log: (/** @type {string} */ line) => host.console.log(line),
       warn: (/** @type {string} */ line) => host.console.warn(line),
@@ -152,7 +153,8 @@ class Interpreter {
     this.mounted = undefined;
     if (fileSet === undefined) {
       fileSet = { key: filesKey, parkedAt: `${PARKED}/${(this.fileSetCount += 1)}` };
-      this.wheels.install(files);
+      this.wheels.open(files);
+      if (this.wheels.mount(python, 'all')) python.pyimport('_cluster.imports').refresh();
       const data = directoryAt(python, '/data');
       for (const [name, file] of Object.entries(files)) {
         if (!name.startsWith(':')) addLazyFile(python, data, name, file.size, () => file.bytes());
@@ -190,57 +192,62 @@ class Interpreter {
       this.fileBytes = bytesBelow(this.python.FS.root);
       this.filesCountedAt = nowMs;
     }
-    return this.python._module.HEAPU8.length + this.wheels.archiveBytes + this.fileBytes;
+    return this.python._module.HEAPU8.length + this.wheels.memoryBytes + this.fileBytes;
   }
 }
 
 /**
- * @param {(randomByte: () => number) => Promise<Pyodide>} boot starts Pyodide with that source for `os.urandom`
+ * @param {Boot} boot
+ * @param {string} variant what else the interpreter's state depends on in this browser
  * @param {Host} host
  */
-async function createRuntime(boot, host) {
-  // A generator that the top level creates without a seed must differ between executors, or each of them would repeat
-  // the others' samples. So `os.urandom` is not seeded during loading, unless the job must be repeatable.
-  let isUnseeded = false;
-  let seededBytes = 0;
-  const randomByte = () => {
-    if (isUnseeded) return crypto.getRandomValues(new Uint8Array(1))[0];
-    seededBytes += 1;
-    return Math.random() * 256;
-  };
-  /** @type {Interpreter | undefined} Absent after a fatal error, such as an overflow of the native stack. */
-  let current = new Interpreter(await boot(randomByte), host);
+function createRuntime(boot, variant, host) {
+  const entropy = new Entropy();
+  /** @type {Launch | undefined} One that `preload` has begun. */
+  let launch;
+  /** @type {Interpreter | undefined} Absent at first, and after a fatal error, such as an overflow of the native stack. */
+  let current;
+
+  /** @param {Job} job */
+  async function start(job) {
+    const begun = launch ?? new Launch(boot, entropy, host, job);
+    launch = undefined;
+    return new Interpreter(await begun.finish(), begun.wheels, host);
+  }
 
   return {
-    /** @param {Job} job */
-    async preload({ files, code, args }) {
-      try {
-        return current?.wheels.precompile(files, `${code} ${args}`);
-      } catch {
-        // `load` meets a damaged wheel again, and reports it.
-        current = undefined;
-        return undefined;
-      }
+    /**
+     * @param {Job} job
+     * @param {TakeTurn} [takeTurn] Pages of earlier releases have none.
+     */
+    preload(job, takeTurn) {
+      launch = new Launch(boot, entropy, host, job);
+      return launch.begin(variant, takeTurn);
     },
+
+    /** @param {(part: Uint8Array) => void} write */
+    snapshot: async (write) => (await launch?.importEarly(write)) ?? false,
 
     /**
      * @param {Job} job
      * @returns {Promise<Run>}
      */
     async load(job) {
-      const interpreter = current ?? new Interpreter(await boot(randomByte), host);
+      const interpreter = current ?? (await start(job));
       current = undefined;
-      isUnseeded = !job.isRepeatable;
-      seededBytes = 0;
+      // A generator that the top level creates without a seed must differ between executors, or each of them would repeat
+      // the others' samples. So `os.urandom` is not seeded during loading, unless the job must be repeatable.
+      const drawn = entropy.drawn;
+      entropy.source = job.isRepeatable ? seededByte : unseededByte;
       try {
         const program = interpreter.load(job);
-        if (seededBytes > 0) program.depends_on_seed = true;
+        if (job.isRepeatable && entropy.drawn > drawn) program.depends_on_seed = true;
       } catch (error) {
         return () => {
           throw error;
         };
       } finally {
-        isUnseeded = false;
+        entropy.source = seededByte;
       }
       current = interpreter;
       if (job.args === '') return () => '=\nnull';

@@ -12,8 +12,8 @@ const FUNCTION_TYPE = 0x60;
 const WASM_HEADER = [0, 0x61, 0x73, 0x6d, 1, 0, 0, 0];
 
 /**
- * The bytes are not a module of the kind that Emscripten emits. Unlike other errors, this one is the same on every
- * device.
+ * A module is not of the kind that Emscripten emits, or has a state that cannot be saved. Unlike other errors, this one
+ * is the same on every device.
  */
 class UnknownModule extends Error {}
 
@@ -62,15 +62,15 @@ class WasmReader {
     return items;
   }
 
-  /** Reads an entry of the import section, and returns its kind. */
-  importKind() {
+  /** Reads an entry of the import section, and returns its kind and its first number, which is a function's type. */
+  importEntry() {
     const kind = (this.sized(), this.sized(), this.byte());
     if (kind === KIND.table) this.byte();
     const first = this.number();
     const hasMaximum = (kind === KIND.table || kind === KIND.memory) && first & 1;
     if (kind !== KIND.function) this.number();
     if (hasMaximum) this.number();
-    return kind;
+    return { kind, first };
   }
 }
 
@@ -84,7 +84,7 @@ class SideModule {
     const reader = new WasmReader(binary);
     expectKnown(WASM_HEADER.every((byte) => reader.byte() === byte));
     while (reader.at < binary.length) this.sections.push({ id: reader.byte(), bytes: reader.sized(), added: [] });
-    const kinds = this.read(SECTION.import).list((it) => it.importKind());
+    const kinds = this.read(SECTION.import).list((it) => it.importEntry().kind);
     expectKnown(kinds.includes(KIND.table) && kinds.includes(KIND.memory) && this.section(SECTION.element));
     this.importedFunctions = kinds.filter((kind) => kind === KIND.function).length;
     this.types = this.read(SECTION.type).list((it) => {

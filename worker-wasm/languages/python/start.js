@@ -1,7 +1,7 @@
 // Starts Pyodide from bytes alone: no fetch, no import, no object URL. The same in the executor and, to make
 // the snapshot, in Node. `files` has the prepared scripts, the standard library, the module, the adapter and,
 // in executors, the snapshot.
-async function startPython(files, options, randomByte = () => Math.random() * 256) {
+async function startPython(files, options, randomByte = () => Math.random() * 256, onModule = (module) => module) {
   const textOf = (name) => new TextDecoder().decode(files[name]);
 
   // Asked for "head -c16 /dev/urandom | base64 …": all that is random in Python comes from here.
@@ -23,7 +23,7 @@ async function startPython(files, options, randomByte = () => Math.random() * 25
   const evaluate = (name) => new Function(...Object.keys(shell), textOf(name))(...Object.values(shell));
 
   const pyodide = await evaluate('pyodide.js')({
-    createPyodideModule: evaluate('pyodide.asm.js'),
+    createPyodideModule: (settings) => evaluate('pyodide.asm.js')(settings).then(onModule),
     indexURL: '/',
     lockFileContents: JSON.parse(textOf('lock.json')),
     // Else sets of texts have another order in each executor, and Matplotlib looks for a web page.
@@ -37,9 +37,12 @@ async function startPython(files, options, randomByte = () => Math.random() * 25
   for (const name of Object.keys(files)) {
     if (/\.pyc?$/.test(name)) pyodide.FS.writeFile(`${folder}/_cluster/${name}`, files[name]);
   }
-  // An engine without SIMD rejects the first. Both compute the same bits.
-  const loops = files[WebAssembly.validate(files['numpy-loops-simd.wasm']) ? 'numpy-loops-simd.wasm' : 'numpy-loops.wasm'];
-  pyodide.FS.writeFile(`${folder}/_cluster/numpy-loops.so`, loops);
-  if (!options._loadSnapshot) pyodide.runPython('import _cluster.bytecode, _cluster.jobs');
+  pyodide.FS.writeFile(`${folder}/_cluster/numpy-loops.so`, files[numpyLoopsIn(files)]);
+  if (!options._loadSnapshot) pyodide.runPython('import _cluster.bytecode, _cluster.early, _cluster.jobs');
   return pyodide;
+}
+
+// An engine without SIMD rejects the first. Both compute the same bits.
+function numpyLoopsIn(files) {
+  return WebAssembly.validate(files['numpy-loops-simd.wasm']) ? 'numpy-loops-simd.wasm' : 'numpy-loops.wasm';
 }

@@ -10,9 +10,9 @@ from typing import Any
 class Lines(io.BufferedIOBase):
     """A binary stream that emits each line at once, so that output before a crash is kept."""
 
-    def __init__(self, name: str, emit: Callable[[str], object]) -> None:
+    def __init__(self, name: str) -> None:
         self.name = name
-        self._emit = emit
+        self.emit: Callable[[str], object] = lambda line: _early_lines.append((self, line))
         self._rest = bytearray()
 
     def writable(self) -> bool:
@@ -24,7 +24,7 @@ class Lines(io.BufferedIOBase):
         if b'\n' in chunk:
             *lines, self._rest = self._rest.split(b'\n')
             for line in lines:
-                self._emit(line.decode(errors='replace'))
+                self.emit(line.decode(errors='replace'))
         return len(chunk)
 
     def close(self) -> None:
@@ -36,6 +36,18 @@ class Lines(io.BufferedIOBase):
     def finish(self) -> None:
         if self._rest:
             self.write(b'\n')
+
+
+#: Standard output and error. Libraries keep the streams that they find when they are imported.
+OUTPUT = Lines('<stdout>'), Lines('<stderr>')
+#: What early imports have printed. It is part of their snapshot, so every interpreter shows it.
+_early_lines: list[tuple[Lines, str]] = []
+
+
+def connect(log: Callable[[str], object], warn: Callable[[str], object]) -> None:
+    OUTPUT[0].emit, OUTPUT[1].emit = log, warn
+    for stream, line in _early_lines:
+        stream.emit(line)
 
 
 def finish(*buffers: Lines) -> None:

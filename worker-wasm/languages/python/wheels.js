@@ -1,118 +1,149 @@
 // @ts-check
-// Installation of wheels, and the device's cache of their bytecode.
-//
-// A cache entry has a line with `BYTECODE_VERSION`, a line with a JSON list of `[source path, length]`, and then the
-// `.pyc` files in that order.
+// A job's wheels: their contents, which are known before Python starts, their installation, and their bytecode.
 
-/** @typedef {{ bytes: () => Uint8Array, size: number, hash: string }} JobFile */
-/** @typedef {Record<string, JobFile>} JobFiles */
+/** @typedef {ZipMember & { isData: boolean }} WheelMember Its path is below the root if `isData`, or else site-packages. */
+/** @typedef {{ archive: Source, members: WheelMember[], isUploaded: boolean, bytecode: BytecodeCache }} Wheel */
 
 const WHEEL_PREFIX = ':wheels/';
 const UPLOADED_WHEEL = /^:wheels\/[0-9a-f]{64}\.whl$/;
 const WHEEL_SCHEME = /^[^/]+\.data\/([^/]+)\//;
+/** Only canonical paths, so that one wheel's source cannot end up in another wheel's cache entry. */
+const PYTHON_SOURCE = /^(\w+\/)*\w+\.py$/;
+const CYTHON_SOURCE = /^(\w+\/)*\w+\.(pyx|pxd)$/;
+const EXTENSION_MODULE = /^((?:\w+\/)*\w+)(\.[\w-]+)?\.so$/;
 /** Wheels with at most this many modules are compiled whole, since extension modules import them unseen. */
 const SMALL_WHEEL = 25;
-const NEWLINE = 10;
+
+const moduleName = (/** @type {string} */ path) => path.replace(/(\/__init__)?\.py$/, '').replaceAll('/', '.');
 
 class Wheels {
-  /** @type {Map<string, Map<string, Uint8Array>>} Bytecode by source path, for each installed wheel. */
-  bytecode = new Map();
-  /** @type {Map<string, string>} The wheel that each Python source came from. */
-  owners = new Map();
-  /** @type {Map<string, () => Uint8Array>} A reader for each Python source. */
+  /** @type {Map<string, Wheel>} By file name. */
+  all = new Map();
+  /** @type {Map<string, { wheel: Wheel, member: WheelMember }>} The Python sources of the server's wheels, by path. */
   sources = new Map();
-  archiveBytes = 0;
-  needsRefresh = false;
+  /** @type {Map<string, WheelMember>} Their other files. */
+  others = new Map();
+  /** @type {WeakMap<Pyodide, Set<Wheel>>} */
+  installed = new WeakMap();
 
   /**
-   * @param {Pyodide} python
-   * @param {(fileName: string) => Uint8Array | undefined} cached
+   * Reads the directories of the wheels among `files` that are new.
+   * @param {JobFiles} files
    */
-  constructor(python, cached) {
-    this.python = python;
-    this.cached = cached;
-    /** @type {string} */
-    this.sitePath = python.pyimport('_cluster.imports').SITE;
-    this.site = directoryAt(python, this.sitePath);
+  open(files) {
+    for (const name of Object.keys(files)) {
+      if (!name.startsWith(WHEEL_PREFIX) || this.all.has(name)) continue;
+      const archive = new Source(files[name]);
+      const members = zipMembers(archive).flatMap(({ path, size, read }) => {
+        const scheme = WHEEL_SCHEME.exec(path)?.[1] ?? 'purelib';
+        const isInstalled = ['purelib', 'platlib', 'data'].includes(scheme);
+        return isInstalled ? [{ path: path.replace(WHEEL_SCHEME, ''), size, read, isData: scheme === 'data' }] : [];
+      });
+      const wheel = { archive, members, isUploaded: UPLOADED_WHEEL.test(name), bytecode: new BytecodeCache(undefined) };
+      this.all.set(name, wheel);
+      for (const member of wheel.isUploaded ? [] : members) {
+        if (member.isData) continue;
+        if (PYTHON_SOURCE.test(member.path)) this.sources.set(member.path, { wheel, member });
+        else this.others.set(member.path, member);
+      }
+    }
+  }
+
+  /** @param {(fileName: string) => StoredFile | Uint8Array | undefined} cached */
+  useBytecode(cached) {
+    for (const [name, wheel] of this.all) if (!wheel.isUploaded) wheel.bytecode = new BytecodeCache(cached(name));
+  }
+
+  /** The dotted names of the modules in the server's wheels. */
+  moduleNames() {
+    const extensions = [...this.others.keys()].flatMap((path) => EXTENSION_MODULE.exec(path)?.[1] ?? []);
+    return new Set([...this.sources.keys(), ...extensions].map(moduleName));
+  }
+
+  /** The paths of the server's sources that have no bytecode. */
+  uncompiled() {
+    return [...this.sources].filter(([path, { wheel }]) => !wheel.bytecode.ranges.has(path)).map(([path]) => path);
   }
 
   /**
-   * Installs the server's wheels, and compiles the modules that the job is likely to import. Runs none of them.
-   * @param {JobFiles} files
-   * @param {string} text job code, which is only searched for module names
-   * @returns {Record<string, Uint8Array> | undefined} the cache entries that have grown
+   * Returns the modules without bytecode that a job is likely to import. The job only selects among the wheels' own
+   * names, so Python sees nothing that it wrote.
+   * @param {Set<string>} mentioned the dotted names in the job
    */
-  precompile(files, text) {
-    for (const name of Object.keys(files)) {
-      if (name.startsWith(WHEEL_PREFIX) && !UPLOADED_WHEEL.test(name)) this.add(name, files[name]);
-    }
-    const missing = [...this.owners].filter(([path, wheel]) => !this.bytecode.get(wheel)?.has(path)).map(([path]) => path);
-    // The job's names only select among the wheels' own module names, so Python sees nothing that the job wrote.
-    const mentioned = namesIn(text);
-    const owners = [...this.owners.values()];
-    const small = [...this.bytecode.keys()].filter((wheel) => owners.filter((it) => it === wheel).length <= SMALL_WHEEL);
-    const names = missing.flatMap((path) => {
-      const name = path.replace(/(\/__init__)?\.py$/, '').replaceAll('/', '.');
-      return !name.includes('.') || mentioned.has(name) || small.includes(this.owners.get(path) ?? '') ? [name] : [];
+  wanted(mentioned) {
+    const small = new Set([...this.all.values()].filter((it) => it.members.filter(({ path }) => PYTHON_SOURCE.test(path)).length <= SMALL_WHEEL));
+    return this.uncompiled().flatMap((path) => {
+      const name = moduleName(path);
+      return !name.includes('.') || mentioned.has(name) || small.has(this.sourceAt(path).wheel) ? [name] : [];
     });
-    if (names.length === 0) return undefined;
-    const grown = new Set();
-    const read = (/** @type {string} */ path) => this.sources.get(path)?.();
+  }
+
+  /** @param {string} path */
+  sourceAt(path) {
+    return /** @type {{ wheel: Wheel, member: WheelMember }} */ (this.sources.get(path));
+  }
+
+  /**
+   * Compiles modules and those that they import. Runs none of them.
+   * @param {Pyodide} python
+   * @param {string[]} names
+   * @returns {Record<string, Uint8Array>} the cache entries that have grown, by the wheel's name
+   */
+  compile(python, names) {
+    /** @type {Map<Wheel, Map<string, Uint8Array>>} */
+    const added = new Map();
+    const read = (/** @type {string} */ path) => (this.others.get(path) ?? this.sourceAt(path).member).read(python);
     /** @type {(path: string, bytes: { toJs: () => Uint8Array }) => void} */
     const keep = (path, bytes) => {
-      const wheel = this.owners.get(path) ?? '';
-      const code = bytes.toJs();
-      this.bytecode.get(wheel)?.set(path, code);
-      addLazyFile(this.python, this.site, bytecodePath(path), code.length, () => code);
-      grown.add(wheel);
+      const { wheel } = this.sourceAt(path);
+      added.set(wheel, (added.get(wheel) ?? new Map()).set(path, bytes.toJs()));
     };
-    this.python.pyimport('_cluster.bytecode').compile_reachable(names, missing, read, keep);
-    const entries = [...this.bytecode].filter(([wheel]) => grown.has(wheel));
-    return Object.fromEntries(entries.map(([wheel, modules]) => [wheel, encodeBytecode(modules)]));
+    const cython = [...this.others.keys()].filter((path) => CYTHON_SOURCE.test(path));
+    python.pyimport('_cluster.bytecode').compile_reachable(names, [...this.uncompiled(), ...cython], read, keep);
+    /** @type {Record<string, Uint8Array>} */
+    const entries = {};
+    for (const [name, wheel] of this.all) {
+      const modules = added.get(wheel);
+      if (modules) wheel.bytecode = new BytecodeCache((entries[name] = wheel.bytecode.extendedBy(modules)));
+    }
+    return entries;
   }
 
   /**
-   * Installs the remaining wheels, and makes all of them importable.
-   * @param {JobFiles} files
+   * Puts the files of wheels into an interpreter's file system, unless they are there. Returns whether any were not.
+   * @param {Pyodide} python
+   * @param {'server' | 'all'} which
    */
-  install(files) {
-    for (const name of Object.keys(files)) {
-      if (name.startsWith(WHEEL_PREFIX)) this.add(name, files[name]);
+  mount(python, which) {
+    const installed = this.installed.get(python) ?? new Set();
+    this.installed.set(python, installed);
+    const site = directoryAt(python, SITE_PACKAGES);
+    const wheels = [...this.all.values()].filter((it) => !installed.has(it) && (which === 'all' || !it.isUploaded));
+    // Uploaded wheels come last, so that they replace the server's files on every path.
+    for (const wheel of wheels.sort((a, b) => +a.isUploaded - +b.isUploaded)) {
+      for (const member of wheel.members) {
+        const { path, size, isData } = member;
+        const read = () => (wheel.isUploaded ? member.read(python) : withFastBlas(python, SITE_PACKAGES, path, member.read(python)));
+        addLazyFile(python, isData ? python.FS.root : site, path, size, read);
+        const source = isData ? undefined : this.sources.get(path);
+        const range = wheel.bytecode.ranges.get(path);
+        if (source && wheel.isUploaded) removeTree(python, `${SITE_PACKAGES}/${bytecodePath(path)}`);
+        if (source?.wheel === wheel && range && range[0] < range[1]) {
+          addLazyFile(python, site, bytecodePath(path), range[1] - range[0], () => wheel.bytecode.source.read(...range).slice());
+        }
+      }
+      installed.add(wheel);
     }
-    if (!this.needsRefresh) return;
-    this.needsRefresh = false;
-    this.python.pyimport('importlib').invalidate_caches();
-    this.python.pyimport('site').addsitedir(this.sitePath);
+    return wheels.length > 0;
   }
 
-  /**
-   * @param {string} name
-   * @param {JobFile} file
-   */
-  add(name, file) {
-    if (this.bytecode.has(name)) return;
-    const { python, site } = this;
-    const archive = file.bytes();
-    const isUploaded = UPLOADED_WHEEL.test(name);
-    const bytecode = decodeBytecode(isUploaded ? undefined : this.cached(name));
-    for (const member of zipMembers(python, archive)) {
-      const scheme = WHEEL_SCHEME.exec(member.path)?.[1] ?? 'purelib';
-      const path = member.path.replace(WHEEL_SCHEME, '');
-      if (scheme === 'data') addLazyFile(python, python.FS.root, path, member.size, member.read);
-      if (scheme !== 'purelib' && scheme !== 'platlib') continue;
-      const read = isUploaded ? member.read : () => withFastBlas(python, this.sitePath, path, member.read());
-      addLazyFile(python, site, path, member.size, read);
-      // Only canonical paths, so that one wheel's source cannot end up in another wheel's cache entry.
-      if (!/^(\w+\/)*\w+\.py$/.test(path)) continue;
-      if (this.owners.has(path)) removeTree(python, `${this.sitePath}/${bytecodePath(path)}`);
-      this.owners.set(path, name);
-      this.sources.set(path, read);
-      const code = bytecode.get(path);
-      if (code) addLazyFile(python, site, bytecodePath(path), code.length, () => code);
-    }
-    this.bytecode.set(name, bytecode);
-    this.archiveBytes += archive.length;
-    this.needsRefresh = true;
+  /** Frees the copies of stored files that imports have caused. */
+  release() {
+    for (const { archive, bytecode } of this.all.values()) for (const source of [archive, bytecode.source]) source.release();
+  }
+
+  get memoryBytes() {
+    return [...this.all.values()].reduce((sum, it) => sum + it.archive.memoryBytes + it.bytecode.source.memoryBytes, 0);
   }
 }
 
@@ -135,32 +166,4 @@ function namesIn(text) {
 /** @param {string} source */
 function bytecodePath(source) {
   return source.replace(/(\w+)\.py$/, `__pycache__/$1.${BYTECODE_TAG}.pyc`);
-}
-
-/** @param {Map<string, Uint8Array>} modules */
-function encodeBytecode(modules) {
-  const index = JSON.stringify([...modules].map(([path, code]) => [path, code.length]));
-  const parts = [new TextEncoder().encode(`${BYTECODE_VERSION}\n${index}\n`), ...modules.values()];
-  const entry = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
-  let at = 0;
-  for (const part of parts) {
-    entry.set(part, at);
-    at += part.length;
-  }
-  return entry;
-}
-
-/**
- * Reads a cache entry. One from another version, or a truncated one, counts as empty.
- * @param {Uint8Array | undefined} entry
- * @returns {Map<string, Uint8Array>}
- */
-function decodeBytecode(entry) {
-  const modules = new Map();
-  if (entry === undefined) return modules;
-  let at = entry.indexOf(NEWLINE, entry.indexOf(NEWLINE) + 1) + 1;
-  const [version, index] = new TextDecoder().decode(entry.subarray(0, at)).split('\n');
-  if (version !== BYTECODE_VERSION) return modules;
-  for (const [path, length] of JSON.parse(index)) modules.set(path, entry.subarray(at, (at += length)));
-  return at === entry.length ? modules : new Map();
 }

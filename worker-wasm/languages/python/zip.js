@@ -1,31 +1,47 @@
 // @ts-check
 // A reader for ZIP archives that inflates single members on demand.
 
-/** @typedef {{ path: string, size: number, read: () => Uint8Array }} ZipMember */
+/** @typedef {{ path: string, size: number, read: (python: Pyodide) => Uint8Array }} ZipMember */
 
 const ZIP_END = 0x06054b50;
 const ZIP_ENTRY = 0x02014b50;
 const ZIP_STORED = 0;
 const ZIP_DEFLATED = 8;
+/** The record at the end of an archive, with the longest comment. */
+const ZIP_MAX_END_BYTES = 22 + 0xffff;
+
+/** @param {Uint8Array} bytes */
+function littleEndian(bytes) {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  return { u16: (/** @type {number} */ at) => view.getUint16(at, true), u32: (/** @type {number} */ at) => view.getUint32(at, true) };
+}
+
+/**
+ * Returns an archive's bytes from its central directory on.
+ * @param {Source} archive
+ */
+function zipDirectory(archive) {
+  const tail = archive.read(Math.max(0, archive.size - ZIP_MAX_END_BYTES), archive.size);
+  const { u32 } = littleEndian(tail);
+  let end = tail.length - 22;
+  while (end >= 0 && u32(end) !== ZIP_END) end -= 1;
+  if (end < 0) throw new Error('the wheel is not a ZIP archive');
+  return archive.read(u32(end + 16), archive.size);
+}
 
 /**
  * Lists the files of an archive.
- * @param {Pyodide} python
- * @param {Uint8Array} archive
+ * @param {Source} archive
  * @returns {ZipMember[]}
  */
-function zipMembers(python, archive) {
-  const view = new DataView(archive.buffer, archive.byteOffset, archive.length);
-  const u16 = (/** @type {number} */ at) => view.getUint16(at, true);
-  const u32 = (/** @type {number} */ at) => view.getUint32(at, true);
+function zipMembers(archive) {
+  const directory = zipDirectory(archive);
+  const { u16, u32 } = littleEndian(directory);
   const decoder = new TextDecoder();
-  let end = archive.length - 22;
-  while (end >= 0 && u32(end) !== ZIP_END) end -= 1;
-  if (end < 0) throw new Error('the wheel is not a ZIP archive');
   const members = [];
-  for (let at = u32(end + 16); u32(at) === ZIP_ENTRY; at += 46 + u16(at + 28) + u16(at + 30) + u16(at + 32)) {
+  for (let at = 0; u32(at) === ZIP_ENTRY; at += 46 + u16(at + 28) + u16(at + 30) + u16(at + 32)) {
     const extras = at + 46 + u16(at + 28);
-    const path = decoder.decode(archive.subarray(at + 46, extras));
+    const path = decoder.decode(directory.subarray(at + 46, extras));
     if (path.endsWith('/')) continue;
     const method = u16(at + 10);
     if (method !== ZIP_STORED && method !== ZIP_DEFLATED) {
@@ -36,9 +52,10 @@ function zipMembers(python, archive) {
     while (wide < extras + u16(at + 30) && u16(wide) !== 1) wide += 4 + u16(wide + 2);
     wide -= 4;
     const [size, packedSize, header] = [24, 20, 42].map((field) => u32(u32(at + field) === 0xffffffff ? (wide += 8) : at + field));
-    const read = () => {
-      const start = header + 30 + u16(header + 26) + u16(header + 28);
-      const packed = archive.subarray(start, start + packedSize);
+    const read = (/** @type {Pyodide} */ python) => {
+      const lengths = littleEndian(archive.read(header + 26, header + 30));
+      const start = header + 30 + lengths.u16(0) + lengths.u16(2);
+      const packed = archive.read(start, start + packedSize);
       return method === ZIP_STORED ? packed.slice() : inflate(python, packed, size);
     };
     members.push({ path, size, read });

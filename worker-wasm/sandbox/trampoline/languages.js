@@ -25,12 +25,12 @@ async function startRuntime(shared, mayCache) {
   const pack = job.files[1];
   const begin = 8 + +textIn(pack, 0, 8);
   const start = new AsyncFunctionCompiler('pack,host', '"use strict";\n' + textIn(pack, 8, begin));
-  const caches = filesOf(job.caches ?? []);
   const host = {
     console: freshConsole(),
     hold: tellFrame,
     timeZone: jobTimeZone,
     hasUnsafeWasmGc,
+    hidesTime: job.hidesTime,
     restartClock() {
       reads = 0;
     },
@@ -41,17 +41,13 @@ async function startRuntime(shared, mayCache) {
     checkpoint: saveCheckpoint,
     hasCheckpoint: () => resumedFrom !== null,
     restored: restoredBytes,
-    cached: (name) => caches[name]?.bytes(),
+    cached: (name) => derivedFiles?.[name],
   };
-  runtime = await awaitable(start(bytesIn(pack, begin), host));
-  const derived = await runtime.preload?.(shared);
-  // Other keys will read these, so nothing is kept once job code has run here.
-  if (!mayCache || !derived) return;
-  for (const name of keys(derived)) {
-    postBuffer(derived[name]);
-    post(port, 'cache\t' + name);
-  }
-  takeBuffers();
+  const started = await awaitable(start(bytesIn(pack, begin), host));
+  // Other keys will read what is derived, so nothing is kept once job code has run here.
+  await started.preload?.(shared, mayCache ? takeTurn : undefined);
+  runtime = started;
+  if (mayCache) await awaitable(keepSnapshot(started));
 }
 
 async function loadForeign(hasItems, isFirst) {

@@ -20,13 +20,12 @@ async function load(message, hasItems) {
   if (!isFirst && message.keepsFiles) {
     define(message, 'files', job.files, true);
     define(message, 'hashes', job.hashes, true);
-    define(message, 'caches', job.caches, true);
   } else {
     unpackFiles(message);
   }
   job = message;
-  files = filesOf(job.files, job.hashes);
   isForeign = job.files[0] === RUNTIME;
+  files = filesOf(job.files, job.hashes, isForeign ? storedFileOf : fileOf);
   linesWritten = 0;
   keepsLines = true;
   if (isFirst) {

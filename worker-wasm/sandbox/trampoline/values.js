@@ -45,9 +45,9 @@ function fileOf(file, hash) {
 }
 
 // Files by their names or hashes, which stand before each in the list.
-function filesOf(list, hashes) {
+function filesOf(list, hashes, wrap = fileOf) {
   const files = { __proto__: null };
-  for (let i = 0; i < list.length; i += 2) define(files, list[i], fileOf(list[i + 1], hashes?.[i / 2] ?? list[i]), false);
+  for (let i = 0; i < list.length; i += 2) define(files, list[i], wrap(list[i + 1], hashes?.[i / 2] ?? list[i]), false);
   return freeze(files);
 }
 

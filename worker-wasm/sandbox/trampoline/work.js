@@ -92,6 +92,7 @@ async function work() {
 
 function receive(event) {
   if (eventData(event) === null) return answerPing();
+  if (beginTurn !== null && eventData(event).isTurn) return beginTurn(eventData(event));
   const entry = { __proto__: null, message: eventData(event), next: null };
   if (tail === null) head = entry;
   else tail.next = entry;

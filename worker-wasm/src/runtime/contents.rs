@@ -12,6 +12,7 @@ use web_sys::{
 };
 
 use super::event::{Emit, Event, File};
+use super::pool::ExecutorId;
 use super::traffic::Allowance;
 use crate::bearer::request;
 
@@ -37,6 +38,10 @@ extern "C" {
     fn cache_get(key: &str) -> Promise;
     #[wasm_bindgen(js_name = cachePut)]
     fn cache_put(key: &str, blob: &Blob);
+    #[wasm_bindgen(js_name = snapshotGet)]
+    fn snapshot_get(key: &str) -> Promise;
+    #[wasm_bindgen(js_name = snapshotPut)]
+    fn snapshot_put(key: &str, parts: &Array);
 
     /// In `pages/transfers.js`.
     #[wasm_bindgen(js_name = nativeDigest)]
@@ -189,11 +194,11 @@ impl Download {
         if options.is_persistent
             && let Some(blob) = cached(&derived_key(self.hash)).await
         {
-            derived = for_executors(blob, options).await;
+            derived = for_executors(blob, options.as_buffer).await;
         }
         Some(File {
             bytes: blob.size() as u64,
-            content: for_executors(blob, options).await?,
+            content: for_executors(blob, options.as_buffer).await?,
             derived,
         })
     }
@@ -220,6 +225,25 @@ pub(super) fn store_derived(hash: Digest32, buffer: ArrayBuffer, as_buffer: bool
     }
 }
 
+pub(super) fn store_snapshot(key: Digest32, parts: &[Blob]) {
+    let parts: Array = parts.iter().collect();
+    snapshot_put(&key.to_string(), &parts);
+}
+
+/// Emits the snapshot with this key for an executor.
+pub(super) fn find_snapshot(id: ExecutorId, key: Digest32, as_buffer: bool, emit: &Emit) {
+    let emit = Rc::clone(emit);
+    spawn_local(async move {
+        let found = JsFuture::from(snapshot_get(&key.to_string())).await;
+        let snapshot = match found.and_then(JsCast::dyn_into) {
+            Ok(blob) => for_executors(blob, as_buffer).await,
+            Err(_) => None,
+        };
+        let snapshot = snapshot.unwrap_or(JsValue::NULL);
+        emit(Event::SnapshotFound { id, snapshot });
+    });
+}
+
 fn derived_key(hash: Digest32) -> String {
     format!("{hash}:derived")
 }
@@ -228,8 +252,8 @@ async fn cached(key: &str) -> Option<Blob> {
     JsFuture::from(cache_get(key)).await.ok()?.dyn_into().ok()
 }
 
-async fn for_executors(blob: Blob, options: FileOptions) -> Option<JsValue> {
-    match options.as_buffer {
+async fn for_executors(blob: Blob, as_buffer: bool) -> Option<JsValue> {
+    match as_buffer {
         true => JsFuture::from(blob.array_buffer()).await.ok(),
         false => Some(blob.into()),
     }

@@ -4,6 +4,7 @@
 
 mod buffers;
 mod control;
+mod derived;
 mod executors;
 mod limits;
 mod link;
@@ -24,7 +25,7 @@ use shared::session::{Input, Session};
 use shared::time::{Millis, Reading};
 use shared::wire::{ByeReason, DeviceFacts, WorkerStatus};
 use wasm_bindgen::prelude::*;
-use web_sys::MessageEvent;
+use web_sys::{Blob, MessageEvent};
 
 use super::briefings::Briefings;
 use super::event::{Emit, Event};
@@ -38,6 +39,7 @@ use super::sandbox::Sandbox;
 use super::self_test::SelfTest;
 use super::socket::Socket;
 use super::traffic::{Allowance, Traffic};
+use super::turns::Turns;
 use super::uploads::{Parts, Uploads};
 use crate::memory::MemoryBudget;
 use crate::messages::{FromRuntime, JoinRequest, RuntimeStatus, SelfTestOutcome, to_js};
@@ -90,6 +92,7 @@ struct Runtime {
     self_test: SelfTest,
     tested: Option<SelfTestOutcome>,
     pool: Pool,
+    turns: Turns<Blob>,
     device: DeviceFacts,
     governor: Governor,
     contention: Contention,
@@ -147,6 +150,7 @@ impl Runtime {
             self_test: SelfTest::new(now),
             tested: None,
             pool: Pool::new(1),
+            turns: Turns::new(),
             device: DeviceFacts::default(),
             governor: Governor::new(),
             contention: Contention::default(),
@@ -214,6 +218,7 @@ impl Runtime {
             }
             Event::CheckpointSent { attempt, is_new } => self.checkpoint_sent(attempt, is_new),
             Event::CheckpointFetched { attempt, data } => self.checkpoint_fetched(attempt, data),
+            Event::SnapshotFound { id, snapshot } => self.announce_turn(id, snapshot),
             Event::Unsupported(language) => {
                 self.features = self.features.without_language(language)
             }
@@ -260,6 +265,7 @@ impl Runtime {
             while let Some(action) = self.session.as_mut().and_then(Session::next_action) {
                 self.act(now, action);
             }
+            self.begin_turns(now.mono);
             if let Some(command) = self.pool.next_command() {
                 self.execute(now, command);
             } else if !self.refuse_queued(now)

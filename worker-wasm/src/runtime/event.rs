@@ -48,6 +48,11 @@ pub(super) enum Event {
         attempt: AttemptId,
         data: Option<ArrayBuffer>,
     },
+    /// The snapshot for an executor's turn, in the form of a file's content; null if the device has none.
+    SnapshotFound {
+        id: ExecutorId,
+        snapshot: JsValue,
+    },
     /// An earlier visit found that this language cannot run here.
     Unsupported(Language),
     Timer,

@@ -312,6 +312,13 @@ impl Pool {
         self.executors.get(&id).filter(|it| it.is_cold())?.payload()
     }
 
+    /// Restarts the time limit of an executor's load, which has waited for another executor's.
+    pub(crate) fn restart_load(&mut self, now: Millis, id: ExecutorId) {
+        if let Some(executor) = self.executors.get_mut(&id) {
+            executor.restart_load(now);
+        }
+    }
+
     /// Handles an executor's report.
     pub(crate) fn reported(&mut self, now: Millis, id: ExecutorId, report: Report) {
         let Some(executor) = self.executors.get_mut(&id) else {
@@ -328,7 +335,7 @@ impl Pool {
             Report::Unsupported(error) => self.drop_language(now, id, &error),
             Report::Spent => executor.mark_spent(),
             Report::Overrun => self.give_back_skipped(now, id),
-            Report::Cache(_)
+            Report::Derived(_)
             | Report::Progress { .. }
             | Report::Output { .. }
             | Report::Checkpoint { .. }

@@ -24,7 +24,9 @@ pub(crate) enum Report {
     /// Outcomes of rows, in the order in which they ran.
     Outcomes(Vec<Outcome>),
     /// The response to a ping: how often job code has asked to be woken since the last one, while there was no work.
-    Pong { wakeups: u64 },
+    Pong {
+        wakeups: u64,
+    },
     /// The language runtime's heap has grown to this size, in MB.
     Memory(u32),
     /// The executor runs nothing after the outcomes that follow, because a trap or an error in a worker has left its
@@ -32,10 +34,12 @@ pub(crate) enum Report {
     Spent,
     /// The executor skips the remaining rows of its running message, which has taken far longer than estimated.
     Overrun,
-    /// The buffer before this message is to be cached for the job's file of this name.
-    Cache(String),
+    Derived(Derived),
     /// The progress of a running row, up to `FULL_PROGRESS`.
-    Progress { row: u64, progress: u16 },
+    Progress {
+        row: u64,
+        progress: u16,
+    },
     /// The number of lines that a running row has printed, and the last of them.
     Output {
         row: u64,
@@ -43,9 +47,13 @@ pub(crate) enum Report {
         lines: Vec<String>,
     },
     /// The buffer before this message is a checkpoint of a running row.
-    Checkpoint { row: u64 },
+    Checkpoint {
+        row: u64,
+    },
     /// Whether the executor has outstanding GPU work.
-    Gpu { is_busy: bool },
+    Gpu {
+        is_busy: bool,
+    },
 }
 
 /// The way in which the buffers of a result reach the server.
@@ -57,6 +65,23 @@ pub(crate) enum Delivery {
     Upload,
     /// As files, and the last buffer has the JSON.
     UploadJson,
+}
+
+/// The steps of an executor that derives data from the server's wheels, in their order (see [`super::turns`]).
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Derived {
+    /// Asks for a turn, and for the snapshot of this recipe.
+    Turn(String),
+    /// The buffer before this message is the bytecode of the job's file of this name.
+    Cache(String),
+    /// The code of wheels runs from now on.
+    Compiled,
+    /// The buffer before this message is the next part of the snapshot.
+    SnapshotPart,
+    /// Job code runs from now on. This ends the turn, and the snapshot.
+    SnapshotEnd { is_whole: bool },
+    /// Other executors need not wait any longer. It may come at any time, and more than once.
+    TurnEnd,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -92,7 +117,15 @@ pub(crate) fn parse(text: &str, max_value_bytes: usize) -> Result<Report, Malfor
         Some(("memory", megabytes)) => {
             return megabytes.parse().map(Report::Memory).or(Err(Malformed));
         }
-        Some(("cache", name)) => return Ok(Report::Cache(name.into())),
+        Some(("turn", recipe)) => return Ok(Report::Derived(Derived::Turn(recipe.into()))),
+        Some(("cache", name)) => return Ok(Report::Derived(Derived::Cache(name.into()))),
+        None if text == "compiled" => return Ok(Report::Derived(Derived::Compiled)),
+        None if text == "snapshot-part" => return Ok(Report::Derived(Derived::SnapshotPart)),
+        Some(("snapshot-end", state)) => {
+            let is_whole = state == "1";
+            return Ok(Report::Derived(Derived::SnapshotEnd { is_whole }));
+        }
+        None if text == "turn-end" => return Ok(Report::Derived(Derived::TurnEnd)),
         Some(("unsupported", error)) => {
             return Ok(Report::Unsupported(
                 error.chars().take(MAX_LOG_LINE_CHARS).collect(),

@@ -246,6 +246,29 @@ impl Sandbox {
         }
     }
 
+    /// Tells an executor that its turn has come, and what the device has derived from the files in `list`.
+    pub(super) fn post_turn(&self, id: ExecutorId, list: &str, snapshot: JsValue, room: u64) {
+        let Some(executor) = self.executors.get(&id) else {
+            return;
+        };
+        let caches = Array::new();
+        for (name, JobFile { hash, .. }) in read_file_list(list) {
+            if let Some(derived) = self.files.get(&hash).and_then(|it| it.derived.as_ref()) {
+                caches.push(&name.into());
+                caches.push(derived);
+            }
+        }
+        let message = record([
+            ("isTurn", true.into()),
+            ("caches", caches.into()),
+            ("snapshot", snapshot),
+            ("maxSnapshotBytes", (room as f64).into()),
+        ]);
+        let port = &executor.listener.port;
+        port.post_message(&message)
+            .expect_throw("blobs and buffers can be cloned");
+    }
+
     /// Sends rows to an executor, with their items, a single row's checkpoint, and the job's payload if it is new to
     /// the executor.
     pub(super) fn post(
@@ -317,15 +340,10 @@ impl Sandbox {
         let list = payload.files.as_deref().unwrap_or_default();
         let unsent = if has_files { "" } else { list };
         let files = read_file_list(unsent);
-        let (hashes, caches) = (Array::new(), Array::new());
-        for (name, JobFile { hash, .. }) in read_file_list(unsent) {
-            let Some(file) = self.files.get(&hash) else {
-                continue;
-            };
-            hashes.push(&hash.to_string().into());
-            if let Some(derived) = &file.derived {
-                caches.push(&name.into());
-                caches.push(derived);
+        let hashes = Array::new();
+        for (_, JobFile { hash, .. }) in read_file_list(unsent) {
+            if self.files.contains_key(&hash) {
+                hashes.push(&hash.to_string().into());
             }
         }
         record([
@@ -351,7 +369,6 @@ impl Sandbox {
             ("fileList", list.into()),
             ("keepsFiles", has_files.into()),
             ("hashes", hashes.into()),
-            ("caches", caches.into()),
             (
                 "files",
                 self.named_files(files.map(|(name, file)| (name, file.hash))),

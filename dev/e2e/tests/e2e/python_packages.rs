@@ -31,6 +31,41 @@ async fn numpy_and_pandas_run_in_chromium() -> Result<()> {
     numpy_and_pandas(BrowserKind::Chromium).await
 }
 
+/// Also says whether the interpreter was restored, which gives the linker's map methods of its own.
+const DRAWS: &str = "import os, time
+import numpy as np, numpy.random
+top = [os.urandom(4).hex(), np.random.default_rng().random(), time.time()]
+def run():
+    import pyodide_js
+    is_restored = pyodide_js._module.exportedFunctions.hasOwnProperty('get')
+    return [is_restored, top, np.random.default_rng().random(), np.linalg.det(np.random.rand(99, 99))]
+";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deterministic_job_has_the_same_result_from_a_snapshot() -> Result<()> {
+    snapshot(BrowserKind::Chromium).await
+}
+
+async fn snapshot(kind: BrowserKind) -> Result<()> {
+    let mirror = PackageMirror::scientific()?;
+    let net = Cluster::start_in(kind, |setup| mirror.used_by(setup)).await?;
+    let _tab = net.join().await?;
+    let directory = tempfile::tempdir()?;
+    let main = directory.path().join("main.py");
+    fs::write(&main, DRAWS)?;
+    let path = main.to_str().context("UTF-8")?;
+    let mut results = Vec::new();
+    for is_restored in [false, true] {
+        let run = ["run", path, "--deterministic", "--seed", "5"];
+        let ran = cluster(&net.server, &run).await?;
+        let mut result: Vec<Value> = serde_json::from_str(&ran.stdout).context(ran.stderr)?;
+        assert_eq!(result.remove(0), is_restored);
+        results.push(result);
+    }
+    assert_eq!(results[0], results[1]);
+    net.close().await
+}
+
 /// The command names neither the packages nor the program's other files.
 async fn numpy_and_pandas(kind: BrowserKind) -> Result<()> {
     let mirror = PackageMirror::scientific()?;
@@ -107,6 +142,11 @@ fn numpy_loops_pass_their_tests_in_node() -> Result<()> {
     test_in_node("dev/e2e/python/numpy.test.mjs")
 }
 
+#[test]
+fn snapshots_pass_their_tests_in_node() -> Result<()> {
+    test_in_node("dev/e2e/python/snapshots.test.mjs")
+}
+
 mod builders {
     #[test]
     fn bundle_does_not_depend_on_the_nodejs_version_that_builds_it() -> anyhow::Result<()> {
@@ -133,5 +173,10 @@ mod firefox {
     #[tokio::test(flavor = "multi_thread")]
     async fn numpy_and_pandas_run() -> Result<()> {
         numpy_and_pandas(BrowserKind::Firefox).await
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn snapshots_are_restored() -> Result<()> {
+        snapshot(BrowserKind::Firefox).await
     }
 }

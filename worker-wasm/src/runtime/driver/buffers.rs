@@ -1,15 +1,13 @@
-//! Binary data from executors: parts of results, and what a runtime wants cached.
+//! Binary data from executors: the parts of results.
 
 use js_sys::{ArrayBuffer, Uint8Array};
-use shared::ids::{AttemptId, Digest32};
-use shared::job::{WHEELS, read_file_list};
+use shared::ids::AttemptId;
 use shared::session::Input;
 use shared::time::Reading;
 use shared::wire::ShardResult;
 
 use super::Runtime;
 use super::limits::LIGHT_BYTES;
-use crate::runtime::contents::store_derived;
 use crate::runtime::pool::ExecutorId;
 use crate::runtime::report::{Delivery, Outcome, Report};
 use crate::runtime::uploads::{Destination, Parts};
@@ -21,7 +19,7 @@ impl Runtime {
             Report::Outcomes(outcomes) => {
                 outcomes.iter_mut().try_for_each(|it| self.attach(id, it))
             }
-            Report::Cache(name) => self.cache_derived(id, name),
+            Report::Derived(report) => self.on_derived(id, report),
             Report::Ready(_)
             | Report::Pong { .. }
             | Report::Memory(_)
@@ -110,24 +108,6 @@ impl Runtime {
             self.refuse_transfer(now, Input::RunOverLimit(over_limit));
         }
         complete
-    }
-
-    /// Caches data that a language runtime derived from a file. Jobs of all API keys share the cache, so it accepts
-    /// only data from the server's own wheels, produced before any job code ran.
-    fn cache_derived(&mut self, id: ExecutorId, name: &str) -> Option<()> {
-        let buffer = self.sandbox.take_buffers(id, 1)?.pop()?;
-        let list = self.pool.first_load(id)?.files.as_deref()?;
-        let (_, file) = read_file_list(list).find(|(listed, _)| *listed == name)?;
-        let wheel = name
-            .strip_prefix(WHEELS)
-            .and_then(|it| it.strip_suffix(".whl"));
-        // An uploaded wheel is named by its hash.
-        if wheel.is_some_and(|it| it.parse::<Digest32>().is_err()) {
-            let as_buffer = self.join_request.as_ref().is_some_and(|it| it.is_webkit);
-            self.sandbox
-                .keep_derived(file.hash, store_derived(file.hash, buffer, as_buffer));
-        }
-        Some(())
     }
 }
 

@@ -223,6 +223,12 @@ impl Executor {
         }
     }
 
+    pub(super) const fn restart_load(&mut self, now: Millis) {
+        if let Stage::Loading { since } = &mut self.stage {
+            *since = now;
+        }
+    }
+
     /// Returns the payload of the most recently assigned job.
     pub(super) fn payload(&self) -> Option<&JobPayload> {
         self.assigned.as_ref().map(|it| &*it.payload)

@@ -37,7 +37,7 @@ impl RunningOut {
             Report::Spent | Report::Unsupported(_) => true,
             Report::Pong { .. }
             | Report::Memory(_)
-            | Report::Cache(_)
+            | Report::Derived(_)
             | Report::Progress { .. }
             | Report::Output { .. }
             | Report::Checkpoint { .. }
@@ -62,6 +62,15 @@ impl Pool {
     /// Whether unwanted WebAssembly may run until the tab is closed.
     pub(crate) fn has_runaway_code(&self) -> bool {
         self.ended_in_wasm > 0 || self.running_out.iter().any(|it| it.is_overdue)
+    }
+
+    pub(crate) fn is_running_out(&self, id: ExecutorId) -> bool {
+        self.running_out.iter().any(|it| it.id == id)
+    }
+
+    /// Terminates an executor that runs out, but only waits for a message. It is not in WebAssembly, so no slot is lost.
+    pub(crate) fn stop_waiting(&mut self, id: ExecutorId) {
+        self.end_running_out(id, false);
     }
 
     /// Terminates executors that run out. That stops them at their next call to JavaScript, but costs their slots.

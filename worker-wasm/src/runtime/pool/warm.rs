@@ -42,6 +42,14 @@ impl Pool {
         u32::try_from(self.memory_of(|_| true)).unwrap_or(u32::MAX)
     }
 
+    /// The memory that no executor is planned to take, in MB. Those that `are_empty` have not begun to load.
+    pub(crate) fn spare_memory_mb(&self, are_empty: impl Fn(ExecutorId) -> bool) -> u32 {
+        let executors = self.executors.iter().filter(|(id, _)| !are_empty(**id));
+        executors.fold(self.memory_mb, |spare, (_, it)| {
+            spare.saturating_sub(it.memory_mb())
+        })
+    }
+
     /// How many executors like the busy ones fit into memory; `None` if none is busy.
     pub(crate) fn fitting_executors(&self) -> Option<u16> {
         let fitting = (u64::from(self.memory_mb) * self.busy() as u64)

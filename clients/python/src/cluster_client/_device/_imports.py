@@ -43,15 +43,19 @@ class Imports(Concern):
         # Modules reported since the last item whose result counted. A library may try only once, so they are repeated.
         self._undelivered: set[str] = set()
         sys.meta_path.append(self)
+        # The runtime has imported the server's packages before this finder existed.
+        for name, stack in getattr(sys.modules.get("_cluster.early"), "not_found", ()):
+            importer = next(it for it in stack if it not in _IMPORT_SYSTEM)
+            if not (name in TOOLS or _is_in_package(name) or _is_ignored(importer)):
+                self._at_loading.add(name)
 
     def find_spec(self, name: str, path: Any, target: ModuleType | None = None) -> None:  # noqa: ARG002
         """Records a missing package, or a missing part of a namespace."""
-        if getattr(sys.modules.get(name.rpartition(".")[0]), "__file__", None):
+        if _is_in_package(name):
             return
         self._latest = name
         frame = _importer()
-        importer = module_of(frame).partition(".")[0]
-        if importer in sys.stdlib_module_names or importer in PROBING or importer == "cluster_client":
+        if _is_ignored(module_of(frame).partition(".")[0]):
             return
         item = self._item
         if item and name in item.offered and not (item.is_checked and _may_go_on(frame)):
@@ -108,6 +112,14 @@ class Imports(Concern):
             error = error.__cause__ or error.__context__
         names = (it.name for it in chain if isinstance(it, ModuleNotFoundError) and isinstance(it.name, str))
         return next(names, self._latest if any(isinstance(it, ImportError) for it in chain) else None)
+
+
+def _is_in_package(name: str) -> bool:
+    return bool(getattr(sys.modules.get(name.rpartition(".")[0]), "__file__", None))
+
+
+def _is_ignored(importer: str) -> bool:
+    return importer in sys.stdlib_module_names or importer in PROBING or importer == "cluster_client"
 
 
 def _importer() -> FrameType:

@@ -34,6 +34,7 @@ SOURCES_FILE = ".cluster-client.json"
 
 _PROGRAM = '''\
 """Runs calls of Python functions for cluster_client. The functions are in the job's arguments and files."""
+# early imports: {early}
 
 import importlib.machinery
 import json
@@ -209,6 +210,7 @@ def program(imports: frozenset[str], *, uses_job: bool = False, packages: str = 
     return _PROGRAM.format(
         file=SOURCES_FILE,
         imports=sorted(imports),
+        early=", ".join(sorted(imports)),
         packages=packages,
         parameters="item, calls, job" if uses_job else "item, calls",
     )

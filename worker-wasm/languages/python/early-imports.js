@@ -1,0 +1,112 @@
+// @ts-check
+// Early imports: the modules of the server's wheels that are imported before a job's code runs, so that a snapshot can
+// hold them. Every device imports the same ones in the same order, whether or not it keeps snapshots.
+
+/** A program can name them itself, in such a line. The Python client does. */
+const EARLY_DIRECTIVE = /^# early imports:(.*)$/m;
+/** A comment, a string, a bracket, a line break, or a run of other characters. */
+const PYTHON_TOKEN = /#.*|"""(?:\\[^]|[^\\])*?"""|'''(?:\\[^]|[^\\])*?'''|"(?:\\[^]|[^\\"\n])*"|'(?:\\[^]|[^\\'\n])*'|\\\n|[^#"'\\\n()[\]{}]+|[^]/g;
+const IMPORT_STATEMENT = /^\s*(?:from\s+([\w.]+)\s+)?import\b([\w\s.,()*]*)$/;
+/** A docstring, an assignment that calls nothing, and the head of a function without calls in it. */
+const INERT_STATEMENT = /^(?:\w?""|\w+\s*=[^(;]*|def \w+\s*\([^(]*\)[^(]*:.*)\s*$/s;
+/** Longer programs are read up to here, and then count as if a statement followed. */
+const MAX_SCANNED_CHARS = 1 << 18;
+const MAX_SCANNED_FILES = 32;
+
+/**
+ * Yields the logical lines of Python source, without comments and with empty strings.
+ * @param {string} source
+ */
+function* logicalLines(source) {
+  let [line, depth] = ['', 0];
+  for (const [token] of `${source.slice(0, MAX_SCANNED_CHARS).replaceAll('\r', '')}\n`.matchAll(PYTHON_TOKEN)) {
+    if ('([{'.includes(token)) depth += 1;
+    if (')]}'.includes(token)) depth -= 1;
+    if (token === '\n' && depth <= 0) {
+      if (line.trim() !== '') yield line;
+      line = '';
+    } else if (token[0] !== '#') {
+      line += /^["']/.test(token) ? '""' : token.replace('\\\n', ' ');
+    }
+  }
+  if (source.length > MAX_SCANNED_CHARS) yield 'pass';
+}
+
+/**
+ * Returns the names that an import statement loads, parents first; `undefined` for another line. Some are attributes.
+ * @param {string} line
+ * @param {string} home the package of the importing module
+ */
+function importedNames(line, home) {
+  const [, origin, list] = IMPORT_STATEMENT.exec(line) ?? [];
+  if (list === undefined) return undefined;
+  const members = list.replace(/\bas\s+\w+/g, '').match(/[\w.]+/g) ?? [];
+  const base = origin?.replace(/^\.+/, (dots) => `${home.split('.').slice(0, 1 - dots.length || undefined).join('.')}.`).replace(/\.$/, '');
+  const names = base === undefined ? members : [base, ...members.map((it) => `${base}.${it}`)];
+  return names.flatMap((name) => name.split('.').map((_, last, parts) => parts.slice(0, last + 1).join('.')));
+}
+
+/**
+ * Returns the names that a program imports before it does anything that could affect an import, such as setting an
+ * environment variable. If its top level never does, those in its functions follow.
+ * @param {Job} job
+ */
+function leadingImports({ code, files }) {
+  /** @type {string[][]} */
+  const [leading, inFunctions] = [[], []];
+  const scanned = new Set();
+
+  /** @type {(source: string, home: string) => boolean} Whether the whole top level is inert. */
+  function scan(source, home) {
+    for (const line of logicalLines(source)) {
+      const names = importedNames(line, home);
+      if (/^\s/.test(line)) inFunctions.push(...(names ?? []));
+      else if (!(names?.every(follow) ?? INERT_STATEMENT.test(line))) return false;
+    }
+    return true;
+  }
+
+  /** @param {string} name */
+  function follow(name) {
+    const stem = name.replaceAll('.', '/');
+    const path = [`${stem}/__init__.py`, `${stem}.py`].find((it) => Object.hasOwn(files, it));
+    if (path === undefined) leading.push(name);
+    if (path === undefined || scanned.has(path)) return true;
+    const home = path.split('/').slice(0, -1).join('.');
+    return scanned.add(path).size <= MAX_SCANNED_FILES && scan(new TextDecoder().decode(files[path].bytes()), home);
+  }
+
+  return scan(code, '') ? [...leading, ...inFunctions] : leading;
+}
+
+/**
+ * Returns what the job's files and uploaded wheels offer to imports: the names of top-level modules and of
+ * distributions, and `*` if there are entry points. `undefined` means that they can affect any import.
+ * @param {JobFiles} files
+ * @param {Wheels} wheels
+ */
+function suppliedNames(files, wheels) {
+  const uploaded = [...wheels.all.values()].flatMap((it) => (it.isUploaded ? it.members.map(({ path }) => path) : []));
+  if (uploaded.some((path) => /^[^/]+\.pth$/.test(path))) return undefined;
+  const names = [...Object.keys(files), ...uploaded].flatMap((path) => {
+    const [, module, distribution] = /^(\w+)(?:\/|\.pyc?$|\.([\w-]+\.)?so$)/.exec(path)?.slice(0, 2) ?? /^()(\w+)-[^/]*-info\//.exec(path) ?? [];
+    return module || distribution?.toLowerCase() || [];
+  });
+  return new Set(uploaded.some((path) => path.endsWith('-info/entry_points.txt')) ? [...names, '*'] : names);
+}
+
+/**
+ * Returns a job's early imports. They are names from the server's wheels, so no text of the job is among them.
+ * @param {Job} job
+ * @param {Wheels} wheels
+ */
+function earlyImports(job, wheels) {
+  const modules = wheels.moduleNames();
+  if (modules.size === 0) return [];
+  const declared = EARLY_DIRECTIVE.exec(job.code)?.[1];
+  const names = declared === undefined ? leadingImports(job) : (importedNames(`import ${declared}`, '') ?? []);
+  const uploaded = suppliedNames({}, wheels);
+  // An uploaded package may prepare for what the program imports after it.
+  const end = declared === undefined ? names.findIndex((name) => uploaded?.has(name)) : -1;
+  return [...new Set(end < 0 ? names : names.slice(0, end))].filter((name) => modules.has(name) && !name.endsWith('__main__'));
+}

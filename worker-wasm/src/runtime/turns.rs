@@ -1,0 +1,269 @@
+//! Turns in which executors derive bytecode and snapshots from the server's wheels, so that a device does that once.
+//!
+//! An executor asks for a turn during its first load, before any code of a wheel or a job has run in it. It waits while
+//! another with the same wheels has its turn, and then gets what the device has by now.
+//!
+//! Jobs of all keys share that data. So the key of a snapshot is computed here, from all that the snapshot can depend
+//! on, and is fixed before a wheel's code runs: a job chooses a key, but never what is stored under it.
+
+use shared::ids::Digest32;
+use shared::job::{RUNTIME_FILE, WHEELS, read_file_list};
+
+use super::pool::ExecutorId;
+
+/// Larger snapshots would displace too much of the device's cache.
+const MAX_SNAPSHOT_BYTES: u64 = 256 << 20;
+/// While a snapshot is taken, it may be in memory as messages, as blobs, and in the storage's buffers.
+const COPIES_WHILE_TAKEN: u64 = 3;
+
+/// Returns the largest snapshot that may be taken with this much memory to spare.
+pub(crate) fn max_snapshot_bytes(spare_mb: u32) -> u64 {
+    (u64::from(spare_mb) * 1_000_000 / COPIES_WHILE_TAKEN).min(MAX_SNAPSHOT_BYTES)
+}
+
+/// Whether a job's file is one of the server's wheels. An uploaded wheel is named by its hash.
+pub(crate) fn is_servers_wheel(name: &str) -> bool {
+    let stem = name
+        .strip_prefix(WHEELS)
+        .and_then(|it| it.strip_suffix(".whl"));
+    stem.is_some_and(|it| it.parse::<Digest32>().is_err())
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    Waiting,
+    Holding,
+    Ended,
+}
+
+/// An executor that has asked for a turn. `Part` is a part of a snapshot.
+#[derive(Debug)]
+struct Asker<Part> {
+    id: ExecutorId,
+    /// The digest of the runtime and the server's wheels.
+    sources: Digest32,
+    key: Digest32,
+    stage: Stage,
+    has_compiled: bool,
+    /// The bytes that its snapshot may still take.
+    room: u64,
+    /// `None` once the snapshot is complete or too large.
+    parts: Option<Vec<Part>>,
+}
+
+/// The executors that have asked during their first load, in that order.
+#[derive(Debug)]
+pub(crate) struct Turns<Part>(Vec<Asker<Part>>);
+
+impl<Part> Turns<Part> {
+    /// A snapshot that only says why it has no interpreter fits on every device.
+    const RECORD_BYTES: u64 = 1 << 16;
+
+    pub(crate) const fn new() -> Self {
+        Self(Vec::new())
+    }
+
+    /// Queues an executor. `None` if it has asked before.
+    pub(crate) fn ask(&mut self, id: ExecutorId, file_list: &str, recipe: &str) -> Option<()> {
+        if self.find(id).is_some() {
+            return None;
+        }
+        let files = read_file_list(file_list);
+        let files = files.filter(|(name, _)| *name == RUNTIME_FILE || is_servers_wheel(name));
+        let lines = files.map(|(name, file)| format!("{} {name}\n", file.hash));
+        let sources = Digest32::of(lines.collect::<String>().as_bytes());
+        self.0.push(Asker {
+            id,
+            sources,
+            key: Digest32::of(format!("{sources}{recipe}").as_bytes()),
+            stage: Stage::Waiting,
+            has_compiled: false,
+            room: Self::RECORD_BYTES,
+            parts: Some(Vec::new()),
+        });
+        Some(())
+    }
+
+    /// Forgets the executors whose first load is over. Returns those of them that would wait for ever.
+    pub(crate) fn retain(&mut self, is_loading: impl Fn(ExecutorId) -> bool) -> Vec<ExecutorId> {
+        let gone = self.0.extract_if(.., |it| !is_loading(it.id));
+        let waiting = gone.filter(|it| it.stage == Stage::Waiting);
+        waiting.map(|it| it.id).collect()
+    }
+
+    /// Begins a turn that is due. Returns its executor, and the key of the snapshot.
+    pub(crate) fn begin_next(&mut self) -> Option<(ExecutorId, Digest32)> {
+        let is_taken = |sources| {
+            let mut holders = self.0.iter().filter(|it| it.stage == Stage::Holding);
+            holders.any(|it| it.sources == sources)
+        };
+        let is_due = |it: &Asker<Part>| it.stage == Stage::Waiting && !is_taken(it.sources);
+        let index = self.0.iter().position(is_due)?;
+        let next = &mut self.0[index];
+        next.stage = Stage::Holding;
+        Some((next.id, next.key))
+    }
+
+    pub(crate) fn is_waiting(&self, id: ExecutorId) -> bool {
+        self.0
+            .iter()
+            .any(|it| it.id == id && it.stage == Stage::Waiting)
+    }
+
+    /// Lets an executor's snapshot hold an interpreter of this size.
+    pub(crate) fn allow(&mut self, id: ExecutorId, bytes: u64) {
+        if let Some(asker) = self.find(id) {
+            // Libraries and the header come on top of the memory that the executor compares with its limit.
+            asker.room += bytes + bytes / 2;
+        }
+    }
+
+    pub(crate) fn end(&mut self, id: ExecutorId) {
+        if let Some(asker) = self.find(id) {
+            asker.stage = Stage::Ended;
+        }
+    }
+
+    /// Whether bytecode from this executor can be trusted: no code of a wheel has run in it.
+    pub(crate) fn is_compiling(&self, id: ExecutorId) -> bool {
+        self.0.iter().any(|it| it.id == id && !it.has_compiled)
+    }
+
+    pub(crate) fn note_compiled(&mut self, id: ExecutorId) {
+        if let Some(asker) = self.find(id) {
+            asker.has_compiled = true;
+        }
+    }
+
+    /// Adds a part to an executor's snapshot. The snapshot is dropped if it gets too large, or `part` is missing.
+    pub(crate) fn add_part(&mut self, id: ExecutorId, bytes: u64, part: Option<Part>) {
+        let Some(asker) = self.find(id) else {
+            return;
+        };
+        match (asker.room.checked_sub(bytes), part, &mut asker.parts) {
+            (Some(room), Some(part), Some(parts)) => {
+                asker.room = room;
+                parts.push(part);
+            }
+            _ => asker.parts = None,
+        }
+    }
+
+    /// Returns the key and the parts of an executor's snapshot, once.
+    pub(crate) fn take_snapshot(&mut self, id: ExecutorId) -> Option<(Digest32, Vec<Part>)> {
+        let asker = self.find(id)?;
+        Some((asker.key, asker.parts.take()?))
+    }
+
+    fn find(&mut self, id: ExecutorId) -> Option<&mut Asker<Part>> {
+        self.0.iter_mut().find(|it| it.id == id)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const A: ExecutorId = ExecutorId(1);
+    const B: ExecutorId = ExecutorId(2);
+    const C: ExecutorId = ExecutorId(3);
+    const RUNTIME: (&str, &str) = (RUNTIME_FILE, "runtime");
+    const NUMPY: (&str, &str) = (":wheels/numpy.whl", "numpy");
+
+    /// The list of files with these names and contents.
+    fn list(files: &[(&str, &str)]) -> String {
+        let line = |(name, content): &(&str, &str)| {
+            format!("{} 1 {name}", Digest32::of(content.as_bytes()))
+        };
+        files.iter().map(line).collect::<Vec<_>>().join("\n")
+    }
+
+    fn key(files: &[(&str, &str)], recipe: &str) -> Digest32 {
+        let mut turns = Turns::<()>::new();
+        turns.ask(A, &list(files), recipe).unwrap();
+        turns.begin_next().unwrap().1
+    }
+
+    fn begun(turns: &mut Turns<u8>) -> Vec<ExecutorId> {
+        let next = || Some(turns.begin_next()?.0);
+        std::iter::from_fn(next).collect()
+    }
+
+    #[test]
+    fn executors_with_the_same_wheels_take_turns() {
+        let mut turns = Turns::new();
+        turns.ask(A, &list(&[RUNTIME, NUMPY]), "one").unwrap();
+        turns.ask(B, &list(&[RUNTIME, NUMPY]), "other").unwrap();
+        let six = (":wheels/six.whl", "six");
+        turns.ask(C, &list(&[RUNTIME, six]), "one").unwrap();
+        assert_eq!(begun(&mut turns), [A, C]);
+        assert!(turns.is_waiting(B));
+        turns.end(A);
+        assert_eq!(begun(&mut turns), [B]);
+    }
+
+    #[test]
+    fn the_turn_of_a_lost_executor_passes_on() {
+        let mut turns = Turns::new();
+        for id in [A, B, C] {
+            turns.ask(id, &list(&[RUNTIME, NUMPY]), "").unwrap();
+        }
+        assert_eq!(begun(&mut turns), [A]);
+        assert_eq!(turns.retain(|id| id == B), [C]);
+        assert_eq!(begun(&mut turns), [B]);
+        assert_eq!(turns.take_snapshot(A), None);
+    }
+
+    #[test]
+    fn the_key_covers_the_runtime_the_servers_wheels_and_the_recipe_only() {
+        let usual = key(&[RUNTIME, NUMPY], "a");
+        let uploaded = format!(":wheels/{}.whl", Digest32::of(b"own"));
+        let own = [
+            RUNTIME,
+            NUMPY,
+            (uploaded.as_str(), "own"),
+            ("numpy.py", "own"),
+        ];
+        assert_eq!(key(&own, "a"), usual);
+        for other in [
+            key(&[RUNTIME, NUMPY], "b"),
+            key(&[(RUNTIME_FILE, "newer"), NUMPY], "a"),
+            key(&[RUNTIME, (NUMPY.0, "newer")], "a"),
+            key(&[RUNTIME, NUMPY, (":wheels/six.whl", "six")], "a"),
+        ] {
+            assert_ne!(other, usual);
+        }
+    }
+
+    #[test]
+    fn an_executor_cannot_change_its_key_or_write_bytecode_once_wheels_run() {
+        let mut turns = Turns::<u8>::new();
+        assert!(!turns.is_compiling(A));
+        turns.ask(A, &list(&[RUNTIME, NUMPY]), "a").unwrap();
+        assert!(turns.is_compiling(A));
+        turns.note_compiled(A);
+        assert!(!turns.is_compiling(A));
+        assert_eq!(turns.ask(A, &list(&[RUNTIME, NUMPY]), "b"), None);
+        turns.add_part(A, 10, Some(7));
+        let expected = (key(&[RUNTIME, NUMPY], "a"), vec![7]);
+        assert_eq!(turns.take_snapshot(A), Some(expected));
+        assert_eq!(turns.take_snapshot(A), None);
+    }
+
+    #[test]
+    fn a_snapshot_beyond_the_spare_memory_is_dropped() {
+        assert_eq!(max_snapshot_bytes(0), 0);
+        assert_eq!(max_snapshot_bytes(300), 100_000_000);
+        assert_eq!(max_snapshot_bytes(u32::MAX), MAX_SNAPSHOT_BYTES);
+        let mut turns = Turns::new();
+        for id in [A, B] {
+            turns.ask(id, "", "").unwrap();
+            turns.allow(id, 1 << 20);
+            turns.add_part(id, 1 << 20, Some(1));
+        }
+        turns.add_part(B, 1 << 20, Some(2));
+        turns.add_part(B, 1, Some(3));
+        assert!(turns.take_snapshot(A).is_some());
+        assert_eq!(turns.take_snapshot(B), None);
+    }
+}
