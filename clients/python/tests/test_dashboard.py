@@ -59,7 +59,7 @@ def test_script_is_one_row_that_names_its_exceptions_and_can_be_cancelled(real_p
     ("options", "has_ended"), [({}, True), ({"session": uuid.uuid4().hex}, False)], ids=["unnamed", "named"]
 )
 def test_only_a_session_that_the_executor_has_named_ends_with_it(options, has_ended):
-    pool = ClusterExecutor("http://127.0.0.1:1", "key", progress=False, **options)
+    pool = ClusterExecutor(url="http://127.0.0.1:1", key="key", progress=False, **options)
     script = pool._connection.script
     assert "ended" not in json.loads(script._body(Counter()))
     pool.shutdown()
