@@ -25,6 +25,8 @@ use crate::setting::Setting;
 /// Number of devices; each is a separate browser.
 const DEVICES: usize = 2;
 const JOIN_LIMIT: Duration = Duration::from_secs(30);
+const RESTING_CPU_SHARE: f64 = 0.1;
+const MAX_RESTLESS_SECONDS: u32 = 60;
 /// Timeout for one job.
 pub(crate) const JOB_LIMIT: Duration = Duration::from_secs(600);
 
@@ -113,6 +115,33 @@ impl Cluster {
             set(&device.tab, "threads", 1).await?;
         }
         Ok(())
+    }
+
+    /// Restarts each device's browser, and joins with `threads` in the profile that outlasts restarts.
+    pub(crate) async fn rejoin(&mut self, threads: u32) -> Result<()> {
+        let invite = self.server.api().invite_url()?;
+        for device in &mut self.devices {
+            device.browser.restart().await?;
+            let page = device.browser.open("about:blank").await?;
+            device.tab = WorkerTab::follow(page, &invite).await?;
+            device.tab.start().await?;
+            set(&device.tab, "threads", threads).await?;
+        }
+        self.show().await
+    }
+
+    /// Waits until the browsers rest, and returns the CPU seconds that they have used since they started.
+    pub(crate) async fn cpu_at_rest(&self) -> Result<f64> {
+        let mut seconds = 0.0;
+        for Device { browser, .. } in &self.devices {
+            for _ in 0..MAX_RESTLESS_SECONDS {
+                if browser.cpu_share(Duration::from_secs(1)).await? < RESTING_CPU_SHARE {
+                    break;
+                }
+            }
+            seconds += browser.cpu_used()?.as_secs_f64();
+        }
+        Ok(seconds)
     }
 
     pub(crate) async fn close(self) -> Result<()> {

@@ -217,6 +217,11 @@ impl Browser {
         self.process.id()
     }
 
+    /// Returns the CPU time that the browser's live processes have used.
+    pub fn cpu_used(&self) -> Result<Duration> {
+        Ok(self.process.group_cpu_time()?)
+    }
+
     /// Measures the average CPU usage of the browser's live processes over `window`, as a fraction of one core.
     pub async fn cpu_share(&self, window: Duration) -> Result<f64> {
         let (before, started) = (self.process.group_cpu_time()?, Instant::now());
