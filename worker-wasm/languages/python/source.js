@@ -6,7 +6,7 @@
 /** @typedef {Record<string, JobFile>} JobFiles */
 
 /** Each read of a Blob asks another process, so a file that is read this often is copied into memory. */
-const READS_BEFORE_COPY = 128;
+const READS_BEFORE_COPY = 32;
 
 /** A restored interpreter reads little of its wheels, and a cold one most. */
 class Source {
