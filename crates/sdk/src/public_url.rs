@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
+use ureq::http::Uri;
 
 use crate::host::Host;
 
@@ -46,10 +47,12 @@ impl FromStr for PublicUrl {
                 && !host.base_path().contains([':', '[', ']'])
                 && !host.base_path().contains("//")
         };
-        let host = Host::typed(text).map_err(|_| InvalidPublicUrl::Malformed)?;
-        if is_unspecified(host.name()) {
+        // This comes first, because `Host` rejects the name `0` as malformed.
+        let uri = text.parse::<Uri>();
+        if uri.is_ok_and(|it| it.host().is_some_and(is_unspecified)) {
             return Err(InvalidPublicUrl::Unspecified);
         }
+        let host = Host::typed(text).map_err(|_| InvalidPublicUrl::Malformed)?;
         match is_exact(&host) && text.chars().all(is_plain) {
             true => Ok(Self(host)),
             false => Err(InvalidPublicUrl::Malformed),
@@ -59,7 +62,7 @@ impl FromStr for PublicUrl {
 
 /// Whether a host name means "all interfaces". Browsers read short forms such as `0` as 0.0.0.0 too.
 fn is_unspecified(name: &str) -> bool {
-    let address = name.parse::<IpAddr>();
+    let address = name.trim_matches(['[', ']']).parse::<IpAddr>();
     address.is_ok_and(|it| it.to_canonical().is_unspecified())
         || name.split('.').all(|it| it == "0")
 }
