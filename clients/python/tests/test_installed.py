@@ -406,6 +406,24 @@ def test_other_version_of_an_indirect_dependency_is_reported(site, user, version
     assert ["acme-core is 1.1" in it for it in session.warnings] == [True]
 
 
+@pytest.mark.parametrize(
+    ("version", "url", "modules", "sent"),
+    [
+        ("1", None, ["acme"], ["acme_dates", "acme_six"]),
+        ("2", None, ["acme"], []),
+        ("2", None, ["acme", "acme_dates"], ["acme_dates", "acme_six"]),
+        ("2", FORK, ["acme"], ["acme_dates", "acme_six"]),
+    ],
+)
+def test_dependencies_of_another_version_come_from_the_server_unless_used_or_forked(site, version, url, modules, sent):
+    site.install("acme", {"acme/__init__.py": "", f"acme/{COMPILED}": ""}, "acme-dates")
+    site.install("acme_dates", {"acme_dates.py": ""}, "acme-six", url=url)
+    site.install("acme_six", {"acme_six.py": ""})
+    session = Session(acme=version, acme_dates="0.9", acme_six="0.9")
+    assert sorted(session.find(*modules)[1]) == sent
+    assert ("acme-dates is 1 on this machine and 0.9 on devices" in str(session.warnings)) == (not sent)
+
+
 @pytest.mark.posix  # The process that stands in for a device must spell `/site-packages/` as devices do.
 def test_installed_version_that_fails_on_devices_points_to_the_servers(site, state):
     site.install("acme", {"acme.py": "import os\nos.only_at_the_caller"})
@@ -460,6 +478,12 @@ def test_install_command_prints_the_servers_versions(state, capsys):
     for name, words in (("nothing", "does not offer nothing"), ("bad", "not a name and a version")):
         assert main(["install", name]) == 1
         assert words in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("names", [[], ["pandas"]])
+def test_install_command_includes_the_dependencies_that_would_be_sent(state, capsys, names):
+    state.packages = [{"name": it, "version": "1"} for it in ("pandas", "python-dateutil", "joblib")]
+    assert (main(["install", "--print", *names]), capsys.readouterr().out) == (0, "pandas==1\npython-dateutil==1\n")
 
 
 @pytest.mark.slow

@@ -25,8 +25,24 @@ from ._transport._http import Http
 from ._transport._settings import account, connection_check
 
 _ALWAYS = ("numpy", "pandas", "scikit-learn", "scipy")
-#: Matplotlib and its compiled dependencies. Pure-Python packages need no match, since they are sent as installed.
-_IF_INSTALLED = ("contourpy", "fonttools", "kiwisolver", "matplotlib", "pillow")
+_IF_INSTALLED = ("matplotlib",)
+#: The packages that are installed together with another. Another version of a pure-Python one would be sent to devices,
+#: which then could not start from a snapshot.
+_DEPENDENCIES = {
+    "matplotlib": (
+        "contourpy",
+        "cycler",
+        "fonttools",
+        "kiwisolver",
+        "packaging",
+        "pillow",
+        "pyparsing",
+        "python-dateutil",
+        "six",
+    ),
+    "pandas": ("python-dateutil", "six"),
+    "scikit-learn": ("joblib", "threadpoolctl"),
+}
 # A valid `name==version`. The server's text is checked because the installer also accepts options, paths and URLs.
 _PIN = re.compile(r"[a-z0-9][a-z0-9-]*==[0-9][A-Za-z0-9.!+]*")
 
@@ -99,6 +115,7 @@ def _pins(offer: Offer, asked: Sequence[str]) -> list[str]:
         names = [it for it in (*_ALWAYS, *filter(installed.__contains__, _IF_INSTALLED)) if it in versions]
     if not names:
         raise ClusterError(f"The server offers none of {', '.join(_ALWAYS)}. Check its setting PYTHON_PACKAGES_URL")
+    names += [it for name in names for it in _DEPENDENCIES.get(name, ()) if it in versions]
     pins = sorted({f"{name}=={versions[name]}" for name in names})
     if invalid := [it for it in pins if not _PIN.fullmatch(it)]:
         raise ClusterError(f"The server lists {invalid[0]!r}, which is not a name and a version")

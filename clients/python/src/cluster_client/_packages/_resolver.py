@@ -39,10 +39,13 @@ class Resolution(NamedTuple):
 class _Demand:
     """All requirements on one package."""
 
-    def __init__(self, reason: str) -> None:
+    def __init__(self, reason: str, *, needs_installed: bool = True) -> None:
         self.reason = reason
         # Whether resolution fails without the package.
         self.is_required = False
+        # Whether code that runs on devices in the same version as here needs the package. Otherwise sending the
+        # installed version would not make results equal, and would only keep devices from using their snapshot.
+        self.needs_installed = needs_installed
         # Version specifiers, each with the installed package that states it, or None. An installed package's specifier
         # is only a preference, since this machine may not meet it either.
         self.specifiers: list[tuple[Any, Installed | None]] = []
@@ -129,7 +132,13 @@ class Resolver:
         return self._environment.packages.get(name)
 
     def _demand(
-        self, wanted: Requirement | None, reason: str, *, is_required: bool = False, user: Installed | None = None
+        self,
+        wanted: Requirement | None,
+        reason: str,
+        *,
+        is_required: bool = False,
+        user: Installed | None = None,
+        needs_installed: bool = True,
     ) -> None:
         if wanted is None or (self._sends_installed and wanted.name == normalized(PACKAGE)):
             return
@@ -141,7 +150,8 @@ class Resolver:
         here = self._installed(wanted.name) if self._sends_installed and (user or not wanted.specifier) else None
         if here and self.name_of(here) != wanted.name:
             wanted = Requirement(self.name_of(here), frozenset())
-        demand = self._demands.setdefault(wanted.name, _Demand(reason))
+        demand = self._demands.setdefault(wanted.name, _Demand(reason, needs_installed=needs_installed))
+        demand.needs_installed |= needs_installed
         if is_required and not demand.is_required:
             demand.is_required, demand.reason = True, reason
         demand.extras |= wanted.extras
@@ -159,8 +169,8 @@ class Resolver:
         offered = self._offered.get(name)
         here = self._installed(name) if self._sends_installed and name not in self._replaced else None
         if here and not here.is_compiled and demand.tolerates(here.version):
-            is_equal = offered == here.version and not here.deviation
-            return offered if offered and (is_equal or (here.is_of_system and demand.allows(offered))) else here
+            is_adequate = (offered == here.version or not demand.needs_installed) and not here.deviation
+            return offered if offered and (is_adequate or (here.is_of_system and demand.allows(offered))) else here
         if offered and demand.allows(offered):
             return offered
         downloaded = (it for it in self._index.wheels if it.name == name)
@@ -212,9 +222,10 @@ class Resolver:
                 self._demand(dependency, reason, is_required=is_required)
         if self._sends_installed and name in self._offered and (here := self._installed(name)):
             # The server adds these by itself, but the caller's may differ. Its networkx includes the extra `default`.
+            is_same = source is here or (demand.needs_installed and source == here.version)
             for wanted in self._declared(here, ["", "default"]):
                 if wanted.name in self._offered and self._installed(wanted.name):
-                    self._demand(Requirement(wanted.name, frozenset()), demand.reason)
+                    self._demand(Requirement(wanted.name, frozenset()), demand.reason, needs_installed=is_same)
 
     def _declared(self, package: Installed, extras: Sequence[str]) -> Iterator[Requirement]:
         parsed = (installed_requirement(it, extras, self._environment.packages) for it in package.requirements)
@@ -249,5 +260,5 @@ class Resolver:
             raise CannotTravel(f"{demand.reason}{name} has no extra named {min(unknown)}")
 
 
-def _summary(demands: Mapping[str, _Demand]) -> dict[str, tuple[int, int, bool]]:
-    return {name: (len(it.specifiers), len(it.extras), it.is_required) for name, it in demands.items()}
+def _summary(demands: Mapping[str, _Demand]) -> dict[str, tuple[int, int, bool, bool]]:
+    return {name: (len(it.specifiers), len(it.extras), it.is_required, it.needs_installed) for name, it in demands.items()}
