@@ -1,27 +1,28 @@
-// The `Math` of checked jobs against the engine's own. It needs the built pages, which contain the module.
+// The `Math` of checked jobs against the engine's own.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { test } from 'node:test';
 import vm from 'node:vm';
 
-const PAGE = new URL('../../dist/sandbox.html', import.meta.url);
-const skip = !fs.existsSync(PAGE) && 'the pages are not built: run `cargo xtask wasm --dev`';
-
-function portableMath() {
-  const [, module] = /const LIBM = '([^']+)'/.exec(fs.readFileSync(PAGE, 'utf8'));
+/** Returns the installed `Math`, and a copy of what it was before. */
+function install() {
+  const module = fs.readFileSync(new URL('../libm/libm.wasm', import.meta.url), 'base64');
   const source = fs.readFileSync(new URL('trampoline/math.js', import.meta.url), 'utf8').replace('{{libm}}', module);
   const primordials = { Bytes: Uint8Array, base64ToText: atob, charCodeAt: (text, at) => text.charCodeAt(at) };
-  return vm.runInNewContext(`'use strict';${source};installMath('zone UTC\\nmath libm\\n');Math`, primordials);
+  return vm.runInNewContext(`'use strict';${source};
+    const before = Object.getOwnPropertyDescriptors(Math);
+    installMath('zone UTC\\nmath libm\\n');
+    ({ portable: Math, before })`, primordials);
 }
 
 const EXACT = 'abs ceil clz32 f16round floor fround imul max min random round sign sqrt sumPrecise trunc'.split(' ');
 const ROUNDED = Object.getOwnPropertyNames(Math).filter((name) => typeof Math[name] === 'function' && !EXACT.includes(name));
 const VALUES = [0, -0, 1, -1, 0.5, -0.3, 2, 3, -7, 10, 709, 1e22, 1e200, -1e-200, 5e-324, Infinity, -Infinity, NaN, undefined, null, '2', 'x', [3]];
 
-test('each function that engines may round is replaced, and has the special values of the standard', { skip }, () => {
-  const portable = portableMath();
+test('each function that engines may round is replaced, and has the special values of the standard', () => {
+  const { portable, before } = install();
   for (const name of ROUNDED) {
-    assert.doesNotMatch(String(portable[name]), /native code/, name);
+    assert.notEqual(portable[name], before[name].value, name);
     assert.deepEqual([portable[name].name, portable[name].length], [name, Math[name].length]);
     assert.throws(() => portable[name](1n), { name: 'TypeError' });
     for (const given of [[], ...VALUES.flatMap((x) => [[x], ...VALUES.flatMap((y) => [[x, y], [x, y, x]])])]) {
@@ -32,7 +33,7 @@ test('each function that engines may round is replaced, and has the special valu
   }
 });
 
-test('results that have an exact value get it', { skip }, () => {
-  const { cbrt, hypot, log10, log2, pow } = portableMath();
+test('results that have an exact value get it', () => {
+  const { cbrt, hypot, log10, log2, pow } = install().portable;
   assert.deepEqual([cbrt(27), hypot(3, 4), hypot(2, 3, 6), log10(1000), log2(2 ** 29), pow(10, 22), pow(-2, 53)], [3, 5, 7, 3, 29, 1e22, -(2 ** 53)]);
 });

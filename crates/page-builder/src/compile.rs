@@ -27,40 +27,21 @@ pub(crate) fn programs(
         "--package=client-wasm",
         "--package=unpacker",
     ];
-    compile(root, target, "build", profile, &packages)?;
+    compile(root, target, profile, &packages)?;
     let directory = target.join(WASM_TARGET).join(directory);
     Ok(PROGRAMS
         .map(|(name, file)| (name, directory.join(file).with_extension("wasm")))
         .into())
 }
 
-/// Compiles the sandbox's `Math`, and returns the module's path. It is optimised in every mode, because jobs run it.
-pub(crate) fn math(root: &Path, target: &Path) -> Result<PathBuf> {
-    let arguments = [
-        "--package=portable-math",
-        "--crate-type=cdylib",
-        "--",
-        // Each executor allocates the stack, which is a megabyte by default.
-        "-Clink-arg=-zstack-size=16384",
-    ];
-    compile(root, target, "rustc", "wasm", &arguments)?;
-    Ok(target.join(WASM_TARGET).join("wasm/portable_math.wasm"))
-}
-
-fn compile(
-    root: &Path,
-    target: &Path,
-    command: &str,
-    profile: &str,
-    arguments: &[&str],
-) -> Result<()> {
+fn compile(root: &Path, target: &Path, profile: &str, packages: &[&str]) -> Result<()> {
     let mut cargo = inner_cargo();
     cargo
-        .args([command, "--locked", "--target", WASM_TARGET])
+        .args(["build", "--locked", "--target", WASM_TARGET])
         .args(["--profile", profile])
         .arg("--target-dir")
         .arg(target)
-        .args(arguments)
+        .args(packages)
         .env("CARGO_ENCODED_RUSTFLAGS", remapped_paths(root, profile));
     let status = cargo.current_dir(root).status();
     let status = status.context("cannot start cargo")?;

@@ -44,7 +44,7 @@ fn main() -> Result<()> {
 
 fn build(root: &Path, target: &Path, dist: &Path, mode: Mode) -> Result<()> {
     let programs = compile::programs(root, target, mode)?;
-    let math = compile::math(root, target)?;
+    let math = root.join(sources::MATH_FILE);
     let bundles = bundles::make(root, target, mode)?;
     let licences = licences::render(root)?;
     let modules = [&programs[..], &[("math", math.clone())]].concat();

@@ -23,6 +23,8 @@ const PAGE_DIRS: [&str; 3] = [
 /// The dashboard's editor as bundled by `cargo xtask editor`, and its asset name.
 const EDITOR_FILE: &str = "client-wasm/editor/bundle.js";
 pub(crate) const EDITOR: &str = "editor.js";
+/// The sandbox's `Math`, as compiled by `cargo xtask math`.
+pub(crate) const MATH_FILE: &str = "worker-wasm/libm/libm.wasm";
 /// The entry point of the runtime's Web Worker, and the scripts that are put in front of it to save requests.
 const RUNTIME_SCRIPT: &str = "worker-runtime.js";
 const RUNTIME_PARTS: [&str; 2] = ["file-cache.js", "transfers.js"];

@@ -20,6 +20,7 @@ mod fuzz;
 mod fuzz_api;
 mod interpreters;
 mod lint;
+mod math;
 mod newer_caddy;
 mod old_clients;
 mod oldest_browsers;
@@ -88,6 +89,8 @@ enum Command {
     Vectors(vectors::Args),
     /// Rebuild the dashboard's editor bundle after a change in client-wasm/editor/.
     Editor(editor::Args),
+    /// Rebuild the `Math` of checked jobs after a change in worker-wasm/libm/.
+    Math,
     /// Check repository rules: pure crates, import cycles, module headers, and links, names and routes in the
     /// docs.
     Tidy,
@@ -118,6 +121,7 @@ fn main() -> Result<()> {
         Command::DeployMatrix => deploy_matrix::run(),
         Command::Vectors(args) => vectors::run(&args),
         Command::Editor(args) => editor::run(&args),
+        Command::Math => math::run(),
         Command::Tidy => tidy::run(),
         Command::Deny(args) => deny::run(&args),
         Command::Reproduce => reproduce::run(),

@@ -2,6 +2,25 @@
 //!
 //! `worker-wasm/sandbox/trampoline/math.js` installs them, and `worker-wasm/sandbox/math.test.mjs` has their tests.
 
+// The standard library would import WASI's functions, to print panics.
+#![cfg_attr(target_os = "wasi", no_std)]
+
+#[cfg(target_os = "wasi")]
+#[panic_handler]
+fn trap(_: &core::panic::PanicInfo) -> ! {
+    core::arch::wasm32::unreachable()
+}
+
+/// Functions of the target's C library. musl's use tables, and are up to three times as fast as the `libm` crate's.
+mod musl {
+    #[cfg_attr(target_os = "wasi", link(name = "c"))]
+    unsafe extern "C" {
+        pub(crate) safe fn exp(x: f64) -> f64;
+        pub(crate) safe fn log(x: f64) -> f64;
+        pub(crate) safe fn pow(x: f64, y: f64) -> f64;
+    }
+}
+
 /// Exports functions under their names with the prefix `math_`, since the plain names belong to the C library.
 macro_rules! export {
     ($($name:ident($($argument:ident),+) = $function:path;)+) => {$(
@@ -25,10 +44,10 @@ export! {
     cbrt(x) = libm::cbrt;
     cos(x) = libm::cos;
     cosh(x) = libm::cosh;
-    exp(x) = libm::exp;
+    exp(x) = musl::exp;
     expm1(x) = libm::expm1;
     hypot(x, y) = libm::hypot;
-    log(x) = libm::log;
+    log(x) = musl::log;
     log10(x) = libm::log10;
     log1p(x) = libm::log1p;
     log2(x) = libm::log2;
@@ -44,6 +63,6 @@ fn javascript_pow(base: f64, exponent: f64) -> f64 {
     if base.abs() == 1.0 && !exponent.is_finite() {
         f64::NAN
     } else {
-        libm::pow(base, exponent)
+        musl::pow(base, exponent)
     }
 }
