@@ -313,9 +313,7 @@ impl Scheduler {
 
     /// Returns a worker that holds an attempt of the job. Meant for jobs of one shard.
     pub fn holder(&self, job: JobId) -> Option<&WorkerId> {
-        let members = self.jobs.get(&job)?.members.iter();
-        let mut sessions = members.filter_map(|id| self.sessions.get(id));
-        let holder = sessions.find(|it| it.holds(job));
+        let holder = self.holders(self.jobs.get(&job)?).next();
         holder.map(|session| &session.worker)
     }
 

@@ -92,7 +92,7 @@ impl Scheduler {
         job.map_or(0, |it| self.holders(it).take(most).count())
     }
 
-    fn holders<'a>(&'a self, job: &'a Job) -> impl Iterator<Item = &'a Session> {
+    pub(super) fn holders<'a>(&'a self, job: &'a Job) -> impl Iterator<Item = &'a Session> {
         let members = job.members.iter().filter_map(|id| self.sessions.get(id));
         members.filter(|session| session.holds(job.id))
     }
