@@ -109,6 +109,13 @@ class Resolver:
                 return Resolution(sources, absent)
         raise CannotTravel(f"The versions that {', '.join(required)} need do not settle: pin them in packages=[…]")
 
+    def sent_dependencies(self, resolution: Resolution) -> list[str]:
+        """The packages that are sent only for their version, although one of the server's packages needs them."""
+        users = (self._installed(name) for name, source in resolution.sources.items() if isinstance(source, str))
+        needed = {wanted.name for user in users if user for wanted in self._declared(user, [""])}
+        sent = (resolution.sources.get(name) for name in sorted(needed & self._offered.keys()))
+        return [it.name for it in sent if isinstance(it, Installed) and not it.deviation]
+
     def name_of(self, package: Installed) -> str:
         """Returns a package's name on the server, which may differ for a compiled one like `opencv-python-headless`."""
         if package.name in self._offered or not package.is_compiled:
@@ -261,4 +268,6 @@ class Resolver:
 
 
 def _summary(demands: Mapping[str, _Demand]) -> dict[str, tuple[int, int, bool, bool]]:
-    return {name: (len(it.specifiers), len(it.extras), it.is_required, it.needs_installed) for name, it in demands.items()}
+    return {
+        name: (len(it.specifiers), len(it.extras), it.is_required, it.needs_installed) for name, it in demands.items()
+    }
