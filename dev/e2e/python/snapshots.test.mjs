@@ -19,6 +19,7 @@ except ImportError: n = 0`,
     'draws.py': 'import random\nnumber = random.random()',
     'holds.py': 'import js\nvalue = js.Array.new(3)',
     'broken.py': 'print("once")\n1 / 0',
+    'remembers.py': 'try: import missing\nexcept ImportError as caught: error = caught',
     'invalid.py': 'def',
   }),
 };
@@ -158,6 +159,13 @@ test('imports that draw random numbers, fail or hold JavaScript objects have no 
   assert.deepEqual(await twice('import draws\ndef run(): return draws.number', [1, 2]), [0.13436424411240122, 0.9560342718892494]);
   assert.deepEqual(await twice('import holds\nholds.value.length'), [3, 3]);
   for (const { error } of await twice('import broken\ndef run(): pass')) assert.match(error, /^ZeroDivisionError/);
+});
+
+test('an import that keeps an exception has a snapshot', async () => {
+  const device = newDevice();
+  const loaded = own('import remembers\nremembers.error.name');
+  const runs = [await runOn(device, loaded), await runOn(device, loaded)];
+  assert.deepEqual(runs.map((it) => [it.result, it.derived]), [['missing', ['bytecode', 'snapshot']], ['missing', []]]);
 });
 
 test('a damaged or missing snapshot means an ordinary start, which replaces it', async () => {

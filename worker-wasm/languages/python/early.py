@@ -63,6 +63,10 @@ class _Watcher:
         if self._drawn > before:
             self.drawers.add(self._loading[-1])
 
+    def close(self) -> None:
+        self.note_draws()
+        del self._drawn_bytes
+
 
 def run(names: str, drawn_bytes: Callable[[], int]) -> str:
     """Imports modules, whose names are separated by spaces. Returns the JSON of `ImportRecord` in `launch.js`."""
@@ -82,7 +86,9 @@ def run(names: str, drawn_bytes: Callable[[], int]) -> str:
         problem = f'an import has raised {type(error).__name__}'
     sys.meta_path.remove(watcher)
     imports.install()
-    watcher.note_draws()
+    # A snapshot cannot hold a JavaScript function, and this frame lives on if a library has kept an exception.
+    watcher.close()
+    del drawn_bytes
     if drawers := sorted(watcher.drawers - _HARMLESS_DRAWS):
         problem = f'entropy was drawn by {", ".join(drawers)}'
     elif seeding.has_drawn():
