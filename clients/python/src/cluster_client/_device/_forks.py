@@ -10,8 +10,11 @@ import site
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-#: Pyodide removes tests from its packages, and generated version files name the build.
-_IGNORED = re.compile(r"(^|/)(tests?/|test_[^/]*$|[^/]*_test\.py$|conftest\.py$|_version\.py$)|^\.\.|\.data/")
+#: Pyodide removes tests from its packages, and generated version files name the build. It also teaches `packaging` its
+#: platform.
+_IGNORED = re.compile(
+    r"(^|/)(tests?/|test_[^/]*$|[^/]*_test\.py$|conftest\.py$|_version\.py$)|^\.\.|\.data/|^packaging/tags\.py$"
+)
 
 
 def digest(record: Iterable[Sequence[str]]) -> str:
