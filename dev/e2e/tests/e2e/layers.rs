@@ -318,10 +318,15 @@ pub(crate) async fn lost_probes_prove_nothing(browser: &Browser) -> Result<()> {
 }
 
 async fn each_layer_is_missed_or_covered(kind: BrowserKind) -> Result<()> {
+    // Without a GPU, Chromium has no WebGL for an attack to reach, unless it is told to render in software.
+    let flags: &[&str] = match kind == BrowserKind::Chromium {
+        true => &["--use-angle=swiftshader"],
+        false => &[],
+    };
     let mut errors = Vec::new();
     for layer in LAYERS {
         // Use a fresh browser, because a sandbox escape may leave it in any state.
-        let browser = Browser::launch(kind).await?;
+        let browser = Browser::launch_with(kind, flags, &[]).await?;
         let looked = look_at(layer, kind, &browser).await;
         errors.extend(
             looked
