@@ -37,6 +37,8 @@ struct Cost {
 }
 
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
+    // The tests' environment is installed without bytecode, which a user's has. This run writes it.
+    tokio::task::block_in_place(|| native_cpu(setting))?;
     let (mut costs, mut native) = (Vec::new(), Vec::new());
     for _ in 0..setting.pick(DEVICES, 1) {
         let mut cluster = Cluster::start_scientific(setting).await?;
@@ -115,6 +117,7 @@ fn native_cpu(setting: &Setting) -> Result<f64> {
     let code = format!("{program}\nrun()\nimport time\nprint(time.process_time())");
     let output = Command::new(setting.pick(venv_program(&venv, "python"), "python3".into()))
         .args(["-c", &code])
+        .env_remove("PYTHONDONTWRITEBYTECODE")
         .envs(["OPENBLAS_NUM_THREADS", "OMP_NUM_THREADS"].map(|name| (name, "1")))
         .output()?;
     let errors = String::from_utf8_lossy(&output.stderr);
