@@ -20,7 +20,7 @@ DATA = '/data'
 SITE = site.getsitepackages()[0]
 
 # It starts with a set of characters, which lets the search skip all others quickly.
-_STATEMENT = re.compile(r'[\n;:][ \t]*+(?:from[ \t]+([\w.]+)[ \t]+)?import[ \t]+(\([^()]*\)|(?:[\w., \t*]|\\\n)+)')
+_STATEMENT = re.compile(r'[\n;:][ \t]*(?:from[ \t]+([\w.]+)[ \t]+)?import[ \t]+(\([^()]*\)|(?:[\w., \t*]|\\\n)+)')
 _NAME = re.compile(r'#.*|\bas\s+\w+|([\w.]+)')
 
 #: Names of the imported modules that came from the job's files.
