@@ -77,7 +77,9 @@ async fn open_sandbox_is_refused_although_its_probes_are_lost() -> Result<()> {
 async fn only_checked_and_deterministic_jobs_get_another_math() -> Result<()> {
     let cluster = Cluster::start().await?;
     let _tabs = cluster.join_two().await?;
-    let program = "return String(Math.sin).includes('[native code]')";
+    // A table accepts only functions of WebAssembly.
+    let program = "const table = new WebAssembly.Table({ element: 'anyfunc', initial: 1 });
+        try { table.set(0, Math.sin); return false; } catch { return true; }";
     for (options, is_native) in [
         (&[][..], "true"),
         (&["--deterministic"], "false"),
