@@ -75,7 +75,7 @@ impl Runtime {
     }
 
     /// WebKit lets no executor read a blob.
-    fn needs_buffers(&self) -> bool {
+    pub(super) fn needs_buffers(&self) -> bool {
         self.join_request.as_ref().is_some_and(|it| it.is_webkit)
     }
 }

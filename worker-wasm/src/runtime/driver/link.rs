@@ -119,7 +119,7 @@ impl Runtime {
 
     fn fetch_file(&self, now: Reading, hash: Digest32) {
         let options = FileOptions {
-            as_buffer: self.join_request.as_ref().is_some_and(|it| it.is_webkit),
+            as_buffer: self.needs_buffers(),
             is_persistent: self.session.as_ref().is_some_and(|it| it.is_job_file(hash)),
         };
         self.update_allowance(now);
