@@ -30,6 +30,12 @@ const HIDDEN_TIME_MS = 1e12;
 const seededByte = () => Math.random() * 256;
 const unseededByte = () => crypto.getRandomValues(new Uint8Array(1))[0];
 
+/** Returns a substitute for `Math.random` whose numbers are the same in every executor. */
+function fixedRandom() {
+  let state = 1;
+  return () => (state = (Math.imul(state, 1664525) + 1013904223) >>> 0) / 2 ** 32;
+}
+
 /** The bytes behind `os.urandom`. */
 class Entropy {
   drawn = 0;
@@ -181,8 +187,8 @@ class Launch {
   runImports(python, names) {
     const { entropy, host } = this;
     const { now } = Date;
-    let state = 1;
-    entropy.source = () => (state = (Math.imul(state, 1664525) + 1013904223) >>> 0) >>> 24;
+    const random = fixedRandom();
+    entropy.source = () => Math.floor(random() * 256);
     // The file system reads this clock too, and how often depends on the device's bytecode.
     if (host.hidesTime) Date.now = () => HIDDEN_TIME_MS;
     host.restartClock();

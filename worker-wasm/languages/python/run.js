@@ -22,8 +22,7 @@ function bareMemory() {
 async function boot(randomByte, restore) {
   // What is drawn before the first shard is the same in every executor, and none of that shard's numbers.
   const { random } = Math;
-  let state = 1;
-  Math.random = () => (state = (Math.imul(state, 1664525) + 1013904223) >>> 0) / 2 ** 32;
+  Math.random = fixedRandom();
   // The next executor's Python is fast from the start if somebody holds what the browser has compiled here.
   const { instantiate } = WebAssembly;
   let interpreter;
