@@ -600,6 +600,25 @@ def test_finished_calls_of_a_batch_that_overruns_are_kept_for_resuming(state, di
 
 
 @pytest.mark.slow
+def test_calls_are_kept_for_resuming_although_earlier_results_were_read_late(state, directory):
+    state.workers = []
+    definitions = "def wait(number): time.sleep(0.045)"
+    body = """
+        def hold_up_next_result(_):
+            time.sleep(0.1)
+
+        with multiprocessing.Pool(1) as pool:
+            callbacks = [hold_up_next_result, None] * 4
+            for result in [pool.apply_async(wait, [-1], callback=callback) for callback in callbacks]:
+                result.get()
+            list(pool.imap(wait, range(12)))
+    """
+    run(directory, body, "--hybrid", definitions=definitions)
+    _, messages = run(directory, body, "--hybrid", "--resume", definitions=definitions)
+    assert "Reused 20 of 20 calls" in messages
+
+
+@pytest.mark.slow
 def test_pools_share_interpreters_unless_an_initializer_may_have_configured_a_library(state, directory):
     definitions = """
         import calendar

@@ -380,8 +380,9 @@ class SharedQueue:
             sample = work.sample
             work.sample = None
             seconds = self.forecast.local.remove(work, self.host.now())
+            if work.measured_seconds is not None:
+                seconds = work.measured_seconds
             if seconds is not None:
-                seconds = min(seconds, work.measured_seconds)
                 # The time of a pool's first tasks includes the start of its processes.
                 is_rough = self._ended_local_tasks < self.processes
                 timed_calls = calls if error is None else work.calls

@@ -140,8 +140,9 @@ class Work(ABC):
     pickling_error: BaseException | None = None
     #: The `successors` that were waiting when a local process took the task. They are reserved until it ends.
     followers: Sequence[Work] = ()
-    #: The run time by the process's own clock, if it reports that. It excludes start-up and waits in pipes.
-    measured_seconds = math.inf
+    #: The run time by the process's own clock, if it reports that. The time between two results is only
+    #: an estimate: it includes start-up and waits in pipes, and is too short after a result that was read late.
+    measured_seconds: float | None = None
 
     def __init__(self, function: Function, calls: int, size: int = 0) -> None:
         """`size` is the memory that the task holds in bytes, if that is known."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import time
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
@@ -36,7 +35,7 @@ class Report(NamedTuple):
     change: str | None = None
     #: The error with which the process failed to unpickle the task or its initializer. No call has run then.
     load_error: Exception | None = None
-    seconds: float = math.inf
+    seconds: float | None = None
     uses: Uses | None = None
     #: Whether the calls are known to have left no state. Without a `change`, they may still have.
     is_stateless: bool = False
