@@ -100,6 +100,13 @@ print(sys.stderr.encoding, file=sys.stderr)`;
   assert.deepEqual(lines, ['next']);
 });
 
+test('a missing module is blamed on `packages` only if another package could have it', async () => {
+  const files = { 'whole/__init__.py': '', 'namespace/part.py': '' };
+  const errorOf = async (name) => (await call(job(`import ${name}`, { files }))).error;
+  assert.equal(await errorOf('whole.typo'), "ModuleNotFoundError: No module named 'whole.typo'");
+  assert.match(await errorOf('namespace.other'), /name the package that has it/);
+});
+
 test('errors of the top level are reported by shards', async () => {
   assert.deepEqual(await call(job('def run(:')), { error: 'SyntaxError: invalid syntax', stack: 'job.py:1:9' });
   assert.equal((await call(job('import gone\ndef run(): pass'))).stack, 'job.py:1:1');

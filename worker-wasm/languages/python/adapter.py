@@ -186,7 +186,9 @@ def message_of(error):
         name = error.name.partition('.')[0]
         if name in sys.stdlib_module_names:
             return f"No module named '{error.name}': browsers cannot have this part of the standard library"
-        return f"No module named '{error.name}': name the package that has it in the job's `packages`"
+        # Several distributions can share a namespace package, which has no file.
+        if not getattr(sys.modules.get(name), '__file__', None):
+            return f"No module named '{error.name}': name the package that has it in the job's `packages`"
     if isinstance(error, MemoryError) and not error.args:
         return 'the device has no more memory for this: keep less at a time, or give each run less to do'
     return str(error)
