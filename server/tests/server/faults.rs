@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use shared::ids::AttemptId;
+use shared::ids::{AttemptId, JobId};
 use shared::wire::Disposition;
 use testkit::SmallDisk;
 use tokio::task::JoinHandle;
@@ -30,15 +30,16 @@ fn sharded() -> Value {
     })
 }
 
-/// A worker that computes every assignment, and its count of durable results.
+/// A worker that computes every assignment, and its count of durable results for one job.
 struct Working {
     durable: Arc<AtomicU32>,
     task: JoinHandle<()>,
 }
 
 impl Working {
-    /// Starts a worker that holds up to `credit` attempts.
-    async fn at(server: &Process, credit: u32) -> Self {
+    /// Starts a worker that holds up to `credit` attempts, and counts those of `job`.
+    async fn at(server: &Process, job: &str, credit: u32) -> Self {
+        let job: JobId = job.parse().unwrap();
         let offer = Offer {
             credit,
             ..Offer::invited(&server.client.invite().await)
@@ -49,14 +50,25 @@ impl Working {
         let task = tokio::spawn(async move {
             loop {
                 let assigned = worker.assigned().await;
-                let shards = assigned.leaf.jobs.iter().flat_map(|job| &job.shards);
-                let shards: Vec<_> = shards.map(|(shard, _)| shard.0).collect();
-                let result = |attempt: AttemptId| returned(&value(shards[attempt.index as usize]));
+                let mut shards = Vec::new();
+                for part in &assigned.leaf.jobs {
+                    shards.extend(part.shards.iter().map(|(shard, _)| (part.job, shard.0)));
+                }
+                let result =
+                    |attempt: AttemptId| returned(&value(shards[attempt.index as usize].1));
                 worker.finish(&assigned, result).await;
-                let disposed = worker.all_disposed(assigned.attempts()).await;
-                assert_eq!(disposed.get(&Disposition::Rejected), None);
-                let stored = disposed.get(&Disposition::Durable).copied();
-                count.fetch_add(stored.unwrap_or(0), Ordering::Relaxed);
+                let mut pending = assigned.attempts();
+                while pending > 0 {
+                    for disposed in worker.disposed().await {
+                        assert_ne!(disposed.disposition, Disposition::Rejected);
+                        pending -= disposed.range.count;
+                        if disposed.disposition == Disposition::Durable {
+                            let indices = disposed.range.indices();
+                            let own = indices.filter(|index| shards[*index as usize].0 == job);
+                            count.fetch_add(own.count() as u32, Ordering::Relaxed);
+                        }
+                    }
+                }
             }
         });
         Self { durable, task }
@@ -97,7 +109,7 @@ async fn assert_survives<H: FnOnce()>(
     let logged = || std::fs::read_to_string(log).unwrap();
     let server = Process::start_with_log(directory, &[], File::create(log).unwrap());
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
-    let working = Working::at(&server, 16).await;
+    let working = Working::at(&server, &job, 16).await;
     working.more_than(0).await;
     // The busy worker may still receive acknowledgements of commits from before the outage. This one sends its first
     // results during the outage, so it must receive none.
@@ -132,10 +144,7 @@ async fn assert_survives<H: FnOnce()>(
         healed.contains("the database can be written again"),
         "{healed}"
     );
-    server
-        .client
-        .submit("/api/jobs", &json!({"a": 1, "b": 1}))
-        .await;
+    assert_another_job_is_done(&server, &working).await;
     working.task.abort();
     server.kill();
     let durable = working.durable() + assigned.attempts();
@@ -161,7 +170,7 @@ async fn assert_ends_exactly(directory: &Path, job: &str, durable: u32) {
         known >= u64::from(durable),
         "{known} of {durable} are known"
     );
-    let working = Working::at(&server, 2000).await;
+    let working = Working::at(&server, job, 2000).await;
     while server.client.job_without_result(job).await["status"] != "done" {
         assert!(!working.task.is_finished(), "the worker has stopped");
     }
@@ -191,7 +200,7 @@ async fn slow_commits_delay_submissions_without_rejecting_them() {
     let directory = tempfile::tempdir().unwrap();
     let server = Process::start(directory.path(), &[]);
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
-    let working = Working::at(&server, 16).await;
+    let working = Working::at(&server, &job, 16).await;
     working.more_than(0).await;
     let other = rusqlite::Connection::open(directory.path().join("data/cluster.db")).unwrap();
     other.busy_timeout(Duration::from_secs(30)).unwrap();
@@ -427,7 +436,7 @@ async fn job_with_rejected_writes_fails_while_others_continue() {
     let directory = tempfile::tempdir().unwrap();
     let server = Process::start(directory.path(), &[]);
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
-    let working = Working::at(&server, 16).await;
+    let working = Working::at(&server, &job, 16).await;
     working.more_than(0).await;
     let _database = reject_updates(directory.path(), &job, "new.outcome IS NULL");
     let state = until(&server, &working, &job, has_ended).await;
@@ -449,7 +458,7 @@ async fn job_waits_until_its_failure_can_be_stored() {
     let directory = tempfile::tempdir().unwrap();
     let server = Process::start(directory.path(), &[]);
     let job = server.client.submit("/api/jobs/run-js", &sharded()).await;
-    let working = Working::at(&server, 16).await;
+    let working = Working::at(&server, &job, 16).await;
     working.more_than(0).await;
     let database = reject_updates(directory.path(), &job, "true");
     let is_stuck = |state: &Value| {
