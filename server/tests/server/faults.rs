@@ -9,12 +9,12 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use shared::ids::{AttemptId, JobId};
+use shared::ids::JobId;
 use shared::wire::Disposition;
 use testkit::SmallDisk;
 use tokio::task::JoinHandle;
 
-use crate::support::{Offer, Process, Worker, returned, run_until_exit, value};
+use crate::support::{Offer, Process, Worker, run_until_exit};
 
 const SHARDS: u64 = 20_000;
 /// The size of a job that only proves that other jobs still run.
@@ -50,23 +50,14 @@ impl Working {
         let task = tokio::spawn(async move {
             loop {
                 let assigned = worker.assigned().await;
-                let mut shards = Vec::new();
-                for part in &assigned.leaf.jobs {
-                    shards.extend(part.shards.iter().map(|(shard, _)| (part.job, shard.0)));
-                }
-                let result =
-                    |attempt: AttemptId| returned(&value(shards[attempt.index as usize].1));
-                worker.finish(&assigned, result).await;
-                let mut pending = assigned.attempts();
-                while pending > 0 {
-                    for disposed in worker.disposed().await {
-                        assert_ne!(disposed.disposition, Disposition::Rejected);
-                        pending -= disposed.range.count;
-                        if disposed.disposition == Disposition::Durable {
-                            let indices = disposed.range.indices();
-                            let own = indices.filter(|index| shards[*index as usize].0 == job);
-                            count.fetch_add(own.count() as u32, Ordering::Relaxed);
-                        }
+                worker.compute(&assigned).await;
+                let shards = assigned.shards();
+                for disposed in worker.acknowledgements(assigned.attempts()).await {
+                    assert_ne!(disposed.disposition, Disposition::Rejected);
+                    if disposed.disposition == Disposition::Durable {
+                        let indices = disposed.range.indices();
+                        let own = indices.filter(|index| shards[*index as usize].0 == job);
+                        count.fetch_add(own.count() as u32, Ordering::Relaxed);
                     }
                 }
             }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::{SinkExt, StreamExt};
 use shared::envelope::{AssignLeaf, Envelope, KeyRing, Verified, VerifyingKey};
-use shared::ids::{AttemptId, Nonce, WorkerId, WorkerSecret, WorkerSessionId};
+use shared::ids::{AttemptId, JobId, Nonce, WorkerId, WorkerSecret, WorkerSessionId};
 use shared::time::UnixMillis;
 use shared::wire::{
     self, AttemptRange, ByeReason, Credential, DeviceFacts, Disposed, Disposition, Held, Hello,
@@ -87,6 +87,15 @@ pub(crate) struct Assigned {
 impl Assigned {
     pub(crate) fn attempts(&self) -> u32 {
         self.leaf.attempts() as u32
+    }
+
+    /// Returns the job and the shard of each attempt, in order.
+    pub(crate) fn shards(&self) -> Vec<(JobId, u64)> {
+        let mut shards = Vec::new();
+        for part in &self.leaf.jobs {
+            shards.extend(part.shards.iter().map(|(shard, _)| (part.job, shard.0)));
+        }
+        shards
     }
 
     pub(crate) fn range(&self) -> AttemptRange {
@@ -330,10 +339,10 @@ impl Worker {
             .await;
     }
 
-    /// Sends [`value`] as the result of each attempt in an assignment of a single job.
+    /// Sends [`value`] as the result of each attempt in an assignment.
     pub(crate) async fn compute(&mut self, assigned: &Assigned) {
-        let shards = &assigned.leaf.jobs[0].shards;
-        let result = |attempt: AttemptId| returned(&value(shards[attempt.index as usize].0.0));
+        let shards = assigned.shards();
+        let result = |attempt: AttemptId| returned(&value(shards[attempt.index as usize].1));
         self.finish(assigned, result).await;
     }
 
@@ -365,25 +374,31 @@ impl Worker {
             };
             let ticket = assign.signed.clone();
             let leaf = self.prove(assign.signed).ticket().unwrap().clone();
-            let shards = leaf.jobs.iter().flat_map(|job| job.shards.clone());
-            let shards: Vec<_> = shards.map(|(shard, _)| shard.0).collect();
             let assigned = Assigned {
                 leaf,
                 ticket,
                 contents: assign.contents,
             };
-            let result = |attempt: AttemptId| returned(&value(shards[attempt.index as usize]));
+            let shards = assigned.shards();
+            let result = |attempt: AttemptId| returned(&value(shards[attempt.index as usize].1));
             self.finish(&assigned, result).await;
         }
+    }
+
+    /// Waits until `count` results are acknowledged, and returns the acknowledgements.
+    pub(crate) async fn acknowledgements(&mut self, count: u32) -> Vec<Disposed> {
+        let mut received: Vec<Disposed> = Vec::new();
+        while received.iter().map(|it| it.range.count).sum::<u32>() < count {
+            received.extend(self.disposed().await);
+        }
+        received
     }
 
     /// Waits until `count` results are acknowledged, and counts them by disposition.
     pub(crate) async fn all_disposed(&mut self, count: u32) -> BTreeMap<Disposition, u32> {
         let mut counts = BTreeMap::new();
-        while counts.values().sum::<u32>() < count {
-            for disposed in self.disposed().await {
-                *counts.entry(disposed.disposition).or_default() += disposed.range.count;
-            }
+        for disposed in self.acknowledgements(count).await {
+            *counts.entry(disposed.disposition).or_default() += disposed.range.count;
         }
         counts
     }
