@@ -358,7 +358,7 @@ def attempt(monkeypatch):
             imports.begin_call()
             for name in modules:
                 with contextlib.suppress(BaseException):
-                    exec(f"import {name}", {"__name__": "acme", "__file__": "/lib/site-packages/acme.py"})
+                    exec(f"import {name}", {"__name__": "acme", "__file__": pytest.__file__})
             imports.end_call(None)
         item.again.update(again or {})
         imports.end_item(item)
@@ -434,7 +434,6 @@ def test_sent_dependency_that_prevents_a_snapshot_is_noted_once(site, caplog, of
     assert [it.endswith("cluster_client install acme-dates") for it in caplog.messages] == [True] * notes
 
 
-@pytest.mark.posix  # The process that stands in for a device must spell `/site-packages/` as devices do.
 def test_installed_version_that_fails_on_devices_points_to_the_servers(site, state):
     site.install("acme", {"acme.py": "import os\nos.only_at_the_caller"})
     state.packages = [{"name": "acme", "version": "2", "imports": ["acme"]}]

@@ -27,7 +27,7 @@ from pathlib import Path, PurePath
 
 import pytest
 
-from cluster_client import ClusterExecutor, DeviceDiffers, replace_pools
+from cluster_client import ClusterExecutor, DeviceDiffers, _origins, replace_pools
 from cluster_client._pickling import _modules
 
 pytestmark = [
@@ -283,10 +283,9 @@ def test_resuming_observes_the_functions_that_are_compiled_on_windows():
     assert subprocess.check_output([sys.executable, "-Sc", code], text=True).split() == ["missing", "source", "target"]
 
 
-def test_project_may_be_the_root_of_its_environment(state, tmp_path, monkeypatch, request):
+def test_project_may_be_the_root_of_its_environment(state, tmp_path, monkeypatch):
     monkeypatch.setattr(site, "PREFIXES", [str(tmp_path)])
-    _modules.package_directories.cache_clear()
-    request.addfinalizer(_modules.package_directories.cache_clear)
+    monkeypatch.setattr(_origins, "_LIBRARY_PREFIXES", _origins._library_prefixes())
     assert _modules.is_own_path(str(tmp_path / "helper.py"))
     assert not _modules.is_own_path(str(tmp_path / "Lib/site-packages/library.py"))
     ClusterExecutor(outputs="out").shutdown()

@@ -108,7 +108,7 @@ pub fn python_client_modules(root: &Path) -> io::Result<Vec<PathBuf>> {
     let mut modules = entries.collect::<io::Result<Vec<_>>>()?;
     modules.retain(|path| path.extension().is_some_and(|it| it == "py"));
     modules.sort();
-    modules.extend(["_current.py", "_errors.py"].map(|name| package.join(name)));
+    modules.extend(["_current.py", "_errors.py", "_origins.py"].map(|name| package.join(name)));
     Ok(modules)
 }
 

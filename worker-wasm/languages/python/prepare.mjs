@@ -16,7 +16,7 @@ const [folder, quality, ...clientModules] = process.argv.slice(2);
 const read = (name) => readFileSync(join(resolve(folder), 'node_modules/pyodide', name));
 const here = (name) => readFileSync(new URL(name, import.meta.url));
 const belowPackage = (path) => path.replaceAll('\\', '/').split('/cluster_client/').at(-1);
-const VALUE_FORMAT = /^_(codec|adapters|errors)\b/;
+const VALUE_FORMAT = /^_(codec|adapters|errors|origins)\b/;
 
 function replaceOnce(text, from, to) {
   if (text.split(from).length !== 2) throw new Error(`not exactly once: ${from}`);

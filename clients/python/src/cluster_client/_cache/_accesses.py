@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import os
-import posixpath
 import re
 import sys
 import threading
 import time
 from types import CodeType, FrameType
 
-from .._device._state import is_own
+from .._origins import is_library_path, is_own_namespace
 from . import _journal
 from ._versions import CONTENT, EXAMINED, NAMES, SOURCE, STAMP, Access, version_of
 
@@ -19,8 +18,7 @@ PROGRAM = "program"
 NETWORK = "network"
 SHARED_MEMORY = "shared-memory"
 
-_IGNORED = re.compile(r"^/(dev/(?!shm)|proc/|sys/)|(site|dist)-packages|__pycache__|joblib_memmapping")
-_INSTALLATION = tuple(os.path.dirname(it) + os.sep for it in (posixpath.__file__, os.path.dirname(__file__)))
+_IGNORED = re.compile(r"^/(dev/(?!shm)|proc/|sys/)|__pycache__|joblib_memmapping")
 _MAX_PATH_CHARACTERS = 4096
 #: Variables that differ from one terminal to the next. They count only if code reads them by name.
 _OF_SESSION = re.compile(r"_$|(OLD)?PWD|SHLVL|STY|(SSH|XDG|TERM|TMUX|DBUS|GNOME|VSCODE|WINDOW|WT_|SLURM|CLUSTER_)")
@@ -72,7 +70,7 @@ def path_of(name: object) -> str | None:
     if len(text) > _MAX_PATH_CHARACTERS:
         return None
     path = os.path.abspath(text)
-    if _IGNORED.search(path) or (path + os.sep).startswith(_INSTALLATION):
+    if _IGNORED.search(path) or is_library_path(path):
         return None
     return path
 
@@ -91,7 +89,7 @@ def note_read(kind: str, name: object) -> None:
         return
     if path in writes and writes[path] is None:  # The call reads what it has written itself.
         return
-    if path.endswith(".py") and (kind == EXAMINED or not is_own(caller().f_globals)):
+    if path.endswith(".py") and (kind == EXAMINED or not is_own_namespace(caller().f_globals)):
         kind = SOURCE
     _add_read(kind, path)
 
@@ -158,7 +156,7 @@ def note_variable(name: str | bytes) -> None:
     name = os.fsdecode(name)
     frame = caller()
     is_listed = frame.f_code in _listers
-    is_read_by_program = is_own(frame.f_globals)
+    is_read_by_program = is_own_namespace(frame.f_globals)
     if is_listed and (not is_read_by_program or _OF_SESSION.match(name)):
         return
     variables.add(name.upper() if os.name == "nt" else name)

@@ -13,7 +13,7 @@ import time
 from collections.abc import Collection, Iterable
 from types import CodeType, FrameType, ModuleType
 
-from .._device._state import is_own
+from .._origins import is_own_namespace
 from . import _accesses
 from ._versions import CONTENT, UNKNOWN, Access, changed_at, version_of
 
@@ -102,7 +102,7 @@ def _module_files(_count: int) -> frozenset[str]:
 
 def _file_of(module: object) -> str | None:
     """Returns the file of one of the program's own modules."""
-    if type(module) is not ModuleType or not is_own(vars(module)):
+    if type(module) is not ModuleType or not is_own_namespace(vars(module)):
         return None
     return _accesses.path_of(vars(module).get("__file__"))
 

@@ -11,12 +11,12 @@ from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple
 
 from .._calls._exact import working_directory
-from .._pickling._modules import is_own_path
+from .._origins import is_library_path
 from ._journal import Journal, Run, related_runs
 from ._versions import changed_at
 
 _SCAN_SECONDS = 1.0
-_SKIPPED_DIRECTORIES = ("__pycache__", "node_modules", "site-packages")
+_SKIPPED_DIRECTORIES = ("__pycache__", "node_modules")
 #: A directory with one of these is an installation of Python.
 _ENVIRONMENT_MARKERS = frozenset(("pyvenv.cfg", "conda-meta"))
 #: Creating a file changes the time of its directory too, at most this much later than its own.
@@ -27,7 +27,7 @@ def project_roots() -> tuple[str, ...]:
     """Returns the directories of the project: that of the script, and the working directory."""
     roots = [os.path.realpath(working_directory())]
     script = sys.argv[0] if sys.argv else ""
-    if os.path.isfile(script) and is_own_path(script):
+    if os.path.isfile(script) and not is_library_path(os.path.abspath(script)):
         roots.insert(0, os.path.dirname(os.path.realpath(script)))
     return tuple(dict.fromkeys(roots))
 
@@ -74,7 +74,7 @@ class ChangedFiles:
         while pending:
             directory = pending.popleft()
             real = os.path.realpath(directory)
-            if real in seen or real in self._excluded:
+            if real in seen or real in self._excluded or is_library_path(real):
                 continue
             seen.add(real)
             with contextlib.suppress(OSError):

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import collections
 import contextlib
-import re
 import sys
 import types
 from collections.abc import Container
 from typing import Any
 
+from .._origins import is_library_path
 from . import _registry
 
 MAX_DEPTH = 200
@@ -97,8 +97,11 @@ def package_of(kind: type) -> str:
 
 
 def is_installed(module: str) -> bool:
+    """Whether a module is part of an installed package. Those of the standard library are not."""
     file = getattr(sys.modules.get(module), "__dict__", {}).get("__file__")
-    return bool(re.search(r"[/\\](site|dist)-packages[/\\]", str(file)))
+    if not isinstance(file, str) or module.partition(".")[0] in sys.stdlib_module_names:
+        return False
+    return is_library_path(file)
 
 
 def is_special(name: str) -> bool:

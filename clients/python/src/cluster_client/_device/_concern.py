@@ -7,12 +7,13 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from types import FrameType
 from typing import TYPE_CHECKING, Any
 
+from .._origins import is_own_namespace
+
 if TYPE_CHECKING:
     from ._remote import Scope
 
 #: The position of the initializer and the definitions, which precede the calls of an item.
 SETUP = -1
-_RUNTIME_PACKAGES = ("_pyodide", "pyodide")
 
 
 class Item:
@@ -72,15 +73,13 @@ def module_of(frame: FrameType) -> str:
 
 
 def is_library(frame: FrameType) -> bool:
-    """Whether a frame runs code of the standard library or of an installed package."""
-    top = module_of(frame).partition(".")[0]
-    file = str(frame.f_globals.get("__file__"))
-    return top in sys.stdlib_module_names or top in _RUNTIME_PACKAGES or "/site-packages/" in file
+    """Whether a frame runs code of a library other than this client, which acts on behalf of the caller."""
+    return not is_own(frame) and not module_of(frame).startswith("cluster_client.")
 
 
 def is_own(frame: FrameType) -> bool:
     """Whether a frame runs the caller's code."""
-    return not is_library(frame) and not module_of(frame).startswith("cluster_client.")
+    return is_own_namespace(frame.f_globals)
 
 
 def stack() -> Iterator[FrameType]:

@@ -10,7 +10,6 @@ import enum
 import functools
 import io
 import operator
-import os
 import sys
 import zlib
 from collections import Counter, deque
@@ -19,6 +18,7 @@ from itertools import chain, islice
 from types import BuiltinFunctionType, CellType, CodeType, FunctionType, MemberDescriptorType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
+from .._origins import is_own_namespace
 from ._checksum import Uncomparable, checksum, is_buffer, is_shared_and_writable
 from ._variables import ATOMS, members_of
 
@@ -113,7 +113,7 @@ class Watch:
 
     def _visit(self, name: str, value: Any) -> None:
         kind = type(value)
-        if kind is FunctionType and is_own(value.__globals__):
+        if kind is FunctionType and is_own_namespace(value.__globals__):
             self._visit_code(value.__code__, value.__globals__)
             self._follow(name, [vars(value), value.__defaults__, value.__kwdefaults__, value.__closure__])
         elif _is(value, type):
@@ -197,7 +197,7 @@ class Watch:
             for name in names - space.keys():
                 self.probes.append((f"`{name}`", functools.partial(_variable, space, name), [None]))
             modules = (space.get(name, sys.modules.get(name)) for name in names)
-            for other in (vars(it) for it in modules if _is(it, ModuleType) and is_own(vars(it))):
+            for other in (vars(it) for it in modules if _is(it, ModuleType) and is_own_namespace(vars(it))):
                 if all(other is not it for it in spaces):
                     spaces.append(other)
 
@@ -278,30 +278,9 @@ def shared_among(calls: Sequence[Call], others: Sequence[Call] = ()) -> list[obj
     return [it for it in shared.values() if not _is(it, (*_CODE, tuple, BuiltinFunctionType))]
 
 
-def is_own(namespace: Mapping[str, Any]) -> bool:
-    """Whether these are the globals of the program's own code, and not of Python or an installed package."""
-    top = str(namespace.get("__name__")).partition(".")[0]
-    return top == "__main__" or not _is_library(top, str(namespace.get("__file__")))
-
-
-@functools.lru_cache(maxsize=4096)
-def _is_library(package: str, file: str) -> bool:
-    if (
-        package in sys.stdlib_module_names
-        or package in ("cluster_client", "pyodide", "_pyodide")
-        or "-packages" in file
-    ):
-        return True
-    # `pip install --target` puts packages anywhere. On a device, the program's directories must not be listed.
-    root = file.rpartition(f"{os.sep}{package}{os.sep}")[0] if str(sys.platform) != "emscripten" else ""
-    with contextlib.suppress(OSError):
-        return any(name.endswith(".dist-info") for name in os.listdir(root))  # noqa: PTH208
-    return False
-
-
 def _is_own_class(kind: type) -> bool:
     name = kind.__module__
-    return name != "builtins" and is_own(getattr(sys.modules.get(name), "__dict__", {"__name__": name}))
+    return name != "builtins" and is_own_namespace(getattr(sys.modules.get(name), "__dict__", {"__name__": name}))
 
 
 def _is(value: object, kinds: Any) -> bool:

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from .._errors import CannotTravel, ClusterError
-from .._pickling._modules import package_directories
+from .._origins import PACKAGE_DIRECTORY_NAMES, is_library_path
 from ._paths import Root, home, is_hidden, is_link, names_below, on_device, shown
 from ._snapshot import SharedFiles
 
@@ -88,10 +88,9 @@ def risks(root: Root) -> Iterator[str]:
         yield "is hidden"
     if real.name == "__pycache__" or next(real.glob("__init__.*"), None):
         yield "is a Python package"
-    if {"site-packages", "dist-packages"} & {it.lower() for it in real.parts} or any(
-        map(real.is_relative_to, package_directories())
-    ):
-        yield "is inside site-packages"
+    # The packages of another interpreter need the same protection as those of this one.
+    if is_library_path(str(real)) or any(it.lower() in PACKAGE_DIRECTORY_NAMES for it in real.parts):
+        yield "is inside site-packages or the standard library"
     script = getattr(sys.modules.get("__main__"), "__file__", None)
     protected = [
         *([("the script", script)] if script else []),

@@ -19,6 +19,7 @@ from functools import cached_property
 from pathlib import Path, PurePosixPath
 
 from .._errors import CannotTravel
+from .._origins import PACKAGE_DIRECTORY_NAMES
 from .._pickling._loaded import content_of
 from ._wheels import normalized, write_wheel
 
@@ -77,7 +78,9 @@ class Installed:
         with contextlib.suppress(ValueError, KeyError, TypeError):
             return bool(json.loads(self._text("direct_url.json"))["dir_info"]["editable"])
         # `setup.py develop` leaves the metadata beside the sources.
-        return bool(self.info and self.info.suffix == ".egg-info" and not self.info.parent.name.endswith("-packages"))
+        if self.info is None or self.info.suffix != ".egg-info":
+            return False
+        return self.info.parent.name not in PACKAGE_DIRECTORY_NAMES
 
     @property
     def is_of_system(self) -> bool:

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import contextlib
 import importlib.util
-import os
-import site
 import sys
-import sysconfig
 from functools import lru_cache
 from pathlib import Path
+
+from .._origins import is_library_path
 
 # fmt: off
 #: Parts of the standard library that Python 3.14 does not have, or not in a browser.
@@ -25,7 +23,7 @@ _ABSENT = frozenset(
 # fmt: on
 PACKAGE = __name__.partition(".")[0]
 #: The modules and subpackages of this package that also run on devices.
-DEVICE_PARTS = ("_current", "_errors", "_adapters", "_codec", "_device")
+DEVICE_PARTS = ("_current", "_errors", "_origins", "_adapters", "_codec", "_device")
 _CURRENT = f"{PACKAGE}._current"
 
 
@@ -67,24 +65,8 @@ def _is_own_when_imported(top: str, *_search_path: str) -> bool:
     return any(is_own_path(directory) and any(Path(directory).glob("*.py")) for directory in directories)
 
 
-@lru_cache(maxsize=4096)
 def is_own_path(file: str) -> bool:
-    """Whether a file or directory is neither installed nor part of the standard library."""
-    # Examining a path takes a millisecond, so the many modules of a library share the verdict on their directory.
-    if not os.path.islink(file) and _is_library_directory(os.path.dirname(file)):  # noqa: PTH114, PTH120
-        return False
-    return not _is_of_standard_library(Path(file).resolve()) and not _is_installed(file)
-
-
-@lru_cache(maxsize=1024)
-def _is_library_directory(directory: str) -> bool:
-    roots = (*package_directories(), Path(os.__file__).parent)
-    return f"{os.path.realpath(directory)}{os.sep}".startswith(tuple(f"{root}{os.sep}" for root in roots))
-
-
-def _is_of_standard_library(path: Path) -> bool:
-    roots = (Path(root).resolve() for root in (sysconfig.get_path("stdlib"), Path(os.__file__).parent))
-    return any(map(path.is_relative_to, roots))
+    return not is_library_path(file)
 
 
 @lru_cache(maxsize=4096)
@@ -96,30 +78,6 @@ def is_submodule(package: str, name: str) -> bool:
         return importlib.util.find_spec(f"{package}.{name}") is not None
     except (ImportError, ValueError):
         return False
-
-
-@lru_cache(maxsize=1)
-def package_directories() -> tuple[Path, ...]:
-    paths = sysconfig.get_paths()
-    directories = [paths["purelib"], paths["platlib"], *site.getsitepackages(), site.getusersitepackages()]
-    # On Windows, `site` also lists the root of the environment, which is the project after `python -m venv .`.
-    return tuple(Path(it).resolve() for it in directories if it not in site.PREFIXES)
-
-
-def _is_installed(file: str) -> bool:
-    path = Path(file).resolve()
-    if any(directory in path.parents or directory == path for directory in package_directories()):
-        return True
-    # `pip install --target` and `uv run --with` put packages into other directories of `sys.path`.
-    roots = (Path(it).resolve() for it in sys.path)
-    return any(_is_recorded(path, root) for root in roots if root in path.parents)
-
-
-def _is_recorded(path: Path, root: Path) -> bool:
-    start = f"\n{path.relative_to(root).as_posix()}{'/' if path.is_dir() else ','}".encode()
-    with contextlib.suppress(OSError):
-        return any(start in b"\n" + it.read_bytes() for it in root.glob("*.dist-info/RECORD"))
-    return False
 
 
 class Needs:

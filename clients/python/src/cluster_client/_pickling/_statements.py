@@ -158,12 +158,7 @@ def _values_in(statement: _Statement, frames: Sequence[FrameType]) -> Iterator[o
 
 def _is_own(module: str, file: str) -> bool:
     """Whether a module is the caller's own. `__main__` may be an installed program, such as pytest."""
-    return _modules.is_own(module) and not (module == "__main__" and _is_installed(file))
-
-
-@lru_cache(maxsize=256)
-def _is_installed(file: str) -> bool:
-    return not {"site-packages", "dist-packages"}.isdisjoint(PurePath(file).parts)
+    return _modules.is_own(module) and not (module == "__main__" and not _modules.is_own_path(file))
 
 
 def _own_frames() -> list[FrameType]:

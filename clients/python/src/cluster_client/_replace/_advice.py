@@ -19,9 +19,10 @@ from typing import Any
 from .._calls._exact import working_directory
 from .._codec._encoder import types_to_admit
 from .._device._facts import ARGUMENTS
-from .._device._state import SAMPLE, Uses, is_own
+from .._device._state import SAMPLE, Uses
 from .._files._outputs import name_problem, risks
 from .._files._paths import Root, home
+from .._origins import is_own_namespace
 from .._support._display import counted
 
 _MAX_TASKS = 200
@@ -191,7 +192,10 @@ def _result_types(values: Sequence[Any], admitted: Iterable[type]) -> list[str]:
     """Names the libraries' classes in these results that devices may not return yet."""
     spaces = [vars(it) for it in sys.modules.copy().values() if type(it) is type(sys)]
     own = [
-        (space["__name__"], it) for space in spaces if "__file__" in space and is_own(space) for it in space.values()
+        (space["__name__"], it)
+        for space in spaces
+        if "__file__" in space and is_own_namespace(space)
+        for it in space.values()
     ]
     classes = [it for module, it in own if isinstance(it, type) and it.__module__ == module]
     needed, stand_ins = types_to_admit([*values], classes, [it.__qualname__ for it in admitted], classes)

@@ -8,13 +8,16 @@ from pathlib import PureWindowsPath
 from typing import Any
 
 from .._errors import RemoteError
+from .._origins import is_in_library
 
 #: The server's limit on functions, and on distinct exceptions.
 _MAX_ENTRIES = 50
 _MAX_JOBS = 8
 _MAX_TRACEBACK = 20_000
 _FRAME = re.compile(r'^  File "([^"\n]*)", line (\d{1,9})\b.*\n(?:    (.*))?', re.MULTILINE)
-_LIBRARY = re.compile(r"^/lib/python|^<(frozen|exec)|site-packages|cluster.client")
+#: How tracebacks name the code of Python and of this client that has no file.
+_RUNTIME_CODE = ("<frozen ", "<exec>", "<cluster_client")
+_DEVICE_LIBRARIES = re.compile(r"/lib/python[\d.]+(zip)?/")
 
 
 class Counts:
@@ -63,6 +66,11 @@ def clipped(text: str, length: int) -> str:
     return text[:length].encode(errors="replace").decode()
 
 
+def _is_library_file(name: str) -> bool:
+    """A device may have chosen the name, so no link in it is followed."""
+    return name.startswith(_RUNTIME_CODE) or bool(_DEVICE_LIBRARIES.match(name)) or is_in_library(name)
+
+
 def _described(error: BaseException) -> dict[str, Any]:
     """Reads the device's traceback, because `str(error)` would run library code on values that the device chose."""
     cause = vars(BaseException)["__cause__"].__get__(error)
@@ -72,7 +80,7 @@ def _described(error: BaseException) -> dict[str, Any]:
     name = vars(error).get("type") if isinstance(error, RemoteError) else None
     found: dict[str, Any] = {"type": clipped(name if type(name) is str else type(error).__name__, 120)}
     if frames := list(_FRAME.finditer(text)):
-        own = next((it for it in reversed(frames) if not _LIBRARY.search(it[1])), frames[-1])
+        own = next((it for it in reversed(frames) if not _is_library_file(it[1])), frames[-1])
         found["file"], found["line"] = clipped(PureWindowsPath(own[1]).name, 120), int(own[2])
         found["source"] = own[3] and clipped(own[3], 200)
         lines = (it for it in text[frames[-1].end() :].splitlines() if it[:1].strip())
