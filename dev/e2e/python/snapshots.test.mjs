@@ -115,12 +115,23 @@ test('imports see the same hidden clock on every device, and its snapshots are t
 
 test('only what a program imports before it could affect the imports is imported early', async () => {
   const device = newDevice(0);
-  const files = { 'lib/__init__.py': 'from . import inner', 'lib/inner.py': 'import other', 'acts.py': 'print()\nimport other' };
+  const files = { 'lib/__init__.py': 'from . import inner', 'lib/inner.py': 'import other', 'acts.py': 'print()\nimport other', 'built.pyc': '' };
   for (const [code, expected] of [
     ['"""import keeps"""\n# import draws\nimport os, own as it\nfrom other import (a,\n  b)\nprint()\nimport holds', ['own', 'other']],
     ['N = {"a": 1}\ndef run(n=N):\n  import other\nimport own', ['own', 'other']],
     ['def run():\n  import other\nprint()', []],
     ['import os\nos.environ["MODE"] = "x"\nimport own', []],
+    ['A = B = 1\nimport own', ['own']],
+    ['import os\nA = os.environ["MODE"] = "x"\nimport own', []],
+    ['import sys\nA = sys.path[0] = "x"\nimport own', []],
+    ['import sys\nA = B, sys.argv = 1, []\nimport own', []],
+    ['import os\nA = [0 for os.environ["MODE"] in "x"]\nimport own', []],
+    ['import os\nA = f"{os.environ.setdefault("MODE", "x")}"\nimport own', []],
+    ['import os\nf"{os.chdir(\'/tmp\')}"\nimport own', []],
+    ['\uFEFFprint()\nimport own', []],
+    ['import os\ndef run():\n  os.environ["MODE"] = "x"\n  import own', []],
+    ['from lib import *\nimport own', ['other']],
+    ['import built, own', []],
     ['import lib, own', ['other', 'own']],
     ['import own, acts, keeps', ['own']],
     ['# early imports: other.part, missing\nprint()\nimport own', ['other']],
@@ -139,6 +150,9 @@ test('a job that affects an import gets its own result, whether or not a snapsho
     [own(OF_OWN, { [UPLOADED]: wheel({ 'optional.py': 'n = 3' }) }), [null, 3, 'bc']],
     [own(OF_OWN, { [UPLOADED]: wheel({ 'a.pth': 'import os; os.environ["MODE"] = "a"' }) }), ['a', 0, 'bc']],
     [own(`import os\nos.environ["MODE"] = "b"\n${OF_OWN}`), ['b', 0, 'bc']],
+    [own(`import os\nMODE = os.environ["MODE"] = "c"\n${OF_OWN}`), ['c', 0, 'bc']],
+    [own('import os\ndef run():\n  os.environ["MODE"] = "d"\n  import own\n  return own.mode'), 'd'],
+    [own('import settings, own\nown.mode', { 'settings.py': 'import os\nos.environ.update(MODE="e")' }), 'e'],
   ]) {
     const { result, lines } = await runOn(device, loaded);
     assert.deepEqual([result, lines], [expected, ['imported']]);

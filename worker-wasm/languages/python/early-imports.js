@@ -7,29 +7,47 @@ const EARLY_DIRECTIVE = /^# early imports:(.*)$/m;
 /** A comment, a string, a bracket, a line break, or a run of other characters. */
 const PYTHON_TOKEN = /#.*|"""(?:\\[^]|[^\\])*?"""|'''(?:\\[^]|[^\\])*?'''|"(?:\\[^]|[^\\"\n])*"|'(?:\\[^]|[^\\'\n])*'|\\\n|[^#"'\\\n()[\]{}]+|[^]/g;
 const IMPORT_STATEMENT = /^\s*(?:from\s+([\w.]+)\s+)?import\b([\w\s.,()*]*)$/;
-/** A docstring, an assignment that calls nothing, and the head of a function without calls in it. */
-const INERT_STATEMENT = /^(?:\w?""|\w+\s*=[^(;]*|def \w+\s*\([^(]*\)[^(]*:.*)\s*$/s;
+const DOCSTRING = /^\w?""\s*$/;
+/** All targets are plain names, and the value has neither a call nor a further assignment. */
+const PLAIN_ASSIGNMENT = /^(?:\s*\w+\s*=)+[^(;=]*$/;
+/** Its defaults and annotations have no call. */
+const PLAIN_FUNCTION_HEAD = /^def \w+\s*\([^(]*\)[^(]*:/;
+const ENVIRONMENT = /\benvironb?\b/;
+/** The prefix of an f-string or t-string. */
+const FORMAT_PREFIX = /\b(?:r?[ft]|[ft]r)$/i;
 /** Longer programs are read up to here, and then count as if a statement followed. */
 const MAX_SCANNED_CHARS = 1 << 18;
 const MAX_SCANNED_FILES = 32;
 
 /**
- * Yields the logical lines of Python source, without comments and with empty strings.
+ * Yields the logical lines of Python source, without comments and with empty strings. A string with replacement fields
+ * can run any code, so it becomes the call `""()`.
  * @param {string} source
  */
 function* logicalLines(source) {
   let [line, depth] = ['', 0];
-  for (const [token] of `${source.slice(0, MAX_SCANNED_CHARS).replaceAll('\r', '')}\n`.matchAll(PYTHON_TOKEN)) {
+  const text = source.slice(0, MAX_SCANNED_CHARS).replace(/^\uFEFF/, '').replace(/\r\n?/g, '\n');
+  for (const [token] of `${text}\n`.matchAll(PYTHON_TOKEN)) {
     if ('([{'.includes(token)) depth += 1;
     if (')]}'.includes(token)) depth -= 1;
     if (token === '\n' && depth <= 0) {
       if (line.trim() !== '') yield line;
       line = '';
+    } else if (/^["']/.test(token)) {
+      line += token.includes('{') && FORMAT_PREFIX.test(line.slice(-3)) ? '""()' : '""';
     } else if (token[0] !== '#') {
-      line += /^["']/.test(token) ? '""' : token.replace('\\\n', ' ');
+      line += token.replace('\\\n', ' ');
     }
   }
   if (source.length > MAX_SCANNED_CHARS) yield 'pass';
+}
+
+/**
+ * Whether a top-level statement, other than an import, certainly has no effect on later imports.
+ * @param {string} line
+ */
+function isInert(line) {
+  return !ENVIRONMENT.test(line) && [DOCSTRING, PLAIN_ASSIGNMENT, PLAIN_FUNCTION_HEAD].some((it) => it.test(line));
 }
 
 /**
@@ -48,27 +66,41 @@ function importedNames(line, home) {
 
 /**
  * Returns the names that a program imports before it does anything that could affect an import, such as setting an
- * environment variable. If its top level never does, those in its functions follow.
+ * environment variable. If its top level never does, and no function uses the environment, those in its functions follow.
  * @param {Job} job
  */
 function leadingImports({ code, files }) {
   /** @type {string[][]} */
   const [leading, inFunctions] = [[], []];
   const scanned = new Set();
+  let doFunctionsUseEnvironment = false;
 
   /** @type {(source: string, home: string) => boolean} Whether the whole top level is inert. */
   function scan(source, home) {
     for (const line of logicalLines(source)) {
       const names = importedNames(line, home);
-      if (/^\s/.test(line)) inFunctions.push(...(names ?? []));
-      else if (!(names?.every(follow) ?? INERT_STATEMENT.test(line))) return false;
+      if (/^[ \t]/.test(line)) {
+        inFunctions.push(...(names ?? []));
+        doFunctionsUseEnvironment ||= ENVIRONMENT.test(line);
+      } else if (names === undefined) {
+        if (!isInert(line)) return false;
+      } else if (!names.every(follow) || (line.includes('*') && isOwnPackage(names.at(-1) ?? ''))) {
+        // `from package import *` also runs the submodules that `__all__` lists.
+        return false;
+      }
     }
     return true;
   }
 
   /** @param {string} name */
+  function isOwnPackage(name) {
+    return Object.hasOwn(files, `${name.replaceAll('.', '/')}/__init__.py`);
+  }
+
+  /** @param {string} name */
   function follow(name) {
     const stem = name.replaceAll('.', '/');
+    if ([`${stem}/__init__.pyc`, `${stem}.pyc`].some((it) => Object.hasOwn(files, it))) return false;
     const path = [`${stem}/__init__.py`, `${stem}.py`].find((it) => Object.hasOwn(files, it));
     if (path === undefined) leading.push(name);
     if (path === undefined || scanned.has(path)) return true;
@@ -76,7 +108,7 @@ function leadingImports({ code, files }) {
     return scanned.add(path).size <= MAX_SCANNED_FILES && scan(new TextDecoder().decode(files[path].bytes()), home);
   }
 
-  return scan(code, '') ? [...leading, ...inFunctions] : leading;
+  return scan(code, '') && !doFunctionsUseEnvironment ? [...leading, ...inFunctions] : leading;
 }
 
 /**

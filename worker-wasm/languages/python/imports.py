@@ -1,5 +1,6 @@
 """Imports: finding them in source text, running them ahead of time, and tracking a job's own modules."""
 
+import ast
 import contextlib
 import gc
 import importlib
@@ -12,7 +13,7 @@ from collections.abc import Callable, Iterator
 from importlib.machinery import ModuleSpec
 from pathlib import Path
 from types import ModuleType
-from typing import Any
+from typing import Any, NamedTuple
 
 from . import linalg_errors, numpy_hooks, seeding
 
@@ -22,6 +23,8 @@ SITE = site.getsitepackages()[0]
 # It starts with a set of characters, which lets the search skip all others quickly.
 _STATEMENT = re.compile(r'[\n;:][ \t]*(?:from[ \t]+([\w.]+)[ \t]+)?import[ \t]+(\([^()]*\)|(?:[\w., \t*]|\\\n)+)')
 _NAME = re.compile(r'#.*|\bas\s+\w+|([\w.]+)')
+# Any use of `environ` other than `environ.get(...)`, `... in environ` and reading `environ[...]`.
+_SETS_VARIABLE = re.compile(r'(?<! in os\.)\benvironb?\b(?!\.get\b|\[[^\]\n]*\](?!\s*\+?=[^=]))')
 
 #: Names of the imported modules that came from the job's files.
 own_modules: set[str] = set()
@@ -101,31 +104,61 @@ def with_parents(name: str) -> list[str]:
 
 
 def import_packages(source: str) -> None:
-    """Imports the wheel modules that `source` and its sibling modules name, so that no shard spends its time on it."""
+    """Imports the wheel modules that `source` and its sibling modules name, so that no shard spends its time on it.
+
+    Imports nothing if code that has yet to run sets an environment variable, which a package may read on its import.
+    """
     installed = {path.name.partition('.')[0] for path in Path(SITE).iterdir()} - {__package__, 'README'}
-    pending = [(source, '')] if installed else []
+    if not installed:
+        return
+    modules = _with_siblings(source)
+    if any(map(_will_set_variables, modules)):
+        return
+    names = dict.fromkeys(name for it in modules for name in imported_by(it.source, it.package))
+    for name in names:
+        # The program's own import statement reports a failure, if it is ever reached.
+        with contextlib.suppress(Exception, SystemExit):
+            if name.partition('.')[0] in installed and not name.endswith('__main__') and not _sibling(name):
+                importlib.import_module(name)
+    # NumPy imports this on first use.
+    if 'numpy' in sys.modules and any('.random' in it.source for it in modules):
+        with contextlib.suppress(Exception):
+            importlib.import_module(seeding.NUMPY)
+
+
+class _Module(NamedTuple):
+    """The program, or a module among the job's files."""
+
+    name: str
+    package: str
+    source: str
+
+
+def _with_siblings(source: str) -> list[_Module]:
+    """Returns the program, and the modules among the job's files that it imports, directly or not."""
+    modules = [_Module('job', '', source)]
     seen = set()
-    for text, package in pending:
-        for name in imported_by(text, package):
-            if name in seen or name.endswith('__main__'):
-                continue
+    for module in modules:
+        for name in imported_by(module.source, module.package):
+            if name not in seen and (sibling := _sibling(name)):
+                modules.append(sibling)
             seen.add(name)
-            # The program's own import statement reports a failure, if it is ever reached.
-            with contextlib.suppress(Exception, SystemExit):
-                if sibling := _sibling(name):
-                    pending.append(sibling)
-                elif name.partition('.')[0] in installed:
-                    importlib.import_module(name)
-        # NumPy imports this on first use.
-        if 'numpy' in sys.modules and '.random' in text:
-            with contextlib.suppress(Exception):
-                importlib.import_module(seeding.NUMPY)
+    return modules
 
 
-def _sibling(name: str) -> tuple[str, str] | None:
-    """Returns the source and package of a module among the job's files."""
+def _will_set_variables(module: _Module) -> bool:
+    if not _SETS_VARIABLE.search(module.source):
+        return False
+    if module.name not in sys.modules:
+        return True
+    # Its top level has run.
+    functions = (it for it in ast.walk(ast.parse(module.source)) if isinstance(it, ast.FunctionDef | ast.Lambda))
+    return any(_SETS_VARIABLE.search(ast.unparse(it)) for it in functions)
+
+
+def _sibling(name: str) -> _Module | None:
     stem = Path(DATA, *name.split('.'))
-    for path, package in (stem / '__init__.py', name), (stem.with_suffix('.py'), name.rpartition('.')[0]):
-        if path.is_file():
-            return path.read_text(errors='replace'), package
+    for path, package in (stem / '__init__.py', name), (Path(f'{stem}.py'), name.rpartition('.')[0]):
+        with contextlib.suppress(OSError):
+            return _Module(name, package, path.read_text('utf-8-sig', errors='replace'))
     return None
