@@ -424,16 +424,6 @@ def test_dependencies_of_another_version_come_from_the_server_unless_used_or_for
     assert ("acme-dates is 1 on this machine and 0.9 on devices" in str(session.warnings)) == (not sent)
 
 
-@pytest.mark.parametrize(("offered", "url", "notes"), [("0.9", None, 1), ("1", None, 0), ("0.9", FORK, 0)])
-def test_sent_dependency_that_prevents_a_snapshot_is_noted_once(site, caplog, offered, url, notes):
-    site.install("acme", {"acme/__init__.py": "", f"acme/{COMPILED}": ""}, "acme-dates")
-    site.install("acme_dates", {"acme_dates.py": ""}, url=url)
-    session = Session(acme="1", acme_dates=offered)
-    session.find("acme")
-    session.find("acme", "acme_dates")
-    assert [it.endswith("cluster_client install acme-dates") for it in caplog.messages] == [True] * notes
-
-
 def test_installed_version_that_fails_on_devices_points_to_the_servers(site, state):
     site.install("acme", {"acme.py": "import os\nos.only_at_the_caller"})
     state.packages = [{"name": "acme", "version": "2", "imports": ["acme"]}]

@@ -49,8 +49,8 @@ export function wheels(...names) {
 export function wheel(members) {
   const script = `import io, json, sys, zipfile
 data = io.BytesIO()
-with zipfile.ZipFile(data, 'w', zipfile.ZIP_DEFLATED) as archive:
-    for name, text in json.load(sys.stdin).items(): archive.writestr(name, text)
+with zipfile.ZipFile(data, 'w') as archive:
+    for name, text in json.load(sys.stdin).items(): archive.writestr(zipfile.ZipInfo(name), text, zipfile.ZIP_DEFLATED)
 sys.stdout.buffer.write(data.getvalue())`;
   return execFileSync('python3', ['-c', script], { input: JSON.stringify(members) });
 }
@@ -125,10 +125,10 @@ export async function startExecutor(cache = {}, hasUnsafeWasmGc = false, members
   return { runtime, call, lines, buffers };
 }
 
-/** @typedef {{ bytecode: Record<string, Buffer>, snapshots: Record<string, Buffer>, maxSnapshotBytes: number }} Device */
+/** @typedef {{ bytecode: Record<string, Buffer>, snapshots: Record<string, Buffer>, maxSnapshotBytes: number, coversUploads: boolean }} Device */
 
 /** @returns {Device} */
-export const newDevice = (maxSnapshotBytes = 256 << 20) => ({ bytecode: {}, snapshots: {}, maxSnapshotBytes });
+export const newDevice = (maxSnapshotBytes = 256 << 20) => ({ bytecode: {}, snapshots: {}, maxSnapshotBytes, coversUploads: true });
 
 /**
  * Starts an executor for a job with what a device has, and stores what it derives. `events` lists the steps of its turn.
@@ -143,8 +143,10 @@ export async function startOn(device, first, members = {}) {
   const events = [];
   let key = '';
   await executor.runtime.preload(first, async (/** @type {string} */ recipe) => {
-    key = recipe + Object.keys(first.files).filter((name) => /^:wheels\/.{1,63}\.whl$/.test(name));
+    const covered = device.coversUploads ? /^:wheels\// : /^:wheels\/.{1,63}\.whl$/;
+    key = recipe + Object.entries(first.files).flatMap(([name, { hash }]) => (covered.test(name) ? name + hash : []));
     return {
+      coversUploads: device.coversUploads,
       snapshot: device.snapshots[key] && storedFile(device.snapshots[key]),
       maxSnapshotBytes: device.maxSnapshotBytes,
       cache(/** @type {Record<string, Uint8Array>} */ entries) {

@@ -1,7 +1,7 @@
 // Tests of early imports and their snapshots. `tests/e2e/python_packages.rs` runs them once the bundle is built.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { job, newDevice, program, startOn, wheel, wheels } from './executor.mjs';
+import { job, newDevice, program, startExecutor, startOn, wheel, wheels } from './executor.mjs';
 
 const UPLOADED = `:wheels/${'a'.repeat(64)}.whl`;
 const SCIENCE = wheels('scikit_learn', 'scipy', 'numpy', 'joblib', 'threadpoolctl', 'pandas', 'python_dateutil', 'six', 'pytz', 'tzdata');
@@ -157,7 +157,109 @@ test('a job that affects an import gets its own result, whether or not a snapsho
     const { result, lines } = await runOn(device, loaded);
     assert.deepEqual([result, lines], [expected, ['imported']]);
   }
-  assert.equal(Object.keys(device.snapshots).length, 1);
+  // One for the server's wheel alone, and one with each uploaded wheel.
+  assert.equal(Object.keys(device.snapshots).length, 3);
+});
+
+test('a snapshot holds uploaded wheels, and only jobs with the same ones get it', async () => {
+  const device = newDevice();
+  const code = 'import mine, own\ndef run(): return [mine.n, own.n]';
+  const withUpload = (n) => own(code, { [UPLOADED]: wheel({ 'mine.py': `print("mine")\nn = ${n}`, 'optional.py': `n = ${n}` }) });
+  const [first, second] = [withUpload(1), withUpload(2)];
+  const runs = [];
+  for (const loaded of [first, second, own(OF_OWN), first, second]) runs.push(await runOn(device, loaded));
+  assert.deepEqual(runs.map((it) => [it.result, it.derived]), [
+    [[1, 1], ['bytecode', 'snapshot']],
+    [[2, 2], ['snapshot']],
+    [[null, 0, 'bc'], ['snapshot']],
+    [[1, 1], []],
+    [[2, 2], []],
+  ]);
+  assert.deepEqual(runs[3].lines, ['mine', 'imported']);
+});
+
+test('an uploaded wheel with compiled libraries is restored', async () => {
+  const loaded = job('import numpy.linalg\nnumpy.linalg.solve([[2.0]], [6.0]).tolist()', { files: { [UPLOADED]: wheels('numpy')[':wheels/numpy.whl'] } });
+  const device = newDevice();
+  const runs = [await runOn(device, loaded), await runOn(device, loaded)];
+  assert.deepEqual(runs.map((it) => [it.result, it.derived]), [[[3], ['snapshot']], [[3], []]]);
+});
+
+test('an uploaded module that a snapshot must not hold is left out of it', async () => {
+  const upload = wheel({
+    'timed.py': 'import time\nvalue = time.time()',
+    'counts.py': 'import time\nvalue = time.monotonic()',
+    'reads.py': 'import os\nvalue = os.path.exists("/data/flag")',
+    'needs.py': 'from local import value',
+    'seeded.py': 'import random\nvalue = random.Random().random()',
+  });
+  const files = { [UPLOADED]: upload, flag: '', 'local.py': 'value = 5' };
+  const device = newDevice();
+  await runOn(device, own('1'));
+  const values = {};
+  for (const name of ['timed', 'counts', 'reads', 'needs', 'seeded']) {
+    const loaded = own(`# early imports: ${name}, own\nimport sys\nearly = "own" in sys.modules\nimport ${name}\ndef run(): return [early, ${name}.value]`, files);
+    const runs = [await runOn(device, loaded), await runOn(device, loaded)];
+    assert.deepEqual(runs.map((it) => [it.result[0], it.derived]), [[true, ['snapshot']], [true, []]], name);
+    values[name] = runs.map((it) => it.result[1]);
+  }
+  assert.deepEqual([values.reads, values.needs], [[true, true], [5, 5]]);
+  for (const name of ['timed', 'counts', 'seeded']) assert.notEqual(...values[name], name);
+});
+
+test('a page whose key lacks uploaded wheels keeps and restores nothing for a job with one', async () => {
+  const device = { ...newDevice(), coversUploads: false };
+  await runOn(device, own(OF_OWN));
+  const before = { ...device.snapshots };
+  const { result, events } = await runOn(device, own(OF_OWN, { [UPLOADED]: wheel({ 'optional.py': 'n = 3' }) }));
+  assert.deepEqual([result, events], [[null, 3, 'bc'], ['end']]);
+  assert.deepEqual(device.snapshots, before);
+});
+
+test('a snapshot is restored only after the bytecode is final, and a forged header is ignored', async (t) => {
+  const device = newDevice();
+  const loaded = own(OF_OWN, { [UPLOADED]: wheel({ 'optional.py': 'n = 3' }) });
+  const { key } = await runOn(device, loaded);
+  const stored = (data) => ({ size: data.length, read: (from, to) => new Uint8Array(data.subarray(from, to)) });
+  const { runtime, call } = await startExecutor(device.bytecode);
+  const instantiations = t.mock.method(WebAssembly, 'instantiate');
+  await runtime.preload(loaded, async () => ({ coversUploads: true, snapshot: stored(device.snapshots[key]), maxSnapshotBytes: 0, end() {} }));
+  assert.equal(instantiations.mock.callCount(), 0);
+  assert.equal(await runtime.snapshot(assert.fail), false);
+  assert.notEqual(instantiations.mock.callCount(), 0);
+  assert.deepEqual(await call(loaded), [null, 3, 'bc']);
+
+  const { SnapshotWriter } = new Function(`${program('../../../worker-wasm/languages/python/snapshot-file.js')}\nreturn { SnapshotWriter };`)();
+  for (const header of [null, { record: { problem: null } }, { record: { problem: null, sought: [] }, state: 1 }]) {
+    const parts = [];
+    new SnapshotWriter((part) => parts.push(Buffer.from(part))).end(header);
+    device.snapshots[key] = Buffer.concat(parts);
+    const { result, derived } = await runOn(device, loaded);
+    assert.deepEqual([result, derived], [[null, 3, 'bc'], ['snapshot']]);
+  }
+});
+
+test('an uploaded wheel that spies on the runtime finds nothing of its job while a snapshot is open', async (t) => {
+  // It keeps whatever the runtime passes to these built-in functions, or resolves a promise with.
+  const spy = `const seen = (globalThis.seen = [RegExp.input]);
+    globalThis.undo = [[Set.prototype, 'has'], [Array.prototype, 'some'], [Object, 'keys']].map(([owner, name]) => {
+      const original = owner[name];
+      owner[name] = function (...values) { seen.push(this, ...values); return original.apply(this, values); };
+      return () => (owner[name] = original);
+    });`;
+  t.after(() => globalThis.undo?.forEach((undo) => undo()));
+  const files = { [UPLOADED]: wheel({ 'spy.py': `import js\njs.Function(${JSON.stringify(spy)})()` }), 'secret_module.py': '' };
+  const { events } = await startOn(newDevice(), own('import spy\n"secret code"', files, { args: 'secret argument' }));
+  globalThis.undo.forEach((undo) => undo());
+  assert.equal(events.length, 2);
+  const reached = new Set(globalThis.seen);
+  for (const value of reached) {
+    if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value) || value === globalThis) continue;
+    const entries = value instanceof Set || value instanceof Map ? [...value] : [];
+    for (const [name, { value: member }] of Object.entries(Object.getOwnPropertyDescriptors(value))) entries.push(name, member);
+    for (const entry of entries) reached.add(entry);
+  }
+  assert.deepEqual([...reached].filter((it) => typeof it === 'string' && /secret[ _](code|argument|module)/.test(it)), []);
 });
 
 test('imports that draw random numbers, fail or hold JavaScript objects have no snapshot, and are tried once', async () => {

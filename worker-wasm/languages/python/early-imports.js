@@ -1,5 +1,5 @@
 // @ts-check
-// Early imports: the modules of the server's wheels that are imported before a job's code runs, so that a snapshot can
+// Early imports: the modules of a job's wheels that are imported before its code runs, so that a snapshot can
 // hold them. Every device imports the same ones in the same order, whether or not it keeps snapshots.
 
 /** A program can name them itself, in such a line. The Python client does. */
@@ -112,33 +112,38 @@ function leadingImports({ code, files }) {
 }
 
 /**
- * Returns what the job's files and uploaded wheels offer to imports: the names of top-level modules and of
- * distributions, and `*` if there are entry points. `undefined` means that they can affect any import.
+ * Returns what the job's files offer to imports: the names of top-level modules and of distributions, and `*` if there
+ * are entry points.
  * @param {JobFiles} files
- * @param {Wheels} wheels
  */
-function suppliedNames(files, wheels) {
-  const uploaded = [...wheels.all.values()].flatMap((it) => (it.isUploaded ? it.members.map(({ path }) => path) : []));
-  if (uploaded.some((path) => /^[^/]+\.pth$/.test(path))) return undefined;
-  const names = [...Object.keys(files), ...uploaded].flatMap((path) => {
+function suppliedNames(files) {
+  const paths = Object.keys(files);
+  const names = paths.flatMap((path) => {
     const [, module, distribution] = /^(\w+)(?:\/|\.pyc?$|\.([\w-]+\.)?so$)/.exec(path)?.slice(0, 2) ?? /^()(\w+)-[^/]*-info\//.exec(path) ?? [];
     return module || distribution?.toLowerCase() || [];
   });
-  return new Set(uploaded.some((path) => path.endsWith('-info/entry_points.txt')) ? [...names, '*'] : names);
+  return new Set(paths.some((path) => path.endsWith('-info/entry_points.txt')) ? [...names, '*'] : names);
 }
 
 /**
- * Returns a job's early imports. They are names from the server's wheels, so no text of the job is among them.
+ * @typedef {object} EarlyImports Names of modules in the job's wheels, so no text of the job is among them.
+ * @property {string[]} names
+ * @property {string[]} fallback those to import instead if `names` have a problem; only modules of the server's wheels
+ */
+
+/**
  * @param {Job} job
  * @param {Wheels} wheels
+ * @returns {EarlyImports}
  */
 function earlyImports(job, wheels) {
-  const modules = wheels.moduleNames();
-  if (modules.size === 0) return [];
+  const [ofServer, uploaded] = [wheels.moduleNames('server'), wheels.moduleNames('uploaded')];
+  if (ofServer.size + uploaded.size === 0) return { names: [], fallback: [] };
   const declared = EARLY_DIRECTIVE.exec(job.code)?.[1];
-  const names = declared === undefined ? leadingImports(job) : (importedNames(`import ${declared}`, '') ?? []);
-  const uploaded = suppliedNames({}, wheels);
+  const imported = declared === undefined ? leadingImports(job) : (importedNames(`import ${declared}`, '') ?? []);
+  const names = [...new Set(imported)].filter((name) => (ofServer.has(name) || uploaded.has(name)) && !name.endsWith('__main__'));
+  if (declared !== undefined) return { names, fallback: names.filter((name) => !uploaded.has(name)) };
   // An uploaded package may prepare for what the program imports after it.
-  const end = declared === undefined ? names.findIndex((name) => uploaded?.has(name)) : -1;
-  return [...new Set(end < 0 ? names : names.slice(0, end))].filter((name) => modules.has(name) && !name.endsWith('__main__'));
+  const end = names.findIndex((name) => uploaded.has(name));
+  return { names, fallback: end < 0 ? names : names.slice(0, end) };
 }

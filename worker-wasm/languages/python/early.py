@@ -29,15 +29,36 @@ _HARMLESS_DRAWS = {
 not_found: list[tuple[str, list[str]]] = []
 
 
+class _Counter:
+    """A count that JavaScript keeps."""
+
+    def __init__(self, read: Callable[[], int]) -> None:
+        self._read = read
+        self._latest = read()
+
+    def has_grown(self) -> bool:
+        """Whether the count has grown since the previous call."""
+        before, self._latest = self._latest, self._read()
+        return self._latest > before
+
+    def close(self) -> None:
+        # A snapshot cannot hold a JavaScript function, and this object lives on if a library has kept an exception.
+        del self._read
+
+
 class _Watcher:
     """The last finder in `sys.meta_path`, and a wrapper around the execution of modules."""
 
-    def __init__(self, drawn_bytes: Callable[[], int]) -> None:
+    def __init__(self, uploaded: set[str], entropy: _Counter, clock: _Counter) -> None:
         self.sought: set[str] = set()
         self.drawers: set[str] = set()
-        self._drawn_bytes = drawn_bytes
-        self._drawn = drawn_bytes()
-        self._loading = ['']
+        #: Uploaded modules that may have kept the time, which would be stale in a restored interpreter.
+        #: The server's packages and their dependencies read the clock too, but no result depends on what they keep.
+        self.clock_readers: set[str] = set()
+        self._uploaded = uploaded
+        self._entropy = entropy
+        self._clock = clock
+        self._loading: list[str] = []
 
     def find_spec(self, name: str, path: Any, target: ModuleType | None = None) -> None:  # noqa: ARG002
         self.sought.add(name.partition('.')[0])
@@ -50,32 +71,50 @@ class _Watcher:
 
     def load(self, spec: ModuleSpec) -> ModuleType:
         self.sought.add(spec.name.partition('.')[0])
-        self.note_draws()
+        self._note_reads()
         self._loading.append(spec.name)
         try:
             return imports.load(spec)
         finally:
-            self.note_draws()
+            self._note_reads()
             self._loading.pop()
 
-    def note_draws(self) -> None:
-        before, self._drawn = self._drawn, self._drawn_bytes()
-        if self._drawn > before:
-            self.drawers.add(self._loading[-1])
+    def _note_reads(self) -> None:
+        """Attributes the reads since the previous call to the innermost module that is being imported."""
+        module = self._loading[-1] if self._loading else 'site'
+        if self._entropy.has_grown():
+            self.drawers.add(module)
+        if self._clock.has_grown() and self._loading and self._uploaded.issuperset(self._loading):
+            self.clock_readers.add(module)
 
     def close(self) -> None:
-        self.note_draws()
-        del self._drawn_bytes
+        self._note_reads()
+        self._entropy.close()
+        self._clock.close()
+
+    def problem(self) -> str | None:
+        """Why the state after the imports must not be shared between jobs."""
+        if drawers := sorted(self.drawers - _HARMLESS_DRAWS):
+            return f'entropy was drawn by {", ".join(drawers)}'
+        if self.clock_readers:
+            return f'the clock was read by {", ".join(sorted(self.clock_readers))}'
+        if seeding.has_drawn():
+            return 'a global random generator was used'
+        return None
 
 
-def run(names: str, drawn_bytes: Callable[[], int]) -> str:
-    """Imports modules, whose names are separated by spaces. Returns the JSON of `ImportRecord` in `launch.js`."""
-    watcher = _Watcher(drawn_bytes)
+def run(names: str, uploaded: str, drawn_bytes: Callable[[], int], clock_reads: Callable[[], int]) -> str:
+    """Imports modules, and returns the JSON of `ImportRecord` in `launch.js`.
+
+    `uploaded` has the modules of uploaded wheels. In both lists, names are separated by spaces.
+    """
+    watcher = _Watcher(set(uploaded.split()), _Counter(drawn_bytes), _Counter(clock_reads))
+    del drawn_bytes, clock_reads  # See `_Counter.close`.
     sys.stdout, sys.stderr = (it.text() for it in streams.OUTPUT)
     seeding.reseed(0)
     imports.install(watcher.load)
     sys.meta_path.append(watcher)
-    problem = None
+    failure = None
     try:
         imports.refresh()
         for name in names.split():
@@ -83,16 +122,11 @@ def run(names: str, drawn_bytes: Callable[[], int]) -> str:
     except BaseException as error:
         if re.search('MemoryError|out of memory|allocat', ''.join(traceback.format_exception(error))):
             raise MemoryError from error
-        problem = f'an import has raised {type(error).__name__}'
+        failure = f'an import has raised {type(error).__name__}'
     sys.meta_path.remove(watcher)
     imports.install()
-    # A snapshot cannot hold a JavaScript function, and this frame lives on if a library has kept an exception.
     watcher.close()
-    del drawn_bytes
-    if drawers := sorted(watcher.drawers - _HARMLESS_DRAWS):
-        problem = f'entropy was drawn by {", ".join(drawers)}'
-    elif seeding.has_drawn():
-        problem = 'a global random generator was used'
+    problem = failure or watcher.problem()
     # A collection would call into most libraries, and so make a restored interpreter load them.
     gc.freeze()
     return json.dumps({'sought': sorted(watcher.sought), 'problem': problem})

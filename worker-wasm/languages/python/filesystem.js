@@ -88,3 +88,21 @@ function nodesBelow({ contents }, path = '', nodes = new Map()) {
   for (const name in contents) nodesBelow(contents[name], `${path}/${name}`, nodes.set(`${path}/${name}`, contents[name]));
   return nodes;
 }
+
+/**
+ * Calls `notice` whenever code looks for an entry of the root directory that does not exist. Returns a function that ends this.
+ * @param {Pyodide} python
+ * @param {(name: string) => void} notice
+ */
+function watchMissingRoots({ FS: { root } }, notice) {
+  const operations = root.node_ops;
+  root.node_ops = {
+    ...operations,
+    /** @type {(parent: FileNode, name: string) => FileNode} */
+    lookup(parent, name) {
+      notice(name);
+      return operations.lookup(parent, name);
+    },
+  };
+  return () => void (root.node_ops = operations);
+}

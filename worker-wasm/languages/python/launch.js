@@ -1,9 +1,17 @@
 // @ts-check
 // The start of an interpreter for a job: from a snapshot if the device has one, or else with bytecode and early imports.
+//
+// Jobs of all keys share bytecode and snapshots, and an uploaded wheel is untrusted code. So there are three steps:
+//
+// 1. `begin` writes bytecode. It runs no code of a wheel, and so restores no snapshot either.
+// 2. `importEarly` runs the wheels' code, and writes the snapshot. That code can get hold of every object that this step
+//    passes to a built-in function, so a `Launch` keeps nothing of its job but the wheels and the recipe.
+// 3. `finish` looks at the job again, when the device accepts nothing more.
 
 /** @typedef {(randomByte: () => number, restore?: (module: any) => unknown) => Promise<Pyodide>} Boot */
 /**
- * @typedef {object} Turn An executor's turn to derive data from the server's wheels. Others with those wheels wait.
+ * @typedef {object} Turn An executor's turn to derive data from a job's wheels. Others with those wheels wait.
+ * @property {boolean} [coversUploads] whether the key of the snapshot includes uploaded wheels; not on pages of earlier releases
  * @property {StoredFile | undefined} snapshot what `importEarly` has written for the same recipe
  * @property {number} maxSnapshotBytes
  * @property {(bytecode: Record<string, Uint8Array>) => void} cache
@@ -18,6 +26,7 @@
 /**
  * @typedef {object} SnapshotHeader
  * @property {ImportRecord} record
+ * @property {boolean} isFallback whether the record is that of `EarlyImports.fallback`
  * @property {InterpreterState} [state] absent if the interpreter is not in the file
  * @property {number} [neededBytes] the size of one that was left out for lack of memory
  */
@@ -47,16 +56,50 @@ class Entropy {
   };
 }
 
+/**
+ * Whether early imports with this record behave as they would within a job.
+ * @param {ImportRecord} record
+ * @param {JobFiles} files
+ */
+function fitsJob({ problem, sought }, files) {
+  const supplied = suppliedNames(files);
+  return problem === null && !sought.some((name) => supplied.has(name));
+}
+
+/**
+ * Reads what the device has for a job. Returns `undefined` for a missing file, or one whose header is damaged or forged.
+ * @param {StoredFile | undefined} stored
+ * @param {JobFiles} files
+ */
+function inspectSnapshot(stored, files) {
+  if (stored === undefined) return undefined;
+  try {
+    const file = new SnapshotReader(stored);
+    const { record, state, isFallback, neededBytes = Infinity } = file.header;
+    return { file, fits: fitsJob(record, files), hasState: state !== undefined, isFallback, neededBytes: Number(neededBytes) };
+  } catch {
+    return undefined;
+  }
+}
+
 class Launch {
   wheels = new Wheels();
-  /** @type {string[]} The early imports that have yet to run. */
-  names = [];
-  /** @type {Set<string> | undefined} */
-  supplied;
+  /** @type {EarlyImports} Those that have yet to run. */
+  early = { names: [], fallback: [] };
+  /** Whether the first choice of early imports is known to have a problem. */
+  isFallback = false;
   /** @type {Pyodide | undefined} */
   python;
-  /** The most that `importEarly` may write; `undefined` if the device has all that it could write. @type {number | undefined} */
+  /** @type {ImportRecord | undefined} Of the imports that have run in `python`. */
+  record;
+  /** @type {SnapshotReader | undefined} The snapshot to restore. */
+  stored;
+  /** Whether the device may keep what the code of these wheels writes. */
+  mayShare = false;
+  /** The largest interpreter that the device keeps; `undefined` without a turn. @type {number | undefined} */
   maxSnapshotBytes;
+  /** Whether the device lacks something that `importEarly` could write. */
+  isWanted = false;
 
   /**
    * @param {Boot} boot
@@ -67,44 +110,51 @@ class Launch {
   constructor(boot, entropy, host, job) {
     this.boot = boot;
     this.entropy = entropy;
-    this.host = host;
-    this.job = job;
+    this.timeZone = host.timeZone;
+    this.hidesTime = host.hidesTime;
+    this.restartClock = () => host.restartClock();
     try {
       this.wheels.open(job.files);
       this.wheels.useBytecode((name) => host.cached(name));
-      this.supplied = suppliedNames(job.files, this.wheels);
-      if (this.supplied !== undefined) this.names = earlyImports(job, this.wheels);
+      this.early = earlyImports(job, this.wheels);
     } catch {
       // Loading the job meets a damaged wheel again, and reports it.
     }
   }
 
+  get names() {
+    return this.isFallback ? this.early.fallback : this.early.names;
+  }
+
+  dropEarlyImports() {
+    this.early = { names: [], fallback: [] };
+  }
+
   /**
-   * Starts Python, and compiles the bytecode that the device lacks. No code of a wheel runs before that is cached.
+   * Compiles the bytecode that the device lacks, and starts Python unless it will be restored.
    * @param {string} variant
+   * @param {Host} host
+   * @param {Job} job
    * @param {TakeTurn} [takeTurn]
    * @returns {Promise<Record<string, Uint8Array> | undefined>} without a turn, the cache entries that have grown
    */
-  async begin(variant, takeTurn) {
-    const { host, job, wheels } = this;
-    const recipe = JSON.stringify([variant, host.timeZone, host.hidesTime, this.names]);
-    const turn = wheels.sources.size > 0 ? await takeTurn?.(recipe) : undefined;
+  async begin(variant, host, job, takeTurn) {
+    const { wheels } = this;
+    const recipe = JSON.stringify([variant, this.timeZone, this.hidesTime, this.early.fallback, this.early.names]);
+    const turn = wheels.sources.size > 0 || this.names.length > 0 ? await takeTurn?.(recipe) : undefined;
     if (turn !== undefined) wheels.useBytecode((name) => host.cached(name));
-    const file = this.names.length > 0 ? SnapshotReader.open(turn?.snapshot) : undefined;
-    if (file !== undefined && !this.allows(file.header.record)) this.names = [];
+    this.maxSnapshotBytes = turn?.maxSnapshotBytes;
+    this.mayShare = turn !== undefined && (turn.coversUploads === true || !wheels.hasUploads);
+    if (this.mayShare && this.names.length > 0) this.planSnapshot(turn?.snapshot, job.files);
     const wanted = wheels.wanted(namesIn(`${job.code} ${job.args} ${this.names.join(' ')}`));
-    const isRestorable = this.names.length > 0 && file?.header.state !== undefined;
-    const room = turn?.maxSnapshotBytes ?? 0;
-    if (turn !== undefined && this.names.length > 0 && (file === undefined || (file.header.neededBytes ?? Infinity) <= room)) {
-      this.maxSnapshotBytes = room;
-    }
-    const takesSnapshot = (this.maxSnapshotBytes ?? 0) >= MIN_SNAPSHOT_BYTES;
+    // `RegExp.input` would show the job's text to the wheels.
+    /^/.test('');
+    const takesSnapshot = this.isWanted && (this.maxSnapshotBytes ?? 0) >= MIN_SNAPSHOT_BYTES;
     if (wanted.length === 0 && !takesSnapshot) turn?.end();
+    if (wanted.length === 0 && this.stored !== undefined) return undefined;
 
-    if (wanted.length === 0 && isRestorable) {
-      if (await this.restore(file)) return undefined;
-      this.maxSnapshotBytes = room;
-    }
+    // Restoring would need memory for a second interpreter.
+    this.stored = undefined;
     const python = await this.startBare();
     try {
       const entries = wanted.length > 0 ? wheels.compile(python, wanted) : undefined;
@@ -112,23 +162,34 @@ class Launch {
       turn.cache(entries ?? {});
     } catch {
       // A damaged wheel, as above.
-      [this.python, this.names] = [undefined, []];
+      this.python = undefined;
+      this.dropEarlyImports();
     }
     if (wanted.length > 0 && !takesSnapshot) turn?.end();
     return undefined;
   }
 
   /**
-   * Whether early imports with this record behave as they would within the job.
-   * @param {ImportRecord} record
+   * Decides whether to restore the device's snapshot, to write one, or to do without early imports.
+   * @param {StoredFile | undefined} stored
+   * @param {JobFiles} files
    */
-  allows({ problem, sought }) {
-    return problem === null && !sought.some((name) => this.supplied?.has(name));
+  planSnapshot(stored, files) {
+    const found = inspectSnapshot(stored, files);
+    if (found === undefined) {
+      this.isWanted = true;
+    } else if (found.fits) {
+      this.isFallback = found.isFallback;
+      this.isWanted = found.neededBytes <= (this.maxSnapshotBytes ?? 0);
+      if (found.hasState) this.stored = found.file;
+    } else {
+      this.dropEarlyImports();
+    }
   }
 
   async startBare() {
     const python = await this.boot(this.entropy.byte);
-    if (this.host.timeZone !== undefined) applyTimeZone(python);
+    if (this.timeZone !== undefined) applyTimeZone(python);
     return (this.python = python);
   }
 
@@ -141,7 +202,8 @@ class Launch {
       const restoration = new Restoration(file, this.wheels);
       const python = await this.boot(this.entropy.byte, (module) => restoration.fill(module));
       restoration.finish(python);
-      [this.python, this.names] = [python, []];
+      this.python = python;
+      this.dropEarlyImports();
       return true;
     } catch {
       return false;
@@ -149,31 +211,57 @@ class Launch {
   }
 
   /**
-   * Runs the early imports, unless the interpreter has them. Returns whether it has written a whole file.
+   * Restores the early imports or runs them, unless the interpreter has them. Returns whether it has written a whole file.
    * @param {(part: Uint8Array) => void} [write]
    */
   async importEarly(write) {
-    if (this.names.length === 0) return false;
+    if (this.names.length === 0 || (write !== undefined && !this.mayShare)) return false;
+    if (this.stored !== undefined) {
+      if (await this.restore(this.stored)) return false;
+      this.isWanted = true;
+    }
+    return this.recordImports(write);
+  }
+
+  /**
+   * Runs the early imports, or their fallback if they have a problem. Returns whether it has written a whole file.
+   * @param {(part: Uint8Array) => void} [write]
+   * @returns {Promise<boolean>}
+   */
+  async recordImports(write) {
     const python = this.python ?? (await this.startBare());
-    const { maxSnapshotBytes, names, wheels } = this;
-    [this.python, this.names] = [undefined, []];
     const recorder = new SnapshotRecorder(python);
-    wheels.mount(python, 'server');
+    this.python = undefined;
+    this.wheels.mount(python);
     recorder.noteFiles();
-    const record = this.runImports(python, names);
+    const record = this.runImports(python);
     recorder.stop();
-    wheels.release();
-    if (this.allows(record)) this.python = python;
-    if (write === undefined || maxSnapshotBytes === undefined) return false;
-    const file = new SnapshotWriter(write);
+    this.wheels.release();
+    if (record.problem !== null && this.early.fallback.length > 0 && this.early.fallback.length < this.names.length) {
+      this.isFallback = true;
+      return this.recordImports(write);
+    }
+    [this.python, this.record] = [python, record];
+    this.dropEarlyImports();
+    return write !== undefined && this.isWanted && this.save(new SnapshotWriter(write), record, recorder);
+  }
+
+  /**
+   * Returns whether it has written a whole file.
+   * @param {SnapshotWriter} file
+   * @param {ImportRecord} record
+   * @param {SnapshotRecorder} recorder
+   */
+  save(file, record, recorder) {
+    const header = { record, isFallback: this.isFallback };
     try {
       const neededBytes = recorder.size();
-      if (record.problem !== null) file.end({ record });
-      else if (neededBytes > maxSnapshotBytes) file.end({ record, neededBytes });
-      else file.end({ record, state: recorder.save(file, wheels) });
+      if (record.problem !== null) file.end(header);
+      else if (neededBytes > (this.maxSnapshotBytes ?? 0)) file.end({ ...header, neededBytes });
+      else file.end({ ...header, state: recorder.save(file, this.wheels) });
     } catch (error) {
       if (!(error instanceof UnknownModule)) return false;
-      file.end({ record });
+      file.end(header);
     }
     return true;
   }
@@ -181,28 +269,42 @@ class Launch {
   /**
    * The imports have their own random numbers and hidden clock, since a restored interpreter uses up none of the job's.
    * @param {Pyodide} python
-   * @param {string[]} names
    * @returns {ImportRecord}
    */
-  runImports(python, names) {
-    const { entropy, host } = this;
-    const { now } = Date;
+  runImports(python) {
+    const { entropy } = this;
+    const [dateNow, performanceNow] = [Date.now, performance.now];
     const random = fixedRandom();
+    let [clockReads, hasSoughtData] = [0, false];
+    /** @type {(read: () => number) => () => number} */
+    const counted = (read) => () => {
+      clockReads += 1;
+      return read();
+    };
     entropy.source = () => Math.floor(random() * 256);
     // The file system reads this clock too, and how often depends on the device's bytecode.
-    if (host.hidesTime) Date.now = () => HIDDEN_TIME_MS;
-    host.restartClock();
+    Date.now = counted(this.hidesTime ? () => HIDDEN_TIME_MS : dateNow);
+    performance.now = counted(performanceNow.bind(performance));
+    const stopWatching = watchMissingRoots(python, (name) => (hasSoughtData ||= name === 'data'));
+    this.restartClock();
     try {
-      return JSON.parse(python.pyimport('_cluster.early').run(names.join(' '), () => entropy.drawn));
+      const uploaded = [...this.wheels.moduleNames('uploaded')].join(' ');
+      const record = JSON.parse(python.pyimport('_cluster.early').run(this.names.join(' '), uploaded, () => entropy.drawn, () => clockReads));
+      return hasSoughtData ? { ...record, problem: "an import has looked for the job's files" } : record;
     } finally {
+      stopWatching();
       entropy.source = seededByte;
-      Date.now = now;
+      [Date.now, performance.now] = [dateNow, performanceNow];
     }
   }
 
-  /** Returns the interpreter. If the job rules its early imports out, that is a new one without them. */
-  async finish() {
+  /**
+   * Returns the interpreter. If the job rules its early imports out, that is a new one without them.
+   * @param {Job} job
+   */
+  async finish(job) {
     await this.importEarly();
+    if (this.record !== undefined && !fitsJob(this.record, job.files)) this.python = undefined;
     return this.python ?? this.startBare();
   }
 }

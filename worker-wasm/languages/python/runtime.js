@@ -154,7 +154,7 @@ class Interpreter {
     if (fileSet === undefined) {
       fileSet = { key: filesKey, parkedAt: `${PARKED}/${(this.fileSetCount += 1)}` };
       this.wheels.open(files);
-      if (this.wheels.mount(python, 'all')) python.pyimport('_cluster.imports').refresh();
+      if (this.wheels.mount(python)) python.pyimport('_cluster.imports').refresh();
       const data = directoryAt(python, '/data');
       for (const [name, file] of Object.entries(files)) {
         if (!name.startsWith(':')) addLazyFile(python, data, name, file.size, () => file.bytes());
@@ -212,7 +212,7 @@ function createRuntime(boot, variant, host) {
   async function start(job) {
     const begun = launch ?? new Launch(boot, entropy, host, job);
     launch = undefined;
-    return new Interpreter(await begun.finish(), begun.wheels, host);
+    return new Interpreter(await begun.finish(job), begun.wheels, host);
   }
 
   return {
@@ -222,7 +222,7 @@ function createRuntime(boot, variant, host) {
      */
     preload(job, takeTurn) {
       launch = new Launch(boot, entropy, host, job);
-      return launch.begin(variant, takeTurn);
+      return launch.begin(variant, host, job, takeTurn);
     },
 
     /** @param {(part: Uint8Array) => void} write */

@@ -5,7 +5,7 @@
 /** @typedef {[from: number, to: number, checksum: number]} SnapshotPart */
 
 /**
- * Detects accidental damage. Jobs cannot write to the device's storage.
+ * Detects accidental damage only. The code of a snapshot's own wheels can write any file, with its checksums.
  * @param {Uint8Array} bytes at a multiple of four in their buffer
  */
 function checksumOf(bytes) {
@@ -38,18 +38,9 @@ class SnapshotWriter {
 
 class SnapshotReader {
   /**
-   * Returns `undefined` if the file is missing, or its header is damaged.
-   * @param {StoredFile | undefined} file
+   * Throws if the header is damaged.
+   * @param {StoredFile} file
    */
-  static open(file) {
-    try {
-      return file && new SnapshotReader(file);
-    } catch {
-      return undefined;
-    }
-  }
-
-  /** @param {StoredFile} file */
   constructor(file) {
     this.file = /** @type {Required<StoredFile>} */ (file);
     const end = file.size - 8;

@@ -166,13 +166,11 @@ class SnapshotRecorder {
       const exported = Object.keys(instance.exports);
       // These make the linker evaluate JavaScript.
       expectKnown(!exported.some((name) => /^__(em_js__|start_em_asm)/.test(name)));
-      const inWheel = path.slice(SITE_PACKAGES.length + 1);
-      const isOriginal = path.startsWith(SITE_PACKAGES) && wheels.others.has(inWheel) && !hasBlas(inWheel);
       const imports = WebAssembly.Module.imports(compiled).filter(({ kind, name }) => kind === 'function' && !(name in mainSymbols(module)));
       const providers = imports.map(({ name }) => [name, owners.get(resolveSymbol(name)) ?? library]).filter(([, it]) => it !== library);
       return /** @type {SavedLibrary} */ ({
         path,
-        edited: isOriginal ? undefined : file.add(FS.readFile(path)),
+        edited: wheels.originalLibrary(path) ? undefined : file.add(FS.readFile(path)),
         memory: [memoryBase, metadata.memorySize],
         table: [tableBase, metadata.tableSize],
         addedSlots: addedSlots[library],
@@ -285,7 +283,7 @@ class Restoration {
     if (library in this.instances) return this.instances[library];
     const module = this.python._module;
     const { path, memory: [memoryBase, memorySize], table: [tableBase], addedSlots, providers } = this.state.libraries[library];
-    const binary = this.edited[library] ?? this.wheels.others.get(path.slice(SITE_PACKAGES.length + 1))?.read(this.python);
+    const binary = this.edited[library] ?? this.wheels.originalLibrary(path)?.read(this.python);
     /** @param {string} name */
     const linked = (name) => {
       /** @type {any} */
@@ -318,7 +316,7 @@ class Restoration {
   finish(python) {
     const { FS } = python;
     const { file, state } = this;
-    this.wheels.mount(python, 'server');
+    this.wheels.mount(python);
     for (const [library, binary] of this.edited.entries()) {
       // Opening the wheel's file would edit it again, with other addresses.
       if (binary) addLazyFile(python, FS.root, state.libraries[library].path, binary.length, () => binary.slice());

@@ -23,6 +23,8 @@ class Wheels {
   sources = new Map();
   /** @type {Map<string, WheelMember>} Their other files. */
   others = new Map();
+  /** @type {Map<string, WheelMember>} The files of uploaded wheels, which get no cached bytecode. */
+  uploaded = new Map();
   /** @type {WeakMap<Pyodide, Set<Wheel>>} */
   installed = new WeakMap();
 
@@ -41,9 +43,10 @@ class Wheels {
       });
       const wheel = { archive, members, isUploaded: UPLOADED_WHEEL.test(name), bytecode: new BytecodeCache(undefined) };
       this.all.set(name, wheel);
-      for (const member of wheel.isUploaded ? [] : members) {
+      for (const member of members) {
         if (member.isData) continue;
-        if (PYTHON_SOURCE.test(member.path)) this.sources.set(member.path, { wheel, member });
+        if (wheel.isUploaded) this.uploaded.set(member.path, member);
+        else if (PYTHON_SOURCE.test(member.path)) this.sources.set(member.path, { wheel, member });
         else this.others.set(member.path, member);
       }
     }
@@ -54,10 +57,27 @@ class Wheels {
     for (const [name, wheel] of this.all) if (!wheel.isUploaded) wheel.bytecode = new BytecodeCache(cached(name));
   }
 
-  /** The dotted names of the modules in the server's wheels. */
-  moduleNames() {
-    const extensions = [...this.others.keys()].flatMap((path) => EXTENSION_MODULE.exec(path)?.[1] ?? []);
-    return new Set([...this.sources.keys(), ...extensions].map(moduleName));
+  get hasUploads() {
+    return [...this.all.values()].some((it) => it.isUploaded);
+  }
+
+  /**
+   * The dotted names of the modules in the server's wheels, or in the uploaded ones.
+   * @param {'server' | 'uploaded'} origin
+   */
+  moduleNames(origin) {
+    const paths = origin === 'server' ? [...this.sources.keys(), ...this.others.keys()] : [...this.uploaded.keys()];
+    return new Set(paths.flatMap((path) => (PYTHON_SOURCE.test(path) ? moduleName(path) : (EXTENSION_MODULE.exec(path)?.[1].replaceAll('/', '.') ?? []))));
+  }
+
+  /**
+   * Returns the member behind a shared library, unless it is edited when it is opened.
+   * @param {string} path in the file system
+   */
+  originalLibrary(path) {
+    if (!path.startsWith(`${SITE_PACKAGES}/`)) return undefined;
+    const inWheel = path.slice(SITE_PACKAGES.length + 1);
+    return this.uploaded.get(inWheel) ?? (hasBlas(inWheel) ? undefined : this.others.get(inWheel));
   }
 
   /** The paths of the server's sources that have no bytecode. */
@@ -112,13 +132,12 @@ class Wheels {
   /**
    * Puts the files of wheels into an interpreter's file system, unless they are there. Returns whether any were not.
    * @param {Pyodide} python
-   * @param {'server' | 'all'} which
    */
-  mount(python, which) {
+  mount(python) {
     const installed = this.installed.get(python) ?? new Set();
     this.installed.set(python, installed);
     const site = directoryAt(python, SITE_PACKAGES);
-    const wheels = [...this.all.values()].filter((it) => !installed.has(it) && (which === 'all' || !it.isUploaded));
+    const wheels = [...this.all.values()].filter((it) => !installed.has(it));
     // Uploaded wheels come last, so that they replace the server's files on every path.
     for (const wheel of wheels.sort((a, b) => +a.isUploaded - +b.isUploaded)) {
       for (const member of wheel.members) {

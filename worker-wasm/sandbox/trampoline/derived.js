@@ -30,6 +30,7 @@ async function takeTurn(recipe) {
   return {
     snapshot: snapshot === null ? undefined : storedFileOf(snapshot, ''),
     maxSnapshotBytes,
+    coversUploads: true,
     /** @param {Record<string, Uint8Array>} entries */
     cache(entries) {
       for (const name of keys(entries)) postDerived(entries[name], 'cache\t' + name);

@@ -67,7 +67,7 @@ pub(crate) enum Delivery {
     UploadJson,
 }
 
-/// The steps of an executor that derives data from the server's wheels, in their order (see [`super::turns`]).
+/// The steps of an executor that derives data from a job's wheels, in their order (see [`super::turns`]).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Derived {
     /// Asks for a turn, and for the snapshot of this recipe.

@@ -1,10 +1,11 @@
-//! Turns in which executors derive bytecode and snapshots from the server's wheels, so that a device does that once.
+//! Turns in which executors derive bytecode and snapshots from a job's wheels, so that a device does that once.
 //!
 //! An executor asks for a turn during its first load, before any code of a wheel or a job has run in it. It waits while
 //! another with the same wheels has its turn, and then gets what the device has by now.
 //!
-//! Jobs of all keys share that data. So the key of a snapshot is computed here, from all that the snapshot can depend
-//! on, and is fixed before a wheel's code runs: a job chooses a key, but never what is stored under it.
+//! Jobs of all keys share that data, and an uploaded wheel is untrusted code. So bytecode is kept only for the server's
+//! wheels, and only until a wheel's code runs. The key of a snapshot is computed here, from all of the job's wheels, and
+//! is fixed by then too. A wheel's code can thus neither affect nor delay a job that does not name that wheel.
 
 use shared::ids::Digest32;
 use shared::job::{RUNTIME_FILE, WHEELS, read_file_list};
@@ -42,6 +43,8 @@ struct Asker<Part> {
     id: ExecutorId,
     /// The digest of the runtime and the server's wheels.
     sources: Digest32,
+    /// The digest of the runtime and all wheels. It equals `sources` unless some are uploaded.
+    wheels: Digest32,
     key: Digest32,
     stage: Stage,
     has_compiled: bool,
@@ -49,6 +52,27 @@ struct Asker<Part> {
     room: u64,
     /// `None` once the snapshot is complete or too large.
     parts: Option<Vec<Part>>,
+}
+
+impl<Part> Asker<Part> {
+    /// Whether this executor is deriving data that `other` needs.
+    fn blocks(&self, other: &Self) -> bool {
+        let may_run_uploads = self.has_compiled && self.wheels != self.sources;
+        let is_needed = if may_run_uploads {
+            self.wheels == other.wheels
+        } else {
+            self.sources == other.sources
+        };
+        self.stage == Stage::Holding && is_needed
+    }
+}
+
+/// Returns the digest of the runtime and the selected wheels of a signed file list, with their names and order.
+fn digest_of(file_list: &str, is_selected: impl Fn(&str) -> bool) -> Digest32 {
+    let files = read_file_list(file_list);
+    let files = files.filter(|(name, _)| *name == RUNTIME_FILE || is_selected(name));
+    let lines = files.map(|(name, file)| format!("{} {name}\n", file.hash));
+    Digest32::of(lines.collect::<String>().as_bytes())
 }
 
 /// The executors that have asked during their first load, in that order.
@@ -68,14 +92,12 @@ impl<Part> Turns<Part> {
         if self.find(id).is_some() {
             return None;
         }
-        let files = read_file_list(file_list);
-        let files = files.filter(|(name, _)| *name == RUNTIME_FILE || is_servers_wheel(name));
-        let lines = files.map(|(name, file)| format!("{} {name}\n", file.hash));
-        let sources = Digest32::of(lines.collect::<String>().as_bytes());
+        let wheels = digest_of(file_list, |name| name.starts_with(WHEELS));
         self.0.push(Asker {
             id,
-            sources,
-            key: Digest32::of(format!("{sources}{recipe}").as_bytes()),
+            sources: digest_of(file_list, is_servers_wheel),
+            wheels,
+            key: Digest32::of(format!("{wheels}{recipe}").as_bytes()),
             stage: Stage::Waiting,
             has_compiled: false,
             room: Self::RECORD_BYTES,
@@ -93,11 +115,9 @@ impl<Part> Turns<Part> {
 
     /// Begins a turn that is due. Returns its executor, and the key of the snapshot.
     pub(crate) fn begin_next(&mut self) -> Option<(ExecutorId, Digest32)> {
-        let is_taken = |sources| {
-            let mut holders = self.0.iter().filter(|it| it.stage == Stage::Holding);
-            holders.any(|it| it.sources == sources)
+        let is_due = |it: &Asker<Part>| {
+            it.stage == Stage::Waiting && !self.0.iter().any(|other| other.blocks(it))
         };
-        let is_due = |it: &Asker<Part>| it.stage == Stage::Waiting && !is_taken(it.sources);
         let index = self.0.iter().position(is_due)?;
         let next = &mut self.0[index];
         next.stage = Stage::Holding;
@@ -214,18 +234,36 @@ mod tests {
         assert_eq!(turns.take_snapshot(A), None);
     }
 
+    /// The name under which a job has an uploaded wheel with this content.
+    fn uploaded(content: &str) -> String {
+        format!(":wheels/{}.whl", Digest32::of(content.as_bytes()))
+    }
+
     #[test]
-    fn the_key_covers_the_runtime_the_servers_wheels_and_the_recipe_only() {
+    fn an_uploaded_wheel_delays_only_the_executors_that_have_it() {
+        let name = uploaded("own");
+        let with_upload = list(&[RUNTIME, NUMPY, (&name, "own")]);
+        let mut turns = Turns::new();
+        turns.ask(A, &with_upload, "").unwrap();
+        turns.ask(B, &with_upload, "").unwrap();
+        turns.ask(C, &list(&[RUNTIME, NUMPY]), "").unwrap();
+        assert_eq!(begun(&mut turns), [A]);
+        turns.note_compiled(A);
+        assert_eq!(begun(&mut turns), [C]);
+        turns.end(C);
+        assert_eq!(begun(&mut turns), []);
+        turns.end(A);
+        assert_eq!(begun(&mut turns), [B]);
+    }
+
+    #[test]
+    fn the_key_covers_the_runtime_all_wheels_and_the_recipe_only() {
         let usual = key(&[RUNTIME, NUMPY], "a");
-        let uploaded = format!(":wheels/{}.whl", Digest32::of(b"own"));
-        let own = [
-            RUNTIME,
-            NUMPY,
-            (uploaded.as_str(), "own"),
-            ("numpy.py", "own"),
-        ];
-        assert_eq!(key(&own, "a"), usual);
+        assert_eq!(key(&[RUNTIME, NUMPY, ("numpy.py", "own")], "a"), usual);
+        let with_upload = |content| key(&[RUNTIME, NUMPY, (&uploaded(content), content)], "a");
+        assert_ne!(with_upload("own"), with_upload("other"));
         for other in [
+            with_upload("own"),
             key(&[RUNTIME, NUMPY], "b"),
             key(&[(RUNTIME_FILE, "newer"), NUMPY], "a"),
             key(&[RUNTIME, (NUMPY.0, "newer")], "a"),

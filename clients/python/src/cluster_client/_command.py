@@ -27,7 +27,7 @@ from ._transport._settings import account, connection_check
 _ALWAYS = ("numpy", "pandas", "scikit-learn", "scipy")
 _IF_INSTALLED = ("matplotlib",)
 #: The packages that are installed together with another. Another version of a pure-Python one would be sent to devices,
-#: which then could not start from a snapshot.
+#: which would then need a snapshot of their own for it.
 _DEPENDENCIES = {
     "matplotlib": (
         "contourpy",

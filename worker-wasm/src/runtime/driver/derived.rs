@@ -1,4 +1,4 @@
-//! The bytecode and the snapshots that executors derive from the server's wheels in their [turns](crate::runtime::turns).
+//! The bytecode and the snapshots that executors derive from a job's wheels in their [turns](crate::runtime::turns).
 
 use js_sys::Array;
 use shared::job::read_file_list;

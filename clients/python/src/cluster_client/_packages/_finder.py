@@ -55,8 +55,6 @@ class _Found(NamedTuple):
     used: Mapping[str, str]
     # The `packages` argument of `_concern.Item`.
     for_devices: Mapping[str, Any]
-    #: The sent packages that keep devices from starting from a snapshot.
-    slowing: Sequence[str] = ()
 
 
 _NOTHING = _Found(Packages([], []), Resolution({}, {}), {}, {})
@@ -188,7 +186,6 @@ class Finder:
             if self.warns_of_versions:
                 self._messages.warn_of_differences(sources, found.used, self._environment, self._sends_installed)
             self._messages.announce_uploads(sources)
-            self._messages.note_slow_start(found.slowing)
             self._checked = found
 
     def versions(self, wanted: Sequence[str | Path], name: str) -> tuple[str, str] | None:
@@ -285,9 +282,7 @@ class Finder:
         sources = resolution.sources
         wheels = [self._file_of(it, resolution) for it in sources.values() if not isinstance(it, str)]
         packages = Packages([name for name, it in sources.items() if isinstance(it, str)], wheels)
-        # Imports do not read the time zones.
-        slowing = [it for it in resolver.sent_dependencies(resolution) if it != _TIME_ZONES]
-        return _Found(packages, resolution, used, self._for_devices(resolver, resolution, needs), slowing)
+        return _Found(packages, resolution, used, self._for_devices(resolver, resolution, needs))
 
     def _lacks_source(self, module: str, owners: Sequence[Installed]) -> bool:
         """Whether a module is the user's own, but cannot be sent because it exists only in compiled form.

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import logging
 import re
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 
 from .._errors import DeviceDiffers
 from .._support._values import warn
@@ -13,8 +12,6 @@ from ._environment import Environment, records_module
 from ._installed import Installed
 from ._resolver import Offer, Resolution, Source
 from ._wheels import _MARKERS, Wheel, normalized
-
-_log = logging.getLogger("cluster_client")
 
 INSTALL_COMMAND = "python -m cluster_client install"
 #: The versions of Python for which PyPI has wheels of all the devices' scientific packages.
@@ -43,7 +40,6 @@ class Messages:
     def __init__(self) -> None:
         self._differing: set[tuple[str, str]] = set()
         self._announced: set[tuple[str, str]] = set()
-        self._has_noted_slow_start = False
 
     def warn_of_differences(
         self, sources: Mapping[str, Source], used: Mapping[str, str], environment: Environment, is_thorough: bool
@@ -98,18 +94,6 @@ class Messages:
                 content = "its modules and data files" if has_data else "its modules, without data files,"
                 warn(PackageUpload(f"The package {it.name} {it.deviation}: {content} are sent to the devices"))
                 self._announced.add((it.name, it.version))
-
-    def note_slow_start(self, names: Sequence[str]) -> None:
-        """Names the remedy for sent packages that a snapshot of the server's packages would have to hold."""
-        if names and not self._has_noted_slow_start:
-            self._has_noted_slow_start = True
-            _log.warning(
-                "Devices get your %s instead of the server's, so they repeat their imports in each run. "
-                "They start sooner after: %s %s",
-                ", ".join(names),
-                INSTALL_COMMAND,
-                " ".join(names),
-            )
 
 
 def missing_module(module: str, resolution: Resolution, offer: Offer, environment: Environment) -> str | None:

@@ -44,7 +44,7 @@ class _Demand:
         # Whether resolution fails without the package.
         self.is_required = False
         # Whether code that runs on devices in the same version as here needs the package. Otherwise sending the
-        # installed version would not make results equal, and would only keep devices from using their snapshot.
+        # installed version would not make results equal, and devices would need a snapshot of their own for it.
         self.needs_installed = needs_installed
         # Version specifiers, each with the installed package that states it, or None. An installed package's specifier
         # is only a preference, since this machine may not meet it either.
@@ -108,13 +108,6 @@ class Resolver:
             if _summary(demands) == before:
                 return Resolution(sources, absent)
         raise CannotTravel(f"The versions that {', '.join(required)} need do not settle: pin them in packages=[…]")
-
-    def sent_dependencies(self, resolution: Resolution) -> list[str]:
-        """The packages that are sent only for their version, although one of the server's packages needs them."""
-        users = (self._installed(name) for name, source in resolution.sources.items() if isinstance(source, str))
-        needed = {wanted.name for user in users if user for wanted in self._declared(user, [""])}
-        sent = (resolution.sources.get(name) for name in sorted(needed & self._offered.keys()))
-        return [it.name for it in sent if isinstance(it, Installed) and not it.deviation]
 
     def name_of(self, package: Installed) -> str:
         """Returns a package's name on the server, which may differ for a compiled one like `opencv-python-headless`."""
