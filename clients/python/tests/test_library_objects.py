@@ -1,6 +1,8 @@
 """The global objects of installed packages and memmaps, as globals and as arguments."""
 
+import copy
 import json
+import random
 import subprocess
 import sys
 
@@ -82,3 +84,25 @@ def test_writable_memmap_that_a_function_uses_is_copied(pool, account, tmp_path)
     assert "argument 2 " in str(pool.submit(max, 1, [mapped]).exception())
     with Cluster(**account) as cluster:
         assert cluster.submit(lambda: mapped.fill(1) or int(mapped[1])).result() == 1
+
+
+@pytest.mark.scientific
+def test_references_to_global_generators_follow_their_seeds(science):
+    import numpy as np
+    from scipy import stats
+
+    prior, holder = stats.norm(2, 3), {"python": random.random.__self__}
+    modern = np.random.Generator(np.random.get_bit_generator())
+
+    def draw(seed):
+        random.seed(seed)
+        np.random.seed(seed)
+        return [round(it, 9) for it in (prior.rvs(), holder["python"].random(), modern.random())]
+
+    assert list(science.map(draw, range(4))) == [draw(seed) for seed in range(4)]
+
+
+def test_global_generator_in_an_argument_is_copied_as_for_a_process(pool):
+    generator = random.random.__self__
+    expected = copy.copy(generator).random()
+    assert pool.submit(lambda it: it.random(), generator).result() == expected

@@ -22,7 +22,7 @@ from ._modules import Needs
 
 METHODS = (types.MethodType, types.BuiltinMethodType)
 _STREAMS = ("stdout", "stderr")
-#: Modules whose functions are methods of a hidden generator, with its name.
+#: Modules whose functions are methods of a global random generator, with its name.
 _GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))
 #: Members of these modules are sent under their public one. Python 3.15 has moved them, or `_facts` hooks that name.
 _EXPORTERS = {
@@ -72,6 +72,9 @@ class Reducer:
             return kind, (value.__func__,)
         if isinstance(value, functools.cached_property):
             return kind, (value.func,), {"attrname": value.attrname}
+        # An argument is copied with the generator's state, as a pool of processes copies it.
+        if self._mode is not Mode.ARGUMENT and (reference := _global_generator(value)):
+            return reference
         if kind not in self._globals:
             self._globals[kind] = globals_of_type(kind)
         if (found := self._globals[kind].get(id(value))) and (reference := self.imported(value, *found[:2])):
@@ -194,6 +197,22 @@ def _check_importable(module: str) -> None:
         raise CannotTravel("Calls cannot use the cluster themselves. Submit the parts as calls of their own")
     if module in ("multiprocessing.shared_memory", "multiprocessing.synchronize"):
         raise CannotTravel(ADVICE["memory"])
+
+
+def _global_generator(value: object) -> tuple[Any, ...] | None:
+    """Reduces a library's global generator, or its source of bits, to a reference.
+
+    SciPy's distributions hold NumPy's, for example. A copy would ignore `seed()`, and repeat its numbers in each slot.
+    """
+    for module, name in _GENERATORS:
+        generator = getattr(sys.modules.get(module), name, None)
+        if generator is None:
+            continue
+        if value is generator:
+            return getattr, (sys.modules[module], name)
+        if value is getattr(generator, "_bit_generator", None):
+            return getattr, (generator, "_bit_generator")
+    return None
 
 
 def _callable(value: Any, needs: Needs) -> Any:
