@@ -109,6 +109,32 @@ def test_each_unsent_variable_is_named_once(account, monkeypatch):
             assert [type(pool.submit(os.getenv, "APP_A").exception()) for _ in range(2)] == [DeviceDiffers] * 2
 
 
+def working_memory(value=None):
+    if value:
+        os.environ["SKLEARN_WORKING_MEMORY"] = value
+    import sklearn
+
+    return sklearn.get_config()["working_memory"]
+
+
+def prepare_variables():
+    os.environ.update(SKLEARN_WORKING_MEMORY="55", UNRELATED="1")
+
+
+@pytest.mark.scientific
+@pytest.mark.usefixtures("science")
+def test_variable_that_is_set_after_a_library_has_read_it_is_named(account):
+    def late_variables(*arguments, **options):
+        with differences() as messages, ClusterExecutor(1, **account, progress=False, **options) as pool:
+            value = pool.submit(working_memory, *arguments).result()
+        return value, re.findall(r"variable (\w+), but devices had already imported (\w+)", " ".join(messages))
+
+    named = [("SKLEARN_WORKING_MEMORY", "sklearn")]
+    assert late_variables(initializer=prepare_variables) == (1024, named)
+    assert late_variables("55") == (1024, named)
+    assert late_variables(initializer=prepare_variables, env={"SKLEARN_WORKING_MEMORY": "55"}) == (55, [])
+
+
 @functools.cache
 def cached_setting():
     warnings.warn("overflow encountered in add", RuntimeWarning, stacklevel=1)

@@ -277,6 +277,15 @@ test('imports that draw random numbers, fail or hold JavaScript objects have no 
   for (const { error } of await twice('import broken\ndef run(): pass')) assert.match(error, /^ZeroDivisionError/);
 });
 
+test('a restored interpreter knows the variables that its imports have read', async () => {
+  const device = newDevice();
+  const loaded = own('import own\nfrom _cluster import early\ndef run(): return early.read_variables');
+  for (const derived of [['bytecode', 'snapshot'], []]) {
+    const run = await runOn(device, loaded);
+    assert.deepEqual([run.result, run.derived], [{ MODE: ['own', null] }, derived]);
+  }
+});
+
 test('an import that keeps an exception has a snapshot', async () => {
   const device = newDevice();
   const loaded = own('import remembers\nremembers.error.name');

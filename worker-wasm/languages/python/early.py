@@ -1,12 +1,14 @@
 """Runs the early imports (`early-imports.js`), and notes what their result depends on."""
 
+import contextlib
 import gc
 import importlib
 import json
+import os
 import re
 import sys
 import traceback
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Any
@@ -27,6 +29,9 @@ _HARMLESS_DRAWS = {
 #: The modules that early imports did not find, each with the packages on the stack from the innermost on. The Python
 #: client reports some of them to its caller.
 not_found: list[tuple[str, list[str]]] = []
+#: The environment variables that early imports have read, each with the package and the value. `PACKAGE_*` stands for a
+#: package that has listed them all. The Python client warns if a call sets one of them.
+read_variables: dict[str, tuple[str, str | None]] = {}
 
 
 class _Counter:
@@ -87,6 +92,12 @@ class _Watcher:
         if self._clock.has_grown() and self._loading and self._uploaded.issuperset(self._loading):
             self.clock_readers.add(module)
 
+    def note_variable(self, name: str | None, value: str | None = None) -> None:
+        """Records a read of the environment. Without a `name`, all variables are listed."""
+        package = self._loading[-1].partition('.')[0] if self._loading else 'site'
+        if package not in sys.stdlib_module_names:
+            read_variables.setdefault(name or f'{package.upper()}_*', (package, value))
+
     def close(self) -> None:
         self._note_reads()
         self._entropy.close()
@@ -103,6 +114,29 @@ class _Watcher:
         return None
 
 
+@contextlib.contextmanager
+def _noting_variables(watcher: _Watcher) -> Iterator[None]:
+    usual: Any = type(os.environ)
+
+    class Noting(usual):  # type: ignore[misc]
+        def __getitem__(self, name: str) -> Any:
+            value = None
+            try:
+                return (value := super().__getitem__(name))
+            finally:
+                watcher.note_variable(str(name), value)
+
+        def __iter__(self) -> Any:
+            watcher.note_variable(None)
+            return super().__iter__()
+
+    os.environ.__class__ = Noting
+    try:
+        yield
+    finally:
+        os.environ.__class__ = usual
+
+
 def run(names: str, uploaded: str, drawn_bytes: Callable[[], int], clock_reads: Callable[[], int]) -> str:
     """Imports modules, and returns the JSON of `ImportRecord` in `launch.js`.
 
@@ -116,9 +150,10 @@ def run(names: str, uploaded: str, drawn_bytes: Callable[[], int], clock_reads: 
     sys.meta_path.append(watcher)
     failure = None
     try:
-        imports.refresh()
-        for name in names.split():
-            importlib.import_module(name)
+        with _noting_variables(watcher):
+            imports.refresh()
+            for name in names.split():
+                importlib.import_module(name)
     except BaseException as error:
         if re.search('MemoryError|out of memory|allocat', ''.join(traceback.format_exception(error))):
             raise MemoryError from error

@@ -1,4 +1,4 @@
-"""The variables that the caller has sent, and notices of the reads of others.
+"""The variables that the caller has sent, notices of the reads of others, and of those that are set too late.
 
 Devices do not know which variables the caller has. They report each name, and the client picks those that matter.
 """
@@ -8,12 +8,13 @@ from __future__ import annotations
 import contextlib
 import os
 import re
+import sys
 from collections.abc import Iterator
 from types import CodeType, FrameType
 from typing import Any
 
 from . import _notices
-from ._concern import Concern, Item, is_library, module_of, stack
+from ._concern import Concern, Item, is_importing, is_library, module_of, stack
 
 #: Modules that read a variable only because their caller asks for it, as `expandvars` and `Template.substitute` do.
 _PROXIES = frozenset(("os", "posixpath", "ntpath", "pathlib", "collections", "_collections_abc", "copy", "string"))
@@ -29,6 +30,10 @@ _sent: set[str] = set()
 _assigned: set[str] = set()
 #: Variables that the running call has seen in a listing. Copying the environment reads each of them.
 _listed: set[str] = set()
+#: The variables that packages have read while they were imported ahead of the calls, each with the package and the
+#: value. `PACKAGE_*` stands for a package that has listed all variables. The runtime's early imports come first.
+_read_ahead: dict[str, tuple[str, str | None]] = dict(getattr(sys.modules.get("_cluster.early"), "read_variables", {}))
+_is_initializing = False
 
 
 def read(_: object) -> dict[str, str]:
@@ -53,7 +58,8 @@ def write(_: object, values: dict[str, str | None], __: object = None) -> None:
 
 def import_with(variables: dict[str, str], modules: list[str]) -> None:
     """Imports packages ahead of the calls. Many read their variables only then."""
-    before = read(os)
+    before, kind = read(os), type(os.environ)
+    os.environ.__class__ = _Recording
     try:
         for name, value in variables.items():
             _Environ.__setitem__(os.environ, name, value)
@@ -61,11 +67,55 @@ def import_with(variables: dict[str, str], modules: list[str]) -> None:
             with contextlib.suppress(Exception):  # A failed import is reported by the call that needs the module.
                 __import__(name)
     finally:
+        os.environ.__class__ = kind
         for name in variables:
             if name in before:
                 _Environ.__setitem__(os.environ, name, before[name])
             elif name in read(os):
                 _Environ.__delitem__(os.environ, name)
+
+
+class _Recording(_Environ):  # type: ignore[misc]
+    """Replaces the class of `os.environ` in `import_with`, and fills `_read_ahead`."""
+
+    def __getitem__(self, key: str) -> Any:
+        if package := _importing_package():
+            value = self._data.get(self.encodekey(key))
+            _read_ahead.setdefault(key, (package, None if value is None else self.decodevalue(value)))
+        return super().__getitem__(key)
+
+    def __iter__(self) -> Iterator[Any]:
+        if package := _importing_package():
+            _read_ahead.setdefault(f"{package.upper()}_*", (package, None))
+        return super().__iter__()  # type: ignore[no-any-return]
+
+
+def _importing_package() -> str | None:
+    """The package of the innermost module that is being imported, unless that is part of the standard library."""
+    frame = next((it for it in stack() if it.f_code.co_name == "<module>"), None)
+    if frame is None or not is_library(frame):
+        return None
+    package = module_of(frame).partition(".")[0]
+    return None if package in sys.stdlib_module_names else package
+
+
+def _note_if_late(name: str, value: str | None) -> None:
+    """Gives a notice if the caller's code changes a variable that a package has read ahead of the calls."""
+    found = _read_ahead.get(name) or _read_ahead.get(f"{name.partition('_')[0]}_*")
+    if found is None or found[1] == value:
+        return
+    # An initializer may also be a library's function, such as `load_dotenv`.
+    if reader(_PROXIES)[0] or (_is_initializing and not is_importing()):
+        _notices.add("late variable", f"{found[0]} {name}")
+
+
+def explain_late(text: str) -> str:
+    """The caller's message for a notice of `_note_if_late`."""
+    package, _, name = text.partition(" ")
+    return (
+        f"or its initializer changed the environment variable {name}, but devices had already imported {package}, "
+        f'which reads that variable when it is imported. Pass env={{"{name}": "VALUE"}} instead'
+    )
 
 
 def reader(proxies: frozenset[str]) -> tuple[bool, FrameType | None]:
@@ -112,14 +162,15 @@ class _Watched(_Environ):  # type: ignore[misc]
 
     def __setitem__(self, key: Any, value: Any) -> None:
         super().__setitem__(key, value)
-        self._assign(os.fsdecode(key))
+        self._assign(os.fsdecode(key), os.fsdecode(value))
 
     def __delitem__(self, key: Any) -> None:
         self.__getitem__(key)
         super().__delitem__(key)
-        self._assign(os.fsdecode(key))
+        self._assign(os.fsdecode(key), None)
 
-    def _assign(self, name: str) -> None:
+    def _assign(self, name: str, value: str | None) -> None:
+        _note_if_late(name, value)
         # After `setdefault`, later calls read a value that the caller's variable would have replaced.
         if not _notices.has("variable", name):
             _assigned.add(name)
@@ -133,5 +184,11 @@ class Environment(Concern):
             if type(variables) is _Environ:
                 variables.__class__ = _Watched
 
+    def begin_initializer(self) -> None:
+        global _is_initializing
+        _is_initializing = True
+
     def begin_call(self) -> None:
+        global _is_initializing
+        _is_initializing = False
         _listed.clear()

@@ -64,16 +64,12 @@ if "cluster_client" not in sys.modules:
     SOURCES = json.loads(FILE.read_bytes())
     sys.meta_path.insert(0, Importer())
 
-from cluster_client._device import _runner
+from cluster_client._device import _environment, _runner
 
 FILE.unlink(missing_ok=True)  # Functions that list the directory expect the caller's files.
 
 # Imports at the top level do not count towards the time limit. A call reports those that fail.
-for name in {imports!r}:
-    try:
-        __import__(name)
-    except Exception:
-        pass
+_environment.import_with({{}}, {imports!r})
 
 PACKAGES = {packages}
 

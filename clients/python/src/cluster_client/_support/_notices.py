@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
 from .._codec._exceptions import printable
-from .._device import _facts, _filters, _fonts
+from .._device import _environment, _facts, _filters, _fonts
 from .._device._logs import MAX_CHARACTERS as MAX_LOG_CHARACTERS
 from .._device._notices import MAX_CHARACTERS, MAX_NOTICES
 from .._device._sandbox import ADVICE
@@ -37,6 +37,7 @@ KINDS: Mapping[str, Explain] = {
     "fact": _facts.REPORTS.get,
     "version": _explain_version,
     "font": _fonts.explain,
+    "late variable": _environment.explain_late,
     "logs": lambda _: (
         f"logged more than {MAX_LOG_CHARACTERS >> 20} MiB, and the later records were dropped. "
         "Raise the logging level, or lower chunksize"
