@@ -156,6 +156,11 @@ class Decoder:
         #: The classes whose stand-ins a strict policy does not accept.
         self.refused: dict[type, None] = {}
 
+    @property
+    def _reference_count(self) -> int:
+        """The number of references that the current graph has had so far."""
+        return len(self.table.references) if self.table else 0
+
     def spend(self, work: int) -> None:
         """Accounts for work that is about to be done, in bytes of memory or steps of native code."""
         self._budget -= work
@@ -200,7 +205,7 @@ class Decoder:
     @contextlib.contextmanager
     def for_methods(self, nodes: Sequence[Any]) -> Iterator[None]:
         """Checks the attributes decoded within the block, which belong to a record whose methods compute with them."""
-        size, implied, first = len(self.rest), self.implied, len(self.table.references) if self.table else 0
+        size, implied, first = len(self.rest), self.implied, self._reference_count
         paths = self.paths
         yield
         if not self.is_sandboxed:
@@ -219,7 +224,7 @@ class Decoder:
             from ._graph import Graph
 
             self.spend(Graph([["counter", *nodes]], self.sent, self._budget).cost)
-        size, implied, first = len(self.rest), self.implied, len(self.table.references) if self.table else 0
+        size, implied, first = len(self.rest), self.implied, self._reference_count
         self._is_in_counter = True
         pairs = self.pairs(nodes)
         self._is_in_counter = is_inner
@@ -283,8 +288,11 @@ class Decoder:
         if self.table and "ref" in tags:
             size += sum(self.table.graph.key_costs[it[1]] for it in _exposure.tagged(nodes) if it[0] == "ref")
             tags, implied = tags | self.table.tags_of_keys, implied + size * self.table.implied_in_keys
-        self.spend(size + (size**2 // 256 if tags & {"decimal", "frozenset"} else 0))
-        self.spend(8 * len(nodes) * implied if _exposure.expands(tags) else 0)
+        self.spend(size)
+        if tags & {"decimal", "frozenset"}:
+            self.spend(size**2 // 256)
+        if _exposure.expands(tags):
+            self.spend(8 * len(nodes) * implied)
 
     def buffer(self, length: Any) -> memoryview:
         """Consumes the next `length` bytes of the body. Each is read once, so a small message cannot fill memory."""
@@ -319,7 +327,9 @@ class Decoder:
             raise ValueError("wrong number of fields in a named tuple")
         self._has_lookups = True
         self._check_lookups()
-        value = _format.new(kind, base, content) if empty is None else empty
+        value = empty
+        if value is None:
+            value = _format.new(kind, base, content)
         _format.fill(value, base, content, self.pairs(fields))
         return value
 
@@ -329,7 +339,8 @@ class Decoder:
 
         self.buffer(padding)
         self._graphs += 1
-        graph = Graph(entries, self.sent, None if self.is_sandboxed else self._budget)
+        extra_work = None if self.is_sandboxed else self._budget
+        graph = Graph(entries, self.sent, extra_work)
         self.spend(graph.cost)
         bodies = [self.buffer(it) for it in graph.body_bytes]
         outer, rest, implied = self.table, self.rest, self.implied
@@ -345,10 +356,10 @@ class Decoder:
             else:
                 table.values[number] = self.value(entries[number])
             self.finish()
-            table.implied_in_keys += self.implied - before if graph.key_costs.get(number) else 0
-            parts[number] = Exposed(
-                entries[number], graph.body_bytes[number], self.implied - before, self.paths - paths
-            )
+            added = self.implied - before
+            if graph.key_costs.get(number):
+                table.implied_in_keys += added
+            parts[number] = Exposed(entries[number], graph.body_bytes[number], added, self.paths - paths)
         _exposure.check_attributes([parts[it] for it in graph.reachable(table.in_records)], self.spend)
         _exposure.check_counts([*table.counters, *(parts[it] for it in graph.reachable(table.in_counters))], self.spend)
         self.table, self.rest = outer, rest
@@ -381,8 +392,10 @@ def _sent_object(decoder: Decoder, number: Any) -> object:
 def _empty(decoder: Decoder, entry: list[Any]) -> Any:
     if entry[0] == "deque":
         return collections.deque(maxlen=entry[1])
+    if entry[0] == "defaultdict":
+        return decoder.value(entry[:2])
     if entry[0] != "object":
-        return decoder.value(entry[: 2 if entry[0] == "defaultdict" else 1])
+        return decoder.value(entry[:1])
     kind, base = _sent_class(decoder, entry[1])
     if base not in _format.MUTABLE:
         raise TypeError("the content does not fit the class")
@@ -436,8 +449,10 @@ def _fraction(decoder: Decoder, *nodes: Any) -> Any:
     above, below = map(int.__int__, decoder.values(nodes, int))
     if below <= 0:
         raise ValueError("the denominator of a fraction is not positive")
-    is_short = min(above.bit_length(), below.bit_length()) <= _MAX_REDUCED_BITS
-    return import_module("fractions").Fraction(*((above, below) if is_short else (_Ratio(above, below),)))
+    fraction = import_module("fractions").Fraction
+    if min(above.bit_length(), below.bit_length()) > _MAX_REDUCED_BITS:
+        return fraction(_Ratio(above, below))
+    return fraction(above, below)
 
 
 def _typed_array(decoder: Decoder, code: Any, node: Any) -> Any:
@@ -452,9 +467,9 @@ def _floats(decoder: Decoder, length: int) -> list[float]:
     return list(struct.unpack(f"<{length // 8}d", content))
 
 
-def _clock(decoder: Decoder, kind: Any, *parts: Any) -> Any:
+def _clock(decoder: Decoder, kind: Any, field_count: int, *parts: Any) -> Any:
     *fields, zone, fold = parts
-    if len(fields) != (7 if kind is datetime.datetime else 4):
+    if len(fields) != field_count:
         raise ValueError("wrong number of fields in a time")
     return kind(*decoder.values(fields, int), decoder.value(zone), fold=decoder.value(fold, int))
 
@@ -478,7 +493,9 @@ def _zone_keys() -> Any:
 def _path(decoder: Decoder, is_pure: bool, text: str) -> Any:
     pathlib = import_module("pathlib")
     decoder.paths += 1
-    return (pathlib.PurePosixPath if decoder.value(is_pure, bool) else pathlib.Path)(decoder.value(text, str))
+    if decoder.value(is_pure, bool):
+        return pathlib.PurePosixPath(decoder.value(text, str))
+    return pathlib.Path(decoder.value(text, str))
 
 
 def _namespace(decoder: Decoder, *nodes: Any) -> Any:
@@ -516,26 +533,30 @@ def _sent_class(decoder: Decoder, number: int) -> tuple[Any, Any]:
 
 
 def _exception(decoder: Decoder, lineage: Any, message: str, arguments: Any, *fields: Any) -> Exception:
-    kinds = [
-        (
-            _records.error_class(decoder, module, name) if number is None else decoder.sent(number),
-            decoder.value(name, str),
-        )
-        for number, module, name in lineage[:_MAX_LINEAGE]
-    ]
+    kinds = [_ancestor(decoder, number, module, name) for number, module, name in lineage[:_MAX_LINEAGE]]
     # The checks below read the nodes, so these cannot refer to anything outside the exception.
     implied, table, decoder.table = decoder.implied, decoder.table, None
     decoder.open_errors += 1
     content = decoder.value(arguments, tuple), decoder.pairs(fields)
     decoder.open_errors -= 1
     decoder.table = table
-    arguments = arguments if arguments[0] == "tuple" else [arguments]
+    if arguments[0] != "tuple":
+        arguments = [arguments]
     if _exceptions.has_own_text(kinds[0][0]):
         is_safe = decoder.implied - implied <= _MAX_SHOWN_MEMBERS and not _shows_controls([*arguments, *fields], False)
     else:
         files = [node for name, node in zip(fields[::2], fields[1::2]) if name in _exceptions.SHOWN_FIELDS]
         is_safe = not _shows_controls([*arguments, *files], True)
-    return _exceptions.rebuilt(kinds, decoder.value(message, str), content if is_safe else None)
+    if not is_safe:
+        return _exceptions.rebuilt(kinds, decoder.value(message, str), None)
+    return _exceptions.rebuilt(kinds, decoder.value(message, str), content)
+
+
+def _ancestor(decoder: Decoder, number: Any, module: Any, name: Any) -> tuple[Any, str]:
+    """Returns a class in an exception's lineage, or None if it is unknown here, with its name."""
+    if number is None:
+        return _records.error_class(decoder, module, name), decoder.value(name, str)
+    return decoder.sent(number), decoder.value(name, str)
 
 
 def _shows_controls(nodes: Sequence[Any], uses_repr: bool) -> bool:
@@ -547,7 +568,7 @@ def _shows_controls(nodes: Sequence[Any], uses_repr: bool) -> bool:
     def is_shown(node: Any, is_escaped: bool) -> bool:
         if type(node) is not list:
             return not is_escaped and type(node) is str and node != _exceptions.printable(node)
-        tag = node[0] if node and type(node[0]) is str else ""
+        tag = _format.tag_of(node)
         if tag == "library.record" or (tag == "namespace" and is_shown(node[1::2], False)):
             return True
         is_escaped &= tag != "graph" and not _registry.of_tag(tag).is_numeric
@@ -586,8 +607,8 @@ _BY_TAG: dict[str, Callable[..., Any]] = {
     "userstring": lambda d, text: collections.UserString(d.value(text, str)),
     "array.array": _typed_array,
     "date": lambda d, year, month, day: datetime.date(*d.values((year, month, day), int)),
-    "time": lambda d, *parts: _clock(d, datetime.time, *parts),
-    "datetime": lambda d, *parts: _clock(d, datetime.datetime, *parts),
+    "time": lambda d, *parts: _clock(d, datetime.time, 4, *parts),
+    "datetime": lambda d, *parts: _clock(d, datetime.datetime, 7, *parts),
     "timedelta": lambda d, days, seconds, micro: datetime.timedelta(*d.values((days, seconds, micro), int)),
     "timezone": lambda d, *parts: datetime.timezone(*d.values(parts)),
     "zoneinfo": _zone_info,

@@ -160,7 +160,9 @@ class Encoder:
             scope = self._scope = _Scope(value)
             node = scope.current.node = self.part(value)
             scope.current.start, scope.current.end = count, len(self._buffers)
-            return self._graph(scope, count) if scope.is_graph else node
+            if scope.is_graph:
+                return self._graph(scope, count)
+            return node
         except BaseException as error:
             del self._buffers[count:]
             if isinstance(error, RecursionError):
@@ -175,9 +177,13 @@ class Encoder:
         if kind in _VERBATIM:
             return value
         if kind is int:
-            return value if -(2**63) <= value < 2**63 else ["int", f"{value:x}"]
+            if -(2**63) <= value < 2**63:
+                return value
+            return ["int", f"{value:x}"]
         if kind is float:
-            return value if math.isfinite(value) else ["float", repr(value)]
+            if math.isfinite(value):
+                return value
+            return ["float", repr(value)]
         scope, depth, occurrence = self._scope, self._depth, None
         try:
             if scope and not is_part and self._has_identity(value, scope):
@@ -239,7 +245,10 @@ class Encoder:
             for member in members:
                 if type(member) is tuple or type(member) is frozenset:
                     _, inner, is_entry = self._measured(member, scope)
-                    count, has_identity = count + (0 if is_entry else inner), has_identity or is_entry
+                    if is_entry:
+                        has_identity = True
+                    else:
+                        count += inner
                 elif type(member) not in _ATOMS:
                     has_identity = has_identity or self._has_identity(member, scope)
             if count > _MAX_TUPLE_MEMBERS:
@@ -267,13 +276,13 @@ class Encoder:
             occurrence.node[:] = "ref", number
             if occurrence.reference:
                 occurrence.reference[1] = number
-            owners[occurrence.start - first_buffer : occurrence.end - first_buffer] = [number] * (
-                occurrence.end - occurrence.start
-            )
+            start, end = occurrence.start - first_buffer, occurrence.end - first_buffer
+            owners[start:end] = [number] * (end - start)
         buffers = [self._buffers[first_buffer + it] for it in sorted(range(len(owners)), key=owners.__getitem__)]
         del self._buffers[first_buffer:]
+        extra_work = None if self.is_for_sandbox else _MAX_PADDED_WORK
         try:
-            graph = Graph(nodes, self._sent.__getitem__, None if self.is_for_sandbox else _MAX_PADDED_WORK)
+            graph = Graph(nodes, self._sent.__getitem__, extra_work)
         except GraphError as error:
             raise Unsupported(str(error)) from None
         # The receiver's work budget is proportional to the message size, so a value with many repetitions is padded.
@@ -339,7 +348,7 @@ class Encoder:
         base = _format.storage_of(kind, self._classes, is_admitted=kind.__qualname__ in self.admitted)
         if base is None:
             raise Unsupported.of(value)
-        content = None if base is object else self.node(_format.content_of(base, value), is_part=True)
+        content = self.part(_format.content_of(base, value))
         return ["object", number, content, *self.pairs(_format.fields_of(value).items(), ".{}")]
 
     def _exception(self, error: BaseException) -> Any:

@@ -36,7 +36,9 @@ def imported(module: str, name: str) -> object:
             return None
         found = object.__getattribute__(found, "__dict__").get(part)
     # A library's `__del__` would act on attributes that the device chose, such as the path of a temporary file.
-    return found if issubclass(type(found), type) and not hasattr(found, "__del__") else None
+    if not issubclass(type(found), type) or hasattr(found, "__del__"):
+        return None
+    return found
 
 
 def has_own_text(kind: Any) -> bool:
@@ -76,10 +78,7 @@ def built(kind: type[Exception], arguments: tuple[Any, ...], fields: dict[str, A
     """An instance with these `args` and attributes. Raises if they do not fit a built-in base."""
     arguments = tuple(map(_cleaned, arguments))
     base: Any = next(it for it in kind.__mro__ if it.__module__ == "builtins" and issubclass(it, BaseException))
-    is_group = _GROUP and issubclass(kind, _GROUP.__base__)
-    if is_group and type(arguments[1]) not in (list, tuple):  # Any other sequence would be expanded.
-        raise TypeError("the members of a group are not a list")
-    error: Exception = _GROUP.__new__(kind, *arguments) if is_group else base.__new__(kind)
+    error: Exception = _new(kind, base, arguments)
     if issubclass(base, UnicodeError) and base is not UnicodeError:
         *_, text, start, end, _ = arguments
         if not 0 <= start <= end <= len(text):
@@ -100,6 +99,14 @@ def built(kind: type[Exception], arguments: tuple[Any, ...], fields: dict[str, A
         fields["__notes__"] = [printable(note) for note in notes]
     _format.set_fields(error, fields)
     return error
+
+
+def _new(kind: type[Exception], base: Any, arguments: tuple[Any, ...]) -> Any:
+    if not (_GROUP and issubclass(kind, _GROUP.__base__)):
+        return base.__new__(kind)
+    if type(arguments[1]) not in (list, tuple):  # Any other sequence would be expanded.
+        raise TypeError("the members of a group are not a list")
+    return _GROUP.__new__(kind, *arguments)
 
 
 def _cleaned(value: object) -> object:

@@ -6,7 +6,7 @@ import collections
 import contextlib
 import sys
 import types
-from collections.abc import Container
+from collections.abc import Container, Sequence
 from typing import Any
 
 from .._origins import is_library_path
@@ -41,6 +41,7 @@ MUTABLE = (object, list, set, dict, collections.OrderedDict)
 #: Modules whose classes have no state but Python attributes, and run no native code on them.
 _PLAIN_BASES = ("abc", "typing", "collections.abc", "collections")
 _HEAP_TYPE = 1 << 9
+_MAX_SHOWN_STEPS = 12
 
 
 class Unsupported(TypeError):
@@ -56,8 +57,12 @@ class Unsupported(TypeError):
     def of(cls, value: object) -> Unsupported:
         """The error for a value of an unknown type."""
         kind = type(value)
-        module = "" if kind.__module__ in ("builtins", "__main__") else f"{kind.__module__}."
-        return cls(f"has the type {module}{kind.__qualname__}", None if hasattr(kind, "__del__") else kind)
+        name = kind.__qualname__
+        if kind.__module__ not in ("builtins", "__main__"):
+            name = f"{kind.__module__}.{name}"
+        if hasattr(kind, "__del__"):  # Such a class is never admitted.
+            return cls(f"has the type {name}")
+        return cls(f"has the type {name}", kind)
 
     def prepend(self, step: str) -> None:
         """Records the step from a container to the value, such as `[3]`."""
@@ -66,7 +71,17 @@ class Unsupported(TypeError):
 
     def at(self, root: str) -> str:
         """Describes the problem with the value's path below `root`, such as `result[3].x`."""
-        return f"{root}{''.join(self._steps[:12])}{'…' if len(self._steps) > 12 else ''} {self}"
+        path = "".join(self._steps[:_MAX_SHOWN_STEPS])
+        if len(self._steps) > _MAX_SHOWN_STEPS:
+            path += "…"
+        return f"{root}{path} {self}"
+
+
+def tag_of(node: Sequence[Any]) -> str:
+    """The tag of an untrusted list. Empty if it has none, as for a list that is only a part of a node."""
+    if node and type(node[0]) is str:
+        return node[0]
+    return ""
 
 
 def storage_of(kind: type, classes: Container[type], *, is_admitted: bool = False) -> type | None:
@@ -78,7 +93,8 @@ def storage_of(kind: type, classes: Container[type], *, is_admitted: bool = Fals
     found: type = object
     for base in kind.__mro__[:-1]:
         if base in STORAGE:
-            found = base if found is object else found
+            if found is object:
+                found = base
         elif not (
             base in classes or "_fields" in vars(base) or _is_plain(base) or (is_admitted and is_python_class(base))
         ):
@@ -146,7 +162,9 @@ def content_of(base: Any, value: Any) -> Any:
 
 def new(kind: type, base: Any, content: Any) -> Any:
     """Makes an instance without its constructor. A mutable one stays empty until `fill`."""
-    return base.__new__(kind) if base in MUTABLE else base.__new__(kind, content)
+    if base in MUTABLE:
+        return base.__new__(kind)
+    return base.__new__(kind, content)
 
 
 def fill(value: Any, base: Any, content: Any, fields: dict[str, Any]) -> None:

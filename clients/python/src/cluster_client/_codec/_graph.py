@@ -23,6 +23,9 @@ _KEYS = {
     **dict.fromkeys(("dict", "ordereddict", "counter", "userdict", "namespace"), _registry.PAIRS),
     **dict.fromkeys(("set", "frozenset"), _registry.ALL),
     "defaultdict": slice(2, None, 2),
+    # The names of attributes.
+    "object": slice(3, None, 2),
+    "library.record": slice(5, None, 2),
 }
 _BUFFERED = ("bytes", "bytearray", "floats")
 # Nesting limits. Python hashes nested tuples, and frees nested arrays and deques, on the C stack without a check.
@@ -56,7 +59,9 @@ def is_fillable(entry: Sequence[Any]) -> bool:
 
 def hides_attributes(node: Sequence[Any], classes: Sequence[type]) -> bool:
     """Whether a node is an instance with attributes that printing and comparing it do not read."""
-    names = attributes_read(classes[node[1]], SHOWING) if node[0] == "object" else None
+    if node[0] != "object":
+        return False
+    names = attributes_read(classes[node[1]], SHOWING)
     return names is not None and not names.issuperset(node[3::2])
 
 
@@ -125,39 +130,56 @@ class Graph:
         self.body_bytes.append(0)
         self._depths.append(0)
         self._keys.append([])
-        is_object = entry[0] == "object"
-        own = self._part(entry[:3] if is_object else entry)
-        shown, hashed = [own], [own]
-        hidden: list[_Part] = []
-        is_hashed = True
+        if entry[0] == "object":
+            self._add_instance(entry)
+            return
+        whole = self._part(entry)
         if entry[0] == "counter":
-            self._unguarded[len(self._shown)] = own, _is_direct(entry * _COUNTER_READS, own)
-        elif is_object:
-            kind = self._sent(entry[1])
-            is_printed = printed_without_guard(kind)
-            printed, members = [own], (entry[2][1:] if issubclass(kind, tuple) else [])
-            shown_names, hashed_names = attributes_read(kind, SHOWING), attributes_read(kind, HASHING)
-            is_hashed = entry[2] is not None or hashed_names != frozenset()
-            if hashed_names != frozenset() and kind.__hash__ is not None:
-                self._with_hash.add(len(self._shown))
-            for name, node in zip(entry[3::2], entry[4::2], strict=True):
-                if type(name) is not str:
-                    raise TypeError("the name of an attribute is not a string")
-                part = self._part(["tuple", name, node])
-                (shown if shown_names is None or name in shown_names else hidden).append(part)
-                if hashed_names is None or name in hashed_names:
-                    hashed.append(part)
-                if is_printed and is_printed(name):
-                    printed.append(part)
-                    members.append(node)
-                if part.references and _registry.of_bases(kind).iterates(name):
-                    self._iterated += part.references
-            # The `repr` of a list's or a dict's subclass relies on that of its base.
-            if is_printed and (entry[2] is None or issubclass(kind, tuple | collections.Counter)):
-                self._unguarded[len(self._shown)] = (whole := _joined(printed)), _is_direct(members, whole)
+            self._unguarded[len(self._shown)] = whole, _is_direct(entry * _COUNTER_READS, whole)
+        self._shown.append(whole)
+        self._hashed.append(whole)
+        self._hidden.append(_Part(0, []))
+
+    def _add_instance(self, entry: list[Any]) -> None:
+        """Divides the attributes of an instance by the methods of its class that read them."""
+        number, content = len(self._shown), entry[2]
+        own = self._part(entry[:3])
+        kind = self._sent(entry[1])
+        is_printed = printed_without_guard(kind)
+        shown_names, hashed_names = attributes_read(kind, SHOWING), attributes_read(kind, HASHING)
+        hashes_attributes = hashed_names != frozenset()
+        if hashes_attributes and kind.__hash__ is not None:
+            self._with_hash.add(number)
+        shown, hashed, printed = [own], [own], [own]
+        hidden: list[_Part] = []
+        printed_nodes = []
+        if issubclass(kind, tuple):
+            printed_nodes = content[1:]
+        for name, node in zip(entry[3::2], entry[4::2], strict=True):
+            if type(name) is not str:
+                raise TypeError("the name of an attribute is not a string")
+            part = self._part(["tuple", name, node])
+            if shown_names is None or name in shown_names:
+                shown.append(part)
+            else:
+                hidden.append(part)
+            if hashed_names is None or name in hashed_names:
+                hashed.append(part)
+            if is_printed and is_printed(name):
+                printed.append(part)
+                printed_nodes.append(node)
+            if part.references and _registry.of_bases(kind).iterates(name):
+                self._iterated += part.references
+        # The `repr` of a list's or a dict's subclass relies on that of its base.
+        if is_printed and (content is None or issubclass(kind, tuple | collections.Counter)):
+            whole = _joined(printed)
+            self._unguarded[number] = whole, _is_direct(printed_nodes, whole)
         self._shown.append(_joined(shown))
-        self._hashed.append(_joined(hashed) if is_hashed else None)
         self._hidden.append(_joined(hidden))
+        if content is not None or hashes_attributes:
+            self._hashed.append(_joined(hashed))
+        else:
+            self._hashed.append(None)
 
     def _part(self, node: list[Any]) -> _Part:
         references: list[int] = []
@@ -165,7 +187,7 @@ class Graph:
 
     def _scan(self, node: list[Any], references: list[int], is_key: bool, depth: int) -> int:
         """Returns the size of a node of the latest entry, and collects its references."""
-        tag = node[0] if node and type(node[0]) is str else ""
+        tag = _format.tag_of(node)
         if tag == "ref":
             if type(number := node[1]) is not int or not 0 <= number < len(self._entries):
                 raise ValueError("a reference is out of range")
@@ -183,18 +205,20 @@ class Graph:
             self.size -= inner.cost
             return inner.size + inner.cost + self._buffer(node[1])
         adapter = _registry.of_tag(tag)
-        if tag in _BUFFERED or tag in adapter.leaves:
-            return len(str(node)) + (self._buffer(node[-1]) if adapter.leaves.get(tag, True) else 0)
+        if tag in _BUFFERED or adapter.leaves.get(tag):
+            return len(str(node)) + self._buffer(node[-1])
+        if tag in adapter.leaves:
+            return len(str(node))
         size, keys = len(node), range(len(node))[_KEYS.get(tag) or adapter.keys.get(tag, slice(0))]
-        if tag in ("object", "library.record"):  # The names of attributes.
-            keys = range(3 if tag == "object" else 5, len(node), 2)
         first, nested = len(references), 0
         for position, part in enumerate(node):
             if type(part) is list:
                 nested += self._scan(part, references, is_key or position in keys, depth + 1)
             else:
                 size += len(str(part))
-        if (_registry.of_module(node[1]) if tag == "library.record" else adapter).iterates(None):
+        if tag == "library.record":
+            adapter = _registry.of_module(node[1])
+        if adapter.iterates(None):
             self._iterated += references[first:]
         elif nested and self._extra is not None and self._is_counter(tag, node):
             self._rereading += nested * (_COUNTER_READS - 1)
@@ -214,10 +238,38 @@ class Graph:
         return length
 
     def _sorted(self) -> Iterator[int]:
-        """Yields entry numbers in build order. In the dependency graph, `n` means "entry n is built" and `~n` "is
-        hashable".
-        """
+        """Yields entry numbers in build order, checks their nesting, and computes `key_costs` and `height`."""
         is_early = [*map(is_fillable, self._entries)]
+        needs = self._dependencies(is_early)
+        try:
+            steps = list(graphlib.TopologicalSorter(needs).static_order())
+        except graphlib.CycleError as error:
+            if min(error.args[1]) < 0:
+                raise GraphError("has a key whose hash depends on itself") from None
+            raise GraphError("contains itself") from None
+        heights: dict[int, int] = {}
+        linked: set[int] = set()
+        for step in steps:
+            is_hashing = step < 0
+            below = (heights[it] for it in needs[step] if (it < 0) == is_hashing)
+            heights[step] = self._depths[max(step, ~step)] + max(below, default=0)
+            if is_hashing:
+                if heights[step] > _MAX_KEY_HEIGHT:
+                    raise GraphError(_format.TOO_DEEP)
+                self.key_costs[~step] = self._key_cost(~step)
+                continue
+            if heights[step] > _MAX_HEIGHT:
+                raise GraphError(_format.TOO_DEEP)
+            if any(it in linked or it in self._with_hash for it in self._shown[step].references):
+                if step in self._with_hash and heights[step] > _MAX_LINK_HEIGHT and is_early[step]:
+                    raise GraphError(f"has tuples nested more than {_MAX_LINK_HEIGHT} levels deep between objects")
+                if not is_early[step]:
+                    linked.add(step)
+            yield step
+        self.height = max(heights[it] for it in range(len(self._entries)))
+
+    def _dependencies(self, is_early: Sequence[bool]) -> dict[int, list[int]]:
+        """Returns the steps that each step needs. Step `n` means "entry n is built", and `~n` that it is hashable."""
         needs: dict[int, list[int]] = {}
         for number, keys in enumerate(self._keys):
             is_deque = self._entries[number][0] == "deque"  # It may contain itself, but not start a long chain.
@@ -226,34 +278,20 @@ class Graph:
             needs[number] = [*late, *(~it for it in keys)]
         pending = [number for keys in self._keys for number in keys]
         while pending:
-            if ~(number := pending.pop()) not in needs:
-                part = self._hashed[number]
-                needs[~number] = [number, *(~it for it in part.references)] if part else []
-                pending += part.references if part else ()
-        try:
-            steps = list(graphlib.TopologicalSorter(needs).static_order())
-        except graphlib.CycleError as error:
-            is_key = min(error.args[1]) < 0
-            raise GraphError("has a key whose hash depends on itself" if is_key else "contains itself") from None
-        heights: dict[int, int] = {}
-        linked: set[int] = set()
-        for step in steps:
-            below = (heights[it] for it in needs[step] if (it < 0) == (step < 0))
-            heights[step] = self._depths[max(step, ~step)] + max(below, default=0)
-            if heights[step] > (_MAX_KEY_HEIGHT if step < 0 else _MAX_HEIGHT):
-                raise GraphError(_format.TOO_DEEP)
-            if step >= 0:
-                if any(it in linked or it in self._with_hash for it in self._shown[step].references):
-                    if step in self._with_hash and heights[step] > _MAX_LINK_HEIGHT and is_early[step]:
-                        raise GraphError(f"has tuples nested more than {_MAX_LINK_HEIGHT} levels deep between objects")
-                    if not is_early[step]:
-                        linked.add(step)
-                yield step
-            elif part := self._hashed[~step]:
-                self.key_costs[~step] = min(part.size + sum(self.key_costs[it] for it in part.references), 2**64)
-            else:
-                self.key_costs[~step] = 0
-        self.height = max(heights[it] for it in range(len(self._entries)))
+            number = pending.pop()
+            if ~number in needs:
+                continue
+            needs[~number] = []
+            if part := self._hashed[number]:
+                needs[~number] = [number, *(~it for it in part.references)]
+                pending += part.references
+        return needs
+
+    def _key_cost(self, number: int) -> int:
+        part = self._hashed[number]
+        if part is None:
+            return 0
+        return min(part.size + sum(self.key_costs[it] for it in part.references), 2**64)
 
     def reachable(self, numbers: Iterable[int], tags: Container[str] | None = None) -> set[int]:
         """Returns these entries and all that they refer to, transitively. With `tags`, only entries with one of those
@@ -263,7 +301,9 @@ class Graph:
         pending = list(numbers)
         while pending:
             entry = self._entries[number := pending.pop()]
-            tag = entry[2][0] if entry[0] == "object" and type(entry[2]) is list else entry[0]
+            tag = entry[0]
+            if tag == "object" and type(entry[2]) is list:
+                tag = entry[2][0]
             if number not in found and (tags is None or tag in tags):
                 found.add(number)
                 pending += (*self._shown[number].references, *self._hidden[number].references)
@@ -294,8 +334,9 @@ class _Visit:
 
     __slots__ = ("escapes", "number", "parent", "position", "rest", "run", "work")
 
-    def __init__(self, number: int, part: _Part, parent: int | None) -> None:
-        self.number, self.parent, self.work, self.rest = number, parent, part.size, iter(part.references)
+    def __init__(self, number: int, part: _Part, above: _Visit | None) -> None:
+        self.number, self.work, self.rest = number, part.size, iter(part.references)
+        self.parent: int | None = above.number if above else None
         #: How often the walk below has met each entry that is above on the path.
         self.escapes: dict[int, int] = {}
         # For an entry's first visit, its position among the visits whose work is not settled yet.
@@ -328,14 +369,19 @@ class _Printing:
         path: set[int] = set()
 
         def enter(number: int) -> None:
-            stack.append(_Visit(number, self._parts[number], stack[-1].number if stack else None))
+            above = stack[-1] if stack else None
+            visit = _Visit(number, self._parts[number], above)
+            stack.append(visit)
             if self._guards[number]:
                 path.add(number)
             elif number in self._direct:
-                run = stack[-1].run = (stack[-2].run if len(stack) > 1 else None) or set()
-                run.add(number)
+                visit.run = set()
+                if above and above.run:
+                    visit.run = above.run
+                visit.run.add(number)
             if unsettled is not None and number not in unsettled:
-                stack[-1].position, unsettled[number] = len(unsettled), stack[-1]
+                visit.position = len(unsettled)
+                unsettled[number] = visit
 
         enter(start)
         while True:
@@ -373,10 +419,13 @@ class _Printing:
         for visit in reversed(visits):
             work = visit.work
             for number, count in visit.escapes.items():
-                is_counted = number == visit.parent and (self._guards[visit.number] or self._is_mutual(visit))
-                work += count * (bounds[number] - (visit.work if is_counted else 0))
-            is_estimate = work > max(visit.work, self._negligible)
-            bounds[visit.number] = self._walk(visit.number, None) if is_estimate else max(work, visit.work)
+                work += count * bounds[number]
+                if number == visit.parent and (self._guards[visit.number] or self._is_mutual(visit)):
+                    work -= count * visit.work  # The parent's bound includes this entry.
+            if work > max(visit.work, self._negligible):  # The estimate is too coarse.
+                bounds[visit.number] = self._walk(visit.number, None)
+            else:
+                bounds[visit.number] = max(work, visit.work)
         self._bounds |= bounds
 
     def _is_mutual(self, visit: _Visit) -> bool:

@@ -71,7 +71,11 @@ def _replay(hashes: Sequence[int], size: int, run: int) -> None:
         slot = number & mask
         if slots[slot]:
             perturb = number & _HASH_MASK
-            while (free := slots.find(0, slot, slot + (run if slot + run <= size else 1))) < 0:
+            while True:
+                # Near the end of the table, only the slot itself is probed.
+                end = slot + run if slot + run <= size else slot + 1
+                if (free := slots.find(0, slot, end)) >= 0:
+                    break
                 perturb >>= 5
                 slot = (slot * 5 + 1 + perturb) & mask
                 probes_left -= 1

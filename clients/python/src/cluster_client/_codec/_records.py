@@ -32,16 +32,19 @@ def _class_to_build(decoder: Any, kind: type) -> Any:
 def error_class(decoder: Any, module: str, name: str) -> Any:
     """The class for an exception that a device has named, or None."""
     kind = _exceptions.imported(module, name)
-    with contextlib.suppress(TypeError):  # A native class may be final.
-        return _class_to_build(decoder, kind) if isinstance(kind, type) and issubclass(kind, Exception) else None
+    if isinstance(kind, type) and issubclass(kind, Exception):
+        with contextlib.suppress(TypeError):  # A native class may be final.
+            return _class_to_build(decoder, kind)
     return None
 
 
 @functools.lru_cache(maxsize=256)
-def _storage_of(kind: type, *, is_admitted: bool) -> type | None:
+def _storage_of(kind: Any, *, is_admitted: bool) -> type | None:
     """The built-in type that holds the content of instances, or `object`. None if their attributes are no copy."""
     bases = [it for it in kind.__mro__ if not is_built_in(it) and it.__module__ != "typing"]
-    storage = _format.storage_of(kind, (), is_admitted=True) if bases and not issubclass(kind, enum.Enum) else None
+    if not bases or issubclass(kind, enum.Enum):
+        return None
+    storage = _format.storage_of(kind, (), is_admitted=True)
     if is_admitted or not storage:
         return storage
     code = code_of(kind)
@@ -50,13 +53,15 @@ def _storage_of(kind: type, *, is_admitted: bool) -> type | None:
     has_hooks = code.keys() & _PICKLING or (storage is object and "__new__" in code)
     # A numeric library takes any subclass of its arrays for an array, and would read a stand-in's attributes natively.
     may_be_array = _registry.of_bases(kind).is_numeric and _stand_ins.loses_operators(kind)
-    return (
-        None if has_hooks or may_be_array or not all(_format.is_installed(it.__module__) for it in bases) else storage
-    )
+    if has_hooks or may_be_array or not all(_format.is_installed(it.__module__) for it in bases):
+        return None
+    return storage
 
 
 def _field_names(kind: Any) -> str | None:
-    return " ".join(kind._fields) if issubclass(kind, tuple) and hasattr(kind, "_fields") else None
+    if issubclass(kind, tuple) and hasattr(kind, "_fields"):
+        return " ".join(kind._fields)
+    return None
 
 
 def encode(encoder: Any, value: Any) -> Any:
@@ -66,7 +71,9 @@ def encode(encoder: Any, value: Any) -> Any:
     if _exceptions.imported(*name) is not type(value):
         return None
     if isinstance(value, enum.Enum):
-        return ["library.enum", *name, value.name] if value.name in kind.__members__ else None
+        if value.name not in kind.__members__:
+            return None
+        return ["library.enum", *name, value.name]
     is_admitted = kind.__qualname__ in encoder.admitted or _registry.is_listed(kind)
     if (storage := _storage_of(kind, is_admitted=is_admitted)) is None:
         return None
@@ -84,8 +91,10 @@ def encode(encoder: Any, value: Any) -> Any:
     # Printing a cycle or long texts once for each object in them would take quadratic time.
     if not (is_admitted or encoder.is_for_sandbox or encoder.is_in_cycle() or encoder.long_texts > long_texts):
         for method, text in _stand_ins.described(value).items():
-            encoder.long_texts += len(text) > _MAX_TEXT_LENGTH
-            pairs[:0] = (method, text) if len(text) <= _MAX_TEXT_LENGTH else ()
+            if len(text) > _MAX_TEXT_LENGTH:
+                encoder.long_texts += 1
+            else:
+                pairs = [method, text, *pairs]
     return ["library.record", *name, _field_names(kind), content, *pairs]
 
 
@@ -151,7 +160,10 @@ def _record(decoder: Any, module: Any, name: Any, names: Any, content: Any, *nod
         decoder.refused[kind] = None
     while nodes and nodes[0] in _stand_ins.DESCRIBED and nodes[0] not in texts:
         texts[nodes[0]], nodes = _exceptions.printable(decoder.value(nodes[1], str)), nodes[2:]
-    with decoder.for_methods([module, name, content, *nodes]) if _computes(kind) else contextlib.nullcontext():
+    checks: contextlib.AbstractContextManager[None] = contextlib.nullcontext()
+    if _computes(kind):
+        checks = decoder.for_methods([module, name, content, *nodes])
+    with checks:
         value = decoder.instance(built, storage, content, nodes)
     if kind in policy.types:
         decoder.rebuilt[kind] = storage

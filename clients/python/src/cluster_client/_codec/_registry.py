@@ -95,8 +95,11 @@ _NONE = Adapter()
 def of_module(name: str) -> Adapter:
     """Returns the adapter for a module's package, or an empty one. The first use may import the library."""
     package = name.partition(".")[0]
-    package = "stdlib" if package in sys.stdlib_module_names else package
-    return _loaded(package) if package in MODULES else _NONE
+    if package in sys.stdlib_module_names:
+        package = "stdlib"
+    if package not in MODULES:
+        return _NONE
+    return _loaded(package)
 
 
 @functools.cache
@@ -107,7 +110,9 @@ def _loaded(package: str) -> Adapter:
 
 def of_tag(tag: str) -> Adapter:
     prefix, dot, _ = tag.partition(".")
-    return _loaded(PREFIXES[prefix]) if dot and prefix in PREFIXES else _NONE
+    if dot and prefix in PREFIXES:
+        return _loaded(PREFIXES[prefix])
+    return _NONE
 
 
 def of_bases(kind: type) -> Adapter:

@@ -68,7 +68,9 @@ class StandIn:
 
 def class_of(value: object) -> Any:
     """Like `type`, but for a stand-in the class that it stands for."""
-    return type(value).__bases__[1] if issubclass(type(value), StandIn) else type(value)
+    if issubclass(type(value), StandIn):
+        return type(value).__bases__[1]
+    return type(value)
 
 
 def described(value: Any) -> dict[str, str]:
@@ -92,14 +94,18 @@ def with_texts(value: _T, texts: dict[str, str]) -> _T:
 
 
 def _version(value: Any) -> list[int]:
-    size = _built_in(type(value), "__len__")
-    return [size(value) if size else 0, *map(id, _format.fields_of(value).values())]
+    length = 0
+    if measure := _built_in(type(value), "__len__"):
+        length = measure(value)
+    return [length, *map(id, _format.fields_of(value).values())]
 
 
 def _texts_of(value: Any) -> dict[str, str]:
     """The result of `described` on the device, until a field is replaced or the length changes."""
     version, texts = _texts.get(id(value), ([], {}))
-    return texts if _version(value)[: len(version)] == version else {}
+    if _version(value)[: len(version)] != version:
+        return {}
+    return texts
 
 
 def reduced(value: Any, packages: frozenset[str] | None) -> tuple[Any, ...]:
@@ -107,12 +113,18 @@ def reduced(value: Any, packages: frozenset[str] | None) -> tuple[Any, ...]:
     base = _base_of(type(value))
     content = value.args if isinstance(value, Exception) else _format.content_of(base, value)
     state = content, _format.fields_of(value), _texts_of(value)
-    arguments = class_of(value), packages, None if base in _format.MUTABLE else content
-    return _revived, arguments, state, *((None, None, StandIn.__setstate__) if packages is None else ())
+    if base in _format.MUTABLE:  # Its content comes only with the state, and so may refer to the instance.
+        content = None
+    arguments = class_of(value), packages, content
+    if packages is None:  # The real class lacks this `__setstate__`.
+        return _revived, arguments, state, None, None, StandIn.__setstate__
+    return _revived, arguments, state
 
 
 def _revived(kind: Any, packages: frozenset[str] | None, content: Any) -> Any:
-    base, kind = _base_of(kind), kind if packages is None else stand_in(kind, packages)
+    base = _base_of(kind)
+    if packages is not None:
+        kind = stand_in(kind, packages)
     if not issubclass(kind, Exception):
         return _format.new(kind, base, content)
     base.__init__(error := base.__new__(kind, *content), *content)
@@ -129,9 +141,10 @@ def stand_in(kind: Any, packages: frozenset[str]) -> Any:
     code = code_of(kind)
     if not issubclass(kind, Exception):
         _replaced[kind] = None
-    hiders = {name: _HiddenProperty if hasattr(type(it), "__set__") else _Hidden for name, it in code.items()}
-    members: dict[str, Any] = {name: it(kind, name) for name, it in hiders.items() if name not in vars(StandIn)}
-    generated = ("__eq__", "__hash__", *_ORDER) if dataclasses.is_dataclass(kind) else ()
+    members: dict[str, Any] = {name: _hidden(kind, name, it) for name, it in code.items() if name not in vars(StandIn)}
+    generated: tuple[str, ...] = ()
+    if dataclasses.is_dataclass(kind):
+        generated = ("__eq__", "__hash__", *_ORDER)
     replaced = {*code, *(it for it in generated if getattr(kind, it) not in (None, _built_in(kind, it)))}
     members |= {name: it for name, it in _FIXED.items() if name in replaced}
     members |= {"__repr__": _repr, "__init__": _base_of(kind).__init__, "__slots__": (), "__packages__": packages}
@@ -200,7 +213,9 @@ class _Hidden:
 
     def __get__(self, value: object, owner: type) -> Any:
         member = self._member(owner, sys._getframe(1))
-        return member.__get__(value, owner) if hasattr(type(member), "__get__") else member
+        if hasattr(type(member), "__get__"):
+            return member.__get__(value, owner)
+        return member
 
     def _member(self, owner: type, frame: types.FrameType) -> Any:
         kind, name = self._kind, self._name
@@ -215,6 +230,12 @@ class _Hidden:
 class _HiddenProperty(_Hidden):
     def __set__(self, value: object, field: object) -> None:
         self._member(type(value), sys._getframe(1)).__set__(value, field)
+
+
+def _hidden(kind: type, name: str, member: object) -> _Hidden:
+    if hasattr(type(member), "__set__"):
+        return _HiddenProperty(kind, name)
+    return _Hidden(kind, name)
 
 
 def _new(cls: Any, /, *arguments: Any, **named: Any) -> Any:
@@ -232,7 +253,10 @@ def _key(value: Any, use: str = "compare") -> Any:
     fields = _format.fields_of(value)
     if dataclasses.is_dataclass(type(value)):
         return {it.name: fields.get(it.name) for it in dataclasses.fields(value) if getattr(it, use)}
-    return dict(sorted(fields.items())) | ({"": value.args} if isinstance(value, Exception) else {})
+    key = dict(sorted(fields.items()))
+    if isinstance(value, Exception):
+        key[""] = value.args
+    return key
 
 
 def _compare(name: str) -> Callable[[Any, Any], Any]:
@@ -247,11 +271,10 @@ def _compare(name: str) -> Callable[[Any, Any], Any]:
             result = getattr(base, name)(self, other)
         elif name in _ORDER and name in code_of(kind):
             raise Withheld(_explained(kind, name))
+        elif class_of(other) is kind:
+            result = getattr(operator, name)([*_key(self).items()], [*_key(other).items()])
         else:
-            is_alike = class_of(other) is kind
-            result = (
-                getattr(operator, name)([*_key(self).items()], [*_key(other).items()]) if is_alike else NotImplemented
-            )
+            result = NotImplemented
         if result is False or name in _ORDER:
             _warn(kind, name)
         return result
@@ -262,7 +285,10 @@ def _compare(name: str) -> Callable[[Any, Any], Any]:
 def _hash_by(value: Any, form: str) -> int:
     """The hash of the field `a`, or of the tuple of the fields `a,b,`."""
     fields = _format.fields_of(value)
-    return hash(tuple(map(fields.get, dict.fromkeys(form.split(",")[:-1]))) if "," in form else fields.get(form))
+    if "," not in form:
+        return hash(fields.get(form))
+    names = dict.fromkeys(form.split(",")[:-1])
+    return hash(tuple(map(fields.get, names)))
 
 
 def _hash(self: Any) -> int:
@@ -273,7 +299,9 @@ def _hash(self: Any) -> int:
     _warn(class_of(self), "__hash__")
     if isinstance(key := _key(self), dict):
         key = tuple(it for it in key.values() if type(it).__hash__ is not None)
-    return hash(key if key.__hash__ else len(key))
+    if key.__hash__ is None:
+        return hash(len(key))
+    return hash(key)
 
 
 @reprlib.recursive_repr()
@@ -289,8 +317,10 @@ def _repr(self: Any) -> Any:
 
 
 def _str(self: Any) -> Any:
-    texts = _texts_of(self)
-    return texts["__str__"] if "__str__" in texts else _Hidden(class_of(self), "__str__").__get__(self, type(self))()
+    if "__str__" in (texts := _texts_of(self)):
+        return texts["__str__"]
+    method = _Hidden(class_of(self), "__str__").__get__(self, type(self))
+    return method()
 
 
 def _refusing(name: str) -> Callable[..., NoReturn]:
