@@ -37,26 +37,37 @@ def of_definition(node: ast.AST, is_decorated: bool, has_hooks: bool) -> Annotat
     has_hooks = has_hooks or (isinstance(node, ast.ClassDef) and _is_inspected(node))
     outer = list(_definitions(node))
     for it in ast.walk(node):
-        if isinstance(it, ast.ClassDef | _Function):
-            is_inspected = _is_inspected(it) and (is_decorated or it is not node)
-            is_early = isinstance(it, ast.ClassDef) or has_hooks or is_inspected or it not in outer
-            variables = set() if it in outer else _names.variables_of(node)
-            for _, annotation in _annotations(it):
-                pieces = [piece for piece in _unquoted(annotation) if not variables & _names.loaded_in(piece)]
-                (found.early if is_early else found.late).elts.extend(pieces)
+        if not isinstance(it, ast.ClassDef | _Function):
+            continue
+        pieces = [piece for _, annotation in _annotations(it) for piece in _unquoted(annotation)]
+        is_inner = it not in outer
+        if is_inner:  # The variables of the function around it are no globals.
+            variables = _names.variables_of(node)
+            pieces = [piece for piece in pieces if variables.isdisjoint(_names.loaded_in(piece))]
+        is_inspected = _is_inspected(it) and (is_decorated or it is not node)
+        if isinstance(it, ast.ClassDef) or has_hooks or is_inspected or is_inner:
+            found.early.elts.extend(pieces)
+        else:
+            found.late.elts.extend(pieces)
     return found
 
 
 def _is_inspected(node: ast.ClassDef | _Function) -> bool:
-    callees = (it.func if isinstance(it, ast.Call) else it for it in node.decorator_list)
-    return any((_names.path_of(it) or [""])[-1] not in _PLAIN_DECORATORS for it in callees)
+    return any(_decorator_name(it) not in _PLAIN_DECORATORS for it in node.decorator_list)
+
+
+def _decorator_name(decorator: ast.expr) -> str:
+    if isinstance(decorator, ast.Call):
+        return _names.last_name_of(decorator.func)
+    return _names.last_name_of(decorator)
 
 
 def _definitions(node: ast.AST) -> Iterator[ast.AST]:
     """Yields a definition and, for a class, the definitions in its body."""
     yield node
-    for it in _source.below(node) if isinstance(node, ast.ClassDef) else ():
-        yield from _definitions(it)
+    if isinstance(node, ast.ClassDef):
+        for it in _source.below(node):
+            yield from _definitions(it)
 
 
 def _annotations(node: ast.AST) -> Iterator[tuple[str, ast.expr]]:
@@ -78,11 +89,15 @@ def _unquoted(node: ast.expr, is_type: bool = True) -> Iterator[ast.expr]:
                 yield from _unquoted(parse_quietly(node.value.strip(), mode="eval").body)
     elif isinstance(node, ast.Subscript):
         yield node.value
-        generic = (_names.path_of(node.value) or [""])[-1]
-        for number, it in enumerate(node.slice.elts if isinstance(node.slice, ast.Tuple) else [node.slice]):
-            yield from _unquoted(it, is_type and generic != "Literal" and not (generic == "Annotated" and number))
-    elif isinstance(node, ast.BinOp | ast.List | ast.Tuple):
-        for it in (node.left, node.right) if isinstance(node, ast.BinOp) else node.elts:
+        generic = _names.last_name_of(node.value)
+        for position, it in enumerate(_names.elements_of(node.slice)):
+            is_value = generic == "Literal" or (generic == "Annotated" and position > 0)
+            yield from _unquoted(it, is_type and not is_value)
+    elif isinstance(node, ast.BinOp):
+        yield from _unquoted(node.left, is_type)
+        yield from _unquoted(node.right, is_type)
+    elif isinstance(node, ast.List | ast.Tuple):
+        for it in node.elts:
             yield from _unquoted(it, is_type)
     else:
         yield node
@@ -96,9 +111,11 @@ def current(subject: Any) -> dict[str, Any]:
         return {}
 
 
-def are_replaced(node: ast.AST, subject: Any) -> bool:
+def are_replaced(node: ast.AST | None, subject: Any) -> bool:
     """Whether code has given a function or class other annotations than its source has."""
-    written = {name for name, _ in _annotations(node)} if isinstance(node, ast.ClassDef | _Function) else set()
+    written = set()
+    if isinstance(node, ast.ClassDef | _Function):
+        written = {name for name, _ in _annotations(node)}
     return any("__" not in name for name in current(subject).keys() - written)
 
 
@@ -117,9 +134,11 @@ def known_values(node: ast.AST, subject: Any, namespace: Mapping[str, Any]) -> d
             is_lost = namespace.get(annotation.id, getattr(builtins, annotation.id, None)) is not values[key]
         if is_lost or (names and "<locals>" in subject.__qualname__ and "<locals>" in repr(values[key])):
             found[node.name, key] = values[key]
-    for it in _source.below(node) if isinstance(node, ast.ClassDef) else ():
+    if not isinstance(node, ast.ClassDef):
+        return found
+    for it in _source.below(node):
         if isinstance(it, _Function) and (method := _source.function_of(vars(subject).get(it.name))):
             found |= known_values(it, method, namespace)
     # The body of a class gives its inner classes, which cannot be pickled before it.
     inner = f"{subject.__qualname__}."
-    return {key: it for key, it in found.items() if not isinstance(node, ast.ClassDef) or inner not in repr(it)}
+    return {key: it for key, it in found.items() if inner not in repr(it)}

@@ -24,17 +24,21 @@ _MAX_DEPTH = 20
 def blamed(function: object, error: Exception, mode: Mode, *start: str) -> str:
     """Why `function` could not be pickled, which failed with `error`. `start` is the label of its variable."""
     way, culprit = _search(function, list(start), mode, {}) or (list(start), function)
+    uses = f"it uses {', which uses '.join(way)}"
     if explanation := _shared.explanation(culprit):
-        return f"it uses {', which uses '.join(way)}, {explanation}" if way else f"it is {explanation}"
+        if not way:
+            return f"it is {explanation}"
+        return f"{uses}, {explanation}"
     last = _failure(culprit, mode) or error
     if isinstance(last, CannotTravel):
-        reason = str(last)
-        return f"it uses {', which uses '.join(way)}. {reason}" if way else reason
+        if not way:
+            return str(last)
+        return f"{uses}. {last}"
     if isinstance(last, RecursionError):
         return f"{_described(culprit)} is nested too deeply, or needed to define itself"
     if not way:
         return f"{_described(culprit)} exists only on this machine"
-    return f"it uses {', which uses '.join(way)}, {_described(culprit)}. {_advice(culprit)}"
+    return f"{uses}, {_described(culprit)}. {_advice(culprit)}"
 
 
 def _search(value: Any, way: list[str], mode: Mode, seen: dict[int, object]) -> tuple[list[str], Any] | None:
@@ -51,7 +55,9 @@ def _search(value: Any, way: list[str], mode: Mode, seen: dict[int, object]) -> 
             has_failing_part = True
             if found := _search(part, [*way, how], mode, seen):
                 return _without_internals(value, way, how, found)
-    return None if has_failing_part else (way, value)
+    if has_failing_part:
+        return None
+    return way, value
 
 
 def _without_internals(value: object, way: list[str], how: str, found: tuple[list[str], Any]) -> tuple[list[str], Any]:
@@ -77,16 +83,7 @@ def _failure(value: object, mode: Mode) -> Exception | None:
 def _uses(value: Any, mode: Mode) -> Iterator[tuple[str, Any]]:
     """Yields the values that `value` refers to, each with a label for the error message."""
     if isinstance(value, FunctionType):
-        known = value.__globals__ if mode is Mode.CLUSTER else {}  # Otherwise they are withheld.
-        names = _names.globals_of(value.__code__)
-        with contextlib.suppress(CannotTravel):
-            names = names | _lookups.of_definition(_source.of_function(value).node).names
-        for name in sorted(names & known.keys()):
-            yield f"`{name}`", known[name]
-        for name, it in _definitions.free_of(value).items():
-            yield f"`{name}`", it
-        for default in (*(value.__defaults__ or ()), *(value.__kwdefaults__ or {}).values()):
-            yield "a default value", default
+        yield from _uses_of_function(value, mode)
     elif isinstance(value, partial):
         yield from ((f"argument {name}", it) for name, it in (*enumerate(value.args, 1), *value.keywords.items()))
         yield from _uses(value.func, mode)
@@ -102,10 +99,28 @@ def _uses(value: Any, mode: Mode) -> Iterator[tuple[str, Any]]:
     elif hasattr(value, "__self__"):
         yield f"the {type(value.__self__).__name__} that it belongs to", value.__self__
     elif not isinstance(value, Executor | Pool):
-        state = None
-        with contextlib.suppress(Exception):
-            state = value.__getstate__()  # It may leave out attributes that cannot be pickled.
-        yield from ((f".{name}", it) for name, it in (state if type(state) is dict else fields_of(value)).items())
+        yield from ((f".{name}", it) for name, it in _pickled_attributes(value).items())
+
+
+def _uses_of_function(function: FunctionType, mode: Mode) -> Iterator[tuple[str, Any]]:
+    if mode is Mode.CLUSTER:  # In the other modes, globals that cannot be sent are withheld.
+        names = _names.globals_of(function.__code__)
+        with contextlib.suppress(CannotTravel):
+            names = names | _lookups.of_definition(_source.of_function(function).node).names
+        for name in sorted(names & function.__globals__.keys()):
+            yield f"`{name}`", function.__globals__[name]
+    for name, it in _definitions.free_of(function).items():
+        yield f"`{name}`", it
+    for default in (*(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values()):
+        yield "a default value", default
+
+
+def _pickled_attributes(value: Any) -> dict[str, Any]:
+    with contextlib.suppress(Exception):
+        state = value.__getstate__()  # It may leave out attributes that cannot be pickled.
+        if type(state) is dict:
+            return state
+    return fields_of(value)
 
 
 def _described(value: object) -> str:
@@ -114,7 +129,8 @@ def _described(value: object) -> str:
         return f"an open file ({kind})"
     if hasattr(value, "cursor") or "Cursor" in kind:
         return f"a database connection ({kind})"
-    return f"an {kind}" if kind[:1].lower() in "aeiou" else f"a {kind}"
+    article = "an" if kind[:1].lower() in "aeiou" else "a"
+    return f"{article} {kind}"
 
 
 def _advice(value: object) -> str:

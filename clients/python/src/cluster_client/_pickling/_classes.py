@@ -21,7 +21,7 @@ from typing import Any
 from .._device import _remote
 from .._device._annotations import mangled
 from .._errors import CannotTravel
-from . import _definitions, _modules, _source
+from . import _definitions, _modules, _names, _source
 
 _LITERALS = (str, int, float, bytes, type(None))
 _DATACLASS_OPTIONS = ("init", "repr", "eq", "order", "unsafe_hash", "frozen")
@@ -86,7 +86,9 @@ def surroundings(kind: type) -> tuple[dict[str, Any], dict[str, Any]]:
         free |= _definitions.free_of(method)
     own = {"__class__", "__classdict__", *(it.__name__ for it in vars(kind).get("__type_params__", ()))}
     free = {name: it for name, it in free.items() if name not in own}
-    return methods[0].__globals__ if methods else vars(sys.modules[kind.__module__]), free
+    if methods:
+        return methods[0].__globals__, free
+    return vars(sys.modules[kind.__module__]), free
 
 
 def enclosed(kind: type, node: ast.AST, names: set[str], namespace: dict[str, Any]) -> dict[str, Any]:
@@ -98,21 +100,15 @@ def enclosed(kind: type, node: ast.AST, names: set[str], namespace: dict[str, An
     found: dict[str, Any] = {}
     bases = vars(kind).get("__orig_bases__", kind.__bases__)
     if "<locals>" in kind.__qualname__:
-        function = kind.__qualname__.split(".<locals>.")[-2].rpartition(".")[2]
-        frames = (it for it, _ in traceback.walk_stack(sys._getframe()) if it.f_code.co_name == function)
-        running = next((dict(it.f_locals) for it in frames if it.f_globals is namespace), {})
-        found = {name: it for name, it in running.items() if name not in namespace}
-        for it in node.body:
-            match it:
-                case ast.Assign([ast.Name(target)], ast.Name(name)) if target in vars(kind) and type(kind) is type:
-                    found[name] = vars(kind)[target]
-        parts = [part for it in bases for part in (typing.get_origin(it), *typing.get_args(it))]
-        found |= {it.__name__: it for it in parts if isinstance(it, type | typing.TypeVar)}
+        found = _variables_around(kind, node, bases, namespace)
     known = ChainMap(namespace, vars(builtins))
     found = {it.__name__: it for it in (type(kind), *kind.__bases__) if it.__name__ not in known} | found
-    written = [(it.value, type(kind)) for it in node.keywords if it.arg == "metaclass"]
-    written = [(it, meta) for it, meta in written if ast.unparse(it) == meta.__name__]
-    for expression, base in (*written, *(zip(node.bases, bases) if len(bases) == len(node.bases) else ())):
+    # The expressions in the head of the statement, with their values.
+    metaclasses = [it.value for it in node.keywords if it.arg == "metaclass"]
+    written = [(it, type(kind)) for it in metaclasses if ast.unparse(it) == type(kind).__name__]
+    if len(bases) == len(node.bases):
+        written += zip(node.bases, bases)
+    for expression, base in written:
         match expression:
             case ast.Name(name):
                 found[name] = base
@@ -123,6 +119,26 @@ def enclosed(kind: type, node: ast.AST, names: set[str], namespace: dict[str, An
     return {name: it for name, it in found.items() if name in names and (name not in known or known[name] is not it)}
 
 
+def _variables_around(kind: type, node: ast.ClassDef, bases: Any, namespace: dict[str, Any]) -> dict[str, Any]:
+    """The variables of the function that defines a class, from its frame if it still runs, and from the class."""
+    function = kind.__qualname__.split(".<locals>.")[-2].rpartition(".")[2]
+    frames = (it for it, _ in traceback.walk_stack(sys._getframe()) if it.f_code.co_name == function)
+    running = next((dict(it.f_locals) for it in frames if it.f_globals is namespace), {})
+    found = {name: it for name, it in running.items() if name not in namespace}
+    for it in node.body:
+        match it:
+            case ast.Assign([ast.Name(target)], ast.Name(name)) if target in vars(kind) and type(kind) is type:
+                found[name] = vars(kind)[target]
+    parts = [part for it in bases for part in (typing.get_origin(it), *typing.get_args(it))]
+    return found | {it.__name__: it for it in parts if isinstance(it, type | typing.TypeVar)}
+
+
+def globals_for_members(kind: type[enum.Enum]) -> set[str]:
+    """The globals of an enum's methods that run for each member, and so while the class is defined."""
+    methods = (it for it in _source.methods_of(kind) if it.__name__ in ("__init__", "__new__", "_generate_next_value_"))
+    return {name for it in methods for name in _names.globals_of(it.__code__)} - {kind.__name__}
+
+
 def has_hooks(kind: type) -> bool:
     """Whether defining the class runs a metaclass or an `__init_subclass__` of the caller."""
     hooks = (*type(kind).__mro__, *(it for it in kind.__mro__[1:] if "__init_subclass__" in vars(it)))
@@ -131,14 +147,20 @@ def has_hooks(kind: type) -> bool:
 
 def _registered(kind: type) -> list[type]:
     """Returns the virtual subclasses of an abstract class. `abc` exposes them only through `_get_dump`."""
-    references = abc._get_dump(kind)[0] if isinstance(kind, abc.ABCMeta) else ()  # type: ignore[attr-defined]
+    if not isinstance(kind, abc.ABCMeta):
+        return []
+    references = abc._get_dump(kind)[0]  # type: ignore[attr-defined]
     return sorted(filter(None, (it() for it in references)), key=repr)
 
 
 def state_of(kind: type, node: ast.AST | None, is_picklable: Callable[[object], bool]) -> dict[str, Any]:
     """The state for `_remote.complete_class()`. `node` is the definition, if the class has source."""
-    defined, assigned = _names_in(node) if node else ({}, set())
-    blanked = _source.computed_attributes(node, kind) if node else {}
+    defined: dict[str, Any] = {}
+    assigned: set[str] = set()
+    blanked = {}
+    if node:
+        defined, assigned = _names_in(node)
+        blanked = _source.computed_attributes(node, kind)
     attributes: dict[str, Any] = {"__module__": kind.__module__, "__qualname__": kind.__qualname__}
     defaults = {}
     # Without a source, no method of a plain class is made again.
@@ -159,9 +181,10 @@ def state_of(kind: type, node: ast.AST | None, is_picklable: Callable[[object], 
         elif name in blanked or (_is_data(kind, name, value) and (name not in assigned or is_picklable(value))):
             attributes[name] = value
     # Enums and named tuples keep their members elsewhere, and a dataclass removes defaults that are factories.
-    is_plain = not issubclass(kind, enum.Enum | tuple) and type(kind).__module__ in ("builtins", "abc")
-    names = (defined.keys() | assigned) - vars(kind).keys() if is_plain else set()
-    return {"attributes": attributes, "defaults": defaults, "deleted": sorted(names), "registered": _registered(kind)}
+    deleted = []
+    if not issubclass(kind, enum.Enum | tuple) and type(kind).__module__ in ("builtins", "abc"):
+        deleted = sorted((defined.keys() | assigned) - vars(kind).keys())
+    return {"attributes": attributes, "defaults": defaults, "deleted": deleted, "registered": _registered(kind)}
 
 
 @lru_cache(maxsize=256)

@@ -204,7 +204,9 @@ def wrapped(value: object) -> FunctionType | None:
     original = getattr(value, "__wrapped__", None)
     while getattr(original, "__wrapped__", None) is not None:
         original = getattr(original, "__wrapped__")  # noqa: B009
-    return original if isinstance(original, FunctionType) and _modules.is_own(name_of(original.__globals__)) else None
+    if isinstance(original, FunctionType) and _modules.is_own(name_of(original.__globals__)):
+        return original
+    return None
 
 
 def decorated_by_others(value: object) -> FunctionType | None:
@@ -216,7 +218,9 @@ def decorated_by_others(value: object) -> FunctionType | None:
         return None
     # A library may have wrapped the decorated function once more, as scikit-learn does with each task.
     decorated = named(name_of(original.__globals__), original.__qualname__.split("."))
-    return None if decorated is not None and getattr(value, "__wrapped__", None) is decorated else original
+    if decorated is not None and getattr(value, "__wrapped__", None) is decorated:
+        return None
+    return original
 
 
 def _is_cache(value: Any) -> bool:
@@ -227,7 +231,9 @@ def owner_of(member: Any, module: str) -> type | None:
     """The class in whose body a function or class is defined."""
     *path, name = member.__qualname__.split(".")
     found = named(module, path)
-    return found if isinstance(found, type) and vars(found).get(name) is member else None
+    if isinstance(found, type) and vars(found).get(name) is member:
+        return found
+    return None
 
 
 def free_of(function: FunctionType) -> dict[str, Any]:
@@ -264,6 +270,8 @@ def is_type(value: object) -> bool:
 
 def is_exported(value: Any) -> bool:
     """Whether a value is a callable that a library exports by name, such as a ufunc."""
-    name = getattr(value, "__name__", None) if callable(value) else None
+    if not callable(value):
+        return False
+    name = getattr(value, "__name__", None)
     module = str(getattr(value, "__module__", type(value).__module__))
     return isinstance(name, str) and not _modules.is_own(module) and named(module, [name]) is value

@@ -39,22 +39,29 @@ def configures(name: str, callee: Any, *, is_discarded: bool) -> bool:
 
 def writes_state(callee: Any) -> bool:
     """Whether a function, or one that it calls directly, changes a global or the object that it is bound to."""
-    function = inspect.unwrap(callee.__func__ if isinstance(callee, MethodType) else callee) if callable(callee) else 0
+    if not callable(callee):
+        return False
+    is_bound = isinstance(callee, MethodType)
+    if is_bound:
+        callee = callee.__func__
+    function = inspect.unwrap(callee)
     if not isinstance(function, FunctionType):
         return False
     # Helpers in the standard library are not followed, because they only cache what the system supports.
     is_of_python = str(function.__module__).partition(".")[0] in sys.stdlib_module_names
-    return _writes(function, isinstance(callee, MethodType), 0 if is_of_python else 1)
+    return _writes(function, is_bound, follows_calls=not is_of_python)
 
 
 @lru_cache(maxsize=256)
-def _writes(function: FunctionType, is_bound: bool, depth: int) -> bool:
+def _writes(function: FunctionType, is_bound: bool, *, follows_calls: bool) -> bool:
     try:
         tree = parse_quietly(textwrap.dedent(inspect.getsource(function)))
     except (OSError, SyntaxError, TypeError):
         return False
     variables = _names.variables_of(tree)
-    owners = (function.__globals__.keys() - variables) | set(function.__code__.co_varnames[:1] if is_bound else ())
+    owners = function.__globals__.keys() - variables
+    if is_bound:
+        owners.update(function.__code__.co_varnames[:1])
 
     def is_state(node: ast.expr) -> bool:
         root = _root(node)
@@ -78,17 +85,18 @@ def _writes(function: FunctionType, is_bound: bool, depth: int) -> bool:
                 if method in _MUTATORS or _CERTAIN.search(method):
                     return True
                 inner = getattr(type(function.__globals__.get(ast.unparse(owner))), method, None)
-                if depth and isinstance(inner, FunctionType) and _writes(inner, True, depth - 1):
+                if follows_calls and isinstance(inner, FunctionType) and _writes(inner, True, follows_calls=False):
                     return True
-            case ast.Call(func=ast.Name(id=name)) if depth and name not in variables:
+            case ast.Call(func=ast.Name(id=name)) if follows_calls and name not in variables:
                 inner = function.__globals__.get(name)
-                if isinstance(inner, FunctionType) and _writes(inner, False, depth - 1):
+                if isinstance(inner, FunctionType) and _writes(inner, False, follows_calls=False):
                     return True
     return False
 
 
 def _root(node: ast.expr) -> ast.expr:
     """Returns `a` for `a.b[0].c` and for `a().b`. Stops at a call with arguments, which makes a new object."""
-    while isinstance(node, ast.Attribute | ast.Subscript) or (isinstance(node, ast.Call) and not node.args):
-        node = node.func if isinstance(node, ast.Call) else node.value
+    match node:
+        case ast.Attribute(value=inner) | ast.Subscript(value=inner) | ast.Call(func=inner, args=[]):
+            return _root(inner)
     return node

@@ -23,7 +23,9 @@ def state_of(value: object) -> State | None:
     if not _is_of_library(value):
         return None
     state, _ = _state(value, {id(value)})
-    return state if state.attributes or state.members else None
+    if not (state.attributes or state.members):
+        return None
+    return state
 
 
 def _is_of_library(value: object) -> bool:
@@ -57,7 +59,9 @@ def _attributes(value: object) -> dict[str, Any]:
     with contextlib.suppress(AttributeError):
         found = dict(object.__getattribute__(value, "__dict__"))
     for kind in type(value).__mro__:
-        for name, slot in vars(kind).items() if "__slots__" in vars(kind) else ():
+        if "__slots__" not in vars(kind):
+            continue
+        for name, slot in vars(kind).items():
             if isinstance(slot, MemberDescriptorType):
                 with contextlib.suppress(AttributeError):
                     found[name] = slot.__get__(value)
@@ -70,11 +74,15 @@ def _is_plain(value: Any, depth: int = _MAX_DEPTH) -> bool:
     if kind in _ATOMS:
         return True
     if kind in (tuple, list, set, frozenset, dict):
-        members = (*value, *value.values()) if kind is dict else value
+        members = list(value)
+        if kind is dict:
+            members += value.values()
         return depth > 0 and all(_is_plain(it, depth - 1) for it in members)
     if issubclass(kind, ModuleType):
         return False
-    module = str((value if issubclass(kind, type | FunctionType) else kind).__module__)
+    module = str(kind.__module__)
+    if issubclass(kind, type | FunctionType):
+        module = str(value.__module__)
     if module == "numpy":
         return kind is type or (hasattr(value, "dtype") and not value.dtype.hasobject)
     is_value = (

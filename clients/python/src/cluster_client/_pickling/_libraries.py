@@ -91,18 +91,21 @@ class Reducer:
             return reduced
         if _is_own_reducer(kind) and kind not in copyreg.dispatch_table:
             reduced = value.__reduce_ex__(5)
-            # A name means a global of the caller's module, which devices do not have.
-            is_name = isinstance(reduced, str)
-            return (_remote.singleton, (kind, reduced), getattr(value, "__dict__", None)) if is_name else reduced
-        return _callable(value, needs) if callable(value) else NotImplemented
+            if isinstance(reduced, str):  # The name of a global of the caller's module, which devices do not have.
+                return _remote.singleton, (kind, reduced), getattr(value, "__dict__", None)
+            return reduced
+        if callable(value):
+            return _callable(value, needs)
+        return NotImplemented
 
     def imported(self, value: object, module: str, name: str) -> tuple[Any, ...] | None:
         """Reduces a library's global object to a reference. Returns None if it is to be copied instead."""
         reference = getattr, (sys.modules[module], name)
         if self._mode is not Mode.EXECUTOR:
             return None if _has_state(value) else reference
-        state = _exports.state_of(value)
-        return (*reference, (module.partition(".")[0], state), None, None, _remote.restore) if state else reference
+        if state := _exports.state_of(value):
+            return *reference, (module.partition(".")[0], state), None, None, _remote.restore
+        return reference
 
 
 def _has_state(value: Any) -> bool:
@@ -167,7 +170,8 @@ def _typing(value: Any) -> Any:
     named = {it: getattr(value, f"__{it}__", None) for it in ("bound", "covariant", "contravariant", "type_params")}
     arguments = [value.__name__, *arguments, *getattr(value, "__constraints__", ())]
     named = {name: it for name, it in named.items() if it}
-    named |= {"default": value.__default__} if getattr(value, "has_default", bool)() else {}
+    if hasattr(value, "has_default") and value.has_default():
+        named["default"] = value.__default__
     make = functools.partial(_remote.new_type, kind, module, arguments, named)
     return _remote.unique, (_number_of(value), make)
 

@@ -36,7 +36,9 @@ def remember(file: str) -> None:
 
 def content_of(path: Path) -> bytes:
     """The content of a file when it was last loaded, or else its current content."""
-    return _contents[str(path)][0] if str(path) in _contents else path.read_bytes()
+    if str(path) in _contents:
+        return _contents[str(path)][0]
+    return path.read_bytes()
 
 
 def is_editable(file: str) -> bool:
@@ -68,7 +70,9 @@ def presumed_lines(file: str) -> Sequence[str]:
 
     The result is empty if no copy was saved then, and the file has been modified since `cluster_client` was imported.
     """
-    return next(versions(file)) if file in _contents or is_unchanged(file) else ()
+    if file in _contents or is_unchanged(file):
+        return next(versions(file))
+    return ()
 
 
 def _is_of_library(file: str) -> bool:
@@ -94,9 +98,11 @@ def _watch_loads() -> None:
 
     SourceFileLoader.get_code = get_code_and_remember  # type: ignore[method-assign, assignment]
     for module in list(sys.modules.values()):
+        if not issubclass(type(module), ModuleType):
+            continue
         # Read `__dict__` directly, because normal attribute access would load a lazy module. Skip modules without a
         # loader, such as a script under IPython's `%run`, whose file may be edited and run again unnoticed.
-        namespace = object.__getattribute__(module, "__dict__") if issubclass(type(module), ModuleType) else {}
+        namespace = object.__getattribute__(module, "__dict__")
         if namespace.get("__loader__") and str(file := namespace.get("__file__")).endswith(".py"):
             remember(str(file))
 

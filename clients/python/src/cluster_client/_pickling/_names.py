@@ -95,7 +95,9 @@ def attributes_of(node: ast.AST, name: str) -> set[str] | None:
     parts = name.split(".")
     uses = sum(path_of(it) == parts for it in ast.walk(node))
     taken = [it.attr for it in ast.walk(node) if isinstance(it, ast.Attribute) and path_of(it.value) == parts]
-    return set(taken) if uses == len(taken) else None
+    if uses != len(taken):
+        return None
+    return set(taken)
 
 
 def path_of(node: ast.AST) -> list[str] | None:
@@ -105,6 +107,19 @@ def path_of(node: ast.AST) -> list[str] | None:
     if isinstance(node, ast.Attribute) and (before := path_of(node.value)):
         return [*before, node.attr]
     return None
+
+
+def last_name_of(node: ast.AST) -> str:
+    """The last part of a dotted name. Empty for any other expression."""
+    path = path_of(node) or [""]
+    return path[-1]
+
+
+def elements_of(node: ast.expr) -> list[ast.expr]:
+    """The elements of a tuple, or else the expression itself."""
+    if isinstance(node, ast.Tuple):
+        return node.elts
+    return [node]
 
 
 @_cached

@@ -88,7 +88,7 @@ class Payload:
 
     def _add(self, found: Sequence[Deferred], *, is_wanted: bool) -> bool:
         """Pickles optional bindings for the globals that are not sent yet. Returns whether there were any."""
-        fresh = {(id(it.namespace), it.name, id(it.node) if _is_module(it) else 0): it for it in found}
+        fresh = {_key_of(it): it for it in found}
         fresh = {key: it for key, it in fresh.items() if key not in self._done}
         self._done.update(fresh)
         for it in fresh.values():
@@ -114,10 +114,14 @@ class Payload:
         `f"step_{name}"`.
         """
         for namespace, patterns in list(self.pickler.searched.values()):
-            for name, value in list(namespace.items()) if patterns or not is_named else ():
-                is_new = isinstance(name, str) and (id(namespace), name, 0) not in self._done
-                is_found = is_new and (not is_named or any(re.fullmatch(it, name) for it in patterns))
-                if is_found and not name.startswith("__") and is_candidate(value):
+            if is_named and not patterns:
+                continue
+            for name, value in list(namespace.items()):
+                if not isinstance(name, str) or name.startswith("__") or (id(namespace), name, 0) in self._done:
+                    continue
+                if is_named and not any(re.fullmatch(it, name) for it in patterns):
+                    continue
+                if is_candidate(value):
                     yield Deferred(namespace, name)
 
 
@@ -129,8 +133,12 @@ def is_candidate(value: object) -> bool:
         return False
 
 
-def _is_module(deferred: Deferred) -> bool:
-    return deferred.node is not None and isinstance(deferred.namespace[deferred.name], ModuleType)
+def _key_of(deferred: Deferred) -> tuple[int, str, int]:
+    """Identifies a binding. A module is bound again for each expression, which may use other parts of it."""
+    namespace, name, node = deferred
+    if node is not None and isinstance(namespace[name], ModuleType):
+        return id(namespace), name, id(node)
+    return id(namespace), name, 0
 
 
 def _is_own_module(deferred: Deferred) -> bool:

@@ -81,7 +81,7 @@ class Pickler(pickle.Pickler):
         # The namespaces in which code looks up computed names, by `id`, with patterns for the partly literal ones.
         self.searched: dict[int, tuple[Namespace, set[str]]] = {}
         # Whether data is withheld, as it is for definitions that are sent only in case a computed name finds them.
-        self.is_code_only: bool = parent.is_code_only if parent else False
+        self.is_code_only: bool = parent is not None and parent.is_code_only
         #: The definitions so far by `id`.
         self.seen: dict[int, object] = {}
         #: The names of the globals that the pickled code uses, including undefined ones. Each entry is
@@ -135,9 +135,11 @@ class Pickler(pickle.Pickler):
         """The module that stands for a function's globals on devices."""
         if id(namespace) not in self._homes:
             name, package = _definitions.name_of(namespace), namespace.get("__package__")
-            is_attached = _definitions.is_attached(namespace)
-            call = Call(_remote.home, name, package) if is_attached else None
-            self._homes[id(namespace)] = namespace, call or Call(_remote.detached, id(namespace), name, package)
+            if _definitions.is_attached(namespace):
+                call = Call(_remote.home, name, package)
+            else:
+                call = Call(_remote.detached, id(namespace), name, package)
+            self._homes[id(namespace)] = namespace, call
         return self._homes[id(namespace)][1]
 
     def optional_binding(self, deferred: Deferred, *, is_wanted: bool) -> Call:
@@ -161,7 +163,8 @@ class Pickler(pickle.Pickler):
         if self._parent or id(value) in self._pending:
             return absent
         try:
-            self._check_code([] if isinstance(value, Call) else [value], None)
+            if not isinstance(value, Call):
+                self._check_code([value], None)
             if not _definitions.is_definition(value) and not isinstance(value, Call):
                 plain = ArgumentPickler(self._mode)
                 content, *buffers = plain.pickled(value)
@@ -181,7 +184,9 @@ class Pickler(pickle.Pickler):
     def _of_library(self, content: bytes, needs: Needs, optional: _Optional) -> Any:
         if optional.is_wanted:
             self.needs.optional.update(needs.modules)
-        others = [] if optional.is_wanted else sorted(needs.modules.keys() - self.needs.modules.keys())
+            others = []
+        else:
+            others = sorted(needs.modules.keys() - self.needs.modules.keys())
         return _remote.optional, (content, sorted(optional.imports), others)
 
     def _function(self, function: FunctionType) -> Any:
@@ -235,9 +240,10 @@ class Pickler(pickle.Pickler):
         attributes |= {"__defaults__": function.__defaults__, "__kwdefaults__": function.__kwdefaults__}
         free = _definitions.free_of(function)
         self._check_code([*attributes.values(), *free.values()], definition)
-        # A docstring that is not in the source may have been made from values.
-        for name in ("__name__", "__qualname__", "__module__", *(() if self.is_code_only else ["__doc__"])):
+        for name in ("__name__", "__qualname__", "__module__"):
             attributes[name] = getattr(function, name)
+        if not self.is_code_only:  # A docstring that is not in the source may have been made from values.
+            attributes["__doc__"] = function.__doc__
         inner = vars(function).get("__wrapped__")
         is_wrapper = isinstance(inner, FunctionType) and any(it is inner for it in free.values())
         if is_wrapper:
@@ -257,7 +263,10 @@ class Pickler(pickle.Pickler):
         make: tuple[Any, ...]
         before: list[Call] = []
         state: dict[str, Any] = {"uses": [], "free": {}}
-        definition = _source.of_class(kind) if _classes.has_source(kind) else None
+        definition = node = None
+        if _classes.has_source(kind):
+            definition = _source.of_class(kind)
+            node = definition.node
         if definition is None:
             make = _classes.without_source(kind)
             self._check_code(_classes.values_without_source(kind), None)
@@ -265,7 +274,7 @@ class Pickler(pickle.Pickler):
             make = getattr, outer, kind.__name__
         else:
             before, make = self._with_source(kind, definition, state)
-        state |= _classes.state_of(kind, definition and definition.node, self._is_picklable)
+        state |= _classes.state_of(kind, node, self._is_picklable)
         for name, value in state["attributes"].items():
             if self._withholds(kind.__qualname__, name, value):
                 state["attributes"][name] = Call(WithheldAttribute, kind.__qualname__, name)
@@ -274,9 +283,7 @@ class Pickler(pickle.Pickler):
         # The fields of a named tuple are code, and their defaults have been checked.
         data = [it for name, it in state["attributes"].items() if not re.match("__|_fields$|_field_defaults$", name)]
         self._check_code([*data, *state["free"].values(), *state["defaults"].values()], definition)
-        if "_fields" not in vars(kind) and _annotations.are_replaced(
-            definition.node if definition else ast.Pass(), kind
-        ):
+        if "_fields" not in vars(kind) and _annotations.are_replaced(node, kind):
             state["attributes"]["__annotations__"] = _Optional(_annotations.current(kind))
         made = Call(_remote.define_class, id(kind), str(kind.__module__), *make)
         return _remote.last, (*before, made), state, None, None, _remote.complete_class
@@ -298,21 +305,19 @@ class Pickler(pickle.Pickler):
         """The bindings and the call that make a class. Adds the variables that its methods use to `state`."""
         namespace, free = _classes.surroundings(kind)
         before, later = _names.of_definition(definition.text, tuple(free))
-        for method in _source.methods_of(kind) if issubclass(kind, enum.Enum) else ():
-            if method.__name__ in ("__init__", "__new__", "_generate_next_value_"):  # They run for each member.
-                before = before | (_names.globals_of(method.__code__) - {kind.__name__})
+        if issubclass(kind, enum.Enum):
+            before = before | _classes.globals_for_members(kind)
         user = f"the class {kind.__qualname__}"
         self.code.append((definition, ChainMap(_modules_in(free), namespace)))
         has_hooks = _classes.has_hooks(kind)
-        early = _annotations.of_definition(definition.node, True, has_hooks).early
-        # Libraries look for the names of postponed annotations among the variables around the class.
-        names = before | (_names.loaded_in(early) - {kind.__name__} if definition.is_future else set())
-        enclosed = _classes.enclosed(kind, definition.node, names, namespace)
+        enclosed = self._enclosed(kind, definition, namespace, before, has_hooks=has_hooks)
         previous = {name: enclosed.pop(name) for name in {kind.__name__} & enclosed.keys()}  # `class Model(Model)`
-        enclosed = {name: it if name in before else _Optional(it) for name, it in enclosed.items()}
+        enclosed |= {name: _Optional(it) for name, it in enclosed.items() if name not in before}
         self._check_code([it for it in enclosed.values() if not isinstance(it, _Optional)], definition)
         state["free"] = {name: self._trimmed(it, definition.node, name, user) for name, it in free.items()}
-        enclosed = {name: it if name in before else None for name, it in state["free"].items()} | enclosed
+        # The variables that only methods use get their values later, since those may refer to the class.
+        needed = {name: it for name, it in state["free"].items() if name in before}
+        enclosed = dict.fromkeys(state["free"]) | needed | enclosed
         uses = self._used(before - enclosed.keys(), namespace, definition, user)
         if not issubclass(kind, enum.Enum):  # Methods often import late to break a cycle.
             at_once = {f"import {it}" for it in _names.imported_at_once(definition.node, namespace.get("__package__"))}
@@ -325,6 +330,17 @@ class Pickler(pickle.Pickler):
         define = _remote.define_registering if is_registering else _remote.define
         known = self._known(definition, kind, namespace)
         return bindings, (define, self._source(definition), definition.name, self.home(namespace), enclosed, known)
+
+    @staticmethod
+    def _enclosed(
+        kind: type, definition: Definition, namespace: Namespace, names: set[str], *, has_hooks: bool
+    ) -> dict[str, Any]:
+        """The values of those `names` of a `class` statement that the globals do not give."""
+        if definition.is_future:
+            # Libraries look for the names of postponed annotations among the variables around the class.
+            early = _annotations.of_definition(definition.node, True, has_hooks).early
+            names = names | (_names.loaded_in(early) - {kind.__name__})
+        return _classes.enclosed(kind, definition.node, names, namespace)
 
     def _source(self, definition: Definition) -> _remote.Source:
         """Returns a definition's `Source`. Devices get only the file's base name, made unique with apostrophes."""
@@ -354,7 +370,9 @@ class Pickler(pickle.Pickler):
         return [self.optional_binding(it, is_wanted=not self.is_code_only) for it in named_in(early)]
 
     def _known(self, definition: Definition, subject: object, namespace: Namespace) -> dict[Any, _Optional]:
-        found = {} if definition.is_future else _annotations.known_values(definition.node, subject, namespace)
+        if definition.is_future:
+            return {}
+        found = _annotations.known_values(definition.node, subject, namespace)
         self._check_code(list(found.values()), definition)
         return {key: _Optional(value) for key, value in found.items()}
 
@@ -364,19 +382,23 @@ class Pickler(pickle.Pickler):
         self._note_variables(namespace, (*lookups.called, *lookups.evaluated))
         spelled = lookups.names | {it for it in lookups.called if _is_bare_code(namespace.get(it))}
         for owner, evaluated in lookups.evaluated.items():
-            spelled |= evaluated if isinstance(namespace.get(owner), ModuleType) else set()
+            if isinstance(namespace.get(owner), ModuleType):
+                spelled |= evaluated
         dotted = spelled & _names.loaded_in(lookups.paths)
         uses = self._used(names, namespace, definition, user)
         for name, value in self._values(dotted, namespace, lookups.paths, user).items():
-            uses[name] = Call(_remote.first, value, uses[name]) if isinstance(value, Call) and name in uses else value
+            if isinstance(value, Call) and name in uses:  # The code uses two parts of one module.
+                uses[name] = Call(_remote.first, value, uses[name])
+            else:
+                uses[name] = value
         uses |= self._values(spelled - dotted - names, namespace, None, user)
         if self._mode is Mode.CLUSTER:
             return self._bindings(namespace, uses)
         uses |= {name: it for name, it in BUILTINS.items() if name in names and name not in namespace}
-        if lookups.is_computed:
-            self.searched.setdefault(id(namespace), (namespace, set()))[1].update(lookups.patterns)
-        watched = [Call(_remote.watch, self.home(namespace))] if lookups.is_computed else []
-        return watched + self._bindings(namespace, uses)
+        if not lookups.is_computed:
+            return self._bindings(namespace, uses)
+        self.searched.setdefault(id(namespace), (namespace, set()))[1].update(lookups.patterns)
+        return [Call(_remote.watch, self.home(namespace)), *self._bindings(namespace, uses)]
 
     def _required(self, namespace: Namespace, uses: dict[str, Any]) -> list[Call]:
         """The bindings without which a definition does not run."""
@@ -399,7 +421,8 @@ class Pickler(pickle.Pickler):
         ]
 
     def _check_code(self, values: Sequence[object], definition: Definition | None) -> None:
-        if self.is_code_only and not _definitions.is_code(values, definition.text if definition else ""):
+        text = definition.text if definition else ""
+        if self.is_code_only and not _definitions.is_code(values, text):
             raise CannotTravel("It holds values that nothing names")
 
     def _values(self, names: set[str], namespace: Namespace, node: ast.AST | None, user: str) -> dict[str, Any]:
@@ -408,7 +431,9 @@ class Pickler(pickle.Pickler):
         self._note_variables(namespace, names - _MAINTAINED)
         for name in sorted((names - _MAINTAINED) & namespace.keys()):
             found[name] = self._trimmed(_portable(name, namespace[name], self._mode), node, name, user)
-            source = None if self.is_code_only else _libraries.exporter(name, found[name])
+            if self.is_code_only:
+                continue
+            source = _libraries.exporter(name, found[name])
             if source and (reduced := self._libraries.imported(found[name], source, name)):
                 self._note(source, user)
                 found[name] = Call(getattr)
@@ -444,7 +469,8 @@ class Pickler(pickle.Pickler):
         module = importlib.import_module(name)
         if not names:
             return self._trimmed(module, node, _names.alias_of(node, name), user)
-        members = self._members(module, None if "*" in names else set(names))
+        wanted = None if "*" in names else set(names)
+        members = self._members(module, wanted)
         return self._part(module, {k: self._trimmed(it, node, names.get(k, k), user) for k, it in members.items()})
 
     def _trimmed(self, value: Any, node: ast.AST | None, name: str, user: str) -> Any:
@@ -454,10 +480,13 @@ class Pickler(pickle.Pickler):
         if not isinstance(value, ModuleType):
             return value
         if not _definitions.is_own_module(value):
-            for inner in (value.__name__, *(_submodules(value, node, name) if node else ())):
-                self._note(inner, user)
+            self._note(value.__name__, user)
+            if node:
+                for submodule in _submodules(value, node, name):
+                    self._note(submodule, user)
             return value
-        members = self._members(value, _names.attributes_of(node, name) if node else None)
+        wanted = _names.attributes_of(node, name) if node else None
+        members = self._members(value, wanted)
         inner = node or ast.Pass()
         return self._part(value, {k: self._trimmed(it, inner, f"{name}.{k}", user) for k, it in members.items()})
 
@@ -488,7 +517,9 @@ class InterningPickler(Pickler):
     """Keeps interned strings identical to the constants of the code. It is several times slower on large lists."""
 
     def persistent_id(self, value: object) -> str | None:
-        return value if type(value) is str and _is_interned(value) else None
+        if type(value) is str and _is_interned(value):
+            return value
+        return None
 
 
 _is_interned = getattr(sys, "_is_interned", lambda text: len(text) <= 4096 and sys.intern(f"{text}."[:-1]) is text)
@@ -506,7 +537,9 @@ class _ShallowPickler(Pickler):
 
 def attempt(value: object, withheld: Withheld | None = None, mode: Mode = Mode.EXECUTOR) -> Needs:
     """Returns the needs of a value, or fails with one of `FAILURES` if it cannot be sent."""
-    pickler = Pickler(mode) if mode is Mode.CLUSTER else _ShallowPickler(mode, Pickler(mode), withheld)
+    pickler = Pickler(mode)
+    if mode is not Mode.CLUSTER:
+        pickler = _ShallowPickler(mode, pickler, withheld)
     pickler.dump(value)
     return pickler.needs
 
@@ -532,7 +565,9 @@ def _is_bare_code(value: object) -> bool:
 
 def _emptied(registry: Any) -> object:
     factory = getattr(registry, "default_factory", None)
-    return type(registry)(factory) if factory in _remote.REGISTRIES else type(registry)()
+    if factory in _remote.REGISTRIES:
+        return type(registry)(factory)
+    return type(registry)()
 
 
 def _portable(name: str, value: Any, mode: Mode) -> Any:
@@ -540,4 +575,6 @@ def _portable(name: str, value: Any, mode: Mode) -> Any:
     if type(value) is getattr(types, "LazyImportType", None):
         with contextlib.suppress(ImportError):
             return value.resolve()
-    return value.replace(os.sep, "/") if name == "__file__" and mode is Mode.CLUSTER and type(value) is str else value
+    if name == "__file__" and mode is Mode.CLUSTER and type(value) is str:
+        return value.replace(os.sep, "/")
+    return value

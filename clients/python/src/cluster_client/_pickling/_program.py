@@ -141,12 +141,16 @@ def packed_all(definitions: Sequence[object], mode: Mode = Mode.EXECUTOR, absent
             for definition in definitions:
                 packed_all([definition], mode)
         raise CannotTravel(f"{name_of(definitions[0])} cannot travel: {blamed(definitions[0], error, mode)}") from None
-    reasons = {
-        f"{owner} {name}": absent[it] if isinstance(it, str) else blamed(value, it, mode, f"`{name}`")
-        for (owner, name), (value, it) in withheld.variables.items()
-    }
+    reasons = {}
+    for (owner, name), (value, cause) in withheld.variables.items():
+        if isinstance(cause, str):  # The name of an absent module.
+            reasons[f"{owner} {name}"] = absent[cause]
+        else:
+            reasons[f"{owner} {name}"] = blamed(value, cause, mode, f"`{name}`")
     for function in definitions:
-        _check_certain_uses(function.func if isinstance(function, partial) else function, reasons, absent)
+        if isinstance(function, partial):
+            function = function.func
+        _check_certain_uses(function, reasons, absent)
     return result._replace(withheld=reasons)
 
 
@@ -157,7 +161,9 @@ def _check_certain_uses(function: object, reasons: Mapping[str, str], absent: Ma
     node, namespace = of_function(function).node, function.__globals__
     for name in sorted(_names.always_loaded(node) & _names.globals_of(function.__code__)):
         if reason := reasons.get(f"{namespace.get('__name__', '__main__')} {name}"):
-            raise CannotTravel(reason if reason in absent.values() else f"{name_of(function)} cannot travel: {reason}")
+            if reason in absent.values():
+                raise CannotTravel(reason)
+            raise CannotTravel(f"{name_of(function)} cannot travel: {reason}")
     for it in _names.imports_of(node, namespace.get("__package__") or ""):
         if not (it.is_optional or it.is_conditional) and (reason := absent.get(it.module.partition(".")[0])):
             raise CannotTravel(reason)
@@ -165,12 +171,15 @@ def _check_certain_uses(function: object, reasons: Mapping[str, str], absent: Ma
 
 def _packed(definitions: Sequence[object], mode: Mode, withheld: Withheld | None) -> Packed:
     global _latest_pickler
-    # The cache key includes the module count, because a new import can add a submodule that the code needs.
-    identity = None if withheld is not None else (mode, len(sys.modules), *map(id, definitions))
+    identity = None
+    if withheld is None:
+        # The cache key includes the module count, because a new import can add a submodule that the code needs.
+        identity = mode, len(sys.modules), *map(id, definitions)
     if (earlier := _unchanged.get(identity)) and earlier[0].is_current():
         return earlier[1]
     payload = Payload(definitions, mode, _latest_pickler(mode, None, withheld))
-    kind = InterningPickler if any(_names.compares_identity(it.node) for it, _ in payload.code) else Pickler
+    compares_identity = any(_names.compares_identity(it.node) for it, _ in payload.code)
+    kind = InterningPickler if compares_identity else Pickler
     if type(payload.pickler) is not kind:
         payload, _latest_pickler = Payload(definitions, mode, kind(mode, None, withheld)), kind
     search = payload.search_key()
@@ -237,4 +246,6 @@ def name_of(function: object) -> str:
     while isinstance(function, partial) and not hasattr(function, "__qualname__"):
         function = function.func
     name = getattr(function, "__qualname__", None) or type(function).__qualname__
-    return "lambda" if name.endswith("<lambda>") else f"{name.rpartition('<locals>.')[2]}()"
+    if name.endswith("<lambda>"):
+        return "lambda"
+    return f"{name.rpartition('<locals>.')[2]}()"

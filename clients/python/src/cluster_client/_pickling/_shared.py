@@ -97,10 +97,17 @@ def mapped_file(value: Any) -> str | None:
 
 def explanation(value: Any) -> str | None:
     """The description of a shared object, and its alternative."""
-    found = ("a lock", _LOCK) if _is_reentrant(value) is not None else _kind(value)[1]
-    found = ("an array in shared memory", _MEMORY) if is_view(value) else found
-    found = (f"a writable memmap of {file}", _MEMMAP) if (file := mapped_file(value)) else found
-    return found and f"{found[0]}, which devices cannot share with this machine. {found[1]}"
+    if file := mapped_file(value):
+        description, alternative = f"a writable memmap of {file}", _MEMMAP
+    elif is_view(value):
+        description, alternative = "an array in shared memory", _MEMORY
+    elif _is_reentrant(value) is not None:
+        description, alternative = "a lock", _LOCK
+    elif listed := _kind(value)[1]:
+        description, alternative = listed
+    else:
+        return None
+    return f"{description}, which devices cannot share with this machine. {alternative}"
 
 
 def _is_reentrant(value: Any) -> bool | None:

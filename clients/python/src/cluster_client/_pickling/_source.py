@@ -118,7 +118,9 @@ def node_of(code: CodeType, lines: Sequence[str], *, is_certain: bool) -> _Funct
             return lambdas[0]
         return next((it for it in lambdas if _normalized(_compiled(it, code.co_freevars)) == _normalized(code)), None)
     node = next((it for it in found if not isinstance(it, ast.Lambda) and it.name == code.co_name), None)
-    return node if node and (is_certain or _compiles_to(lines, code)) else None
+    if node and (is_certain or _compiles_to(lines, code)):
+        return node
+    return None
 
 
 def _compiles_to(lines: Sequence[str], code: CodeType) -> bool:
@@ -171,8 +173,8 @@ def of_class(kind: type) -> Definition:
     found = []
     methods = [method.__code__ for method in methods_of(kind)]
     for file, lines in _files_of(kind):
-        own = [code for code in methods if code.co_filename == file] if _loaded.is_editable(file) else []
-        is_mismatch = not all(_compiles_to(lines, code) for code in own)
+        own = [code for code in methods if code.co_filename == file]
+        is_mismatch = _loaded.is_editable(file) and not all(_compiles_to(lines, code) for code in own)
         if is_mismatch and lines != _loaded.presumed_lines(file):
             continue
         nodes = reversed(list(_classes(lines, kind.__qualname__.split("."))))
@@ -202,7 +204,7 @@ def _differences(node: ast.ClassDef, kind: type) -> int:
     values |= {ast.unparse(it.target): it.value for it in node.body if isinstance(it, ast.AnnAssign) and it.value}
     literals = {name: it.value for name, it in values.items() if name in current and isinstance(it, ast.Constant)}
     changed = [name for name, it in literals.items() if type(current[name]) is type(it) and current[name] != it]
-    bases = {(_names.path_of(it) or [""])[-1] for it in node.bases} - {it.__name__ for it in kind.__bases__}
+    bases = {_names.last_name_of(it) for it in node.bases} - {it.__name__ for it in kind.__bases__}
     return len(values.keys() - current.keys()) + len(members.keys() - values.keys()) + len(changed) + len(bases)
 
 
@@ -226,14 +228,15 @@ def computed_attributes(node: ast.AST, kind: type) -> dict[str, ast.expr]:
         return {}
     found = {}
     for it in node.body:
-        targets = it.targets if isinstance(it, ast.Assign) else [it.target] if isinstance(it, ast.AnnAssign) else []
-        value = getattr(it, "value", None)
-        if len(targets) == 1 and isinstance(targets[0], ast.Name) and value and not _is_literal(value):
-            name = targets[0].id
-            current = vars(kind).get(name)
-            is_data = not hasattr(type(current), "__get__") and not _is_local_resource(current)
-            if is_data and not name.startswith("__") and name not in _names.loaded_in(node):
-                found[name] = value
+        match it:
+            case (
+                ast.Assign(targets=[ast.Name(id=name)], value=value)
+                | ast.AnnAssign(target=ast.Name(id=name), value=ast.expr() as value)
+            ) if not _is_literal(value):
+                current = vars(kind).get(name)
+                is_data = not hasattr(type(current), "__get__") and not _is_local_resource(current)
+                if is_data and not name.startswith("__") and name not in _names.loaded_in(node):
+                    found[name] = value
     return found
 
 
@@ -273,9 +276,8 @@ def _strings(name: str) -> Iterator[Sequence[str]]:
             texts += [*frame.f_locals.values(), *frame.f_globals.values(), *frame.f_code.co_consts]
             sources.append(linecache.getlines(frame.f_code.co_filename))
     for source in dict.fromkeys(map("".join, sources)):
-        with contextlib.suppress(SyntaxError):
-            nodes = ast.walk(parsed(source)) if sign in source else ()
-            texts += [it.value for it in nodes if isinstance(it, ast.Constant)]
+        if sign in source:
+            texts += [it.value for it in _nodes_in(source) if isinstance(it, ast.Constant)]
     for text in dict.fromkeys(it for it in texts if type(it) is str and sign in it and "\0" not in it):
         for variant in dict.fromkeys((text, textwrap.dedent(text), textwrap.dedent(text).strip())):
             yield variant.splitlines(keepends=True)
@@ -284,7 +286,7 @@ def _strings(name: str) -> Iterator[Sequence[str]]:
 def lines_of(code: CodeType) -> Sequence[str]:
     """The file, cell or command line that running code comes from, as far as that is known."""
     if code.co_filename == "<string>":
-        return _command_line() if "-c" in sys.orig_argv[:-1] else ()
+        return _command_line()
     if _loaded.is_editable(code.co_filename):
         return next(_loaded.versions(code.co_filename))
     typed = (lines for file, lines in cells() if file == code.co_filename)
@@ -292,7 +294,9 @@ def lines_of(code: CodeType) -> Sequence[str]:
 
 
 def _command_line() -> Sequence[str]:
-    """The code of `python -c`."""
+    """The code of `python -c`. Empty without that option."""
+    if "-c" not in sys.orig_argv[:-1]:
+        return ()
     return sys.orig_argv[sys.orig_argv.index("-c") + 1].splitlines(keepends=True)
 
 
@@ -305,21 +309,32 @@ def cells() -> list[tuple[str, Sequence[str]]]:
 
 def _magics() -> Iterator[Sequence[str]]:
     """The code that cells have passed to IPython's magics, the latest first."""
-    shell = sys.modules["IPython"].get_ipython() if "IPython" in sys.modules else None
-    if shell is None:
+    if "IPython" not in sys.modules or (shell := sys.modules["IPython"].get_ipython()) is None:
         return
-    history = reversed(shell.history_manager.input_hist_parsed) if shell.history_manager else ()
-    for text in (*("".join(lines) for _, lines in cells()), *history):
-        try:
-            nodes = list(ast.walk(parsed(text))) if "_magic(" in text else []
-        except SyntaxError:
-            continue
-        for node in nodes:
-            if isinstance(node, ast.Call) and getattr(node.func, "attr", "") in ("run_line_magic", "run_cell_magic"):
-                for argument in node.args[1:]:
-                    if isinstance(argument, ast.Constant) and isinstance(argument.value, str):
-                        code = _OPTIONS.sub("", argument.value)
-                        yield shell.transform_cell(code).splitlines(keepends=True)
+    texts = ["".join(lines) for _, lines in cells()]
+    if shell.history_manager:
+        texts += reversed(shell.history_manager.input_hist_parsed)
+    for text in texts:
+        if "_magic(" in text:
+            for argument in _arguments_of_magics(text):
+                yield shell.transform_cell(_OPTIONS.sub("", argument)).splitlines(keepends=True)
+
+
+def _arguments_of_magics(cell: str) -> Iterator[str]:
+    """Yields the lines and cell bodies that a cell passes to magics, once IPython has translated it to Python."""
+    for node in _nodes_in(cell):
+        match node:
+            case ast.Call(func=ast.Attribute(attr="run_line_magic" | "run_cell_magic"), args=[_, *arguments]):
+                constants = (it.value for it in arguments if isinstance(it, ast.Constant))
+                yield from (it for it in constants if isinstance(it, str))
+
+
+def _nodes_in(text: str) -> list[ast.AST]:
+    """All nodes of a module's source. Empty on a syntax error."""
+    try:
+        return list(ast.walk(parsed(text)))
+    except SyntaxError:
+        return []
 
 
 @lru_cache(maxsize=32)
@@ -337,8 +352,9 @@ def _functions(lines: Sequence[str]) -> Iterator[ast.FunctionDef | ast.AsyncFunc
 
 def _begins(node: ast.FunctionDef | ast.AsyncFunctionDef | ast.Lambda | ast.ClassDef) -> int:
     """The line that code objects name: that of the first decorator."""
-    decorators = [] if isinstance(node, ast.Lambda) else node.decorator_list
-    return min([node.lineno, *(decorator.lineno for decorator in decorators)])
+    if isinstance(node, ast.Lambda):
+        return node.lineno
+    return min([node.lineno, *(decorator.lineno for decorator in node.decorator_list)])
 
 
 def _compiled(node: ast.Lambda, free: Sequence[str]) -> CodeType:
@@ -361,11 +377,19 @@ def _normalized(code: CodeType) -> list[object]:
         # instruction out of the comparison, because the name depends on the enclosing scope.
         is_qualified_name = following.opname == "MAKE_FUNCTION" and isinstance(it.argval, str)
         if it.opname not in _IGNORED_INSTRUCTIONS and not is_qualified_name:
-            value = None if it.opcode in dis.hasjrel or it.opcode in dis.hasjabs else it.argval
-            name = "LOAD_ATTR" if it.opname == "LOAD_METHOD" else it.opname
-            shown = sorted(map(repr, value)) if isinstance(value, frozenset) else repr(value)
-            found.append((name, _normalized(value) if isinstance(value, CodeType) else shown))
+            found.append((it.opname.replace("LOAD_METHOD", "LOAD_ATTR"), _normalized_argument(it)))
     return found
+
+
+def _normalized_argument(instruction: dis.Instruction) -> object:
+    value = instruction.argval
+    if instruction.opcode in dis.hasjrel or instruction.opcode in dis.hasjabs:
+        return None  # The ignored instructions move the targets of jumps.
+    if isinstance(value, CodeType):
+        return _normalized(value)
+    if isinstance(value, frozenset):
+        return sorted(map(repr, value))
+    return repr(value)
 
 
 def _text(lines: Sequence[str], node: _Function | ast.ClassDef, first: int, blanked: Iterable[ast.expr] = ()) -> str:
@@ -452,12 +476,16 @@ def is_generated(function: FunctionType) -> bool:
 
 def function_of(member: object) -> FunctionType | None:
     """The function behind a method or property."""
-    if isinstance(member, property | cached_property):
-        member = member.fget if isinstance(member, property) else member.func
+    if isinstance(member, property):
+        member = member.fget
+    elif isinstance(member, cached_property):
+        member = member.func
     elif isinstance(member, classmethod | staticmethod):
         member = member.__func__
-    member = inspect.unwrap(member) if callable(member) and not isinstance(member, type) else None
-    return member if isinstance(member, FunctionType) else None
+    if not callable(member) or isinstance(member, type):
+        return None
+    function = inspect.unwrap(member)
+    return function if isinstance(function, FunctionType) else None
 
 
 def _classes(lines: Sequence[str], path: Sequence[str]) -> Iterator[ast.ClassDef]:

@@ -124,6 +124,9 @@ def _add_members(parts: list[object], container: Collection[object], depth: int)
     if not depth or len(container) > _MAX_MEMBERS:
         parts.append(_OPAQUE)
         return
-    for member in (*container, *container.values()) if isinstance(container, Mapping) else tuple(container):
+    members = list(container)
+    if isinstance(container, Mapping):
+        members += container.values()
+    for member in members:
         _add(parts, member, depth - 1)
     parts.append(_END)

@@ -26,6 +26,7 @@ from typing import Any, NamedTuple
 from .._errors import CannotTravel
 from . import _definitions, _effects, _libraries, _modules, _names, _source
 from ._program import Packed
+from ._source import Definition
 
 #: Settings that devices get anyway (see `ProcessSettings`), and statements that only concern this machine.
 _IRRELEVANT = re.compile(
@@ -100,27 +101,37 @@ class Statements:
         self._checked.add(key)
         found = [it for it in dict.fromkeys(self._executed(frames)) if (it.target, it.text) not in self._reported]
         if found:
-            sent = _Sent([definitions, initializer] if initializer else [definitions])
+            sent = _Sent([it for it in (definitions, initializer) if it])
             found = [it for it in found if sent.is_affected(it) and not sent.repeats(it)]
         self._reported.update((it.target, it.text) for it in found)
-        return _message(found) if found else None
+        if not found:
+            return None
+        return _message(found)
 
     def _executed(self, frames: Sequence[FrameType]) -> Iterator[_Statement]:
-        unfinished = {id(it.f_globals) for it in frames if it.f_code.co_name == "<module>"}
-        for name, module in sys.modules.copy().items():
-            file = vars(module).get("__file__") if type(module) is ModuleType else None
-            if isinstance(file, str) and id(vars(module)) not in unfinished and _is_own(name, file):
-                if self._finished.get(name, (None,))[0] is not module:
-                    self._finished[name] = module, _Scanner(vars(module)).of_file(file, linecache.getlines(file))
-                yield from self._finished[name][1]
+        """Yields the statements of imported modules, of earlier cells, and of the running code."""
+        yield from self._of_finished_modules(frames)
         files = {it.f_code.co_filename for it in frames if it.f_code.co_name == "<module>"}
         typed = _Scanner(vars(sys.modules["__main__"]))
         for file, lines in reversed(_source.cells()):
             if file not in files and not hasattr(sys.modules["__main__"], "__file__"):
                 yield from typed.of_file(file, lines)
         for frame in frames:
-            scanner = typed if frame.f_globals is typed.namespace else _Scanner(frame.f_globals)
-            yield from scanner.of_frame(frame)
+            if frame.f_globals is typed.namespace:
+                yield from typed.of_frame(frame)
+            else:
+                yield from _Scanner(frame.f_globals).of_frame(frame)
+
+    def _of_finished_modules(self, frames: Sequence[FrameType]) -> Iterator[_Statement]:
+        unfinished = {id(it.f_globals) for it in frames if it.f_code.co_name == "<module>"}
+        for name, module in sys.modules.copy().items():
+            if type(module) is not ModuleType or id(vars(module)) in unfinished:
+                continue
+            file = vars(module).get("__file__")
+            if isinstance(file, str) and _is_own(name, file):
+                if name not in self._finished or self._finished[name][0] is not module:
+                    self._finished[name] = module, _Scanner(vars(module)).of_file(file, linecache.getlines(file))
+                yield from self._finished[name][1]
 
 
 def _in_called_functions(modules: Mapping[Any, dict[str, Any]], codes: Sequence[Packed]) -> Iterator[_Statement]:
@@ -135,8 +146,12 @@ def _in_called_functions(modules: Mapping[Any, dict[str, Any]], codes: Sequence[
     sent = {getattr(definition.node, "name", None) for code in codes for definition, _ in code.code}
     for file, owner in ((file, it) for file, it in nodes if isinstance(it, ast.Module | ast.ClassDef)):
         for node in (it for it in owner.body if isinstance(it, ast.FunctionDef) and it.name not in sent):
-            sites = calls.get(getattr(owner, "name", "") if node.name.endswith("_init__") else node.name, ())
-            for found in _Scanner(modules[file])._of_function(node, modules[file], file, None, {}) if sites else ():
+            called_as = node.name
+            if node.name.endswith("_init__"):
+                called_as = getattr(owner, "name", "")
+            if not (sites := calls.get(called_as)):
+                continue
+            for found in _Scanner(modules[file]).of_function(node, modules[file], file, None, {}):
                 yield found
                 if not _names.variables_of(node).isdisjoint(re.findall(r"\w+", found.text)):
                     yield from (found._replace(file=other, text=ast.unparse(call)) for other, call in sites)
@@ -165,11 +180,9 @@ def _own_frames() -> list[FrameType]:
     """The caller's running code, the outermost first. Other threads submit on behalf of the main thread."""
     # A variable that held this frame would form a cycle, and keep the arguments of the call alive.
     main = threading.main_thread()
-    tops = (
-        sys._getframe(1),
-        None if threading.current_thread() is main else sys._current_frames().get(main.ident or 0),
-    )
-    frames = (frame for top in tops if top for frame, _ in traceback.walk_stack(top))
+    frames = [frame for frame, _ in traceback.walk_stack(sys._getframe(1))]
+    if threading.current_thread() is not main and (top := sys._current_frames().get(main.ident or 0)):
+        frames += [frame for frame, _ in traceback.walk_stack(top)]
     own = (it for it in frames if _is_own(_definitions.name_of(it.f_globals), it.f_code.co_filename))
     return list(dict.fromkeys(own))[::-1]
 
@@ -177,10 +190,11 @@ def _own_frames() -> list[FrameType]:
 def _message(found: Sequence[_Statement]) -> str:
     libraries = ", ".join(dict.fromkeys(it.target.partition(".")[0] for it in found))
     lines = [f"\n  {PurePath(it.file).name}, line {it.line}: {it.text}" for it in found[:_MAX_LISTED]]
-    more = f"\n  and {len(found) - _MAX_LISTED} more" if len(found) > _MAX_LISTED else ""
+    if len(found) > _MAX_LISTED:
+        lines.append(f"\n  and {len(found) - _MAX_LISTED} more")
     return (
         f"Your program configures {libraries} with statements that do not run on devices. "
-        f"If your calls depend on them, put them in a function and pass it as initializer=:{''.join(lines)}{more}"
+        f"If your calls depend on them, put them in a function and pass it as initializer=:{''.join(lines)}"
     )
 
 
@@ -197,8 +211,11 @@ class _Names:
         match node:
             case ast.Import(names=names):
                 for it in names:
-                    top = it.name.partition(".")[0]
-                    self._bind(it.asname or top, it.name if it.asname else top)
+                    if it.asname:
+                        self._bind(it.asname, it.name)
+                    else:
+                        top = it.name.partition(".")[0]
+                        self._bind(top, top)
             case ast.ImportFrom(module=str(module), names=names, level=0):
                 for it in names:
                     self._bind(it.asname or it.name, f"{module}.{it.name}")
@@ -215,29 +232,39 @@ class _Names:
         """Returns the dotted name, without calls and subscripts: `getcontext().prec` is `decimal.getcontext.prec`."""
         match node:
             case ast.Attribute(value=inner, attr=name):
-                before = self.dotted(inner)
-                return f"{before}.{name}" if before else _exported(self.own(node))
-            case ast.Subscript(value=inner) | ast.Call(func=inner):
-                before = self.dotted(inner)
-                is_instance = before and isinstance(node, ast.Call) and isinstance(_resolved(before), type)
-                return None if is_instance else before
+                if before := self.dotted(inner):
+                    return f"{before}.{name}"
+                return _exported(self.own(node))
+            case ast.Subscript(value=inner):
+                return self.dotted(inner)
+            case ast.Call(func=inner):
+                callee = self.dotted(inner)
+                if callee and isinstance(_resolved(callee), type):  # A new instance is no state of the library.
+                    return None
+                return callee
+            case ast.Name(id=name) if name in self.aliases:
+                return self.aliases[name]
             case ast.Name(id=name):
-                return self.aliases[name] if name in self.aliases else _exported(self.namespace.get(name))
+                return _exported(self.namespace.get(name))
         return None
 
     def own(self, node: ast.AST) -> Any:
         """The value of a global, or of a global of one of the caller's modules."""
-        if isinstance(node, ast.Attribute):
-            module = self.own(node.value)
-            return vars(module).get(node.attr) if type(module) is ModuleType else None
-        return self.namespace.get(node.id) if isinstance(node, ast.Name) else None
+        match node:
+            case ast.Name(id=name):
+                return self.namespace.get(name)
+            case ast.Attribute(value=inner, attr=name) if type(module := self.own(inner)) is ModuleType:
+                return vars(module).get(name)
+        return None
 
 
 def _exported(value: Any) -> str | None:
     """The dotted name of a library's module, function, class or global object."""
     kind: type = type(value)  # `isinstance` would run the code of a proxy.
     if issubclass(kind, ModuleType):
-        return None if _definitions.is_own_module(value) else str(value.__name__)
+        if _definitions.is_own_module(value):
+            return None
+        return str(value.__name__)
     if found := _libraries.globals_of_type(kind).get(id(value)):
         return f"{found[0]}.{found[1]}"
     if issubclass(kind, (type, FunctionType, types.BuiltinFunctionType)) or (
@@ -245,7 +272,8 @@ def _exported(value: Any) -> str | None:
     ):
         module = str(value.__module__ or type(getattr(value, "__self__", None)).__module__)
         is_exported = getattr(sys.modules.get(module), value.__name__, None) is value
-        return f"{module}.{value.__name__}" if is_exported and not _modules.is_own(module) else None
+        if is_exported and not _modules.is_own(module):
+            return f"{module}.{value.__name__}"
     return None
 
 
@@ -256,9 +284,10 @@ def _resolved(dotted: str) -> Any:
     for name in path:
         if isinstance(found, FunctionType) and name not in vars(found):
             return None
-        is_computed = isinstance(inspect.getattr_static(found, name, None), property)
+        if isinstance(inspect.getattr_static(found, name, None), property):
+            return None
         try:
-            found = None if is_computed else getattr(found, name, None)
+            found = getattr(found, name, None)
         except Exception:
             return None
     return found
@@ -285,18 +314,22 @@ class _Scanner(_Names):
             return self.of_file(code.co_filename, lines, frame.f_lineno)
         with contextlib.suppress(SyntaxError, ValueError):
             if node := _source.node_of(code, lines, is_certain=True):
-                return self._of_function(node, self.namespace, code.co_filename, frame.f_lineno, {})
+                return self.of_function(node, self.namespace, code.co_filename, frame.f_lineno, {})
         return []
 
-    def _of_function(
+    def of_function(
         self, node: ast.AST, namespace: Mapping[str, Any], file: str, until: int | None, given: Mapping[str, str]
     ) -> list[_Statement]:
         """Scans a function's body. `given` maps parameters to the dotted names of their library objects."""
+        if not isinstance(node, ast.FunctionDef):
+            return []
         inner = _Scanner(namespace)
         inner._followed = self._followed
-        inner.aliases = (self.aliases if namespace is self.namespace else {}) | dict.fromkeys(_names.variables_of(node))
+        if namespace is self.namespace:
+            inner.aliases.update(self.aliases)
+        inner.aliases.update(dict.fromkeys(_names.variables_of(node)))
         inner.aliases.update(given)
-        return list(inner._scan(node.body, file, until)) if isinstance(node, ast.FunctionDef) else []
+        return list(inner._scan(node.body, file, until))
 
     def _scan(
         self, body: Iterable[ast.AST], file: str, until: int | None, *, is_in_loop: bool = False
@@ -308,31 +341,30 @@ class _Scanner(_Names):
             is_running = until is not None and getattr(node, "lineno", 0) <= until <= getattr(node, "end_lineno", 0)
             for target, culprit in self._targets(node, until):
                 if not _IRRELEVANT.match(target):
-                    is_decorator = culprit in getattr(node, "decorator_list", ())
-                    text = "@" * is_decorator + ast.unparse(culprit).partition("\n")[0]
-                    shown = text if len(text) <= _MAX_TEXT else f"{text[:_MAX_TEXT]}…"
-                    decorated = getattr(node, "lineno", 0) if is_decorator else 0
-                    yield _Statement(target, file, culprit.lineno, shown, _keys(culprit, target), decorated)
+                    yield _statement(target, file, node, culprit)
             self.note(node)
             if isinstance(node, ast.Expr | ast.Assign):
                 if is_in_loop or not is_running:  # A running function is scanned with its frame.
                     yield from self._called(node.value)
             elif isinstance(node, ast.If):
-                branches = self._branches(node, None if is_in_loop else until)
+                branches = self._branches(node, until, is_in_loop=is_in_loop)
                 yield from self._scan(branches, file, until, is_in_loop=is_in_loop)
             elif not isinstance(node, _Scope):
                 inner = (it for it in ast.iter_child_nodes(node) if isinstance(it, ast.stmt | ast.match_case))
                 is_loop = is_running and isinstance(node, ast.For | ast.While)
                 yield from self._scan(inner, file, until, is_in_loop=is_in_loop or is_loop)
 
-    def _branches(self, node: ast.If, until: int | None) -> list[ast.stmt]:
+    def _branches(self, node: ast.If, until: int | None, *, is_in_loop: bool) -> list[ast.stmt]:
         """The statements that may have run. Only conditions that cannot have changed since are evaluated."""
-        if until and node.orelse and node.orelse[0].lineno <= until <= (node.end_lineno or 0):
+        is_in_else = until and node.orelse and node.orelse[0].lineno <= until <= (node.end_lineno or 0)
+        if is_in_else and not is_in_loop:
             return node.orelse
         test = ast.unparse(node.test)
         if test in ("__name__ == '__main__'", "'__main__' == __name__"):
             return node.body if self.namespace.get("__name__") == "__main__" else node.orelse
-        return node.orelse if test in ("False", "TYPE_CHECKING", "typing.TYPE_CHECKING") else node.body + node.orelse
+        if test in ("False", "TYPE_CHECKING", "typing.TYPE_CHECKING"):
+            return node.orelse
+        return node.body + node.orelse
 
     def _called(self, node: ast.expr) -> list[_Statement]:
         if not isinstance(node, ast.Call) or type(function := self.own(node.func)) is not FunctionType:
@@ -351,7 +383,7 @@ class _Scanner(_Names):
             definition = _source.of_function(function)
         except CannotTravel:
             return []
-        return self._of_function(definition.node, function.__globals__, definition.file, None, given)
+        return self.of_function(definition.node, function.__globals__, definition.file, None, given)
 
     def _targets(self, node: ast.AST, until: int | None) -> Iterator[tuple[str, ast.stmt | ast.expr]]:
         """The dotted names that a statement changes or configures, with the code to show."""
@@ -377,7 +409,9 @@ class _Scanner(_Names):
         target = self.dotted(call.func)
         if target and "patch" in target.split(".") and call.args:
             patched = call.args[0]
-            return str(patched.value) if isinstance(patched, ast.Constant) else self.dotted(patched)
+            if isinstance(patched, ast.Constant):
+                return str(patched.value)
+            return self.dotted(patched)
         return target
 
     def _configuring(self, callee: ast.expr, *, is_discarded: bool) -> str | None:
@@ -388,7 +422,19 @@ class _Scanner(_Names):
         # The method of a result, as in `read_csv(path).set_index("id")`, acts on that result.
         if isinstance(callee, ast.Attribute) and not _names.path_of(callee) and not _GETTER.search(owner):
             return None
-        return target if _effects.configures(name, _resolved(target), is_discarded=is_discarded) else None
+        if not _effects.configures(name, _resolved(target), is_discarded=is_discarded):
+            return None
+        return target
+
+
+def _statement(target: str, file: str, node: ast.AST, culprit: ast.stmt | ast.expr) -> _Statement:
+    """Describes the code `culprit`, which is the statement `node` or a part of it."""
+    text, decorated = ast.unparse(culprit).partition("\n")[0], 0
+    if isinstance(node, ast.FunctionDef | ast.ClassDef) and culprit in node.decorator_list:
+        text, decorated = f"@{text}", node.lineno
+    if len(text) > _MAX_TEXT:
+        text = f"{text[:_MAX_TEXT]}…"
+    return _Statement(target, file, culprit.lineno, text, _keys(culprit, target), decorated)
 
 
 def _assigned(names: _Names, node: ast.AST) -> Iterator[str]:
@@ -396,11 +442,13 @@ def _assigned(names: _Names, node: ast.AST) -> Iterator[str]:
     targets: list[ast.expr] = []
     match node:
         case ast.Assign(targets=some) | ast.Delete(targets=some):
-            targets = [inner for it in some for inner in (it.elts if isinstance(it, ast.Tuple) else [it])]
+            targets = [inner for it in some for inner in _names.elements_of(it)]
         case ast.AugAssign(target=one) | ast.AnnAssign(target=one, value=ast.expr()):
             targets = [one]
-        case ast.Expr(ast.Call(func=ast.Name(id="setattr" | "delattr"), args=[owner, name, *_])):
-            targets = [ast.Attribute(owner, str(name.value) if isinstance(name, ast.Constant) else "*")]
+        case ast.Expr(ast.Call(func=ast.Name(id="setattr" | "delattr"), args=[owner, ast.Constant(name), *_])):
+            targets = [ast.Attribute(owner, str(name))]
+        case ast.Expr(ast.Call(func=ast.Name(id="setattr" | "delattr"), args=[owner, _, *_])):
+            targets = [ast.Attribute(owner, _ANY_KEY)]
     for it in targets:
         if isinstance(it, ast.Attribute | ast.Subscript) and names.dotted(it.value) and (target := names.dotted(it)):
             yield target
@@ -422,9 +470,14 @@ def _keys(node: ast.AST, target: str, variables: Collection[str] = ()) -> frozen
         case ast.Expr(ast.Call() as call) | ast.Assign(value=ast.Call() as call) | (ast.Call() as call):
             if not name.endswith("seed") and ast.unparse(call.func) not in ("setattr", "delattr"):
                 options = [*map(str, range(len(call.args))), *(it.arg or _ANY_KEY for it in call.keywords)] or [""]
-                entry = call.args[0] if call.args and (len(options) > 1 or _ADDS.search(name)) else None
-    is_computed = entry and not _names.loaded_in(entry).isdisjoint(variables)
-    text = _ANY_KEY if is_computed else ast.unparse(entry) if entry else ""
+                if call.args and (len(options) > 1 or _ADDS.search(name)):
+                    entry = call.args[0]
+    if entry is None:
+        text = ""
+    elif _names.loaded_in(entry).isdisjoint(variables):
+        text = ast.unparse(entry)
+    else:
+        text = _ANY_KEY
     return frozenset((text, it) for it in options)
 
 
@@ -437,27 +490,36 @@ class _Sent:
         #: The keys that the code sets whenever it runs, by their target.
         self._changed: dict[str, set[tuple[str, str]]] = {}
         self._decorated: set[tuple[str, int]] = set()
-        for definition, namespace in (it for part in parts for it in part.code):
-            names = _Names(namespace)
-            nodes = list(ast.walk(definition.node))
-            if not definition.is_decorated:
-                skipped = {it for outer in getattr(definition.node, "decorator_list", ()) for it in ast.walk(outer)}
-                nodes = [it for it in nodes if it not in skipped]
-            for node in nodes:
-                names.note(node)
-            self._used.update(names.dotted(it) or "" for it in nodes)
-            conditional = {inner for it in nodes if isinstance(it, _Branching) for inner in ast.walk(it)}
-            for node in (it for it in nodes if it not in conditional and not isinstance(it, ast.AugAssign)):
-                for target in [names.dotted(node.func) or ""] if isinstance(node, ast.Call) else _assigned(names, node):
-                    keys = _keys(node, target, _names.variables_of(definition.node))
-                    self._changed.setdefault(target, set()).update(keys)
-            if definition.is_decorated:
-                self._decorated.add((definition.file, definition.node.lineno))  # type: ignore[attr-defined]
+        for part in parts:
+            for definition, namespace in part.code:
+                self._add(definition, namespace)
         # An initializer such as `random.seed` has no source to look at.
         self._initialized = {it.partition(".")[0] for part in parts[1:] if not part.code for it in part.needs.imports}
         self._packages |= {it.partition(".")[0] for it in self._used if it}
         self._installed = {it for it in self._packages if not _modules.is_of_python(it)}
         self._text = "".join(it.text for it, _ in parts[0].code)
+
+    def _add(self, definition: Definition, namespace: Mapping[str, Any]) -> None:
+        names = _Names(namespace)
+        nodes = list(ast.walk(definition.node))
+        if definition.is_decorated:
+            self._decorated.add((definition.file, definition.node.lineno))  # type: ignore[attr-defined]
+        else:
+            skipped = {it for outer in getattr(definition.node, "decorator_list", ()) for it in ast.walk(outer)}
+            nodes = [it for it in nodes if it not in skipped]
+        for node in nodes:
+            names.note(node)
+        self._used.update(names.dotted(it) or "" for it in nodes)
+        conditional = {inner for it in nodes if isinstance(it, _Branching) for inner in ast.walk(it)}
+        for node in nodes:
+            if node in conditional or isinstance(node, ast.AugAssign):
+                continue
+            targets = list(_assigned(names, node))
+            if isinstance(node, ast.Call):
+                targets.append(names.dotted(node.func) or "")
+            for target in targets:
+                keys = _keys(node, target, _names.variables_of(definition.node))
+                self._changed.setdefault(target, set()).update(keys)
 
     def is_affected(self, statement: _Statement) -> bool:
         """Whether the code uses what the statement configures."""
