@@ -241,7 +241,7 @@ def test_failing_call_spares_the_others_of_its_item(tmp_path: Path) -> None:
 def test_imports_are_at_the_top_level_of_the_program() -> None:
     imports = packed(lambda: os.fspath(re.escape("a"))).needs.imports
     assert {"os", "re"} <= imports
-    assert f"\nfor name in {sorted(imports)}:" in program(frozenset(imports))
+    assert f"\n_environment.import_with({{}}, {sorted(imports)})" in program(frozenset(imports))
 
 
 LOG = open(__file__)  # noqa: SIM115, PTH123
