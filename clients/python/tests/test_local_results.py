@@ -187,10 +187,63 @@ def test_observed_process_can_pickle_the_functions_that_are_wrapped():
     code = """if True:
         import os, pickle
         from cluster_client._cache import _observer
-        _observer.observe_all()
+        _observer.observe()
         assert pickle.loads(pickle.dumps([open, os.stat, os.open])) == [open, os.stat, os.open]
     """
     subprocess.run([sys.executable, "-c", code], check=True)
+
+
+def test_main_process_has_no_audit_hook_and_its_wrapped_functions_behave_as_before(directory):
+    definitions = """
+        import pickle, traceback
+        from os import mkdir
+
+        hooks = []
+        sys.addaudithook(lambda event, _: event == "sys.addaudithook" and hooks.append(event))
+        FUNCTIONS = [open, mkdir]
+
+        def names():
+            return [it.__name__ for it in FUNCTIONS]
+    """
+    body = """
+        from cluster_client import ClusterExecutor
+        with ClusterExecutor(hybrid=True, resume=True), ClusterExecutor() as devices:
+            FUNCTIONS += [open, os.mkdir]
+            print(hooks, devices.submit(names).result(), pickle.loads(pickle.dumps(FUNCTIONS)) == FUNCTIONS)
+        try:
+            open("missing")
+        except OSError as error:
+            print(len(traceback.extract_tb(error.__traceback__)) if sys.version_info >= (3, 11) else 1)
+    """
+    assert run(directory, body, definitions=definitions)[0] == [f"[] {['open', 'mkdir'] * 2} True", "1"]
+
+
+@pytest.mark.parametrize(("work", "notes"), [("sum(map(id, [0] * 3_000_000))", 1), ("sum(range(3_000_000))", 0)])
+def test_run_names_no_keep_if_observing_costs_much(directory, work, notes):
+    body = "with multiprocessing.Pool(2) as pool: pool.map(work, range(2))"
+    _, messages = run(directory, body, "--hybrid", definitions=f"def work(_): return {work}")
+    assert messages.count("--no-keep") == notes, messages
+
+
+def test_reason_names_the_variable_that_a_listing_of_the_environment_would_show(directory, monkeypatch):
+    definitions = "def count(_): return time.sleep(0.06) or len(os.environ.copy()), os.getenv('TMUX_PANE')"
+    body = "with multiprocessing.Pool(1) as pool: pool.map(count, [0])"
+    resume(directory, body, definitions)
+    monkeypatch.setenv("WT_SESSION", "another")
+    assert resume(directory, body, definitions)[1] == 1
+    for name in "WT_SIZE", "TMUX_PANE":
+        monkeypatch.setenv(name, "another")
+        _, reused, messages = resume(directory, body, definitions)
+        assert reused == 0 and f"the variable {name} has changed" in messages
+
+
+def test_records_of_an_earlier_format_are_not_reused(directory):
+    """Those of format 2 may lack inputs, so nothing in them shows that they are stale."""
+    body = "with multiprocessing.Pool(1) as pool: pool.apply(pause)"
+    earlier = "from cluster_client._cache import _inputs\n_inputs.RECORD_FORMAT = 2"
+    assert [resume(directory, body, earlier)[1] for _ in range(2)] == [0, 1]
+    _, reused, messages = resume(directory, body, "")
+    assert reused == 0 and "the version of cluster-client has changed" in messages
 
 
 def test_local_process_imports_only_a_small_part_of_the_client():

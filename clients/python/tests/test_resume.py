@@ -516,7 +516,7 @@ def test_damaged_entry_costs_one_result_once(project, damage):
     assert [run(project, draws([1, 2, 3]), "--resume")[1][:13] for _ in range(2)] == ["Reused 2 of 3", "Reused 3 of 3"]
 
 
-@pytest.mark.parametrize("release", ["3b9cbd2", "1792720"])
+@pytest.mark.parametrize("release", ["3b9cbd2", "1792720", "03b54c8"])
 def test_released_store_keeps_its_results_and_the_run_says_why_it_computes(project, release):
     with tarfile.open(Path(__file__).with_name(f"resume-{release}.tar.gz")) as archive:
         files = {Path(it.name).name: archive.extractfile(it).read() for it in archive if it.isfile()}

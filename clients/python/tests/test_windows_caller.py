@@ -274,11 +274,11 @@ def test_resuming_observes_the_functions_that_are_compiled_on_windows():
         import _winapi, contextlib, glob, os, sys
         sys.path.append({str(Path(_modules.__file__).parents[2])!r})
         from cluster_client._cache import _accesses, _observer
-        _observer.observe_all()
+        _observer.observe()
         glob.glob("missing")
         with contextlib.suppress(TypeError):  # Wine 8 lacks the function, so it must not get as far as copying.
             _winapi.CopyFile2("source", "target", None)
-        print(*map(os.path.basename, [*(path for _, path in _accesses.reads), *_accesses.writes]))
+        print(*dict.fromkeys(os.path.basename(it.path) for it in _accesses.take_log() if hasattr(it, "path")))
     """
     assert subprocess.check_output([sys.executable, "-Sc", code], text=True).split() == ["missing", "source", "target"]
 

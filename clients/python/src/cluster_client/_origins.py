@@ -23,6 +23,9 @@ _RUNTIME_PACKAGES = ("cluster_client", "pyodide", "_pyodide")
 #: A device must not examine files, because it would ask the caller for them. All its packages are in one place.
 _IS_DEVICE = str(sys.platform) == "emscripten"
 
+#: The last known modification time of each directory that may have packages.
+_changed_at: dict[str, int] = {}
+
 
 def is_own_namespace(namespace: Mapping[str, Any]) -> bool:
     """Whether these are the globals of the program's own code, and not of a library."""
@@ -47,12 +50,15 @@ def is_library_path(path: str) -> bool:
     # Resolving a path is slow, so the many modules of a library share the work for their directory.
     directory, name = os.path.split(path)
     if os.path.islink(path) or name in (os.curdir, os.pardir):
-        return is_in_library(os.path.realpath(path))
-    return is_in_library(os.path.join(_real_directory(directory), name))
+        return is_in_library(os.path.realpath(path), looks_again=True)
+    return is_in_library(os.path.join(_real_directory(directory), name), looks_again=True)
 
 
-def is_in_library(path: str) -> bool:
-    """Like `is_library_path` for a normalised absolute path, whose links are not followed."""
+def is_in_library(path: str, *, looks_again: bool = False) -> bool:
+    """Like `is_library_path` for a normalised absolute path, whose links are not followed.
+
+    `looks_again` finds what was installed since the last time, at the cost of listing directories that have changed.
+    """
     inside = _as_prefix(path)
     if inside.startswith(_LIBRARY_PREFIXES):
         return True
@@ -60,7 +66,7 @@ def is_in_library(path: str) -> bool:
     # an environment with links into the package directories of others.
     searched = _search_prefixes(*sys.path)
     roots = (it for it in _parents(inside) if it in searched or _is_package_directory(it))
-    return any(_is_recorded(inside, root) for root in roots)
+    return any(_is_recorded(inside, root, looks_again) for root in roots)
 
 
 def _library_prefixes() -> tuple[str, ...]:
@@ -108,18 +114,19 @@ def _parents(prefix: str) -> Iterator[str]:
         yield prefix
 
 
-def _is_recorded(prefix: str, root: str) -> bool:
-    try:
-        changed_at = os.stat(root).st_mtime_ns
-    except OSError:
-        return False
+def _is_recorded(prefix: str, root: str, looks_again: bool) -> bool:
+    if looks_again or root not in _changed_at:
+        try:
+            _changed_at[root] = os.stat(root).st_mtime_ns
+        except (OSError, ValueError):
+            return False
     relative = prefix.removeprefix(root)
-    files, packages = _records(root, changed_at)
+    files, packages = _records(root, _changed_at[root])
     return relative in files or relative.partition(os.sep)[0].removesuffix(".py") in packages
 
 
 @functools.lru_cache(maxsize=64)
-def _records(root: str, _changed_at: int) -> tuple[set[str], set[str]]:
+def _records(root: str, _time: int) -> tuple[set[str], set[str]]:
     """Returns what installers have put into a directory: files with their parents, and whole top-level packages."""
     names = []
     with contextlib.suppress(OSError):

@@ -7,6 +7,8 @@ which describe the place that computed it, and which the run that reuses it must
 A `Lookup` finds stored results, and makes an `Entry` for the other calls. Execution knows that only as a `Listener`.
 
 A device has only the inputs that were sent. A local process can read anything, so it also writes a `Record` of the
-inputs that its calls were seen to use (`_observer`, `_recorder`, `_dependencies`), which a later run compares
-(`_validation`). For inputs that nothing shows, that run reports the project's changed files (`_project`, `_journal`).
+inputs that its calls were seen to use. `_observer` fills an ordered log (`_accesses`), from which a pure function
+derives inputs and outputs (`_usage`). `_dependencies` adds what the process may hold from earlier calls, `_recorder`
+writes the record, and a later run compares it (`_validation`). For inputs that nothing shows, that run reports the
+project's changed files (`_project`, `_journal`).
 """

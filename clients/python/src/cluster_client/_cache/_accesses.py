@@ -1,119 +1,95 @@
-"""The files, environment variables and programs that this process has used. `_observer.py` reports them here."""
+"""The ordered log of this process's accesses, each with the facts that held at its moment.
+
+`_observer.py` reports the accesses, and `_usage.py` decides what they mean.
+"""
 
 from __future__ import annotations
 
 import os
-import re
 import sys
-import threading
 import time
-from types import CodeType, FrameType
+from collections.abc import Hashable, Iterable, Iterator
+from types import FrameType
 
-from .._origins import is_library_path, is_own_namespace
+from .._origins import is_own_namespace
 from . import _journal
-from ._versions import CONTENT, EXAMINED, NAMES, SOURCE, STAMP, Access, version_of
+from ._paths import forget_links, paths_of
+from ._usage import EnvironmentRead, Event, Move, Read, Target, VariableRead, Write
+from ._versions import EXAMINED, LINK, SOURCE, STAMP, version_of
 
 #: The kinds of input that cannot be observed. They are stored in records, so they must keep their spelling.
 PROGRAM = "program"
 NETWORK = "network"
 SHARED_MEMORY = "shared-memory"
 
-_IGNORED = re.compile(r"^/(dev/(?!shm)|proc/|sys/)|__pycache__|joblib_memmapping")
-_MAX_PATH_CHARACTERS = 4096
-#: Variables that differ from one terminal to the next. They count only if code reads them by name.
-_OF_SESSION = re.compile(r"_$|(OLD)?PWD|SHLVL|STY|(SSH|XDG|TERM|TMUX|DBUS|GNOME|VSCODE|WINDOW|WT_|SLURM|CLUSTER_)")
-_OBSERVER = re.compile(rf"{re.escape(__package__)}\._(accesses|observer|loaded_code)")
-_INTERMEDIARY = re.compile(rf"{_OBSERVER.pattern}|os$|_?collections|pathlib|runpy")
+_OBSERVER_MODULES = frozenset(
+    f"{__package__}._{it}" for it in ("accesses", "observer", "loaded_code", "overhead", "wrappers")
+)
+#: The packages that access files and variables only on behalf of their caller.
+_INTERMEDIARIES = frozenset(("os", "genericpath", "pathlib", "runpy", "collections", "_collections_abc"))
+#: The functions of those packages that tell no more than whether a path exists, and of which type it is.
+_TESTS = frozenset(("exists", "lexists", "isdir", "isfile", "islink", "is_dir", "is_file", "is_symlink", "samefile"))
 #: A call may look at a whole dataset without reading it. So examined files are hashed up to this many bytes, and this
 #: many more for each second. The others are identified by their stamps, which also change with their content.
 _EXAMINED_BYTES = 64 << 20
 _EXAMINED_BYTES_PER_SECOND = 20 << 20
 
-#: The version that each input had when it was first read.
-reads: dict[Access, object] = {}
-#: The size of each output before it was appended to, or None if it was written in another way.
-writes: dict[str, int | None] = {}
-variables: set[str] = set()
-#: Those of the variables that the program's own code has read first.
-own_variables: set[str] = set()
-#: The inputs that cannot be observed, each with its kind and, for a program, its name.
-unchecked: set[Access] = set()
-#: Strings that may name the files of other programs.
-named: set[str] = set()
-
-#: The code that has gone through all variables. Libraries do so to pass them on, or to find their own.
-_listers: set[CodeType] = set()
+_log: list[Event] = []
+#: Identifies the events whose repetition would tell nothing new.
+_logged: set[Hashable] = set()
+#: The very objects that the latest listing of the environment has given as names, by their ids.
+_listed_names: dict[int, object] = {}
 _began = time.monotonic()
 _examined_bytes = 0
 
 
-class _Pause(threading.local):
-    """Hides this thread's accesses within a `with` block."""
-
-    depth = 0
-
-    def __enter__(self) -> None:
-        self.depth += 1
-
-    def __exit__(self, *_: object) -> None:
-        self.depth -= 1
+def take_log() -> list[Event]:
+    """Returns the accesses since this was last called."""
+    _logged.clear()
+    forget_links()
+    taken = _log.copy()
+    del _log[: len(taken)]  # Another thread may just have added one.
+    return taken
 
 
-paused = _Pause()
+def add(event: Event) -> None:
+    if _is_new(type(event), *event):
+        _log.append(event)
 
 
-def path_of(name: object) -> str | None:
-    """Returns the absolute path that a value names, or None if it is no path or belongs to the installation."""
+def _is_new(*key: object) -> bool:
+    if key in _logged:
+        return False
+    _logged.add(key)
+    return True
+
+
+def _used_paths(name: object, *, follows_link: bool) -> tuple[str, ...]:
+    paths = paths_of(name, follows_link=follows_link)
+    for resolved in paths[1:]:
+        add(Target(resolved))
+    return paths
+
+
+def note_read(kind: str, name: object, *, is_check: bool = False) -> None:
+    for path in _used_paths(name, follows_link=kind != LINK):
+        if _is_new(Read, kind, path, is_check):
+            _log.append(Read(kind, path, _version(kind, path), is_check))
+
+
+def note_file(kind: str, name: object, *, is_check: bool = False) -> None:
+    """Like `note_read`, for an access that may only be a library's look at the program's code."""
     if not isinstance(name, str | bytes | os.PathLike):
-        return None
-    text = os.fsdecode(name)
-    if len(text) > _MAX_PATH_CHARACTERS:
-        return None
-    path = os.path.abspath(text)
-    if _IGNORED.search(path) or is_library_path(path):
-        return None
-    return path
-
-
-def _used_path(name: object) -> str | None:
-    """Like `path_of`, and makes the working directory an input if the path is relative."""
-    path = path_of(name)
-    if path and not os.path.isabs(name):  # type: ignore[arg-type]
-        variables.add(".")
-    return path
-
-
-def note_read(kind: str, name: object) -> None:
-    path = _used_path(name)
-    if path is None:
         return
-    if path in writes and writes[path] is None:  # The call reads what it has written itself.
-        return
-    if path.endswith(".py") and (kind == EXAMINED or not is_own_namespace(caller().f_globals)):
+    if os.fsdecode(name).endswith(".py") and (kind == EXAMINED or not is_by_program()):
         kind = SOURCE
-    _add_read(kind, path)
+    note_read(kind, name, is_check=is_check)
 
 
-def note_executed(name: str) -> None:
-    """Notes a source file that was run without being imported."""
-    path = _used_path(name)
-    if path and path not in writes:
-        _add_read(CONTENT, path)
-
-
-def _add_read(kind: str, path: str) -> None:
-    if (kind, path) in reads or (kind == EXAMINED and (CONTENT, path) in reads):
-        return
-    if kind == CONTENT:
-        reads.pop((EXAMINED, path), None)
-    if kind == EXAMINED:
-        reads[kind, path] = _examined_version(path)
-    else:
-        reads[kind, path] = version_of(kind, path)
-
-
-def _examined_version(path: str) -> object:
+def _version(kind: str, path: str) -> object:
     global _examined_bytes
+    if kind != EXAMINED:
+        return version_of(kind, path)
     stamp = version_of(STAMP, path)
     if not isinstance(stamp, tuple):
         return stamp
@@ -125,22 +101,36 @@ def _examined_version(path: str) -> object:
     return version
 
 
-def note_write(name: object, *, appends: bool = False) -> None:
-    path = _used_path(name)
-    if path is None:
-        return
-    _journal.note_written(path)
-    reads.pop((EXAMINED, path), None)  # Code often checks that its output is still missing.
-    if not appends:
-        writes[path] = None
-    elif path not in writes:
-        writes[path] = size_of(path)
+def note_write(name: object, *, can_create: bool, follows_link: bool = True, appends: bool = False) -> None:
+    for path in _used_paths(name, follows_link=follows_link):
+        _journal.note_written(path)
+        creates = can_create and not os.path.lexists(path)
+        if not _is_new(Write, path, creates, appends):
+            continue
+        if appends:
+            _log.append(Write(path, creates, size_of(path)))
+        else:
+            _log.append(Write(path, creates))
 
 
-def note_removed_directory(name: object) -> None:
-    """Removing a tree lists it, which does not make its old content an input."""
-    note_write(name)
-    reads.pop((NAMES, path_of(name) or ""), None)
+def note_entry(name: object, *, can_create: bool) -> None:
+    """Notes an operation on a directory's entry itself, which may be a link."""
+    note_write(name, can_create=can_create, follows_link=False)
+
+
+def note_move(source: object, target: object, *, removes_source: bool) -> None:
+    if removes_source:
+        note_entry(source, can_create=False)
+    note_entry(target, can_create=True)
+    for resolved_source in paths_of(source, follows_link=not removes_source)[-1:]:
+        _log.extend(Move(resolved_source, it) for it in paths_of(target, follows_link=False))
+    note_changed_links()
+
+
+def note_changed_links() -> None:
+    """A name that was already used may now stand for another file."""
+    _logged.clear()
+    forget_links()
 
 
 def size_of(path: str) -> int:
@@ -151,35 +141,45 @@ def size_of(path: str) -> int:
 
 
 def note_variable(name: str | bytes) -> None:
-    if name in variables:
+    """Copying the environment looks up each name that the listing has given, which is not a read by name."""
+    if _listed_names.get(id(name)) is name or not _is_new(VariableRead, os.fsdecode(name)):
         return
     name = os.fsdecode(name)
-    frame = caller()
-    is_listed = frame.f_code in _listers
-    is_read_by_program = is_own_namespace(frame.f_globals)
-    if is_listed and (not is_read_by_program or _OF_SESSION.match(name)):
-        return
-    variables.add(name.upper() if os.name == "nt" else name)
-    if is_read_by_program and not is_listed:
-        own_variables.add(name)
+    if os.name == "nt":
+        name = name.upper()
+    _log.append(VariableRead(name, is_by_program()))
 
 
-def note_listed_variables() -> None:
-    _listers.add(caller().f_code)
+def note_listed_variables(names: Iterable[object]) -> None:
+    global _listed_names
+    _listed_names = {id(it): it for it in names}
+    add(EnvironmentRead())
 
 
-def caller() -> FrameType:
-    """Returns the frame of the program or library on whose behalf the access that is being noted was made."""
-    return _first_frame_outside(_INTERMEDIARY)
+def is_by_program() -> bool:
+    """Whether the access that is being noted was made on behalf of the program's own code."""
+    return is_own_namespace([*_callers()][-1].f_globals)
+
+
+def is_status_unseen() -> bool:
+    """Whether the result of the `os.stat` that is being noted stays within a library, or within a test of the path."""
+    *intermediaries, caller = _callers()
+    return any(it.f_code.co_name in _TESTS for it in intermediaries) or not is_own_namespace(caller.f_globals)
 
 
 def direct_caller() -> FrameType:
     """Returns the frame that has made the access that is being noted."""
-    return _first_frame_outside(_OBSERVER)
+    return next(_callers())
 
 
-def _first_frame_outside(modules: re.Pattern[str]) -> FrameType:
+def _callers() -> Iterator[FrameType]:
+    """Yields the frames from the direct caller to the first that is no intermediary."""
     frame = sys._getframe()
-    while frame.f_back and modules.match(str(frame.f_globals.get("__name__"))):
+    while frame.f_back:
+        module = str(frame.f_globals.get("__name__"))
+        if module not in _OBSERVER_MODULES:
+            if module.partition(".")[0] not in _INTERMEDIARIES:
+                break
+            yield frame
         frame = frame.f_back
-    return frame
+    yield frame

@@ -20,7 +20,7 @@ from .._packages._resolver import Offer
 from .._pickling._statements import Statements
 from .._support._display import write_line
 from .._transport._api import ApiClient
-from . import _journal, _loaded_code, _observer
+from . import _journal, _loaded_code, _overhead, _script_writes
 from ._fingerprint import Fingerprint, fingerprint_of
 from ._inputs import Scope, describe_part, digest_of
 from ._journal import Journal
@@ -95,6 +95,15 @@ def _note_not_kept(function: str, reason: str, seconds: float) -> None:
         write_line(f"note: results of {function} are not kept for resuming. Reason: {reason}")
 
 
+def _note_overhead(min_seconds: float) -> None:
+    if _is_forked:
+        return
+    with _lock:
+        note = _overhead.note(min_seconds)
+    if note:
+        write_line(note)
+
+
 def _collect(store: Store) -> None:
     for problem in store.collect():
         _note_not_kept(*problem)
@@ -104,6 +113,7 @@ def _keep_collecting(store: Store) -> None:
     while True:
         _collect(store)
         _journal.mark_alive()
+        _note_overhead(_overhead.NOTED_SECONDS_DURING_RUN)
         time.sleep(_COLLECT_SECONDS)
 
 
@@ -149,7 +159,8 @@ class ResultCache:
         """Starts the journal of the files that this run writes."""
         if self.journal is None:
             self.journal = _journal.begin(str(self.store.directory), self._program_path, self._roots)
-            _observer.observe_writes()
+            _script_writes.observe()
+            atexit.register(_note_overhead, _overhead.NOTED_SECONDS_AT_END)
         return self.journal
 
     def remember_offer(self, server: str, offer: Offer) -> None:

@@ -2,23 +2,29 @@
 
 from __future__ import annotations
 
+import functools
 import os
 import pickle
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 from .._device._state import Watch
-from . import _accesses, _globals, _journal, _loaded_code
-from ._accesses import path_of
+from . import _globals, _journal, _loaded_code
+from ._accesses import size_of
 from ._generators import States
+from ._paths import paths_of
 from ._record import Instructions
+from ._usage import Usage
+from ._variables import listing_of
 from ._versions import (
     CALL,
     CONTENT,
     ENTRIES,
+    ENVIRONMENT,
     EXAMINED,
     HASH_SEED,
     INHERITED,
+    LINK,
     NAMES,
     SOURCE,
     STAMP,
@@ -47,47 +53,73 @@ class Dependencies:
         self.initialized: set[str] = set()
         #: For each variable, the keys of the calls that have changed it.
         self.changers: dict[str, list[bytes]] = {}
+        #: Code often keeps what it has learnt from a variable or a program, so these count for all later calls.
+        self.unobservable: set[Access] = set()
+        self.own_variables: set[str] = set()
+        self._variables: set[str] = set()
+        self._reads_environment = False
         #: The inputs that the process may hold in memory, and on which all its later calls therefore depend.
         self._remembered: Versions = {}
         self._begun_scopes: set[str] = set()
         #: The modules whose globals differ from those of the main process, by scope and number of loaded modules.
         self._differing_modules: dict[tuple[str, int], list[str]] = {}
 
-    def remember(self, reads: Versions) -> None:
+    def learn(self, usage: Usage) -> None:
+        """Must get each part of the process's log."""
+        self.unobservable |= usage.unobservable
+        self.own_variables |= usage.own_variables
+        self._variables |= usage.variables
+        self._reads_environment |= usage.reads_environment
+
+    def remember(self, usage: Usage, exempt: Collection[str] = ()) -> None:
+        """Makes all later calls depend on the files that were read, except on temporary ones and on `exempt`."""
+        own = {access: version_of(*access) for access in usage.own_reads}
+        reads = {access: version for access, version in own.items() if version is not None} | usage.inputs
+        for (kind, path), version in reads.items():
+            # Resolving a path asks whether each of its directories is a link, and those are examined too.
+            if path not in exempt and (kind, version) != (LINK, None):
+                self._remember((kind, path), version)
+
+    def _remember(self, access: Access, version: object) -> None:
         """Beyond a limit, files are replaced with their directories, so that records do not grow with the run."""
-        for access, version in reads.copy().items():
-            kind, path = access
-            if len(self._remembered) < MAX_REMEMBERED or kind in (NAMES, ENTRIES, SOURCE):
-                self._remembered.setdefault(access, version)
-            elif access not in self._remembered:
-                directory = ENTRIES, os.path.dirname(path)
-                if directory not in self._remembered:
-                    self._remembered[directory] = version_of(*directory)
+        kind, path = access
+        if len(self._remembered) < MAX_REMEMBERED or kind in (NAMES, ENTRIES, SOURCE):
+            self._remembered.setdefault(access, version)
+        elif access not in self._remembered:
+            directory = ENTRIES, os.path.dirname(path)
+            if directory not in self._remembered:
+                self._remembered[directory] = version_of(*directory)
 
     def note_changers(self, name: str, keys: Iterable[bytes]) -> None:
         self.changers[name] = [*self.changers.get(name, ()), *keys][:MAX_REMEMBERED]
 
     def of_files(
-        self, instructions: Instructions, watch: Watch, arguments: list[Any], *, has_imported: bool, began: int
+        self,
+        usage: Usage,
+        instructions: Instructions,
+        watch: Watch,
+        arguments: list[Any],
+        *,
+        has_imported: bool,
+        began: int,
     ) -> list[tuple[Access, object]]:
         """Lists the files that the calls since the time `began` have used. A file may occur with two versions."""
-        reads = _accesses.reads.copy()
-        writes = _accesses.writes.copy()
-        given = {path_of(it) for it in (*_strings_in(arguments, _ARGUMENT_DEPTH), *_accesses.named)}
+        given = _paths_in([*_strings_in(arguments, _ARGUMENT_DEPTH), *usage.mentions])
         if has_imported or instructions.scope not in self._begun_scopes:  # Libraries load their data at its first use.
             self._begun_scopes.add(instructions.scope)
-            self.remember({access: it for access, it in reads.items() if access[1] not in given})
+            self.remember(usage, exempt=given)
         # Compiled code and other programs cannot be observed, but the files that they use are often named.
-        constants = {path_of(it) for it in watch.strings if "." in it and not it.endswith(_TEXT_SUFFIXES)}
+        constants = _paths_in(it for it in watch.strings if "." in it and not it.endswith(_TEXT_SUFFIXES))
         afterwards = _named_files(given | constants, began)
         if instructions.reads_times:
-            afterwards += [(STAMP, path) for _, path in reads]
-        afterwards = [(kind, path) for kind, path in afterwards if path not in writes]
-        for path, start in writes.items():
-            kind = CONTENT if start is None else f"{start}:{_accesses.size_of(path)}"
+            afterwards += [(STAMP, path) for _, path in usage.inputs]
+        afterwards = [(kind, path) for kind, path in afterwards if path not in usage.outputs]
+        afterwards += usage.own_reads
+        for path, start in usage.outputs.items():
+            kind = CONTENT if start is None else f"{start}:{size_of(path)}"
             afterwards.append((kind, path))
             self._remembered.pop((EXAMINED, path), None)
-        found = [*self._remembered.items(), *reads.items(), *((it, version_of(*it)) for it in afterwards)]
+        found = [*self._remembered.items(), *usage.inputs.items(), *((it, version_of(*it)) for it in afterwards)]
         return [(access, version) for access, version in found if not _is_checked_code(access, instructions)]
 
     def of_code(self, instructions: Instructions, watch: Watch, call_seconds: float) -> Versions:
@@ -103,9 +135,12 @@ class Dependencies:
     def of_process(self, instructions: Instructions, watch: Watch, generators: States) -> Versions:
         """Lists the environment variables, the inherited state and the earlier calls that the calls depend on."""
         environment = pickle.loads(instructions.environment)
-        # The hash seed decides the order of sets, on which the processes of a pool may have to agree.
-        names = _accesses.variables | {"PYTHONHASHSEED"}
+        # Compiled code uses the working directory unseen. The hash seed decides the order of sets, on which the
+        # processes of a pool may have to agree.
+        names = [".", "PYTHONHASHSEED", *self._variables]
         found: Versions = {(VARIABLE, name): environment.get(name) for name in names}
+        if self._reads_environment:
+            found[ENVIRONMENT, ""] = listing_of(environment)
         if "hash" in watch.names:
             found[INHERITED, HASH_SEED] = instructions.inherited[HASH_SEED]
         for module, origin in generators:
@@ -118,10 +153,14 @@ class Dependencies:
         return found
 
 
-def _named_files(paths: Iterable[str | None], began: int) -> list[Access]:
+def _paths_in(names: Iterable[object]) -> set[str]:
+    return {path for name in names for path in paths_of(name)}
+
+
+def _named_files(paths: Iterable[str], began: int) -> list[Access]:
     found = []
     for path in paths:
-        if path is None or not os.path.isfile(path):
+        if not os.path.isfile(path):
             continue
         found.append((CONTENT, path))
         if changed_at(os.stat(path)) >= began:  # Compiled code or another program has just written it.
@@ -131,7 +170,14 @@ def _named_files(paths: Iterable[str | None], began: int) -> list[Access]:
 
 def _is_checked_code(access: Access, instructions: Instructions) -> bool:
     kind, path = access
-    return kind == SOURCE and (path in instructions.sources or path in _loaded_code.module_files())
+    if kind != SOURCE:
+        return False
+    return path in _with_resolved(frozenset(instructions.sources) | _loaded_code.module_files())
+
+
+@functools.lru_cache(maxsize=8)
+def _with_resolved(paths: frozenset[str]) -> set[str]:
+    return _paths_in(paths)
 
 
 def _strings_in(values: Iterable[Any], depth: int) -> list[Any]:

@@ -15,6 +15,8 @@ import zlib
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from ._paths import path_of_descriptor
+
 DIRECTORY = "written"
 #: A process lists this many files. After that it lists their directories.
 _MAX_PATHS = 10_000
@@ -99,6 +101,10 @@ def join(journal: Journal) -> None:
     _open.setdefault(journal, set())
 
 
+def joined() -> list[Journal]:
+    return list(_open)
+
+
 def note_written(path: str) -> None:
     for journal, listed in _open.copy().items():
         entry = path if len(listed) < _MAX_PATHS else os.path.dirname(path)
@@ -123,17 +129,6 @@ def related_runs(current: Journal, began: int) -> list[Run]:
                 if other.began == began or (is_repetition and other.began > began):
                     runs.append(_read(other, is_alive=other == current))
     return runs
-
-
-def path_of_descriptor(descriptor: int) -> str | None:
-    """Returns the path of an open file or directory, where the system tells it."""
-    with contextlib.suppress(OSError):
-        if sys.platform == "darwin":
-            import fcntl
-
-            return os.fsdecode(fcntl.fcntl(descriptor, fcntl.F_GETPATH, bytes(1024)).rstrip(b"\0"))
-        return os.readlink(f"/proc/self/fd/{descriptor}")
-    return None
 
 
 def _read(journal: Journal, *, is_alive: bool) -> Run:

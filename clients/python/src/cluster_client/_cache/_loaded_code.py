@@ -13,7 +13,7 @@ import time
 from collections.abc import Collection, Iterable
 from types import CodeType, FrameType, ModuleType
 
-from .._origins import is_own_namespace
+from .._origins import is_library_path, is_own_namespace
 from . import _accesses
 from ._versions import CONTENT, UNKNOWN, Access, changed_at, version_of
 
@@ -36,14 +36,14 @@ def note_executed(code: object) -> None:
     global _has_loaded_by_name
     if not isinstance(code, CodeType) or code.co_filename.startswith("<"):
         return
-    path = _accesses.path_of(code.co_filename)
-    if path is None or not os.path.isfile(path):
+    path = os.path.abspath(code.co_filename)
+    if is_library_path(path) or not os.path.isfile(path):
         return
     frame = _accesses.direct_caller()
     if _is_importing(frame):
         _imported[path] = version_of(CONTENT, path)
     elif is_in_call:
-        _accesses.note_executed(code.co_filename)
+        _accesses.note_read(CONTENT, code.co_filename)
         _has_loaded_by_name = True
 
 
@@ -104,7 +104,10 @@ def _file_of(module: object) -> str | None:
     """Returns the file of one of the program's own modules."""
     if type(module) is not ModuleType or not is_own_namespace(vars(module)):
         return None
-    return _accesses.path_of(vars(module).get("__file__"))
+    file = vars(module).get("__file__")
+    if not isinstance(file, str) or is_library_path(file):  # The script may be an installed program.
+        return None
+    return os.path.abspath(file)
 
 
 def _loaded_version(path: str) -> object:

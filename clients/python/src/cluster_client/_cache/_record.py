@@ -14,8 +14,9 @@ from ._globals import MainGlobals
 from ._journal import Journal
 from ._versions import Access
 
-#: It is part of each scope, so a record is only read by a client that writes the same format.
-RECORD_FORMAT = 2
+#: It is part of each scope, so a record is only read by a client that writes the same format. Raise it
+#: too if a rule of `_usage` becomes stricter, so that no record with too few inputs is reused.
+RECORD_FORMAT = 3
 
 
 class Instructions(NamedTuple):
@@ -43,7 +44,7 @@ class Record(NamedTuple):
 
     #: All that must be unchanged for the calls to be skipped.
     versions: Sequence[tuple[Access, object]]
-    #: The inputs that could not be observed. See `_accesses.unchecked`.
+    #: The inputs that could not be observed. See `_usage.Unobservable`.
     unchecked: Collection[Access]
     #: The value and the output of each call.
     results: Sequence[tuple[Any, Output]]

@@ -14,13 +14,15 @@ from typing import Any, NamedTuple
 
 from .._device._import_hooks import when_imported
 from .._device._state import SHARED, Call, Monitor, Uses, Watch
-from . import _accesses, _captured_output, _journal, _loaded_code, _observer
+from . import _accesses, _captured_output, _journal, _loaded_code, _observer, _overhead
 from ._captured_output import Output
 from ._dependencies import MAX_REMEMBERED, Dependencies
 from ._generators import Continuation, Generators, States
 from ._large_globals import LargeGlobals
 from ._record import Instructions, Record
-from ._versions import ENTRIES, NAMES, SOURCE
+from ._usage import Usage, usage_of
+from ._versions import ENTRIES, LINK, NAMES, SOURCE
+from ._wrappers import paused
 
 #: Calls are recorded together until they have taken this long, and this many times as long as checking their state.
 _RECORD_SECONDS = 0.05
@@ -58,14 +60,14 @@ _held: list[_HeldRecord] = []
 def run_initializer(call: Call) -> None:
     """Runs a pool's initializer under observation."""
     _install()
-    with _accesses.paused:
+    with paused:
         watch = Watch([call], ())
     _loaded_code.is_in_call = True
     try:
         call[0](*call[1])
     finally:
         _loaded_code.is_in_call = False
-    with _accesses.paused:
+    with paused:
         _dependencies.initialized.update(watch.changes())
 
 
@@ -90,12 +92,13 @@ class Recorder(Monitor):
         _dependencies.changers.pop(SHARED, None)
         _captured_output.capture_streams()
         self._watched = calls, shared
-        with _accesses.paused:
+        with paused:
             for journal in {it.instructions.journal for it in self._planned if it.instructions}:
                 _journal.join(journal)
             # The initializer, or calls that were not recorded, have used these.
-            _dependencies.remember(_accesses.reads)
-            for path in _accesses.writes.copy():
+            usage = self._take_usage()
+            _dependencies.remember(usage)
+            for path in usage.outputs:
                 _journal.note_written(path)
             self._watch_again()
             _generators().take_advanced()
@@ -124,8 +127,9 @@ class Recorder(Monitor):
 
     def change(self) -> str | None:
         if self._results:
-            with _accesses.paused, contextlib.suppress(Exception):  # A lost record must not fail the call.
+            with paused, contextlib.suppress(Exception):  # A lost record must not fail the call.
                 self._end_record(time.monotonic() - self._began)
+                _overhead.report_if_due()
             self._restart()
         return self._change
 
@@ -137,25 +141,32 @@ class Recorder(Monitor):
         _large_globals.track(self.watch.sampled)
 
     def _restart(self) -> None:
-        self._note_uses()
-        for noted in (_accesses.reads, _accesses.writes, _accesses.named, self._results, self._arguments):
-            noted.clear()
+        self._results.clear()
+        self._arguments.clear()
         self._module_count = len(sys.modules)
         self._cache_misses = self._count_cache_misses()
         self._began = time.monotonic()
         self._began_at = time.time_ns()
 
-    def _note_uses(self) -> None:
+    def _take_usage(self) -> Usage:
+        usage = usage_of(_accesses.take_log())
+        _dependencies.learn(usage)
+        self._note_uses(usage)
+        return usage
+
+    def _note_uses(self, usage: Usage) -> None:
         if self.uses is None:
-            self.uses = Uses(set(), set(), set(), set(), _accesses.own_variables)
-        for (kind, path), version in _accesses.reads.copy().items():
-            if version is None or kind == SOURCE:
+            self.uses = Uses(set(), set(), set(), set(), _dependencies.own_variables)
+        for (kind, path), version in usage.inputs.items():
+            if version is None or kind in (SOURCE, LINK) or path in usage.targets:
                 continue
             if kind in (NAMES, ENTRIES):
                 _add_bounded(self.uses.listed, path)
             else:
                 _add_bounded(self.uses.read, path)
-        for path, start in _accesses.writes.copy().items():
+        for path, start in usage.outputs.items():
+            if path in usage.targets:
+                continue
             if start is None:
                 _add_bounded(self.uses.written, path)
             else:
@@ -166,6 +177,7 @@ class Recorder(Monitor):
         return sum(cache.cache_info().misses for cache in self.watch.caches)
 
     def _end_record(self, seconds: float) -> None:
+        usage = self._take_usage()
         instructions = self._instructions
         generators = _generators().take_advanced()
         _large_globals.count(seconds)
@@ -176,7 +188,7 @@ class Recorder(Monitor):
         for name in changes:
             _dependencies.note_changers(name, self._results)
         if changes or instructions is None or self._count_cache_misses() != self._cache_misses:
-            _dependencies.remember(_accesses.reads)
+            _dependencies.remember(usage)
         if changes:
             self._change = changes[0]
             self._watch_again()
@@ -187,7 +199,7 @@ class Recorder(Monitor):
         problem = None
         try:
             self._check_can_be_skipped(changes)
-            message = self._record(instructions, [*results.values()], generators).pickled()
+            message = self._record(usage, instructions, [*results.values()], generators).pickled()
             if len(message) > seconds * _STORING_RATE:
                 raise ValueError("They are so large that computing them is faster than storing them")
         except Exception as error:
@@ -206,7 +218,7 @@ class Recorder(Monitor):
         began = time.thread_time()
         changes = self.watch.changes()
         self._record_seconds = max(_RECORD_SECONDS, _CHECK_FACTOR * (time.thread_time() - began))
-        if (_accesses.SHARED_MEMORY, "") in _accesses.unchecked:
+        if (_accesses.SHARED_MEMORY, "") in _dependencies.unobservable:
             changes.append("shared memory")
         return changes
 
@@ -217,16 +229,18 @@ class Recorder(Monitor):
         for name, reason in (self.watch.uncomparable | _large_globals.uncomparable).items():
             raise ValueError(f"It may change {name}, which is {reason}, so its calls cannot be skipped")
 
-    def _record(self, instructions: Instructions, results: Sequence[tuple[Any, Output]], generators: States) -> Record:
+    def _record(
+        self, usage: Usage, instructions: Instructions, results: Sequence[tuple[Any, Output]], generators: States
+    ) -> Record:
         assert self.watch
         has_imported = len(sys.modules) > self._module_count
         versions = _dependencies.of_files(
-            instructions, self.watch, self._arguments, has_imported=has_imported, began=self._began_at
+            usage, instructions, self.watch, self._arguments, has_imported=has_imported, began=self._began_at
         )
         versions += _dependencies.of_code(instructions, self.watch, _large_globals.call_seconds).items()
         versions += _dependencies.of_process(instructions, self.watch, generators).items()
         distinct = list(dict.fromkeys(versions))
-        return Record(distinct, set(_accesses.unchecked), results, generators, instructions.journal.began)
+        return Record(distinct, set(_dependencies.unobservable), results, generators, instructions.journal.began)
 
 
 def _settle_held_records() -> list[str]:
@@ -270,5 +284,5 @@ def _generators() -> Generators:
 
 @functools.cache
 def _install() -> None:
-    _observer.observe_all()
+    _observer.observe()
     when_imported("logging", _captured_output.capture_logs)

@@ -14,7 +14,8 @@ from . import _keys
 from ._conditions import LOCAL
 from ._record import Record
 from ._store import Store
-from ._versions import CALL, HASH_SEED, INHERITED, VARIABLE, is_unchanged
+from ._variables import first_difference
+from ._versions import CALL, ENVIRONMENT, HASH_SEED, INHERITED, VARIABLE, is_unchanged
 
 _SEARCH_SECONDS = 1.0
 
@@ -25,6 +26,12 @@ def check_record(record: Record, environment: Mapping[str, bytes], inherited: Ma
     for (kind, name), version in record.versions:
         if kind == VARIABLE:
             is_same = environment.get(name) == version
+        elif kind == ENVIRONMENT:
+            assert isinstance(version, frozenset)
+            changed = first_difference(version, environment)
+            if changed is not None:
+                raise ClusterError(f"{_described(VARIABLE, changed)} has changed")
+            is_same = True
         elif kind == INHERITED:
             is_same = inherited.get(name) == version
         elif kind == CALL:
@@ -65,7 +72,7 @@ def unobserved(paths: set[str], store: Store, program: str, since: int) -> set[s
 
 def _described(kind: str, name: str) -> str:
     if (kind, name) == (VARIABLE, "."):
-        return "the directory"
+        return "the working directory"
     if kind == VARIABLE:
         return f"the variable {name}"
     if (kind, name) == (INHERITED, HASH_SEED):

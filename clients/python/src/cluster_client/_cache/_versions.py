@@ -22,11 +22,15 @@ EXAMINED = "examined"
 SOURCE = "source"
 #: A file's size and times.
 STAMP = "stamp"
-#: The names in a directory, and those names with their stamps.
+#: The target of a symbolic link.
+LINK = "link"
+#: The names in a directory with their types, and with their stamps.
 NAMES = "names"
 ENTRIES = "entries"
 #: An environment variable, or the working directory under the name ".".
 VARIABLE = "variable"
+#: All environment variables. See `_variables.Listing`.
+ENVIRONMENT = "environment"
 #: An earlier call that has changed a global, by its key.
 CALL = "call"
 #: State that a process has inherited: `HASH_SEED`, or a random generator by its module.
@@ -48,12 +52,14 @@ _RECENT_NANOSECONDS = 50_000_000
 def version_of(kind: str, path: str) -> object:
     """Describes what an access would find now: None for a missing path, a tuple for a stamp, or else a hash."""
     try:
+        if kind == LINK:
+            return os.readlink(path)
         status = os.stat(path)
         # Each connection creates an empty log, which the last one removes again.
         if status.st_size == 0 and path.endswith(LOG_SUFFIX):
             return None
         if kind == ENTRIES:
-            return _digest(kind, path, int(time.monotonic()))
+            return _digest(kind, path, (status.st_mtime_ns, int(time.monotonic())))
         if kind != NAMES and not stat.S_ISREG(status.st_mode):
             return stat.S_IFMT(status.st_mode)
         if kind in (EXAMINED, SOURCE):
@@ -99,7 +105,8 @@ def _digest(kind: str, path: str, _stamp: object) -> bytes:
 
 
 def _listing(directory: str, *, with_stamps: bool) -> bytes:
-    names = sorted(set(os.listdir(directory)) - {"__pycache__"})
-    if not with_stamps:
-        return ascii(names).encode()
-    return ascii([(it, version_of(STAMP, os.path.join(directory, it))) for it in names]).encode()
+    with os.scandir(directory) as listing:
+        entries = [it for it in listing if it.name != "__pycache__"]
+    if with_stamps:
+        return ascii(sorted((it.name, version_of(STAMP, it.path)) for it in entries)).encode()
+    return ascii(sorted((it.name, it.is_symlink(), it.is_dir()) for it in entries)).encode()
