@@ -6,7 +6,7 @@
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use devenv::artifacts::{WINDOWS_TARGET, program};
+use devenv::artifacts::WINDOWS_TARGET;
 
 use crate::{build, tools};
 
@@ -41,13 +41,6 @@ pub(crate) fn check() -> Result<()> {
         .env("CRATE_CC_NO_DEFAULTS", "1")
         .env("ZIG_GLOBAL_CACHE_DIR", venv.join("cache"));
     tools::step("macOS and Windows", || tools::run(&mut cargo))
-}
-
-/// Runs [`check`] at the lowest priority, so that it uses the CPU time in which tests wait.
-pub(crate) fn check_when_idle() -> Result<()> {
-    let mut nice = Command::new("nice");
-    nice.arg("-n19").arg(program("xtask")?).arg("cross");
-    tools::run(nice.env("CARGO_TERM_QUIET", "true"))
 }
 
 /// Builds the programs that the tests run under Wine, and installs Wine.

@@ -6,11 +6,13 @@ mod selection;
 mod tiers;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 use build_pages::Mode;
+use devenv::artifacts::program;
 
-use crate::{build, cross, lint, tools, wasm};
+use crate::{build, lint, tools, wasm};
 use listing::Test;
 use prerequisites::Need;
 use tiers::Tier;
@@ -18,14 +20,34 @@ use tiers::Tier;
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Run only the tests whose names contain this text, from any tier.
-    #[arg(conflicts_with_all = ["tier", "all"])]
+    #[arg(conflicts_with_all = ["tier", "ci", "all"])]
     filter: Option<String>,
     /// Run this tier only.
-    #[arg(long, value_enum, default_value = "default", conflicts_with = "all")]
+    #[arg(long, value_enum, default_value = "default", conflicts_with_all = ["ci", "all"])]
     tier: Tier,
+    /// Run the extended tier too, and the lints beside the tests.
+    #[arg(long, conflicts_with = "all")]
+    ci: bool,
     /// Run the lints and every tier.
     #[arg(long)]
     all: bool,
+}
+
+impl Args {
+    fn highest_tier(&self) -> Tier {
+        match (self.all, self.ci) {
+            (true, _) => Tier::Full,
+            (_, true) => Tier::Extended,
+            _ => self.tier,
+        }
+    }
+
+    fn includes(&self, test: &str) -> bool {
+        match self.all || self.ci {
+            true => tiers::tier_of(test) <= self.highest_tier(),
+            false => tiers::runs_in(test, self.tier),
+        }
+    }
 }
 
 /// With the whole workspace selected, dependencies have the same features in every build and compile once.
@@ -70,7 +92,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     if args.all {
         lint::run()?;
     }
-    let highest = if args.all { Tier::Full } else { args.tier };
+    let highest = args.highest_tier();
     let is_full = highest == Tier::Full;
     let mut targets = selection::cargo_arguments(&selection::up_to(highest)?);
     if is_full {
@@ -78,7 +100,7 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     }
     let plan = Plan {
         targets,
-        includes: &|test| args.all || tiers::runs_in(&test.path, args.tier),
+        includes: &|test| args.includes(&test.path),
         pages: if is_full {
             Mode::WithinBudget
         } else {
@@ -95,15 +117,23 @@ pub(crate) fn run(args: &Args) -> Result<()> {
         stale.is_empty(),
         "there are no tests in {stale:?}: update dev/xtask/src/test/tiers.rs"
     );
-    let outcome = match is_full {
-        true => tools::beside(cross::check_when_idle, || plan.run(&tests)),
-        false => plan.run(&tests),
+    let outcome = match (is_full, args.ci) {
+        (true, _) => tools::beside(|| run_when_idle("cross"), || plan.run(&tests)),
+        (_, true) => tools::beside(|| run_when_idle("lint"), || plan.run(&tests)),
+        _ => plan.run(&tests),
     };
     if !args.all {
         println!("Left out: the other tiers, which `cargo xtask test --all` runs.");
     }
     println!("Left out: ignored tests, whose commands are in docs/dev/TESTING.md.");
     outcome
+}
+
+/// Runs another command of xtask at the lowest priority, so that it uses the CPU time in which downloads and tests wait.
+fn run_when_idle(command: &str) -> Result<()> {
+    let mut nice = Command::new("nice");
+    nice.arg("-n19").arg(program("xtask")?).arg(command);
+    tools::run(nice.env("CARGO_TERM_QUIET", "true"))
 }
 
 pub(crate) fn check() -> Result<()> {
@@ -190,5 +220,32 @@ impl Plan<'_> {
             ensure!(status.success(), "tests failed");
             Ok(())
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ci_runs_exactly_the_tests_of_the_default_and_extended_tiers() {
+        let args = |tier, ci| Args {
+            filter: None,
+            tier,
+            ci,
+            all: false,
+        };
+        for (test, expected) in [
+            ("e2e::pi::runs", [true, false, true]),
+            ("e2e::pi::firefox::runs", [false, true, true]),
+            ("e2e::layers::runs", [false, false, false]),
+        ] {
+            let runs = [
+                args(Tier::Default, false),
+                args(Tier::Extended, false),
+                args(Tier::Default, true),
+            ];
+            assert_eq!(runs.map(|it| it.includes(test)), expected, "{test}");
+        }
     }
 }
