@@ -1,12 +1,25 @@
 //! `cargo xtask bench`: builds the server and the harness in release mode and runs the benchmarks.
 
+use std::env;
+use std::path::Path;
 use std::process::Command;
 
 use anyhow::Result;
 use build_pages::Mode;
-use devenv::artifacts::dask_directory;
+use devenv::artifacts::{RECOMMENDED_PYTHON, dask_directory, venv_program};
 
-use crate::{clients, oldest_browsers, python_wheels, tools, wasm};
+use crate::{clients, interpreters, oldest_browsers, python_wheels, tools, wasm};
+
+/// The parts that compare with native Python.
+const PYTHON_PARTS: [&str; 7] = [
+    "calls",
+    "cold",
+    "data",
+    "fleet",
+    "hybrid",
+    "languages",
+    "native",
+];
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -45,6 +58,17 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     }
     let names_parts = args.harness.first().is_some_and(|it| !it.starts_with('-'));
     let measures = |part| (has(part) || !names_parts) && !has("--smoke") && !has("--help");
+    let mut harness = Command::new(tools::target_dir()?.join("release/bench"));
+    if PYTHON_PARTS.into_iter().any(measures) {
+        // The machine's own Python may be built without optimisations, as pyenv's is, which would flatter the devices.
+        let python = interpreters::fetch(RECOMMENDED_PYTHON)?;
+        let inherited = env::var_os("PATH").unwrap_or_default();
+        let path = std::iter::once(python.with_file_name("")).chain(env::split_paths(&inherited));
+        harness.env("PATH", env::join_paths(path)?);
+        if measures("calls") || measures("fleet") {
+            ensure_dask(&python)?;
+        }
+    }
     if measures("native") || measures("cold") || measures("hybrid") {
         clients::ensure()?;
         python_wheels::ensure()?;
@@ -52,17 +76,17 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     if has("oldest") || !names_parts {
         oldest_browsers::ensure_chromium()?;
     }
-    if measures("calls") || measures("fleet") {
-        let directory = dask_directory(&tools::target_dir()?);
-        tools::ensure_python_program(
-            &directory,
-            "dask",
-            &["dask[distributed]", "joblib"],
-            &tools::root(),
-        )?;
-    }
-    let mut harness = Command::new(tools::target_dir()?.join("release/bench"));
     tools::exec(harness.args(&args.harness))
+}
+
+fn ensure_dask(python: &Path) -> Result<()> {
+    const PACKAGES: [&str; 2] = ["dask[distributed]", "joblib"];
+    let directory = dask_directory(&tools::target_dir()?);
+    tools::ensure_directory(&directory, &format!("{python:?} {PACKAGES:?}"), || {
+        tools::run(Command::new(python).args(["-m", "venv"]).arg(&directory))?;
+        let mut pip = Command::new(venv_program(&directory, "pip"));
+        tools::run(pip.args(tools::PIP_INSTALL).args(PACKAGES))
+    })
 }
 
 /// Measures the disk size of completed-shard sets: twice 10⁷ in order, and 10⁷ of these scattered for the

@@ -41,7 +41,7 @@ pub(crate) fn ensure() -> Result<()> {
 /// recommended version of Python if that is available, and otherwise the machine's own.
 pub(crate) fn ensure_python() -> Result<PathBuf> {
     let python = interpreters::ensure(RECOMMENDED_PYTHON).unwrap_or_else(|error| {
-        println!("The Python client is tested on this machine's Python, because {error}.");
+        println!("The Python client is tested on this machine's Python, because {error:#}.");
         tools::PYTHON.into()
     });
     let environment = python_client_directory(&tools::target_dir()?);

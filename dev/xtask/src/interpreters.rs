@@ -3,23 +3,30 @@
 
 use std::path::PathBuf;
 
-use anyhow::{Result, ensure};
-use devenv::artifacts::{python_interpreter, python_interpreter_directory};
+use anyhow::{Context, Result, ensure};
+use devenv::artifacts::{python_interpreter, python_interpreter_directory, venv_program};
 
 use crate::tools;
 
 /// Returns the interpreter of this version, which is on the `PATH` or else fetched with micromamba.
 pub(crate) fn ensure(version: &str) -> Result<PathBuf> {
-    let target = tools::target_dir()?;
-    if !tools::is_installed(python_interpreter(&target, version)) {
+    let python = python_interpreter(&tools::target_dir()?, version);
+    match tools::is_installed(&python) {
+        true => Ok(python),
+        false => fetch(version).with_context(|| format!("python{version} is not on the PATH")),
+    }
+}
+
+/// Returns conda-forge's build of this version, which is optimised. [`ensure`] prefers it from then on.
+pub(crate) fn fetch(version: &str) -> Result<PathBuf> {
+    let directory = python_interpreter_directory(&tools::target_dir()?, version);
+    let python = venv_program(&directory, &format!("python{version}"));
+    if !python.exists() {
         ensure!(
             tools::is_installed("micromamba"),
-            "python{version} is missing: put it on the PATH, or install micromamba, which can fetch it"
+            "install micromamba, which fetches python{version}"
         );
-        tools::create_conda_environment(
-            &python_interpreter_directory(&target, version),
-            &format!("python={version}"),
-        )?;
+        tools::create_conda_environment(&directory, &format!("python={version}"))?;
     }
-    Ok(python_interpreter(&target, version))
+    Ok(python)
 }
