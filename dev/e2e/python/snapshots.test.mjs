@@ -1,5 +1,6 @@
 // Tests of early imports and their snapshots. `tests/e2e/python_packages.rs` runs them once the bundle is built.
 import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import { job, newDevice, program, startExecutor, startOn, wheel, wheels } from './executor.mjs';
 
@@ -52,6 +53,17 @@ test('restored and cold interpreters give the same results with the scientific p
   assert.deepEqual(restored.events, ['end']);
   assert.deepEqual(await restored.call(loaded), first.result);
   assert.deepEqual((await runOn({ ...newDevice(0), bytecode }, loaded)).result, first.result);
+});
+
+test('the scientific packages have a snapshot when their pure-Python dependencies are uploaded', async () => {
+  const uploadedName = (name) => `:wheels/${createHash('sha256').update(name).digest('hex')}.whl`;
+  const entries = Object.entries(SCIENCE).map(([name, content]) => [/dateutil|joblib|threadpoolctl/.test(name) ? uploadedName(name) : name, content]);
+  const code = `import pandas, sklearn.ensemble, joblib
+def run(): return sklearn.ensemble.RandomForestRegressor(2).fit([[0], [1]], [pandas.Timestamp("2 May 2020").day] * 2).predict([[0]])[0]`;
+  const loaded = job(code, { files: Object.fromEntries(entries) });
+  const device = { ...newDevice(), bytecode };
+  const [first, second] = [await runOn(device, loaded), await runOn(device, loaded)];
+  assert.deepEqual([first.result, first.derived.at(-1), second.result, second.events], [2, 'snapshot', 2, ['end']]);
 });
 
 test('the bytecode search finds the modules that the scientific packages import', async () => {

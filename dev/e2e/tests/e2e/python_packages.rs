@@ -54,15 +54,24 @@ async fn snapshot(kind: BrowserKind) -> Result<()> {
     let main = directory.path().join("main.py");
     fs::write(&main, DRAWS)?;
     let path = main.to_str().context("UTF-8")?;
+    let wheel = artifacts::python_wheels()?.join("six-1.17.0-py2.py3-none-any.whl");
+    let upload = ["--package", wheel.to_str().context("UTF-8")?];
     let mut results = Vec::new();
-    for is_restored in [false, true] {
-        let run = ["run", path, "--deterministic", "--seed", "5"];
-        let ran = cluster(&net.server, &run).await?;
-        let mut result: Vec<Value> = serde_json::from_str(&ran.stdout).context(ran.stderr)?;
-        assert_eq!(result.remove(0), is_restored);
-        results.push(result);
+    // A job with an uploaded wheel has a snapshot too, but not that of other jobs.
+    for packages in [&[][..], &upload[..]] {
+        for is_restored in [false, true] {
+            let run = [
+                &["run", path, "--deterministic", "--seed", "5"][..],
+                packages,
+            ]
+            .concat();
+            let ran = cluster(&net.server, &run).await?;
+            let mut result: Vec<Value> = serde_json::from_str(&ran.stdout).context(ran.stderr)?;
+            assert_eq!(result.remove(0), is_restored);
+            results.push(result);
+        }
     }
-    assert_eq!(results[0], results[1]);
+    assert!(results.iter().all(|it| *it == results[0]), "{results:?}");
     net.close().await
 }
 
