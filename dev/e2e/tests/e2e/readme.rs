@@ -1,4 +1,4 @@
-//! The README's commands for each kind of work, on a real tab.
+//! The README's script, and the manual's first command for each kind of work, on a real tab.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -10,6 +10,7 @@ use testkit::artifacts;
 use crate::cluster::{Cluster, JOB_LIMIT, KEY};
 
 const README: &str = include_str!("../../../../README.md");
+const INDEX: &str = include_str!("../../../../docs/README.md");
 
 #[tokio::test(flavor = "multi_thread")]
 async fn examples_run_without_a_warning() -> Result<()> {
@@ -35,74 +36,65 @@ async fn examples_run_without_a_warning() -> Result<()> {
             .env("CLUSTER_HOST", net.server.base())
             .env("CLIENT_API_KEY", KEY);
         let output = tokio::task::spawn_blocking(move || quiet_output(shell)).await??;
-        if line.starts_with("python -c") {
+        if line.starts_with("python3 -c") {
             assert_eq!(output, "[1, 2]\n");
         }
     }
     net.close().await
 }
 
+#[test]
+fn script_is_shown_as_it_is() -> Result<()> {
+    let script = fs::read_to_string(artifacts::root().join("examples/primes.py"))?;
+    ensure!(script.ends_with(block("python")?), "{script}");
+    Ok(())
+}
+
 mod slow {
     use super::*;
+    use crate::tutorial::{DEMO, built_clone, pattern, shell};
     use crate::up::Up;
 
-    /// `cluster up` stands for the demo, which runs it after its build.
     #[test]
     fn set_up_works_in_a_new_environment() -> Result<()> {
-        let clone = tempfile::tempdir()?;
-        let at = |path| clone.path().join(path);
-        fs::create_dir(at("target"))?;
-        symlink(
-            artifacts::program("cluster")?.with_file_name(""),
-            at("target/debug"),
-        )?;
-        symlink(artifacts::root().join("clients"), at("clients"))?;
-        symlink(artifacts::root().join("examples"), at("examples"))?;
-        let shell = |script: &str| {
-            let mut shell = Command::new("/bin/sh");
-            shell.args(["-ec", script]).current_dir(&clone);
-            shell
-                .env_remove("CLUSTER_HOST")
-                .env_remove("CLIENT_API_KEY");
-            shell
-                .env("XDG_CONFIG_HOME", at("config"))
-                .env("XDG_DATA_HOME", at("data"));
-            shell
-        };
-        let mut demo = shell("exec target/debug/cluster up --data-dir target/demo-data");
-        demo.env("CLUSTER_LOCAL_ONLY", "1")
-            .env("CLUSTER_ALLOW_SLEEP", "1")
-            .env("PYTHON_PACKAGES_URL", "off");
-        let mut up = Up::start(demo)?;
-        let setup = section()?
-            .split("```")
-            .find_map(|it| it.strip_prefix("sh\n"))
-            .context("no set-up")?;
-        let script = format!("{setup}cluster jobs\n{}", commands()?[..2].join("\n"));
-        let output = quiet_output(shell(&script))?;
-        ensure!(output.ends_with("348513 primes\n[1, 2]\n"), "{output}");
+        let clone = built_clone()?;
+        let mut up = Up::start(shell(clone.path(), DEMO)?)?;
+        let (set_up, commands) = (block("sh")?, commands()?);
+        ensure!(set_up.contains(&commands[0]), "{set_up}");
+        let script = format!("exec 2>&1\n{set_up}cluster jobs\n{}", commands[1]);
+        let output = shell(clone.path(), &script)?.output()?;
+        let printed = String::from_utf8(output.stdout)?;
+        ensure!(
+            output.status.success() && !has_warning(&printed),
+            "{printed}"
+        );
+        let shown = pattern(&format!("…{}[1, 2]\n…", block("text")?))?;
+        ensure!(shown.is_match(&printed), "{printed}");
         ensure!(up.process.stop(JOB_LIMIT)?.success());
         Ok(())
     }
 }
 
-fn section() -> Result<&'static str> {
+/// Returns the README's code block of this language from its section "Run something".
+fn block(language: &str) -> Result<&'static str> {
     let mut sections = README.split("\n## ");
-    sections
-        .find(|it| it.starts_with("Run something"))
-        .context("no such section")
+    let section = sections.find(|it| it.starts_with("Run something"));
+    let mut parts = section.context("no such section")?.split("```");
+    let block = parts.find_map(|it| it.strip_prefix(language)?.strip_prefix('\n'));
+    block.with_context(|| format!("no {language} block"))
 }
 
-/// Returns the table's commands as lines for the shell. A notebook prints the value of its cell.
+/// Returns the commands of the index's first table as lines for the shell. A notebook prints the value of its cell.
 fn commands() -> Result<Vec<String>> {
-    let cells = section()?.lines().filter_map(|row| {
+    let (introduction, _) = INDEX.split_once("\n## ").context("no sections")?;
+    let cells = introduction.lines().filter_map(|row| {
         row.split(" | ")
             .nth(1)?
             .strip_prefix('`')?
             .strip_suffix('`')
     });
     let commands = Vec::from_iter(cells.map(|cell| match cell.split_once("; ") {
-        Some((import, value)) => format!("python -c '{import}; print({value})'"),
+        Some((import, value)) => format!("python3 -c '{import}; print({value})'"),
         None => cell.to_owned(),
     }));
     ensure!(commands.len() == 4, "{commands:?}");
@@ -113,13 +105,16 @@ fn commands() -> Result<Vec<String>> {
 fn quiet_output(mut command: Command) -> Result<String> {
     let output = command.output()?;
     let stderr = String::from_utf8(output.stderr)?;
-    let has_warning = ["Warning", "Differs", "Note:"]
-        .iter()
-        .any(|it| stderr.contains(it));
     ensure!(
-        output.status.success() && !has_warning,
+        output.status.success() && !has_warning(&stderr),
         "{:?}: {stderr}",
         command.get_args()
     );
     Ok(String::from_utf8(output.stdout)?)
+}
+
+fn has_warning(output: &str) -> bool {
+    ["Warning", "Differs", "Note:"]
+        .iter()
+        .any(|it| output.contains(it))
 }

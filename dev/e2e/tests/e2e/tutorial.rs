@@ -1,13 +1,16 @@
 //! The commands of `docs/TUTORIAL.md`, run in order against a real local cluster, with a browser tab as the phone.
 //!
-//! Each `sh` block is a step. A `text` block after it is its expected output, in which `…` matches anything.
+//! Each `sh` block is a step. A `text` block after it is its expected output, in which `…` matches anything. The first
+//! step starts the demo, and the second sets up the terminal for all later ones.
 
 use std::fs::{self, File};
+use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use regex::Regex;
+use tempfile::TempDir;
 use testkit::process::OwnedProcess;
 use testkit::{ApiClient, Browser, BrowserKind, WorkerTab, artifacts};
 
@@ -15,6 +18,9 @@ use crate::cluster::JOB_LIMIT;
 use crate::up::Up;
 
 const TUTORIAL: &str = include_str!("../../../../docs/TUTORIAL.md");
+
+/// The command that `cargo xtask demo` runs after its build.
+pub(crate) const DEMO: &str = "exec target/debug/cluster up --data-dir target/demo-data";
 
 struct Step {
     script: &'static str,
@@ -37,18 +43,27 @@ fn steps() -> Result<Vec<Step>> {
     Ok(steps)
 }
 
-/// Builds a shell command in `directory` that finds the built programs, and none of the developer's settings.
-fn shell(directory: &Path, script: &str) -> Result<Command> {
-    let cluster = artifacts::program("cluster")?;
-    let programs = cluster.parent().context("a program has a directory")?;
-    let path = format!("{}:{}", programs.display(), std::env::var("PATH")?);
+/// Creates a directory that looks like a clone in which the demo has been built.
+pub(crate) fn built_clone() -> Result<TempDir> {
+    let clone = tempfile::tempdir()?;
+    let at = |path| clone.path().join(path);
+    fs::create_dir(at("target"))?;
+    let programs = artifacts::program("cluster")?.with_file_name("");
+    symlink(programs, at("target/debug"))?;
+    for name in ["clients", "examples"] {
+        symlink(artifacts::root().join(name), at(name))?;
+    }
+    Ok(clone)
+}
+
+/// Builds a shell command in `directory` that has none of the developer's settings.
+pub(crate) fn shell(directory: &Path, script: &str) -> Result<Command> {
     let mut command = Command::new("sh");
     command
         .args(["-ec", script])
         .env_clear()
-        .env("PATH", path)
+        .env("PATH", std::env::var("PATH")?)
         .env("HOME", directory)
-        .env("PYTHONPATH", artifacts::root().join("clients/python/src"))
         .env("CLUSTER_LOCAL_ONLY", "1")
         .env("CLUSTER_ALLOW_SLEEP", "1")
         .env("PYTHON_PACKAGES_URL", "off")
@@ -74,7 +89,7 @@ fn run(directory: &Path, script: &str) -> Result<String> {
     Ok(output)
 }
 
-fn pattern(shown: &str) -> Result<Regex> {
+pub(crate) fn pattern(shown: &str) -> Result<Regex> {
     let parts: Vec<String> = shown.split('…').map(regex::escape).collect();
     Ok(Regex::new(&format!("(?s)^{}$", parts.join(".*")))?)
 }
@@ -82,11 +97,14 @@ fn pattern(shown: &str) -> Result<Regex> {
 #[tokio::test(flavor = "multi_thread")]
 async fn tutorial_commands_print_the_documented_output() -> Result<()> {
     let steps = steps()?;
-    let (start, steps) = steps.split_first().context("the tutorial has no steps")?;
+    let [start, set_up, steps @ ..] = &steps[..] else {
+        bail!("the tutorial has no steps");
+    };
+    ensure!(start.script == "cargo xtask demo\n", "{}", start.script);
     ensure!(steps.iter().any(|step| step.output.is_some()));
-    let directory = tempfile::tempdir()?;
+    let directory = built_clone()?;
 
-    let mut up = Up::start(shell(directory.path(), &format!("exec {}", start.script))?)?;
+    let mut up = Up::start(shell(directory.path(), DEMO)?)?;
     // On loopback there is no invite for other devices.
     let api = ApiClient::new(up.host(), up.after("#key="));
     let browser = Browser::launch(BrowserKind::Chromium).await?;
@@ -94,7 +112,7 @@ async fn tutorial_commands_print_the_documented_output() -> Result<()> {
     api.joined(2, JOB_LIMIT).await?;
 
     for Step { script, output } in steps {
-        let printed = run(directory.path(), script)?;
+        let printed = run(directory.path(), &format!("{}{script}", set_up.script))?;
         if let Some(shown) = output {
             ensure!(
                 pattern(shown)?.is_match(&printed),
