@@ -21,7 +21,9 @@ _MAX_ATTEMPTS = 1_000
 _LOOP_FILES = 3
 _MIN_GUESSED_BYTES = 1 << 20
 #: An item can hold a few thousand hashes. Beyond this many, small files are joined into bundles.
-_MAX_SEPARATE, _SMALL_BYTES, _BUNDLE_BYTES = 256, 512 << 10, 8 << 20
+_MAX_SEPARATE = 256
+_SMALL_BYTES = 512 << 10
+_BUNDLE_BYTES = 8 << 20
 
 
 class Attachments:
@@ -30,7 +32,8 @@ class Attachments:
     def __init__(self, paths: Iterable[str], named: Sequence[str], name: str) -> None:
         """`named` are all shared files that the arguments name. There may be too many to attach them in advance."""
         self._paths = dict.fromkeys(paths)
-        self._named, self._name = named, name
+        self._named = named
+        self._name = name
         self._attempts = 1
 
     def extend(self, shortage: Shortage, snapshot: SharedFiles) -> None:
@@ -46,12 +49,17 @@ class Attachments:
         used = self._paths.keys() & snapshot.files.keys() & set(shortage.used)
         unused = len(self._paths) - len(used)
         self._paths |= dict.fromkeys(shortage.needed)
-        if len(used) < _LOOP_FILES:
-            return
-        # Doubling keeps the number of attempts logarithmic. Without a listing, wrong guesses end the guessing.
+        if len(used) >= _LOOP_FILES:
+            self._guess(shortage, snapshot, used, unused)
+
+    def _guess(self, shortage: Shortage, snapshot: SharedFiles, used: set[str], unused: int) -> None:
+        """Adds as many files again as were used, which keeps the number of attempts logarithmic."""
+        count = len(used)
+        if not shortage.has_listed:  # Wrong guesses end the guessing.
+            count = max(count - unused, 0)
         remaining = max(sum(snapshot.files[it].size for it in used), _MIN_GUESSED_BYTES)
         following = (it for it in self._following(shortage, snapshot) if it in snapshot.files and it not in self._paths)
-        for path in islice(following, len(used) if shortage.has_listed else max(len(used) - unused, 0)):
+        for path in islice(following, count):
             remaining -= snapshot.files[path].size
             if remaining < 0:
                 break
@@ -65,7 +73,8 @@ class Attachments:
         directory = last.rpartition("/")[0]
         by_text, by_number = snapshot.in_order
         if not shortage.has_listed:
-            return islice(by_number, bisect.bisect(by_number, (len(last), last), key=lambda it: (len(it), it)), None)
+            start = bisect.bisect(by_number, (len(last), last), key=lambda it: (len(it), it))
+            return islice(by_number, start, None)
         after = islice(by_text, bisect.bisect(by_text, last), None)
         listed = snapshot.directories.get(directory or "/")
         if listed is None or all(it < last for it in shortage.used):
@@ -75,7 +84,8 @@ class Attachments:
     def packed(self, snapshot: SharedFiles, uploads: Uploads) -> tuple[dict[str, Any], list[Blob]]:
         """Returns the item's `files` and `bundles` fields, and the blobs that these name."""
         files = {it: snapshot.files[it] for it in self._paths if it in snapshot.files and snapshot.files[it].size}
-        if (size := sum(it.size for it in files.values())) > _MAX_BYTES:
+        size = sum(it.size for it in files.values())
+        if size > _MAX_BYTES:
             largest = max(files.values(), key=lambda it: it.size)
             raise ClusterError(
                 f"{self._name} needs {size:,} bytes of shared files, such as {largest.path}, and the limit is "
@@ -104,7 +114,8 @@ class Attachments:
 
 def _bundle(contents: dict[str, bytes]) -> bytes:
     """Joins files into a bundle: a JSON line with `[path, offset]` for each, followed by their contents."""
-    index, offset = [], 0
+    index = []
+    offset = 0
     for path, content in contents.items():
         index.append((path, offset))
         offset += len(content)

@@ -23,12 +23,15 @@ _MAX_FILE_BYTES = 256 << 20
 #: A spool file is deleted once none of its copies is needed.
 _SPOOL_BYTES = 64 << 20
 #: File times advance in steps, so a change may leave them as they are. Some file systems only have whole seconds.
-_FINE_STEP_NS, _COARSE_STEP_NS = 20_000_000, 2_000_000_000
+_FINE_STEP_NS = 20_000_000
+_COARSE_STEP_NS = 2_000_000_000
 
 
 def changed_at(status: os.stat_result) -> int:
     """The time of the latest change, in nanoseconds. Only on Windows is `st_ctime` the time of creation."""
-    return max(status.st_mtime_ns, status.st_ctime_ns) if os.name == "nt" else status.st_ctime_ns
+    if os.name == "nt":
+        return max(status.st_mtime_ns, status.st_ctime_ns)
+    return status.st_ctime_ns
 
 
 class Version:
@@ -106,8 +109,10 @@ class SharedFile:
 
     def __init__(self, path: Path, status: os.stat_result, copies: Copies) -> None:
         """Raises `OSError` if the file cannot be read."""
-        self.path, self.version = path, Version(status)
-        self.size, self.mtime_ms = status.st_size, status.st_mtime_ns // 10**6
+        self.path = path
+        self.version = Version(status)
+        self.size = status.st_size
+        self.mtime_ms = status.st_mtime_ns // 10**6
         self._blob: Blob | None = None
         self._has_copy = copies.has_capacity(self.size)
         with path.open("rb") as file:
@@ -120,8 +125,10 @@ class SharedFile:
         """Whether the file, whose `lstat` this is, still has this version."""
         if self.version.proves_unchanged(status):
             return True
-        if not self.version.matches(status) or not self._has_copy:
-            return self.version.matches(status)
+        if not self.version.matches(status):
+            return False
+        if not self._has_copy:
+            return True
         version = Version(status)
         if hashlib.sha256(self.path.read_bytes()).hexdigest() != self.blob().hash:
             return False
@@ -133,7 +140,9 @@ class SharedFile:
 
         For a file that was too large to copy into the snapshot, it returns the file's metadata, to avoid reading it.
         """
-        return self.blob().hash if self._has_copy else str(self.version.fields)
+        if self._has_copy:
+            return self.blob().hash
+        return str(self.version.fields)
 
     def blob(self) -> Blob:
         """Returns the content as a blob. Raises `ClusterError` if it is no longer available."""
@@ -144,9 +153,10 @@ class SharedFile:
 
     def _read_original(self) -> bytes:
         try:
-            content = self.path.read_bytes() if self.version.matches(self.path.lstat()) else None
-            if content is not None and self.version.matches(self.path.lstat()):
-                return content
+            if self.version.matches(self.path.lstat()):
+                content = self.path.read_bytes()
+                if self.version.matches(self.path.lstat()):
+                    return content
         except OSError as error:
             raise ClusterError(f"Cannot read the shared file {self.path}: {error.strerror}") from None
         raise ClusterError(

@@ -43,8 +43,10 @@ def _files_in(directory: Path, root: Path, around: tuple[Path, ...]) -> Iterator
     for path, status in paths:
         if is_hidden(path.name, status):
             continue
-        real = Path(os.path.realpath(path)) if is_link(status) else around[-1] / path.name
-        if real in around or not real.is_relative_to(root) or any(it[0] == "." for it in real.relative_to(root).parts):
+        real = around[-1] / path.name
+        if is_link(status):
+            real = Path(os.path.realpath(path))
+        if real in around or not _is_visible_in(root, real):
             warn(DeviceDiffers(f"files= skips {path}: it is a link that leaves {root}. Name its target too"))
         elif path.is_dir():
             yield from _files_in(path, root, around)
@@ -52,3 +54,7 @@ def _files_in(directory: Path, root: Path, around: tuple[Path, ...]) -> Iterator
             yield path
         else:
             warn(DeviceDiffers(f"files= skips {path}: it is not a regular file"))
+
+
+def _is_visible_in(root: Path, path: Path) -> bool:
+    return path.is_relative_to(root) and not any(it.startswith(".") for it in path.relative_to(root).parts)

@@ -10,6 +10,7 @@ import re
 import stat
 from collections import ChainMap
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from .._device._files import DEVICE_HOME
@@ -38,6 +39,8 @@ _TEXTS = {
 _HIDDEN = ". Hidden files have to be named themselves"
 _ALSO_OUTPUTS = ". If calls write files too, name their directory in outputs="
 _ALSO_SHARE = ". If calls read your files too, name them in share="
+#: A call ends at its first error, and so hides the accesses that would follow.
+_LIKELY_NEXT = {"open": _ALSO_OUTPUTS, "list": _ALSO_OUTPUTS, "stat": _ALSO_OUTPUTS, "write": _ALSO_SHARE}
 _APPENDED = ". Calls cannot append to the same file: use one file for each call, or return the data"
 _OWN_DIRECTORY = (
     "Devices may not write to its directory, which {}. To get it, write it to a directory of its own and name that in "
@@ -46,6 +49,16 @@ _OWN_DIRECTORY = (
 # Events that are not reported if this machine lacks the path too.
 _MISSES = ("open", "stat", "list", "remove")
 _MAX_LISTINGS = 64
+_MAX_NAMED_PATHS = 3
+
+
+@dataclass
+class _Finding:
+    """The events of one kind."""
+
+    #: The local directory of the first path, if the caller has named it.
+    parent: Path | None
+    paths: list[str] = field(default_factory=list)
 
 
 class Explainer:
@@ -53,7 +66,8 @@ class Explainer:
 
     def __init__(self, outputs: Outputs, roots: Sequence[Path]) -> None:
         """`roots` are those of `share` and `outputs`. Without any, devices have a working directory of their own."""
-        self._outputs, self._is_shared = outputs, bool(roots)
+        self._outputs = outputs
+        self._is_shared = bool(roots)
         self._anchors = {on_device(it): it for root in (home(), *roots) for it in (root, root.parent)}
         self._listings: dict[Path, tuple[Directory, set[str]]] = {}
 
@@ -62,47 +76,62 @@ class Explainer:
     ) -> Iterator[tuple[str, str]]:
         """One sentence for each kind of event, with its first paths. `anchors` are paths that the caller chose."""
         by_device = ChainMap({on_device(it): it for it in anchors}, self._anchors)
-        found: dict[str, list[str]] = {}
-        parents: dict[str, Path | None] = {}
-        appended, appending = {path for kind, path in events if kind == "append"}, set()
+        appended = {path for kind, path in events if kind == "append"}
+        findings: dict[str, _Finding] = {}
+        appending_kinds = set()
         for kind, path in events:
-            if kind not in _TEXTS or len(found.get(kind, ())) > 3:
+            if kind not in _TEXTS or (kind in findings and len(findings[kind].paths) > _MAX_NAMED_PATHS):
                 continue
             if kind in ("write", "left") and path in appended:
-                appending.add(kind)
-            # On Windows, `/data` would be on the current drive. Longer paths may be those of network shares.
-            candidates = [on_device(cwd / path) if re.fullmatch(r"/\w+", path) else path]
-            if not self._is_shared and kind != "cwd" and (names := names_below(path, DEVICE_HOME)) is not None:
-                # The device's home stands for both the working directory and the caller's home.
-                path = "/".join(names) or "."
-                candidates = [on_device(it / path) for it in ([cwd, home()] if names else [cwd])]
-            if kind not in _MISSES or not all(self._is_absent(kind, it, by_device) for it in candidates):
-                found.setdefault(kind, []).append(path)
-                parents.setdefault(kind, by_device.get(candidates[0].rpartition("/")[0]))
-        for kind, paths in found.items():
-            listed = ", ".join(map(shown, paths[:3])) + (" and more" if len(paths) > 3 else "")
-            is_hidden = self._is_shared and kind in _MISSES and "/." in paths[0]
-            text = _TEXTS[kind].format(listed) + (_HIDDEN if is_hidden else "")
-            parent = parents[kind] if _OUTPUTS in text else None
-            if parent and (risk := next(risks(Root(parent, parent.resolve())), None)):
-                text = text.replace(_OUTPUTS, _OWN_DIRECTORY.format(risk))
-            else:
-                text = _with_example(text, kind, paths[0], cwd)
-            if kind in appending:
+                appending_kinds.add(kind)
+            name, candidates = self._meanings(kind, path, cwd)
+            if kind in _MISSES and all(self._is_absent(kind, it, by_device) for it in candidates):
+                continue
+            parent = by_device.get(candidates[0].rpartition("/")[0])
+            findings.setdefault(kind, _Finding(parent)).paths.append(name)
+        for kind, finding in findings.items():
+            text = self._sentence(kind, finding, cwd)
+            if kind in appending_kinds:
                 text += _APPENDED
-            # A call ends at its first error, and so hides the accesses that would follow.
-            if not self._is_shared and len(found) == 1:
-                text += {"open": _ALSO_OUTPUTS, "list": _ALSO_OUTPUTS, "stat": _ALSO_OUTPUTS, "write": _ALSO_SHARE}.get(
-                    kind, ""
-                )
+            if not self._is_shared and len(findings) == 1:
+                text += _LIKELY_NEXT.get(kind, "")
             yield kind, text
+
+    def _meanings(self, kind: str, path: str, cwd: Path) -> tuple[str, list[str]]:
+        """Returns the name of a device's path in messages, and the paths that it may stand for on this machine."""
+        names = names_below(path, DEVICE_HOME)
+        if names is not None and not self._is_shared and kind != "cwd":
+            # The device's home stands for both the working directory and the caller's home.
+            if not names:
+                return ".", [on_device(cwd)]
+            relative = "/".join(names) or "."
+            return relative, [on_device(cwd / relative), on_device(home() / relative)]
+        # On Windows, `/data` would be on the current drive. Longer paths may be those of network shares.
+        if re.fullmatch(r"/\w+", path):
+            return path, [on_device(cwd / path)]
+        return path, [path]
+
+    def _sentence(self, kind: str, finding: _Finding, cwd: Path) -> str:
+        listed = ", ".join(map(shown, finding.paths[:_MAX_NAMED_PATHS]))
+        if len(finding.paths) > _MAX_NAMED_PATHS:
+            listed += " and more"
+        text = _TEXTS[kind].format(listed)
+        if self._is_shared and kind in _MISSES and "/." in finding.paths[0]:
+            text += _HIDDEN
+        if finding.parent and _OUTPUTS in text:
+            risk = next(risks(Root(finding.parent, finding.parent.resolve())), None)
+            if risk:
+                return text.replace(_OUTPUTS, _OWN_DIRECTORY.format(risk))
+        return _with_example(text, kind, finding.paths[0], cwd)
 
     def _is_absent(self, kind: str, path: str, anchors: Mapping[str, Path]) -> bool:
         """Whether this machine certainly lacks the path. For a listing, an empty directory counts as well."""
-        if located := self._outputs.locate(path):
+        located = self._outputs.locate(path)
+        if located:
             local, status = located
             return status is None or (kind == "list" and stat.S_ISDIR(status.st_mode) and not self._names(local))
-        parent, below = path, ""
+        parent = path
+        below = ""
         while parent not in anchors:
             if parent == "/" or "/" not in parent:
                 return False
@@ -120,7 +149,8 @@ class Explainer:
             return False
 
     def _names(self, path: Path) -> set[str]:
-        status, known = path.stat(), self._listings.get(path)
+        status = path.stat()
+        known = self._listings.get(path)
         if known is None or not known[0].is_current(status):
             if len(self._listings) >= _MAX_LISTINGS:
                 self._listings.clear()
@@ -134,10 +164,16 @@ def _with_example(text: str, kind: str, path: str, cwd: Path) -> str:
 
     The text stays unchanged unless the path is inside the working directory and has only ordinary characters.
     """
-    names = names_below(path, on_device(cwd)) if path.startswith("/") else path.split("/")
+    names: list[str] | None = path.split("/")
+    if path.startswith("/"):
+        names = names_below(path, on_device(cwd))
     if not names or not all(re.fullmatch(r"\w[\w.-]{0,99}", name) for name in names):
         return text
-    directory = "/".join(names if kind == "list" else names[:-1])
+    directory = "/".join(names[:-1])
+    if kind == "list":
+        directory = "/".join(names)
     if kind in ("open", "stat", "list"):
         return text.replace(" in share=", f', as with share="{directory or names[0]}"', 1)
-    return text.replace(" in outputs=", f', as with outputs="{directory}"', 1) if directory else text
+    if directory:
+        return text.replace(" in outputs=", f', as with outputs="{directory}"', 1)
+    return text

@@ -22,12 +22,14 @@ from ._paths import Root, home, is_hidden, is_link, names_below, on_device, show
 from ._snapshot import SharedFiles
 
 # The limits for the outputs of one item. Directories count as files.
-MAX_BYTES, MAX_FILES = 256 << 20, 10_000
+MAX_BYTES = 256 << 20
+MAX_FILES = 10_000
 # The disk space that outputs must leave free.
 _RESERVED_BYTES = 256 << 20
 #: Each file and directory takes at least this much.
 _BLOCK_BYTES = 4096
-_MAX_DEPTH, _MAX_NAME_BYTES = 32, 255
+_MAX_DEPTH = 32
+_MAX_NAME_BYTES = 255
 
 #: Names of files that Python imports or systems run, whatever their mode says.
 _PROGRAM = re.compile(
@@ -68,7 +70,8 @@ class Output(NamedTuple):
 
 def check_directory(root: Root) -> None:
     """Raises `ValueError` if files in this directory could become code that runs here."""
-    if reason := next(risks(root), None):
+    reason = next(risks(root), None)
+    if reason:
         raise ValueError(
             f"outputs={str(root.given)!r} is refused, because it {reason}. "
             "Devices write there: name a directory of its own, such as outputs='results'"
@@ -76,14 +79,18 @@ def check_directory(root: Root) -> None:
 
 
 def risks(root: Root) -> Iterator[str]:
-    real, cwd = root.real, Path.cwd().resolve()
+    """Yields the reasons why devices must not write to a directory."""
+    real = root.real
+    cwd = Path.cwd().resolve()
     if real.exists() and not real.is_dir():
         yield "is not a directory"
     for path in root:
-        # A project may lie below a hidden directory.
-        for it in (path, *(it for it in path.parents if not cwd.is_relative_to(it))):
-            if it.name.startswith("."):
-                yield "is hidden" if it is path else f"is inside the hidden directory {it}"
+        if path.name.startswith("."):
+            yield "is hidden"
+        for parent in path.parents:
+            # A project may lie below a hidden directory.
+            if parent.name.startswith(".") and not cwd.is_relative_to(parent):
+                yield f"is inside the hidden directory {parent}"
     if real.name and real.exists() and is_hidden(real.name, real.lstat()):
         yield "is hidden"
     if real.name == "__pycache__" or next(real.glob("__init__.*"), None):
@@ -91,17 +98,23 @@ def risks(root: Root) -> Iterator[str]:
     # The packages of another interpreter need the same protection as those of this one.
     if is_library_path(str(real)) or any(it.lower() in PACKAGE_DIRECTORY_NAMES for it in real.parts):
         yield "is inside site-packages or the standard library"
-    script = getattr(sys.modules.get("__main__"), "__file__", None)
-    protected = [
-        *([("the script", script)] if script else []),
-        ("your home directory", str(home())),
-        *(("an entry of sys.path", it) for it in sys.path),
-        *(("an entry of PATH", it) for it in os.get_exec_path() if Path(it).is_absolute()),
-        ("Python itself", str(Path(sys.executable).parent)),
-    ]
-    for name, text in protected:
+    for name, text in _protected_paths():
         if isinstance(text, str) and names_below(on_device(Path(text).resolve()), on_device(real)) is not None:
             yield f"contains {name} ({Path(text).absolute()})"
+
+
+def _protected_paths() -> Iterator[tuple[str, object]]:
+    """Yields the paths that outputs must not contain, each with its description."""
+    script = getattr(sys.modules.get("__main__"), "__file__", None)
+    if script:
+        yield "the script", script
+    yield "your home directory", str(home())
+    for entry in sys.path:
+        yield "an entry of sys.path", entry
+    for entry in os.get_exec_path():
+        if Path(entry).is_absolute():
+            yield "an entry of PATH", entry
+    yield "Python itself", str(Path(sys.executable).parent)
 
 
 def name_problem(name: str, *, is_file: bool = True, is_windows: bool = sys.platform == "win32") -> str | None:
@@ -112,9 +125,21 @@ def name_problem(name: str, *, is_file: bool = True, is_windows: bool = sys.plat
     if plain.startswith("."):
         return "is hidden"
     plain = plain.rstrip(". ")
-    if _PACKAGE.search(plain) or (is_file and (_PROGRAM.search(plain) or (is_windows and plain.endswith(".js")))):
+    is_program = _PROGRAM.search(plain) or (is_windows and plain.endswith(".js"))
+    if _PACKAGE.search(plain) or (is_file and is_program):
         return "could be imported or run"
-    return "is not a valid name on Windows" if is_windows and _INVALID_ON_WINDOWS.search(name) else None
+    if is_windows and _INVALID_ON_WINDOWS.search(name):
+        return "is not a valid name on Windows"
+    return None
+
+
+class _Accepted(NamedTuple):
+    """An output that will be written."""
+
+    output: Output
+    local: Path
+    #: The `lstat` of the file that it replaces.
+    replaced: os.stat_result | None
 
 
 class _OutputError(Exception):
@@ -137,7 +162,8 @@ class Outputs:
 
     def subdirectories(self, limit: int) -> tuple[list[Path], int]:
         """Returns up to `limit` existing directories within the outputs, and the number of entries examined."""
-        found, count = [it.real for it in self.roots], 0
+        found = [it.real for it in self.roots]
+        count = 0
         for directory in found:
             with contextlib.suppress(OSError), os.scandir(directory) as entries:
                 for entry in entries:
@@ -153,15 +179,21 @@ class Outputs:
             return self._locate(path, is_file=False)
         return None
 
+    def _root_of(self, path: str) -> tuple[Path, list[str]]:
+        """Returns the directory of `outputs` that has a path, and the names that lead from there to the path."""
+        for root in self.roots:
+            names = names_below(path, on_device(root.real))
+            if names is not None:
+                return root.real, names
+        raise _OutputError("it is outside of outputs=")
+
     def _locate(self, path: str, *, is_file: bool) -> tuple[Path, os.stat_result | None]:
-        found = ((it.real, names_below(path, on_device(it.real))) for it in self.roots)
-        local, names = next(((root, names) for root, names in found if names is not None), (None, None))
-        if local is None or names is None:
-            raise _OutputError("it is outside of outputs=")
+        local, names = self._root_of(path)
         if len(names) > _MAX_DEPTH:
             raise _OutputError(f"it is more than {_MAX_DEPTH} directories deep. Use fewer")
         for depth, name in enumerate(names, 1):
-            if problem := name_problem(name, is_file=is_file and depth == len(names)):
+            problem = name_problem(name, is_file=is_file and depth == len(names))
+            if problem:
                 raise _OutputError(f"{shown(name)} {problem}, which devices may not create. Choose another name")
         status = _status(local)
         for name in names:
@@ -185,50 +217,62 @@ class Outputs:
         which may be at most `limit`. `warn` is called with the path of the first file that is not known to be plain
         data, and may raise to reject it.
         """
-        path = next((it.path for it in outputs if _JOBLIB_CACHE.search(it.path)), "")
-        if path:
-            raise CannotTravel(
-                f"Cannot write {shown(path)}, an output of {name}: joblib.Memory would unpickle a device's file. "
-                "Cache the function that submits the calls instead"
-            )
-        try:
-            with self._lock, contextlib.ExitStack() as undo:
-                accepted = []
-                sizes: Counter[Path] = Counter()
-                for output in outputs:
-                    path = output.path
-                    local, status = self._locate(path, is_file=output.content is not None)
-                    if self._is_new(output, local, status, snapshot):
-                        accepted.append((output, local, status))
-                        sizes.update(dict.fromkeys(self._missing_parents(local, sizes), 0))
-                        sizes[local] += len(output.content or b"")
-                    if len(sizes) > limit:
-                        raise _OutputError(
-                            f"with their directories, the outputs exceed the limit of {MAX_FILES:,}. "
-                            "Divide the work among more calls"
-                        )
-                self._check_space(sizes)
-                staged = []
-                # Replacing a file cannot be undone, so it comes last.
-                for output, local, status in sorted(accepted, key=lambda it: it[2] is not None):
-                    path = output.path
-                    _make_directory(local if output.content is None else local.parent, undo)
-                    if output.content is not None:
-                        if warn and not self._has_warned and (_INSTRUCTIONS.search(path) or not _DATA.search(path)):
-                            warn(path)
-                            self._has_warned = True
-                        staged.append((output, local, status, _stage(output.content, local, status, undo)))
-                for output, local, status, partial in staged:
-                    path = output.path
-                    partial.replace(local)
-                    if status is None:
-                        undo.callback(local.unlink, missing_ok=True)
-                    self._written.add(_identity(local.lstat()))
-                undo.pop_all()
-        except (_OutputError, OSError) as error:
-            reason = error.strerror if isinstance(error, OSError) and error.strerror else error
-            raise ClusterError(f"Cannot write {shown(path)}, an output of {name}: {reason}") from None
+        for output in outputs:
+            if _JOBLIB_CACHE.search(output.path):
+                raise CannotTravel(
+                    f"Cannot write {shown(output.path)}, an output of {name}: joblib.Memory would unpickle a device's "
+                    "file. Cache the function that submits the calls instead"
+                )
+        if not outputs:
+            return 0
+        # A lack of space, or a failure to undo, concerns no particular output.
+        with self._lock, _reporting_errors(outputs[-1], name):
+            accepted, sizes = self._accept(outputs, snapshot, name, limit)
+            self._check_space(sizes)
+            self._write_all(accepted, name, warn)
         return len(sizes)
+
+    def _accept(
+        self, outputs: list[Output], snapshot: SharedFiles | None, name: str, limit: int
+    ) -> tuple[list[_Accepted], Counter[Path]]:
+        """Returns the outputs that are not there yet, and the size of each file and directory that they add."""
+        accepted = []
+        sizes: Counter[Path] = Counter()
+        for output in outputs:
+            with _reporting_errors(output, name):
+                local, status = self._locate(output.path, is_file=output.content is not None)
+                if self._is_new(output, local, status, snapshot):
+                    accepted.append(_Accepted(output, local, status))
+                    sizes.update(dict.fromkeys(self._missing_parents(local, sizes), 0))
+                    sizes[local] += len(output.content or b"")
+                if len(sizes) > limit:
+                    raise _OutputError(
+                        f"with their directories, the outputs exceed the limit of {MAX_FILES:,}. "
+                        "Divide the work among more calls"
+                    )
+        return accepted, sizes
+
+    def _write_all(self, accepted: list[_Accepted], name: str, warn: Callable[[str], Any] | None) -> None:
+        with contextlib.ExitStack() as undo:
+            staged = []
+            # Replacing a file cannot be undone, so it comes last.
+            for it in sorted(accepted, key=lambda it: it.replaced is not None):
+                with _reporting_errors(it.output, name):
+                    if it.output.content is None:
+                        _make_directory(it.local, undo)
+                        continue
+                    _make_directory(it.local.parent, undo)
+                    if warn and not self._has_warned and not _is_plain_data(it.output.path):
+                        warn(it.output.path)
+                        self._has_warned = True
+                    staged.append((it, _stage(it.output.content, it.local, it.replaced, undo)))
+            for it, partial in staged:
+                with _reporting_errors(it.output, name):
+                    partial.replace(it.local)
+                    if it.replaced is None:
+                        undo.callback(it.local.unlink, missing_ok=True)
+                    self._written.add(_identity(it.local.lstat()))
+            undo.pop_all()
 
     def _missing_parents(self, path: Path, counted: Mapping[Path, int]) -> Iterator[Path]:
         """The directories that writing to a path would add. A device need not have reported them."""
@@ -242,10 +286,12 @@ class Outputs:
             raise _OutputError("outputs= names directories, not files. Name the directory around it")
         if status is None:
             return True
-        if output.content is None and stat.S_ISDIR(status.st_mode):
-            return False
-        if output.content is None or not stat.S_ISREG(status.st_mode):
-            raise _OutputError(f"{'a file' if output.content is None else 'a directory or special file'} has that name")
+        if output.content is None:
+            if stat.S_ISDIR(status.st_mode):
+                return False
+            raise _OutputError("a file has that name")
+        if not stat.S_ISREG(status.st_mode):
+            raise _OutputError("a directory or special file has that name")
         is_of_call = _identity(status) in self._written
         if output.origin == "shared":
             if snapshot and output.path in snapshot.files and snapshot.change_of(output.path) is None:
@@ -256,7 +302,8 @@ class Outputs:
             )
         if output.origin == "appended" and (status.st_size or is_of_call):
             remedy = "Use one file for each call"
-            remedy += "" if is_of_call else ". If only this call writes to it, add it to share=, or remove it"
+            if not is_of_call:
+                remedy += ". If only this call writes to it, add it to share=, or remove it"
             raise _OutputError(f"the call appends to it or updates it, but did not have the existing file. {remedy}")
         if is_of_call and (status.st_size != len(output.content) or local.read_bytes() != output.content):
             raise _OutputError("two calls have written different content to this path. Use one file for each call")
@@ -266,10 +313,27 @@ class Outputs:
         for root in self.roots:
             size = sum(it + _BLOCK_BYTES for path, it in sizes.items() if path.is_relative_to(root.real))
             existing = next(it for it in (root.real, *root.real.parents) if it.exists())
-            if size and size > (free := shutil.disk_usage(existing).free) - _RESERVED_BYTES:
+            if not size:
+                continue
+            free = shutil.disk_usage(existing).free
+            if size > free - _RESERVED_BYTES:
                 raise _OutputError(
                     f"{size:,} bytes are needed and {free:,} are free, of which {_RESERVED_BYTES:,} must stay"
                 )
+
+
+@contextlib.contextmanager
+def _reporting_errors(output: Output, name: str) -> Iterator[None]:
+    """Turns a failure into a `ClusterError` that names the output, and the function that has written it."""
+    try:
+        yield
+    except (_OutputError, OSError) as error:
+        reason = getattr(error, "strerror", None) or error
+        raise ClusterError(f"Cannot write {shown(output.path)}, an output of {name}: {reason}") from None
+
+
+def _is_plain_data(path: str) -> bool:
+    return bool(_DATA.search(path)) and not _INSTRUCTIONS.search(path)
 
 
 def _make_directory(path: Path, undo: contextlib.ExitStack) -> None:

@@ -9,6 +9,7 @@ import stat
 import sys
 import unicodedata
 from collections.abc import Iterable
+from itertools import islice
 from pathlib import Path, PurePath, PureWindowsPath
 from typing import Any, NamedTuple
 
@@ -19,12 +20,17 @@ Paths = str | os.PathLike[str] | Iterable[str | os.PathLike[str]]
 
 # File systems ignore case by default on Windows and macOS.
 IGNORES_CASE = sys.platform in ("win32", "darwin")
-#: The search for paths in the arguments of a call ends after this many values. Without `share`, the paths only
-#: serve to rule out warnings about files that the caller lacks too.
-_MAX_VALUES, _MAX_UNSHARED_VALUES = 2_000, 32
+#: The search for paths in the arguments of a call ends after this many values.
+_MAX_VALUES = 2_000
+#: Without `share`, the paths only serve to rule out warnings about files that the caller lacks too.
+_MAX_UNSHARED_VALUES = 32
+#: A container of this size that starts with a number is taken to have only numbers.
+_MANY_MEMBERS = 16
+_MAX_SHOWN_CHARACTERS = 300
 _MAX_PATH = 1_024
 _NUMBERS = frozenset((int, float, bool, complex, bytes))
-_FILE_ATTRIBUTE_HIDDEN, _JUNCTION = 0x2, 0xA0000003
+_FILE_ATTRIBUTE_HIDDEN = 0x2
+_JUNCTION = 0xA0000003
 
 
 class Root(NamedTuple):
@@ -38,9 +44,13 @@ class Root(NamedTuple):
 
 def roots_of(paths: Paths | None, option: str) -> list[Root]:
     """Resolves the value of `share` or `outputs`. Relative paths are fixed now, so a later `chdir` has no effect."""
-    given: Any = () if paths is None else [paths] if isinstance(paths, str | bytes | os.PathLike) else paths
+    if paths is None:
+        return []
+    given: Any = paths
+    if isinstance(paths, str | bytes | os.PathLike) or not isinstance(paths, Iterable):
+        given = [paths]
     roots = []
-    for path in given if isinstance(given, Iterable) else [given]:
+    for path in given:
         if not isinstance(path, str | os.PathLike) or not os.fspath(path):
             raise TypeError(f"{option} must be a path or a list of paths, not {path!r}")
         expanded = Path(path).expanduser()
@@ -63,7 +73,9 @@ def home() -> Path:
 def on_device(path: PurePath) -> str:
     """An absolute path in a POSIX file system: `C:\\a` is `/C:/a`, and `\\\\host\\share` is `/host/share`."""
     text = "/" + path.as_posix().strip("/")
-    return text[:2].upper() + text[2:] if isinstance(path, PureWindowsPath) and text[2:3] == ":" else text
+    if isinstance(path, PureWindowsPath) and text[2:3] == ":":
+        return text[:2].upper() + text[2:]
+    return text
 
 
 def shown(path: str) -> str:
@@ -71,20 +83,26 @@ def shown(path: str) -> str:
     if sys.platform == "win32":
         path = re.sub(r"^/(?=[A-Z]:)", "", path).replace("/", "\\")
     path = printable(path).replace("\n", " ").encode("utf-8", "replace").decode()
-    return f"'{path}'" if len(path) <= 300 else f"'…{path[-300:]}'"
+    if len(path) > _MAX_SHOWN_CHARACTERS:
+        path = f"…{path[-_MAX_SHOWN_CHARACTERS:]}"
+    return f"'{path}'"
 
 
 def names_below(path: str, root: str) -> list[str] | None:
     """The names that lead from `root` to `path`, both as devices spell them. None if it lies elsewhere."""
-    start, names = root.rstrip("/").split("/"), path.rstrip("/").split("/")
+    start = root.rstrip("/").split("/")
+    names = path.rstrip("/").split("/")
     head = names[: len(start)]
-    is_within = head == start or (IGNORES_CASE and [*map(_folded, head)] == [*map(_folded, start)])
-    return names[len(start) :] if is_within else None
+    if head == start or (IGNORES_CASE and [*map(_folded, head)] == [*map(_folded, start)]):
+        return names[len(start) :]
+    return None
 
 
 def _folded(name: str) -> str:
     """macOS also ignores whether accents are composed."""
-    return (unicodedata.normalize("NFC", name) if sys.platform == "darwin" else name).lower()
+    if sys.platform == "darwin":
+        name = unicodedata.normalize("NFC", name)
+    return name.lower()
 
 
 def is_link(status: os.stat_result) -> bool:
@@ -100,22 +118,38 @@ def is_hidden(name: str, status: os.stat_result) -> bool:
 def named_in(values: Iterable[Any], *, has_share: bool) -> tuple[str, ...]:
     """The strings and paths among some arguments, also within containers and attributes."""
     found: dict[str, None] = {}
-    pending, limit = list(values), _MAX_VALUES if has_share else _MAX_UNSHARED_VALUES
+    limit = _MAX_VALUES if has_share else _MAX_UNSHARED_VALUES
+    pending = list(values)
     for value in pending:
         if type(value) in _NUMBERS or value is None:
             continue
-        remaining = max(limit - len(pending), 0)
         if isinstance(value, str | PurePath):
-            text = str.__str__(value) if isinstance(value, str) else value.as_posix()
+            text = _text_of(value)
             if 0 < len(text) <= _MAX_PATH and "\0" not in text and "\n" not in text:
                 found[text] = None
-        elif isinstance(value, functools.partial):
-            pending += [value.args, value.keywords][:remaining]
-        elif isinstance(value, list | tuple | set | frozenset | dict):
-            members = value.values() if isinstance(value, dict) else value
-            if len(members) < 16 or type(next(iter(members))) not in _NUMBERS:
-                pending += (it for _, it in zip(range(remaining), members))
-        elif remaining and not callable(value) and type(value).__module__ != "builtins":
-            attributes = getattr(value, "__dict__", None) if type(value).__dictoffset__ else None
-            pending += [attributes] if type(attributes) is dict else []
+        elif len(pending) < limit:
+            pending += islice(_parts_of(value), limit - len(pending))
     return tuple(found)
+
+
+def _text_of(value: str | PurePath) -> str:
+    if isinstance(value, str):
+        return str.__str__(value)
+    return value.as_posix()
+
+
+def _parts_of(value: Any) -> Iterable[Any]:
+    """Returns the values within a value that may be paths, or contain some."""
+    if isinstance(value, functools.partial):
+        return value.args, value.keywords
+    if isinstance(value, list | tuple | set | frozenset | dict):
+        members = value.values() if isinstance(value, dict) else value
+        if len(members) >= _MANY_MEMBERS and type(next(iter(members))) in _NUMBERS:
+            return ()
+        return members
+    if callable(value) or type(value).__module__ == "builtins" or not type(value).__dictoffset__:
+        return ()
+    attributes = getattr(value, "__dict__", None)
+    if type(attributes) is dict:
+        return [attributes]
+    return ()

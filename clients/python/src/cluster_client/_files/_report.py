@@ -12,6 +12,8 @@ from ._outputs import MAX_BYTES, MAX_FILES, Output
 
 _MAX_REPORT_BYTES = 32 << 20
 _MAX_PATH = 4_096
+#: The size with which a device reports a directory.
+_DIRECTORY_SIZE = -1
 
 
 class Shortage(NamedTuple):
@@ -62,8 +64,10 @@ def read_report(section: object, count: int) -> Report:
 
 
 def _parsed(text: object) -> Any:
+    if not isinstance(text, bytes) or len(text) > _MAX_REPORT_BYTES:
+        return None
     try:
-        return json.loads(text) if isinstance(text, bytes) and len(text) <= _MAX_REPORT_BYTES else None
+        return json.loads(text)
     except (ValueError, RecursionError):
         return None
 
@@ -96,11 +100,15 @@ def _outputs(outputs: list[Any], contents: bytes, count: int) -> dict[int, list[
     for output in outputs:
         match output:
             case [int(position), str(path), int(size), "new" | "shared" | "appended" as origin] if (
-                SETUP <= position < count and -1 <= size <= len(contents) - offset and len(path) <= _MAX_PATH
+                SETUP <= position < count
+                and _DIRECTORY_SIZE <= size <= len(contents) - offset
+                and len(path) <= _MAX_PATH
             ):
-                content = None if size < 0 else memoryview(contents)[offset : offset + size]
+                content = None
+                if size != _DIRECTORY_SIZE:
+                    content = memoryview(contents)[offset : offset + size]
+                    offset += size
                 found.setdefault(position, []).append(Output(path, content, origin))
-                offset += max(size, 0)
             case _:
                 raise malformed()
     return found

@@ -12,7 +12,7 @@ import warnings
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
-from itertools import islice
+from itertools import chain, islice
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -35,9 +35,13 @@ from ._snapshot import SharedFiles
 _MAX_NAMED = 16
 #: Up to this many shared files and directories are examined at each submission. For more, that may take a twentieth
 #: of the time, and in between only those that a call names or turns out to use are examined.
-_FEW_ENTRIES, _SCAN_PAUSE = 100, 20
-# The limit for warnings of each kind for one `map`, and for those about skipped paths in one scan.
-_MAX_WARNINGS, _MAX_SKIPPED = 3, 10
+_FEW_ENTRIES = 100
+#: The pause after a scan, as a multiple of its duration.
+_SCAN_PAUSE = 20
+# The limit for warnings of each kind for one `map`.
+_MAX_WARNINGS = 3
+# The limit for warnings about skipped paths in one scan.
+_MAX_SKIPPED = 10
 _MAX_ITEM_BYTES = 400 << 10
 
 
@@ -74,7 +78,8 @@ class Sharing:
     def snapshot(self, *, is_forced: bool = False) -> tuple[SharedFiles, bool]:
         """The shared files, and whether all of them were examined just now."""
         with self._lock:
-            begin, previous = time.monotonic(), self._snapshot
+            begin = time.monotonic()
+            previous = self._snapshot
             if previous and not is_forced and previous.count > _FEW_ENTRIES and begin < self._next_scan:
                 return previous, False
             snapshot = self._snapshot = SharedFiles(self.roots, self._copies, previous)
@@ -82,24 +87,30 @@ class Sharing:
             skipped = [it for it in snapshot.skipped.items() if it[0] not in self._skipped]
             self._skipped = set(snapshot.skipped)
         for number, (path, reason) in enumerate(skipped[:_MAX_SKIPPED], 1):
-            more = len(skipped) - number if number == _MAX_SKIPPED else 0
-            warn(DeviceDiffers(f"share= skips {path}: {reason}" + (f". It skips {more:,} more paths" if more else "")))
+            text = f"share= skips {path}: {reason}"
+            if number == _MAX_SKIPPED < len(skipped):
+                text += f". It skips {len(skipped) - number:,} more paths"
+            warn(DeviceDiffers(text))
         return snapshot, True
 
     def subdirectories(self) -> list[Path]:
         """Returns some of the directories within the outputs, because pandas, for one, checks them before it writes."""
-        begin, (next_scan, found) = time.monotonic(), self._subdirectories
+        begin = time.monotonic()
+        next_scan, found = self._subdirectories
         if begin >= next_scan:
             found, count = self.outputs.subdirectories(_FEW_ENTRIES)
-            pause = (time.monotonic() - begin) * _SCAN_PAUSE if count > _FEW_ENTRIES else 0
-            self._subdirectories = begin + pause, found
+            next_scan = begin
+            if count > _FEW_ENTRIES:
+                next_scan += (time.monotonic() - begin) * _SCAN_PAUSE
+            self._subdirectories = next_scan, found
         return found
 
     def key_of(self, name: str, cwd: Path) -> str:
         """The path on devices that a string in the arguments would stand for."""
         key = on_device(Path(os.path.normpath(cwd / name)))
         for alias, real in self.aliases:
-            if (names := names_below(key, alias)) is not None:
+            names = names_below(key, alias)
+            if names is not None:
                 return "/".join((real, *names))
         return key
 
@@ -109,7 +120,10 @@ class Submission:
 
     def __init__(self, sharing: Sharing, uploads: Uploads, notices: Notices, has_data: bool, has_group: bool) -> None:
         """`has_data` says whether `files=` fills the directory `/data`."""
-        self.sharing, self.uploads, self.notices, self.has_data = sharing, uploads, notices, has_data
+        self.sharing = sharing
+        self.uploads = uploads
+        self.notices = notices
+        self.has_data = has_data
         self.has_group = has_group
         self.warned: Counter[str] = Counter()
         self._state: _State | None = None
@@ -121,11 +135,14 @@ class Submission:
     @cached_property
     def settings(self) -> dict[str, Any]:
         """The `Settings` of `_overlay.js`."""
-        sharing, outputs = self.sharing, [it.real for it in self.sharing.outputs.roots]
-        has_home = sharing.reveals_home or self.cwd.is_relative_to(sharing.home)
+        sharing = self.sharing
+        outputs = [it.real for it in sharing.outputs.roots]
+        device_home = DEVICE_HOME
+        if sharing.home.name and (sharing.reveals_home or self.cwd.is_relative_to(sharing.home)):
+            device_home = on_device(sharing.home)
         return {
             "cwd": on_device(self.cwd),
-            "home": on_device(sharing.home) if has_home and sharing.home.name else DEVICE_HOME,
+            "home": device_home,
             "directories": [*map(on_device, (*sharing.directories, *outputs, *sharing.subdirectories()))],
             "outputs": [*map(on_device, outputs)],
             "missingOutputs": [on_device(it) for it in outputs if not it.exists()],
@@ -134,19 +151,20 @@ class Submission:
         }
 
     def state(self, names: Sequence[str]) -> _State:
-        """Returns the shared files as of submission. Rescans if the input of a `map` has since changed a file in
-        `names`.
-        """
-        sharing = self.sharing
-        if (state := self._state) is None:
+        """Returns the shared files as of submission. Rescans if a `map`'s input has since changed one of `names`."""
+        state = self._state
+        if state is None:
             now = time.time_ns()
-            state = self._state = _State(*sharing.snapshot(), now)
+            state = self._state = _State(*self.sharing.snapshot(), now)
             if state.is_exact:
                 return state
-        keys = (key for it in names for key in (sharing.key_of(it, self.cwd), state.snapshot.by_name.get(it)) if key)
-        if sharing.roots and any(map(state.snapshot.is_outdated_at, keys)):
-            state = self._state = _State(*sharing.snapshot(is_forced=True), 0)
+        if self.sharing.roots and any(self._is_outdated(it, state.snapshot) for it in names):
+            state = self._state = _State(*self.sharing.snapshot(is_forced=True), 0)
         return state
+
+    def _is_outdated(self, name: str, snapshot: SharedFiles) -> bool:
+        keys = self.sharing.key_of(name, self.cwd), snapshot.by_name.get(name)
+        return any(snapshot.is_outdated_at(key) for key in keys if key)
 
     def renew(self, names: Sequence[str] | None = None) -> None:
         """Takes note of changes to the shared files among `names`, or else to any, as a new submission would."""
@@ -158,9 +176,16 @@ class Submission:
 
     def files_among(self, names: Iterable[str], snapshot: SharedFiles) -> list[str]:
         """Returns the shared files that these strings name, by path or by a unique base name."""
-        keys = ((self.sharing.key_of(it, self.cwd), it) for it in names) if snapshot.files else ()
-        found = (key if key in snapshot.files else snapshot.by_name.get(name) for key, name in keys)
-        return list(dict.fromkeys(filter(None, found)))
+        if not snapshot.files:
+            return []
+        found = []
+        for name in names:
+            key = self.sharing.key_of(name, self.cwd)
+            if key in snapshot.files:
+                found.append(key)
+            elif namesake := snapshot.by_name.get(name):
+                found.append(namesake)
+        return list(dict.fromkeys(found))
 
     def shared_bytes(self, call: Part) -> int:
         """The size of the files that will be attached for a call."""
@@ -168,7 +193,9 @@ class Submission:
             return 0
         snapshot = (self._state or self.state(call.paths)).snapshot
         named = self.files_among(call.paths, snapshot)
-        return sum(snapshot.files[it].size for it in named) if len(named) <= _MAX_NAMED else 0
+        if len(named) > _MAX_NAMED:
+            return 0
+        return sum(snapshot.files[it].size for it in named)
 
 
 class _State(NamedTuple):
@@ -183,7 +210,9 @@ class ItemFiles:
 
     def __init__(self, submission: Submission, origin: Origin, parts: Sequence[Part], sources: Iterable[str]) -> None:
         """`sources` are the files of the caller's code."""
-        self._submission, self._sharing, self._origin = submission, submission.sharing, origin
+        self._submission = submission
+        self._sharing = submission.sharing
+        self._origin = origin
         self._groups = [self._sharing.initial_names, *(it.paths for it in parts)]
         self._sources = sources
         self._state: _State | None = None
@@ -196,7 +225,9 @@ class ItemFiles:
     @property
     def checks(self) -> Mapping[str, Callable[[object], None]]:
         """The readers that may raise `RunAgain`."""
-        return {"needed": self._read_shortage, "seen": self._read_seen} if self._sharing.roots else {}
+        if not self._sharing.roots:
+            return {}
+        return {"needed": self._read_shortage, "seen": self._read_seen}
 
     def attachment(self) -> Part | None:
         """Returns the file data to send with a task: the listing of `share=`, and the files that its arguments name.
@@ -231,7 +262,8 @@ class ItemFiles:
 
     def _part(self) -> Part:
         assert self._state and self._attachments
-        snapshot, settings = self._state.snapshot, self._submission.settings
+        snapshot = self._state.snapshot
+        settings = self._submission.settings
         sources = (on_device(Path(it).parent) for it in self._sources if Path(it).is_absolute())
         settings = settings | {"directories": list(dict.fromkeys((*settings["directories"], *sources)))}
         fields, blobs = self._attachments.packed(snapshot, self._submission.uploads)
@@ -265,7 +297,8 @@ class ItemFiles:
         seen = _report.read_seen(section)
         if not self._state.is_exact and self._renew(seen):
             raise self._again()
-        if late := self._late.intersection(seen):
+        late = self._late.intersection(seen)
+        if late:
             sentence = f"read the newer {shown(min(late))}, which you changed just before or after submitting it"
         elif self._changed:
             sentence = f"read {shown(self._changed[0])}, which you changed after submitting it, and perhaps also before"
@@ -278,18 +311,22 @@ class ItemFiles:
         """Takes a new snapshot if one of these shared paths may have changed before the submission."""
         assert self._state
         snapshot, _, submitted = self._state
-        changes = {it: at for it in set(paths) - self._verified if (at := snapshot.change_of(it)) is not None}
+        times = {it: snapshot.change_of(it) for it in set(paths) - self._verified}
+        changes = {path: moment for path, moment in times.items() if moment is not None}
         if all(it > submitted for it in changes.values()):
             self._changed = [it for it in changes if it in snapshot.files]
             return False
-        self._state, self._changed = _State(*self._sharing.snapshot(is_forced=True), 0), []
+        self._state = _State(*self._sharing.snapshot(is_forced=True), 0)
+        self._changed = []
         self._late = self._state.snapshot.changed_after(submitted, snapshot)
         return True
 
     @property
     def snapshot(self) -> SharedFiles | None:
         """The shared files that the device has got."""
-        return self._state.snapshot if self._state else None
+        if self._state is None:
+            return None
+        return self._state.snapshot
 
     def changed_paths(self, seen: object) -> list[str]:
         """Returns the paths in the section `seen` that have changed since the last scan of all shared files."""
@@ -309,32 +346,40 @@ class ItemFiles:
         With `is_sample`, the same calls also run locally, so outputs that the device found missing may now exist.
         """
         report = _report.read_report(section, calls)
-        expected = {("stat", it.path) for outputs in report.outputs.values() for it in outputs if is_sample}
-        events = [event for events in report.events.values() for event in events if event not in expected]
+        outputs = list(chain.from_iterable(report.outputs.values()))
+        expected = {("stat", it.path) for it in outputs if is_sample}
+        events = [it for it in chain.from_iterable(report.events.values()) if it not in expected]
         if events:
-            yield from (
-                text for _, text in self._sharing.explainer.sentences(events, self._submission.cwd, self._anchors())
-            )
-        for output in (output for outputs in report.outputs.values() for output in outputs if output.origin != "new"):
-            yield f"changed {shown(output.path)}, which other calls may change too. Use one file for each call"
+            for _, sentence in self._sharing.explainer.sentences(events, self._submission.cwd, self._anchors()):
+                yield sentence
+        for output in outputs:
+            if output.origin != "new":
+                yield f"changed {shown(output.path)}, which other calls may change too. Use one file for each call"
 
     def read(self, section: object, outcomes: list[Outcome]) -> None:
         """The reader of the section `files`: explains what went differently, and writes the outputs."""
         report = _report.read_report(section, len(outcomes))
-        anchors = self._anchors() if report.events else []
-        for position, events in report.events.items():
-            # The calls of an item whose initializer has failed share one error.
-            self._explain(events, anchors, outcomes, max(position, 0))
-        snapshot, remaining = self._state and self._state.snapshot, MAX_FILES
+        if report.events:
+            anchors = self._anchors()
+            for position, events in report.events.items():
+                # The calls of an item whose initializer has failed share one error.
+                self._explain(events, anchors, outcomes, max(position, 0))
+        self._write_outputs(report, outcomes)
+
+    def _write_outputs(self, report: _report.Report, outcomes: list[Outcome]) -> None:
         warn = None if self._submission.has_group else self._warn_of_code
+        snapshot = self.snapshot
+        remaining = MAX_FILES
         for position, outputs in report.outputs.items():
             if position != SETUP and outcomes[position][1] is not None:
                 continue
             try:
                 remaining -= self._sharing.outputs.write(outputs, snapshot, self._origin.name, remaining, warn)
             except (ClusterError, UntrustedOutput) as error:
-                for failed in range(len(outcomes)) if position == SETUP else [position]:
-                    outcomes[failed] = None, error
+                if position == SETUP:
+                    outcomes[:] = [(None, error)] * len(outcomes)
+                else:
+                    outcomes[position] = None, error
 
     def _warn_of_code(self, path: str) -> None:
         text = (
@@ -352,21 +397,32 @@ class ItemFiles:
     def _explain(
         self, events: list[tuple[str, str]], anchors: Sequence[Path], outcomes: list[Outcome], position: int
     ) -> None:
-        submission, error = self._submission, outcomes[position][1]
+        submission = self._submission
+        error = outcomes[position][1]
         if submission.has_data:
             events = [it for it in events if it[0] not in ("list", "stat") or names_below(it[1], "/data") is None]
         sentences = list(self._sharing.explainer.sentences(events, submission.cwd, anchors))
-        if isinstance(error, FileNotFoundError) and self._state:
-            # Some libraries leave the name out of the exception. The first two groups are not of calls.
-            name = vars(OSError)["filename"].__get__(error)
-            names = [name[:4096]] if type(name) is str else self._groups[position + 2]
-            keys = [self._sharing.key_of(it, submission.cwd) for it in names]
-            for path, reason in self._state.snapshot.skipped.items():
-                if any(names_below(it, on_device(path)) is not None for it in keys):
-                    sentences.append(("open", f"needs {shown(str(path))}, which share= skips: {reason}"))
-        if error is not None and (sentences or self._sharing.is_used) and (notes := vars(error).get("__notes__")):
-            notes[:] = [it for it in notes if not it.startswith(MISSING_FILE)]
+        if isinstance(error, FileNotFoundError):
+            sentences += [("open", it) for it in self._skipped_files(error, position)]
+        if error is not None and (sentences or self._sharing.is_used):
+            notes = vars(error).get("__notes__")
+            if notes:
+                notes[:] = [it for it in notes if not it.startswith(MISSING_FILE)]
         for kind, sentence in sentences:
-            if error is not None or submission.warned[kind] < _MAX_WARNINGS:
-                outcomes[position] = submission.notices.added(outcomes[position], self._origin, kind, sentence)
-                submission.warned[kind] += outcomes[position][1] is None
+            if error is None and submission.warned[kind] >= _MAX_WARNINGS:
+                continue
+            outcomes[position] = submission.notices.added(outcomes[position], self._origin, kind, sentence)
+            if outcomes[position][1] is None:
+                submission.warned[kind] += 1
+
+    def _skipped_files(self, error: FileNotFoundError, position: int) -> Iterator[str]:
+        """Yields a sentence for each path that `share` skips, if that may be why a call has missed a file."""
+        if self._state is None:
+            return
+        name = vars(OSError)["filename"].__get__(error)
+        # Some libraries leave the name out of the exception. The first two groups are not of calls.
+        names = [name[:4096]] if type(name) is str else self._groups[position + 2]
+        keys = [self._sharing.key_of(it, self._submission.cwd) for it in names]
+        for path, reason in self._state.snapshot.skipped.items():
+            if any(names_below(it, on_device(path)) is not None for it in keys):
+                yield f"needs {shown(str(path))}, which share= skips: {reason}"

@@ -25,7 +25,8 @@ class Directory:
     """The names in a directory at one moment, in the system's order. Hidden ones are included."""
 
     def __init__(self, path: Path, status: os.stat_result) -> None:
-        self.path, self.version = path, Version(status)
+        self.path = path
+        self.version = Version(status)
         self.names = os.listdir(path)  # noqa: PTH208
 
     def is_current(self, status: os.stat_result) -> bool:
@@ -48,11 +49,15 @@ class SharedFiles:
         # The paths that are left out, each with the reason.
         self.skipped: dict[Path, str] = {}
         self._links: dict[str, str] = {}
-        self._copies, self._known = copies, previous.files if previous else {}
+        self._copies = copies
+        self._known = previous.files if previous else {}
         # New and changed files are read only once all have been counted.
         self._unread: dict[str, str] = {}
-        links = [link for root in roots for link in self._scan(root.real, reads=False)]
-        links += [link for key in [*self._unread] for link in self._scan(Path(self._unread.pop(key)), reads=True)]
+        links: list[Path] = []
+        for root in roots:
+            links += self._scan(root.real, reads=False)
+        for key in list(self._unread):
+            links += self._scan(Path(self._unread.pop(key)), reads=True)
         for link in links:
             target = on_device(Path(os.path.realpath(link)))
             if target in self.files or target in self.directories:
@@ -113,10 +118,7 @@ class SharedFiles:
             paths = ((name, posixpath.join(key, name)) for name in directory.names)
             listings[key] = {name: entries[path] for name, path in paths if path in entries}
         for key, entry in entries.items():
-            parent, name = posixpath.split(key)
-            while name and name not in listings.setdefault(parent, {}):
-                listings[parent][name] = entry
-                (parent, name), entry = posixpath.split(parent), None
+            _list_with_parents(listings, key, entry)
         table = [(key, key in self.directories, list(names.items())) for key, names in listings.items()]
         content = json.dumps(table, ensure_ascii=False, separators=(",", ":")).encode()
         return Blob(hashlib.sha256(content).hexdigest(), lambda: content)
@@ -137,7 +139,10 @@ class SharedFiles:
         found: dict[str, str | None] = {}
         for key in self.files:
             name = posixpath.basename(key)
-            found[name] = None if name in found else key
+            if name in found:
+                found[name] = None
+            else:
+                found[name] = key
         return found
 
     @cached_property
@@ -152,9 +157,13 @@ class SharedFiles:
             return None
         with contextlib.suppress(OSError):
             status = entry.path.lstat()
-            return None if not is_link(status) and entry.is_current(status) else changed_at(status)
+            if is_link(status) or not entry.is_current(status):
+                return changed_at(status)
+            return None
         parent = posixpath.dirname(key)
-        return (self.change_of(parent) if parent != key else None) or 0
+        if parent == key:
+            return 0
+        return self.change_of(parent) or 0
 
     def changed_after(self, moment: int, earlier: SharedFiles) -> frozenset[str]:
         """The files and directories that differ from an earlier snapshot, and may have changed after `moment`."""
@@ -171,7 +180,17 @@ class SharedFiles:
         known = key
         while known not in self.files and known not in self.directories and known != "/":
             known = posixpath.dirname(known)
-        if known != key and (directory := self.directories.get(known)):
+        if known != key and known in self.directories:
             first = key[len(known) :].lstrip("/").partition("/")[0]
-            return os.path.lexists(directory.path / first) and self.change_of(known) is not None
+            if not os.path.lexists(self.directories[known].path / first):
+                return False
         return self.change_of(known) is not None
+
+
+def _list_with_parents(listings: dict[str, dict[str, object]], key: str, entry: object) -> None:
+    """Adds an entry to its directory's listing, and likewise each directory above it that is not listed yet."""
+    parent, name = posixpath.split(key)
+    while name and name not in listings.setdefault(parent, {}):
+        listings[parent][name] = entry
+        parent, name = posixpath.split(parent)
+        entry = None

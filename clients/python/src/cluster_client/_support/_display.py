@@ -13,7 +13,7 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TextIO
 
 from .._codec._exceptions import printable
 from ._forking import no_fork
@@ -46,8 +46,12 @@ class Progress:
     """A progress bar that a thread redraws until it is closed."""
 
     def __init__(self, name: str, total: int | None, state: Callable[[], State], *, is_shown: bool | None) -> None:
-        self._name, self._total, self._state = name, total, state
-        self._bar: Any = _bar() if is_shown is not False else None
+        self._name = name
+        self._total = total
+        self._state = state
+        self._bar: Any = None
+        if is_shown is not False:
+            self._bar = _bar()
         self._begin = time.monotonic()
         self._closed = threading.Event()
         self._is_drawn = False
@@ -64,7 +68,8 @@ class Progress:
         self._closed.set()
         if self._bar and self._is_drawn:
             done = self._current().done
-            self._bar.draw(self._text(State(done)), 1.0 if done == self._total else None)
+            fraction = 1.0 if done == self._total else None
+            self._bar.draw(self._text(State(done)), fraction)
             self._bar.end()
 
     def _current(self) -> State:
@@ -76,20 +81,26 @@ class Progress:
         pause = _FIRST_DRAW_SECONDS
         while not self._closed.wait(pause):
             state = self._current()
-            self._paused_seconds += pause if state.waiting else 0
+            if state.waiting:
+                self._paused_seconds += pause
             pause = _REDRAW_SECONDS
             self._is_drawn = True
-            self._bar.draw(self._text(state), (state.done + state.reported) / self._total if self._total else None)
+            fraction = None
+            if self._total:
+                fraction = (state.done + state.reported) / self._total
+            self._bar.draw(self._text(state), fraction)
 
     def _text(self, state: State) -> str:
         done, reported, waiting, _ = state
         seconds = time.monotonic() - self._begin
-        text = f"{self._name} {done:,}" + (f" of {self._total:,}" if self._total else "")
+        text = f"{self._name} {done:,}"
+        if self._total:
+            text += f" of {self._total:,}"
         if waiting:
             return f"{text} · {waiting}"
         rate = (done + reported) / max(seconds - self._paused_seconds, 1e-3)
         if done:
-            text += f" · {rate:,.0f}/s" if rate >= 10 else f" · {rate:.2g}/s"
+            text += f" · {_rounded(rate)}/s"
         if self._closed.is_set():
             return f"{text} · {_clock(seconds)}"
         if not self._total or done == self._total:
@@ -99,16 +110,28 @@ class Progress:
         return f"{text} · {_clock(max((self._total - done - reported) / rate, 1))} left"
 
 
+def _rounded(rate: float) -> str:
+    if rate >= 10:
+        return f"{rate:,.0f}"
+    return f"{rate:.2g}"
+
+
 def _clock(seconds: float) -> str:
     minutes, rest = divmod(round(seconds), 60)
     hours, minutes = divmod(minutes, 60)
-    return f"{hours}:{minutes:02}:{rest:02}" if hours else f"{minutes}:{rest:02}"
+    if hours:
+        return f"{hours}:{minutes:02}:{rest:02}"
+    return f"{minutes}:{rest:02}"
 
 
 def notebook() -> Any:
     """IPython's shell if this process is the kernel of a notebook, else None."""
-    shell = sys.modules["IPython"].get_ipython() if "IPython" in sys.modules else None
-    return shell if hasattr(shell, "kernel") else None
+    if "IPython" not in sys.modules:
+        return None
+    shell = sys.modules["IPython"].get_ipython()
+    if not hasattr(shell, "kernel"):
+        return None
+    return shell
 
 
 def _bar() -> Any:
@@ -126,7 +149,8 @@ def _bar() -> Any:
 
 def erase_bar() -> None:
     """Erases a terminal's bar, so that output does not continue its line. It comes back when it is next drawn."""
-    if width := _TerminalBar.width:
+    width = _TerminalBar.width
+    if width:
         _TerminalBar.width = 0
         sys.stderr.write(f"\r{' ' * width}\r")
         sys.stderr.flush()
@@ -162,15 +186,25 @@ def write_line(line: str) -> None:
 
 def show(pieces: Iterable[Piece], shown: Counter[Piece] | None = None) -> None:
     """Writes output without control characters, and without the lines that were `shown`."""
-    for number, text in _lines(pieces) if shown else pieces:
+    if shown:
+        pieces = _lines(pieces)
+    for number, text in pieces:
         if shown and shown[number, text]:
             shown[number, text] -= 1
-        elif stream := sys.stdout if number == 1 else sys.stderr:
-            encoding = getattr(stream, "encoding", None) or "utf-8"
-            with no_fork():
-                erase_bar()
-                stream.write(printable(text).encode(encoding, "backslashreplace").decode(encoding))
-                stream.flush()
+        elif number == 1:
+            _write(sys.stdout, text)
+        else:
+            _write(sys.stderr, text)
+
+
+def _write(stream: TextIO | None, text: str) -> None:
+    if not stream:
+        return
+    encoding = getattr(stream, "encoding", None) or "utf-8"
+    with no_fork():
+        erase_bar()
+        stream.write(printable(text).encode(encoding, "backslashreplace").decode(encoding))
+        stream.flush()
 
 
 def _lines(pieces: Iterable[Piece]) -> Iterator[Piece]:
@@ -233,7 +267,9 @@ class _NotebookBar:
     def draw(self, text: str, fraction: float | None) -> None:
         from IPython.display import display
 
-        value = "" if fraction is None else f" value='{min(fraction, 1):.4f}'"
+        value = ""
+        if fraction is not None:
+            value = f" value='{min(fraction, 1):.4f}'"
         drawn = {"text/html": f"<progress{value}></progress> {html.escape(text)}", "text/plain": text}
         if self._handle is None:
             self._handle = display(drawn, raw=True, display_id=True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
@@ -31,6 +32,12 @@ def _explain_version(text: str) -> str | None:
     return f"uses {feature} of Python 3.{sys.version_info[1]}, which devices lack: they run {version[:8]} in a browser"
 
 
+def _explain_sandbox(kind: str) -> str | None:
+    if kind not in ADVICE:
+        return None
+    return f"tried something that a browser cannot do. {ADVICE[kind]}"
+
+
 #: A device reports each event that may change a call's result with a kind and a text. This maps a kind to the function
 #: that turns the text into a message for the user. `ExactTasks` adds the kinds that need details of the submission.
 KINDS: Mapping[str, Explain] = {
@@ -42,7 +49,7 @@ KINDS: Mapping[str, Explain] = {
         f"logged more than {MAX_LOG_CHARACTERS >> 20} MiB, and the later records were dropped. "
         "Raise the logging level, or lower chunksize"
     ),
-    "sandbox": lambda kind: f"tried something that a browser cannot do. {ADVICE[kind]}" if kind in ADVICE else None,
+    "sandbox": _explain_sandbox,
     "setting": lambda text: f"ran without your {text}. Install the devices' version here, or use initializer=",
 }
 
@@ -52,12 +59,16 @@ def explained(kinds: Mapping[str, Explain], notices: object, withheld: Mapping[s
 
     Unlike `Notices.read`, it issues no warnings.
     """
-    for notice in notices if isinstance(notices, list) else ():
+    if not isinstance(notices, list):
+        return
+    for notice in notices:
         match notice:
             case (int(), "global", str(text)) if text in withheld:
                 yield f"cannot travel: {withheld[text]}"
             case (int(), str(kind), str(text)) if kind in kinds:
-                yield from filter(None, [kinds[kind](printable(text[:MAX_CHARACTERS]))])
+                sentence = kinds[kind](printable(text[:MAX_CHARACTERS]))
+                if sentence:
+                    yield sentence
 
 
 class Origin(NamedTuple):
@@ -101,21 +112,28 @@ class Notices:
 
         So does the use of a `withheld` variable, even if the call has caught the error.
         """
-        counts: dict[tuple[int, str], int] = {}
-        for notice in notices if isinstance(notices, list) else ():
+        if not isinstance(notices, list):
+            return
+        counts: Counter[tuple[int, str]] = Counter()
+        for notice in notices:
             match notice:
                 case (int(position), "global", str(text)) if text in withheld and 0 <= position < len(outcomes):
                     error = CannotTravel(f"{origin.name} cannot travel: {withheld[text]}")
-                    error.__cause__, outcomes[position] = outcomes[position][1], (None, error)
+                    error.__cause__ = outcomes[position][1]
+                    outcomes[position] = None, error
                 case (int(position), str(kind), str(text)) if kind in kinds and 0 <= position < len(outcomes):
-                    count = counts[position, kind] = counts.get((position, kind), 0) + 1
+                    counts[position, kind] += 1
                     # The first call also has the notices of the initializer and of the definitions.
-                    if count <= 3 * MAX_NOTICES and (sentence := kinds[kind](printable(text[:MAX_CHARACTERS]))):
+                    if counts[position, kind] > 3 * MAX_NOTICES:
+                        continue
+                    sentence = kinds[kind](printable(text[:MAX_CHARACTERS]))
+                    if sentence:
                         outcomes[position] = self.added(outcomes[position], origin, kind, sentence)
 
     def warn(self, origin: Origin, kind: str, sentence: str) -> None:
         """Issues a warning, once for each origin and sentence."""
-        given, token = self._given.setdefault((origin, kind), {}), object()
+        given = self._given.setdefault((origin, kind), {})
+        token = object()  # With `setdefault`, it tells which of several threads was the first.
         if len(given) >= MAX_NOTICES or given.setdefault(sentence, token) is not token:
             return
         try:
@@ -129,7 +147,8 @@ class Notices:
         error = outcome[1]
         if error is not None:
             notes = vars(error).setdefault("__notes__", [])
-            if (note := advice(f"{origin.name} {sentence}.")) not in notes:
+            note = advice(f"{origin.name} {sentence}.")
+            if note not in notes:
                 notes.append(note)
         if error is None or sys.version_info < (3, 11):  # Python 3.10 does not show notes.
             try:

@@ -30,12 +30,16 @@ class Blob:
     def read(self) -> bytes:
         if isinstance(self.content, bytes):
             return self.content
-        return self.content.read_bytes() if isinstance(self.content, Path) else self.content()
+        if isinstance(self.content, Path):
+            return self.content.read_bytes()
+        return self.content()
 
     @property
     def size(self) -> int:
         """The bytes that the blob holds in memory: 0 for a path or a function."""
-        return len(self.content) if isinstance(self.content, bytes) else 0
+        if isinstance(self.content, bytes):
+            return len(self.content)
+        return 0
 
 
 class Part(NamedTuple):

@@ -43,9 +43,11 @@ def to_json(value: object, owner: str) -> str:
 
 def warn(warning: Warning) -> None:
     """Issues a warning, attributed to the line that called this package."""
-    level, frame = 1, sys._getframe()
+    level = 1
+    frame = sys._getframe()
     while frame.f_back and frame.f_code.co_filename.startswith(_PACKAGE):
-        level, frame = level + 1, frame.f_back
+        level += 1
+        frame = frame.f_back
     warnings.warn(warning, stacklevel=level)
 
 
@@ -80,7 +82,9 @@ class Converter:
     def json(self, value: object, owner: str) -> str:
         """`value` as one line of JSON. `owner` names it in errors and warnings."""
         try:
-            text = self._encode(value if _is_plain(value) else self._changed(value, owner))
+            if not _is_plain(value):
+                value = self._changed(value, owner)
+            text = self._encode(value)
             text.encode()
         except UnicodeEncodeError:
             raise CannotTravel(f"{owner} has a string with a lone surrogate, which JSON cannot represent") from None
@@ -91,7 +95,10 @@ class Converter:
     def call(self, arguments: Iterable[object], named: Mapping[str, Any], function: str) -> str:
         """The positional and the named arguments of a call."""
         texts = [self.json(it, f"argument {number} of {function}") for number, it in enumerate(arguments, 1)]
-        return f"[[{','.join(texts)}],{self.json(named, f'a named argument of {function}') if named else '{}'}]"
+        named_text = "{}"
+        if named:
+            named_text = self.json(named, f"a named argument of {function}")
+        return f"[[{','.join(texts)}],{named_text}]"
 
     def _changed(self, value: Any, path: str) -> Any:
         """Converts `value` to plain JSON data. `path` names it in messages."""
@@ -114,9 +121,10 @@ class Converter:
             if value != value:  # NaT of pandas
                 return self._retyped(None, value, path, "None")
             return self._noted(value.isoformat(), path, name, f"a {name} arrives as ISO text")
+        if isinstance(value, Path):
+            return self._noted(value.as_posix(), path, name, f"a {name} arrives as text")
         if isinstance(value, decimal.Decimal | fractions.Fraction | uuid.UUID | os.PathLike):
-            text = value.as_posix() if isinstance(value, Path) else str(value)
-            return self._noted(text, path, name, f"a {name} arrives as text")
+            return self._noted(str(value), path, name, f"a {name} arrives as text")
         if isinstance(value, complex):
             return self._retyped([value.real, value.imag], value, path, "a list")
         if dataclasses.is_dataclass(value) and not isinstance(value, type):
@@ -128,7 +136,9 @@ class Converter:
         if isinstance(value, Collection) and not hasattr(value, "columns"):
             listed = [self._changed(member, f"{path}[{index}]") for index, member in enumerate(value)]
             return self._retyped(listed, value, path, "a list")
-        advice = _advice(value) + ("" if self._warned is None or hasattr(value, "read") else ", or use ClusterExecutor")
+        advice = _advice(value)
+        if self._warned is not None and not hasattr(value, "read"):
+            advice += ", or use ClusterExecutor"
         raise CannotTravel(f"{path} is {_kind(value)}, which cannot travel: {advice}")
 
     def _changed_mapping(self, value: Mapping[Any, Any], path: str) -> dict[str, Any]:
@@ -169,7 +179,9 @@ def _sorted(members: Collection[Any]) -> list[Any]:
 def _kind(value: object) -> str:
     """Returns a value's type name with its article, such as "an int"."""
     name = type(value).__name__
-    return f"an {name}" if name[:1].lower() in "aeiou" else f"a {name}"
+    if name[:1].lower() in "aeiou":
+        return f"an {name}"
+    return f"a {name}"
 
 
 def _advice(value: object) -> str:

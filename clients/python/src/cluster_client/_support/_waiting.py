@@ -12,7 +12,12 @@ _SLICE_SECONDS = 0.25
 
 def wait_for(condition: threading.Condition, predicate: Callable[[], object], timeout: float | None = None) -> None:
     """Acquires `condition`, and waits until `predicate` holds or the time is over."""
-    end = math.inf if timeout is None else time.monotonic() + timeout
+    end = math.inf
+    if timeout is not None:
+        end = time.monotonic() + timeout
     with condition:
-        while not predicate() and (left := end - time.monotonic()) > 0:
+        while not predicate():
+            left = end - time.monotonic()
+            if left <= 0:
+                return
             condition.wait(min(left, _SLICE_SECONDS))
