@@ -237,6 +237,14 @@ def test_reason_names_the_variable_that_a_listing_of_the_environment_would_show(
         assert reused == 0 and f"the variable {name} has changed" in messages
 
 
+@pytest.mark.posix
+def test_last_line_names_a_child_process_as_not_checked(directory):
+    definitions = "def work(): return time.sleep(0.06) or os.waitpid(os.fork() or os._exit(0), 0)[1]"
+    body = "with multiprocessing.Pool(1) as pool: pool.apply(work)"
+    resume(directory, body, definitions)
+    assert "Not checked: what `python` read" in resume(directory, body, definitions)[2]
+
+
 def test_records_of_an_earlier_format_are_not_reused(directory):
     """Those of format 2 may lack inputs, so nothing in them shows that they are stale."""
     body = "with multiprocessing.Pool(1) as pool: pool.apply(pause)"

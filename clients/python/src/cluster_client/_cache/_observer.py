@@ -53,6 +53,7 @@ def observe() -> None:
             "os.symlink": _note_symlink,
             "os.truncate": lambda path, _: note_write(path, can_create=False),
             "os.utime": lambda path, _, __, directory: note_write(in_directory(path, directory), can_create=False),
+            "os.fork": lambda: _note_program(["python"]),
             "os.system": _note_program,
             "os.posix_spawn": lambda _, args, __: _note_program(args),
             "subprocess.Popen": lambda _, args, directory, __: _note_program(args, directory),
@@ -121,6 +122,13 @@ def _note_test(path: object, *_: object, dir_fd: int | None = None, **__: object
 
 def _note_link(path: object, *, dir_fd: int | None = None) -> None:
     note_read(LINK, in_directory(path, dir_fd))
+
+
+def _note_links_in(path: Any, **_: object) -> None:
+    path = os.path.abspath(path)
+    while os.path.dirname(path) != path:
+        note_read(LINK, path, is_check=True)
+        path = os.path.dirname(path)
 
 
 def _note_listing(path: object, *, has_entries: bool) -> None:
@@ -204,6 +212,8 @@ def _wrap_file_functions() -> None:
         Wrapper(os.readlink, _note_link),
         Wrapper(os.open, _note_descriptor, hides_event=True),  # Its audit event lacks `dir_fd`.
     ]
+    if os.name == "nt":  # There, it does not call `os.readlink`.
+        wrappers.append(Wrapper(os.path.realpath, _note_links_in))
     replace_in_modules(wrappers)
 
 
