@@ -7,14 +7,14 @@ import heapq
 import itertools
 import random
 from collections import deque
-from concurrent.futures import Future
+from types import SimpleNamespace
 
 from cluster_client._device._chunks import BATCH_SECONDS
 from cluster_client._hybrid._device_side import DeviceSide
-from cluster_client._hybrid._functions import Function
 from cluster_client._hybrid._queue import SharedQueue
-from cluster_client._hybrid._work import Sendable, Work
 from cluster_client._replace._pools import MAX_MARKERS, SHARED_MARKER_STRIDE, piece_size
+from cluster_client._tasks._functions import Function
+from cluster_client._tasks._task import Task
 
 PROCESSES = 4
 ROUND_TRIP = 0.04
@@ -28,9 +28,11 @@ MAX_STEP = 0.1
 RESTART_SECONDS = 2
 
 
-class Task(Work):
+class Calls(Task):
+    """A task that is also its own source and owner."""
+
     def __init__(self, room, calls):
-        super().__init__(room.function, len(calls))
+        super().__init__(self, self, "f()", len(calls), room.function)
         self.room = room
         self.seconds = sum(calls)
         self.later = []
@@ -44,9 +46,11 @@ class Task(Work):
     def successors(self):
         return [] if self.room.is_stateless else self.later
 
-    def pack(self, others=()):
-        tasks = [self, *others]
-        return Sendable("the code", None, lambda: Item(tasks), len(tasks))
+    def pack(self, tasks):
+        return SimpleNamespace(calls=sum(task.calls for task in tasks))
+
+    def versions(self, _request):
+        return "the code", None
 
     def deliver(self, _outcomes):
         self.room.unfinished -= self.calls
@@ -55,16 +59,11 @@ class Task(Work):
         raise error
 
 
-class Item(Future):
-    """An item of a job on the server. It also serves as its own result."""
-
+class Result:
     cpu_seconds, change, has_effects, objection = 0.0, None, False, None
 
-    def __init__(self, tasks):
-        super().__init__()
-        self.tasks = tasks
+    def __init__(self):
         self.values = []
-        self.job = []
 
     def accept(self):
         return [(value, None) for value in self.values]
@@ -152,7 +151,7 @@ class Classroom:
     def ignore(self, *_):
         pass
 
-    note = count_saved = count_submitted = count_ended = ignore
+    prepare = note = count_saved = count_submitted = count_ended = ignore
 
     # The pool
 
@@ -180,7 +179,7 @@ class Classroom:
             if queue.waiting or self._is_pipe_full():
                 return False
             if queue.bypass(self.function, len(calls), self._style == "map"):
-                self._pipe.append(Task(self, self._input.popleft()))
+                self._pipe.append(Calls(self, self._input.popleft()))
                 return True
         if queue.is_full(self.function):
             return False
@@ -188,7 +187,7 @@ class Classroom:
         size = 1
         if self._style == "map":
             size = self._piece_size
-        pieces = [Task(self, calls[n : n + size]) for n in range(0, len(calls), size)]
+        pieces = [Calls(self, calls[n : n + size]) for n in range(0, len(calls), size)]
         for number, piece in enumerate(pieces):
             piece.later = pieces[number + 1 :]
         queue.add(*pieces)
@@ -208,7 +207,7 @@ class Classroom:
         self._idle_processes += 1
         self.unfinished -= task.calls
         self.is_stateless = True
-        self.queue.end_local(task, lambda: [None], None)
+        self.queue.end_local(task, lambda: [None] * task.calls, None)
         self._feed()
 
     # The server and the devices
@@ -222,7 +221,7 @@ class Classroom:
         """The server only learns of it once nothing in a job is wanted."""
         for item in items:
             item.cancel()
-            self._stop_if_unwanted(item.job)
+            self._stop_if_unwanted(item.job or ())
 
     def _stop_if_unwanted(self, job):
         if all(item.done() for item in job):
@@ -241,9 +240,10 @@ class Classroom:
 
     def _start(self, item, slot):
         seconds = 0.0
+        item.computed = Result()
         for task in item.tasks:
             seconds += task.seconds * self.slowness[slot] * self.random.uniform(0.98, 1.05)
-            item.values.append(None)
+            item.computed.values += [None] * task.calls
             if seconds >= BATCH_SECONDS:
                 break
         self._running[item] = slot
@@ -258,5 +258,5 @@ class Classroom:
 
     def _receive(self, item):
         if not item.done():
-            item.set_result(item)
+            item.complete([(item.computed, None)])
             self._stop_if_unwanted(item.job)

@@ -75,7 +75,7 @@ def items(monkeypatch):
     sent, job = [], Batch.job
 
     def recorded(batch):
-        attachments = (json.loads(task.request.attachment.text) for task in batch.tasks)
+        attachments = (json.loads(it.request.attachment.text) for it in batch.attempts)
         sent.extend(sorted(map(os.path.basename, attachment["files"])) for attachment in attachments)
         return job(batch)
 

@@ -495,7 +495,7 @@ def test_cancelled_script_starts_no_further_calls(state, directory):
     assert run(directory, body, "--hybrid")[0] == ["CancelledError"]
 
 
-@pytest.mark.parametrize("method", ["_hybrid._run.HybridRun._step_queues", "_replace._tasks.PoolTask.start"])
+@pytest.mark.parametrize("method", ["_hybrid._run.HybridRun._step_queues", "_replace._source.PoolSource.submit"])
 def test_calls_go_on_locally_after_an_error_in_a_thread_of_the_client(state, directory, method):
     body = f"""
         import cluster_client
@@ -535,9 +535,9 @@ def test_short_calls_reach_devices_in_batches_and_keep_their_own_arguments(state
             return sum(seen)
     """
     body = """
-        from cluster_client._hybrid._work import Attempt
+        from cluster_client._tasks._attempt import Attempt
         sizes, divide = [0], Attempt.divide
-        Attempt.divide = lambda attempt, outcomes: sizes.append(len(attempt.works)) or divide(attempt, outcomes)
+        Attempt.divide = lambda attempt, outcomes: sizes.append(len(attempt.tasks)) or divide(attempt, outcomes)
         with {} as pool:
             while max(sizes) < 2 or not helped(getattr(pool, "_hybrid_run", None)):
                 assert list({}) == list(range(400))
@@ -573,7 +573,7 @@ def run_overrunning(directory, kind, statement, *options, rounds=None):
         with {pool} as pool:
             for count in range(1, 30):
                 assert list({loop}) == list(range(60))
-                has_overrun = any(it.result and it.work.attempt is None for it in overruns)
+                has_overrun = any(it.tentative and it.task.attempt is None for it in overruns)
                 if count == {rounds} or (has_overrun and not {rounds}):
                     break
             else:

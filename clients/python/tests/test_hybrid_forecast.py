@@ -6,11 +6,12 @@ from types import SimpleNamespace
 import pytest
 
 from cluster_client import ClusterError
-from cluster_client._hybrid._check import Check, Sample
 from cluster_client._hybrid._forecast import Forecast, Slots
-from cluster_client._hybrid._functions import Function
-from cluster_client._hybrid._work import Attempt, Sendable
 from cluster_client._results._comparison import compared
+from cluster_client._tasks._attempt import Attempt
+from cluster_client._tasks._check import Check, Sample
+from cluster_client._tasks._functions import Function
+from cluster_client._tasks._task import Task
 
 
 @pytest.mark.parametrize("order", list(itertools.permutations("abcd")), ids="".join)
@@ -39,7 +40,7 @@ def offered(calls, seconds, slowness=(2,), slots=72, processes=4, **facts):
     for factor in slowness:
         function.slowness.add(factor)
     waiting = [SimpleNamespace(function=function, calls=1, max_batch_size=calls, number=n) for n in range(calls)]
-    return [[work.number for work in batch] for batch in forecast.offers(waiting, calls, 0)]
+    return [[task.number for task in batch] for batch in forecast.offers(waiting, calls, 0)]
 
 
 def test_devices_get_the_last_tasks_until_they_have_helped_and_then_the_first_that_no_idle_process_takes():
@@ -63,11 +64,12 @@ def test_tasks_are_not_batched_by_the_timing_of_an_earlier_loop_or_if_their_file
 
 
 @pytest.mark.parametrize(
-    ("widths", "is_list", "values"), [([1, 1], True, [[]]), ([1, 1], True, [[1, 2, 3]]), ([1, 2], False, [1, 2])]
+    ("calls", "is_batch", "values"),
+    [([1, 1], True, [[]]), ([1, 1], True, [[1, 2, 3]]), ([1, 2], False, [1, 2]), ([2], True, [(1, 2)])],
 )
-def test_result_with_no_task_or_too_many_or_a_part_of_one_is_malformed(widths, is_list, values):
-    attempt = Attempt([SimpleNamespace(function=None, calls=width, width=width) for width in widths])
-    attempt.fit_to(Sendable("the code", None, None, len(widths), is_list))
+def test_result_with_no_task_or_too_many_or_a_part_of_one_is_malformed(calls, is_batch, values):
+    attempt = Attempt([Task(None, None, "f()", count) for count in calls])
+    attempt.is_batch = is_batch
     with pytest.raises(ClusterError, match="malformed"):
         attempt.divide([(value, None) for value in values])
 

@@ -7,16 +7,17 @@ the clock are simulated. The environment variable HYBRID_SCHEDULES sets the numb
 import os
 import random
 from collections import Counter
-from concurrent.futures import CancelledError, Future
+from concurrent.futures import CancelledError
+from types import SimpleNamespace
 
 import pytest
 
 from cluster_client import CannotTravel, Unreachable
-from cluster_client._hybrid._check import Check, Sample
 from cluster_client._hybrid._device_side import DeviceSide
-from cluster_client._hybrid._functions import Function
 from cluster_client._hybrid._queue import SharedQueue
-from cluster_client._hybrid._work import Sendable, Work
+from cluster_client._tasks._check import Check, Sample
+from cluster_client._tasks._functions import Function
+from cluster_client._tasks._task import Owner, Task
 
 SCHEDULES = int(os.environ.get("HYBRID_SCHEDULES", 300))
 
@@ -26,24 +27,26 @@ class Result:
 
     cpu_seconds, change, has_effects, has_raised = 0.0, None, False, False
 
-    def __init__(self, works, values, objection=None, is_refused=False):
-        self.works, self.values, self.objection, self.is_refused = works, values, objection, is_refused
+    def __init__(self, tasks, values, objection=None, is_refused=False):
+        self.tasks, self.values, self.objection, self.is_refused = tasks, values, objection, is_refused
 
     def judge(self, is_sample):
         assert is_sample
 
     def accept(self):
-        self.works[0].world.interleave()
+        self.tasks[0].world.interleave()
         if self.is_refused:
-            return [(None, CannotTravel("its output is refused"))]
-        for work in self.works:
-            work.effects.append("device" if len(self.works) == 1 else "batch")
+            return [(None, CannotTravel("its output is refused"))] * len(self.values)
+        for task in self.tasks:
+            task.effects.append("device" if len(self.tasks) == 1 else "batch")
         return [(value, None) for value in self.values]
 
 
-class Task(Work):
+class Call(Task, Owner):
+    """A task of one call, which is also its own source and owner."""
+
     def __init__(self, world, function, number):
-        super().__init__(function, 1)
+        super().__init__(self, self, function.name, 1, function)
         self.world, self.number = world, number
         self.effects, self.outcomes = [], []
         self.has_been_cancelled = self.is_claimed = self.is_unpicklable = False
@@ -59,17 +62,14 @@ class Task(Work):
         later = self.world.tasks[self.number + 1 : self.number + 4] if self.world.happens(0.1) else ()
         return [task for task in later if task.claim()]
 
-    def pack(self, others=()):
+    def pack(self, tasks):
         self.world.interleave()
         if self.world.happens(0.03):
             raise self.world.random.choice([CannotTravel("an argument cannot be sent"), Unreachable("no network")])
-        tasks = [self, *others[: self.world.random.randint(0, 8)]]
-        return Sendable("the code", None, lambda: self.new_attempt(tasks), len(tasks))
+        return SimpleNamespace(calls=min(len(tasks), self.world.random.randint(1, 9)))
 
-    def new_attempt(self, tasks):
-        future = Future()
-        future.tasks = tasks
-        return future
+    def versions(self, _request):
+        return "the code", None
 
     def deliver(self, outcomes):
         self.outcomes += outcomes
@@ -101,6 +101,9 @@ class World:
         return None
 
     def wake(self):
+        pass
+
+    def prepare(self, _attempt, _request):
         pass
 
     def send(self, attempts):
@@ -137,7 +140,7 @@ class World:
 
     def submit(self):
         for _ in range(self.random.randint(1, 10) if len(self.tasks) < 60 else 0):
-            self.tasks.append(Task(self, self.wrong if self.happens(0.2) else self.right, len(self.tasks)))
+            self.tasks.append(Call(self, self.wrong if self.happens(0.2) else self.right, len(self.tasks)))
             self.queue.add(self.tasks[-1])
 
     def take(self):
@@ -169,12 +172,12 @@ class World:
         if self.happens(0.1):
             attempt.set_exception(self.random.choice([Unreachable("lost"), CancelledError(), MemoryError()]))
         else:
-            tasks = attempt.tasks
+            tasks = attempt.tasks.copy()
             if self.happens(0.3):  # The batch overruns.
                 tasks = tasks[: self.random.randint(1, len(tasks))]
             values = [task.number if task.function is self.right else -1 for task in tasks]
             objection = "it overflowed" if self.happens(0.1) else None
-            attempt.set_result(Result(tasks, values, objection, is_refused=self.happens(0.05)))
+            attempt.complete([(Result(tasks, values, objection, is_refused=self.happens(0.05)), None)])
 
     def cancel(self):
         if self.happens(0.3) and self.tasks and not (task := self.random.choice(self.tasks)).is_claimed:
@@ -200,7 +203,7 @@ class World:
             self.time += 100
             self.take()
             self.end_local()
-        assert all(task.is_unpicklable for task in self.queue.works)
+        assert all(task.is_unpicklable for task in self.queue.tasks)
         self.side.close()
 
 
@@ -219,7 +222,7 @@ def test_each_task_takes_effect_once_in_any_order_of_events():
                 assert error or value == task.number or task.is_unpicklable, seed
             assert not (task.has_been_cancelled and task.effects), seed
             seen.update(task.effects or ["no effect"])
-        assert not world.queue.works and not world.queue.waiting, seed
+        assert not world.queue.tasks and not world.queue.waiting, seed
         assert world.counts.pop("submitted", 0) == world.counts.total(), seed
         assert (world.right, "difference") not in world.notes, seed
         seen.update(kind for _, kind in world.notes)

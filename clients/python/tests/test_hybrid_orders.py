@@ -69,6 +69,6 @@ def test_processes_take_over_from_stuck_devices_before_they_have_run_out_of_othe
     room.efficiency("imap", [1] * 100)
     room.slowness = (1000,) * 8
     oldest = []
-    room.call_later(30, lambda: oldest.append(min(task.position for task in room.queue.works)))
+    room.call_later(30, lambda: oldest.append(min(task.position for task in room.queue.tasks)))
     room.efficiency("imap", [1] * 400)
     assert oldest[0] > 50

@@ -583,7 +583,8 @@ def test_cancelled_call_is_not_counted_as_a_replicate(state, tmp_path):
     with ClusterExecutor(resume=tmp_path / "store") as pool:
         keys = []
         for _ in range(2):
-            keys.append((future := pool.submit(os.urandom, 3)).reader.listener.keys)
+            future = pool.submit(os.urandom, 3)
+            keys.append(pool._calls._tasks[future].entry.keys)
             assert future.cancel()
     assert keys[0] == keys[1]
 

@@ -30,14 +30,14 @@ from joblib.parallel import (
 )
 
 from ._api._executor import CAN_RUN_LOCALLY, ClusterExecutor
-from ._cache._route import CachedTask
-from ._calls._futures import Task
+from ._api._open_calls import abandon
 from ._calls._joblib import check_scikit_learn, joblib_batch
 from ._calls._seeds import seed_of
 from ._errors import CannotTravel, ClusterError, RanLocally
 from ._packages._missing import missing_module_note
 from ._pickling._program import Packed, name_of
 from ._processes._pool import LocalPool
+from ._tasks._futures import TaskFuture
 from ._transport._groups import restrictions_of
 from ._transport._restrictions import current as current_restrictions
 from ._transport._settings import account
@@ -183,7 +183,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         futures = list(self._futures)
         for future in futures:
             future.cancel()
-        self._executor._route.abandon(it for it in futures if isinstance(it, Task))
+        abandon(futures)
 
     def terminate(self) -> None:
         """Ends one `Parallel` call; the next one tries devices again."""
@@ -205,7 +205,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
 
     def _finished(self, outcome: Future[Any], batch: Any, future: Future[Any]) -> None:
         self._futures.discard(future)
-        self._was_reused = isinstance(future, CachedTask)
+        self._was_reused = isinstance(future, TaskFuture) and future.is_reused
         try:
             try:
                 result = future.result()

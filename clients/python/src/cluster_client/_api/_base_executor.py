@@ -14,19 +14,20 @@ from types import TracebackType
 from typing import Any, NoReturn
 
 from .._calls._environment import Variables
-from .._calls._futures import Submitted, Task
 from .._calls._packing import Packer
-from .._calls._route import Route, TaskFactory
 from .._calls._sending import Files, MapProgress, Options, Sending
 from .._codec._exceptions import printable
 from .._dispatch._connection import Connection
 from .._dispatch._dispatcher import Dispatcher
 from .._errors import CannotTravel, ClusterError
 from .._pickling._program import Packed, name_of
+from .._tasks._futures import TaskFuture
 from .._transport import _restrictions
-from .._transport._groups import merged
+from .._transport._groups import is_private, merged
 from ._context import JobContext, in_camel_case
+from ._factory import Submitted, TaskFactory
 from ._map import Mapped, MapPlan
+from ._open_calls import ExecutorRunner, OpenCalls, future_of
 
 #: Libraries that hand out work keep at least this many calls submitted, so that joining devices find some.
 _MIN_PARALLELISM = 4
@@ -71,13 +72,16 @@ class BaseExecutor(Executor, ABC):
         self._jobs = JobContext(self._connection, self._options, max_in_flight, needs_server)
         self._jobs.check_restrictions(fields)
         self._dispatcher = Dispatcher(self._connection, max_in_flight, shows_output=self._is_exact)
-        self._route: Route = self._dispatcher
         self._progress, self._max_in_flight = progress, max_in_flight
         #: The names of the functions passed to `map` so far. Only the first `map` of a function marks a job to stay in
         #: the server's job list.
         self._mapped: set[str] = set()
         self._slots = (0, -_SLOTS_SECONDS)
         self._is_shut = False
+
+    def _open(self, runner: ExecutorRunner) -> None:
+        """Completes the constructor, which a subclass calls once it has the part that runs its tasks."""
+        self._calls = OpenCalls(runner, self._connection.script, is_private=is_private(self._options.fields))
 
     def __repr__(self) -> str:
         return f"{type(self).__name__}({self.url!r})"
@@ -112,23 +116,23 @@ class BaseExecutor(Executor, ABC):
         """Takes no more calls, and waits for those that were submitted. Ctrl-C cancels them."""
         self._is_shut = True
         if cancel_futures:
-            self._route.cancel_waiting()
+            self._calls.cancel_waiting()
         if not wait:
             return
         try:
-            self._route.wait()
+            self._calls.wait()
         except KeyboardInterrupt:
-            self._route.abandon()
+            self._calls.abandon()
             raise
         finally:
-            self._route.clean_up()
+            self._calls.clean_up()
             self._api.http.close()
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
         if isinstance(error, KeyboardInterrupt):
-            self._route.abandon()
+            self._calls.abandon()
         self.shutdown()
 
     @abstractmethod
@@ -146,22 +150,23 @@ class BaseExecutor(Executor, ABC):
         arguments: tuple[Any, ...],
         named: Mapping[str, Any],
         submitted: Submitted,
-    ) -> Task:
+    ) -> TaskFuture:
         try:
             call = packer.call(arguments, named)
             definitions = packer.definitions()
         except CannotTravel as error:
-            if (local := tasks.unsendable(arguments, named, error, submitted)) is None:
+            task = tasks.local_task(arguments, named, error, submitted)
+            if task is None:
                 raise
-            self._route.submit([local])
-            return local
-        tasks.check(definitions)
-        streams = self._jobs.seeds.streams(self._options.fields)
-        task = tasks.task(
-            packer.name, definitions, (packer.callee, call), next(streams) if streams else None, submitted
-        )
-        self._route.submit([task])
-        return task
+        else:
+            tasks.check(definitions)
+            streams = self._jobs.seeds.streams(self._options.fields)
+            stream = next(streams) if streams else None
+            task = tasks.task(packer.name, definitions, (packer.callee, call), stream, submitted)
+        self._calls.submit([task])
+        future = future_of(task)
+        future.is_reused = task.is_reused
+        return future
 
     def _map(
         self,
@@ -217,7 +222,7 @@ class BaseExecutor(Executor, ABC):
             self._jobs.seeds,
             "seed" in fields,
         )
-        return Mapped(self._route, plan, zip(*iterables))
+        return Mapped(self._calls, self._dispatcher, plan, zip(*iterables))
 
 
 def _length(iterables: Sequence[Iterable[Any]]) -> int | None:

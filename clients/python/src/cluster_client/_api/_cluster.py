@@ -8,7 +8,6 @@ from concurrent.futures import Future
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from .._calls._futures import Submitted
 from .._calls._json import JsonTasks
 from .._calls._packing import JsonPacker, RecentFunction
 from .._calls._sending import Files, Sending
@@ -19,6 +18,7 @@ from .._support._task import Blob
 from .._transport._job import Job
 from .._transport._storage import DataSet, UploadFailed
 from ._base_executor import BaseExecutor
+from ._factory import Submitted, TaskFactory
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -52,6 +52,7 @@ class Cluster(BaseExecutor):
         **options: Unpack[JobOptions],
     ) -> None:
         super().__init__(url, key, packages, files or {}, progress, options)
+        self._open(self._dispatcher)
         self._api.limit_retries(retry_seconds)
         self._uploads, self._recent = self._connection.uploads, RecentFunction()
         #: The lossy conversions to JSON that the user has already been warned of, so that each
@@ -87,11 +88,11 @@ class Cluster(BaseExecutor):
         mapped = self._map(
             fn, iterables, timeout, chunksize, buffersize, packages, files, progress, options, is_awaited=False
         )
-        mapped.start_lazily(self._dispatcher)
+        mapped.start_lazily()
         return mapped.results()
 
-    def _tasks(self, sending: Sending) -> JsonTasks:
-        return JsonTasks(sending, self._warned)
+    def _tasks(self, sending: Sending) -> TaskFactory:
+        return TaskFactory(JsonTasks(sending, self._warned))
 
     def run(
         self,

@@ -18,12 +18,8 @@ from .._cache._cache import Keeping, ResultCache, Resume, store_for
 from .._cache._entry import Lookup
 from .._cache._inputs import initializer_of
 from .._cache._policy import DEVICES_ONLY, with_local_processes
-from .._cache._route import CachedRoute
-from .._cache._tasks import CachedTasks
 from .._calls._environment import Env, variables_of
 from .._calls._exact import ExactTasks, PoolState
-from .._calls._futures import CallFuture, Submitted
-from .._calls._route import ReusableFactory
 from .._calls._sending import Files, Sending
 from .._calls._task_limit import TaskLimit
 from .._codec import _registry
@@ -31,17 +27,19 @@ from .._device._batches import run_batch
 from .._errors import CannotTravel, mention_hybrid
 from .._files._paths import Paths
 from .._files._sharing import Sharing
+from .._hybrid._local_workers import LocalWorkers
 from .._hybrid._options import check_counts, check_options
-from .._hybrid._route import HybridRoute, HybridTasks
 from .._hybrid._run import HybridRun
 from .._pickling._program import name_of, packed_initializer
 from .._results import _unread
 from .._results._comparison import Comparison, compared
 from .._support._display import notebook
 from .._support._options import ExecutorOptions, MapOptions
+from .._tasks._futures import CallFuture
 from .._transport._script import stem_of
 from ._base_executor import BaseExecutor
 from ._context import ExecutorContext
+from ._factory import Submitted, TaskFactory
 from ._map import Mapped
 
 if TYPE_CHECKING:
@@ -92,8 +90,8 @@ class ClusterExecutor(BaseExecutor):
     #: Whether `shutdown` tells the user how many results of earlier runs were reused. False for the pools that
     #: `replace_pools` creates, because it reports once for all of them.
     _reports_reuse = True
-    _hybrid_route: HybridRoute | None = None
-    _latest_tasks: tuple[object, ReusableFactory] | None = None
+    _local_workers: LocalWorkers | None = None
+    _latest_tasks: tuple[object, TaskFactory, ExactTasks] | None = None
 
     def __init__(
         self,
@@ -169,6 +167,7 @@ class ClusterExecutor(BaseExecutor):
         if hybrid:
             run = self._start_hybrid(local_workers, initializer, initargs, compare=compare)
             policy = with_local_processes(run.is_reachable)
+        self._open(self._local_workers or self._dispatcher)
         self._hashed_initializer = None
         if store:
             self._hashed_initializer = initializer_of(initializer, initargs)
@@ -179,18 +178,17 @@ class ClusterExecutor(BaseExecutor):
     ) -> HybridRun:
         run = HybridRun(self._connection, self._dispatcher, self._options.fields, compares=compare)
         try:
-            route = HybridRoute(run, processes, self._max_in_flight, initializer, initargs)
+            workers = LocalWorkers(run, processes, self._max_in_flight, initializer, initargs)
         except BaseException:
             run.close()
             raise
-        route.close_with(self)
+        workers.close_with(self)
         self._context.hybrid_run = run
-        self._route = self._hybrid_route = route
+        self._local_workers = workers
         return run
 
     def _start_cache(self, cache: ResultCache) -> None:
         self._context.use_cache(cache)
-        self._route = CachedRoute(self._route, self._connection.script)
         if self._hybrid_run:
             cache.before_report = self._hybrid_run.count_bypassed
             cache.expect_local_results()
@@ -201,8 +199,8 @@ class ClusterExecutor(BaseExecutor):
 
     @property
     def _max_workers(self) -> int:
-        if self._hybrid_route and self._hybrid_run and not self._max_in_flight:
-            return 2 * (self._hybrid_route.processes + (self._hybrid_run.slots or 0)) + _SPARE_HYBRID_CALLS
+        if self._local_workers and self._hybrid_run and not self._max_in_flight:
+            return 2 * (self._local_workers.processes + (self._hybrid_run.slots or 0)) + _SPARE_HYBRID_CALLS
         return super()._max_workers
 
     def submit(self, fn: Callable[..., _T], /, *args: Any, **kwargs: Any) -> Future[_T]:
@@ -211,8 +209,8 @@ class ClusterExecutor(BaseExecutor):
         try:
             adapter = _registry.of_module(str(getattr(fn, "__module__", None)))
             fn, args, finish = adapter.rewrite(fn, args) or (fn, args, None)
-            calls = len(args[0]) if isinstance(fn, partial) and fn.func is run_batch else 1
-            future = self._submit_call(fn, args, kwargs, Submitted(finish, calls))
+            batch_size = len(args[0]) if isinstance(fn, partial) and fn.func is run_batch else 0
+            future = self._submit_call(fn, args, kwargs, Submitted(finish, batch_size))
         except CannotTravel as error:
             mention_hybrid(error)
             future = CallFuture()
@@ -258,8 +256,8 @@ class ClusterExecutor(BaseExecutor):
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Takes no more calls, waits for those that were submitted, and warns of failures that nobody has read."""
         super().shutdown(wait, cancel_futures=cancel_futures)
-        if self._hybrid_route:
-            self._hybrid_route.end_when_idle()
+        if self._local_workers:
+            self._local_workers.end_when_idle()
         if self._context.cache and self._reports_reuse:
             self._context.cache.report()
         if sys.exc_info()[1] is None:  # Otherwise the program is probably about to show one of them.
@@ -290,18 +288,27 @@ class ClusterExecutor(BaseExecutor):
         # cache would keep alive.
         is_plain = type(function) in (FunctionType, BuiltinFunctionType)
         key = (sending, getattr(function, "__code__", None), name_of(function), place) if is_plain else None
-        tasks = latest[1] if latest and latest[0] == key and latest[1].is_current() else self._tasks(sending)
+        if latest and latest[0] == key and latest[2].is_current():
+            _, tasks, requests = latest
+        else:
+            requests = self._requests(sending)
+            tasks = self._tasks_of(requests)
         future = self._submit(tasks, tasks.packer(function), args, kwargs, submitted)
-        if key and tasks.is_reusable:
-            self._latest_tasks = key, tasks
+        if key and requests.is_reusable:
+            self._latest_tasks = key, tasks, requests
         return future
 
-    def _tasks(self, sending: Sending) -> ReusableFactory:
-        factory = HybridTasks if self._hybrid_run else ExactTasks
-        tasks = factory(sending, self._context.pool, is_strict=CAN_RUN_LOCALLY.get())
-        if self._context.cache is None:
-            return tasks
-        return CachedTasks(Lookup(self._context.cache, tasks, self._hashed_initializer))
+    def _tasks(self, sending: Sending) -> TaskFactory:
+        return self._tasks_of(self._requests(sending))
+
+    def _requests(self, sending: Sending) -> ExactTasks:
+        may_ask_server = self._hybrid_run is None
+        return ExactTasks(sending, self._context.pool, is_strict=CAN_RUN_LOCALLY.get(), may_ask_server=may_ask_server)
+
+    def _tasks_of(self, requests: ExactTasks) -> TaskFactory:
+        cache = self._context.cache
+        lookup = Lookup(cache, requests, self._hashed_initializer) if cache else None
+        return TaskFactory(requests, lookup, self._hybrid_run, self._context.pool.refusal)
 
     def _map(self, *arguments: Any, **named: Any) -> Mapped:
         try:

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any
 
 from .._cache._cache import Resume
 from .._calls._environment import Env
-from .._calls._route import Route
 from .._calls._sending import Files
 from .._files._paths import Paths
 from .._support._options import ExecutorOptions
@@ -23,6 +22,7 @@ from .._transport._api import ApiClient
 from .._transport._http import Http
 from ._executor import ClusterExecutor
 from ._managed import ManagedProcess
+from ._open_calls import OpenCalls
 from ._view import LocalView
 
 if TYPE_CHECKING:
@@ -107,7 +107,7 @@ class LocalCluster(ClusterExecutor):
             self._view.show()
             if announced.worker_error:
                 _log.warning(_NO_WORKER, announced.worker_error, self.local_invite_url)
-            self._stopper = _Stopper(self._process, self._route, self._api.http, self._view)
+            self._stopper = _Stopper(self._process, self._calls, self._api.http, self._view)
             weakref.finalize(self, self._stopper.request).atexit = False
         except BaseException:
             self._process.stop()
@@ -178,8 +178,8 @@ def _server_flag(name: str, value: object) -> str:
 class _Stopper:
     """Stops a cluster on request, after its calls. It does not refer to the executor, which could then not be freed."""
 
-    def __init__(self, process: ManagedProcess, route: Route, http: Http, view: LocalView) -> None:
-        self._process, self._route, self._http, self._view = process, route, http, view
+    def __init__(self, process: ManagedProcess, calls: OpenCalls, http: Http, view: LocalView) -> None:
+        self._process, self._calls, self._http, self._view = process, calls, http, view
         self._owner = os.getpid()
         # Unlike an event, this queue may be used during garbage collection.
         self._requests: queue.SimpleQueue[None] = queue.SimpleQueue()
@@ -203,8 +203,8 @@ class _Stopper:
     def _run(self) -> None:
         self._requests.get()
         try:
-            self._route.wait()
-            self._route.clean_up()
+            self._calls.wait()
+            self._calls.clean_up()
         finally:
             self._process.stop()
             self._view.close()
@@ -213,6 +213,6 @@ class _Stopper:
 
     def _at_exit(self) -> None:
         if not self.is_inherited:
-            self._route.abandon()
+            self._calls.abandon()
             self.request()
             self.join()

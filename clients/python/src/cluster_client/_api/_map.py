@@ -11,16 +11,18 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple
 
-from .._calls._futures import Task
 from .._calls._packing import MAX_ITEM_CHARACTERS, Packer
-from .._calls._route import Route, TaskFactory
-from .._calls._seeds import RandomStream, Seeds, seed_of
+from .._calls._seeds import Seeds, seed_of
 from .._dispatch._dispatcher import Dispatcher
-from .._errors import CannotTravel, ClusterError, OutOfTime, mention_hybrid, note_position
+from .._errors import CannotTravel, OutOfTime, mention_hybrid, note_position
 from .._pickling._program import Packed
 from .._support._display import Progress, State
 from .._support._task import Outcome, Part
+from .._tasks._futures import TaskFuture
+from .._tasks._task import Task
 from .._transport._http import TOO_LATE
+from ._factory import TaskFactory
+from ._open_calls import OpenCalls, abandon, future_of
 
 #: Batches of an input of unknown length grow, so that the first results come soon.
 _FIRST_CALLS, _GROWTH = 1_000, 4
@@ -59,17 +61,18 @@ class MapPlan:
     has_own_seed: bool
 
 
-class _MapTask(NamedTuple):
-    #: An error stands for a call that could not be sent.
-    task: Task | ClusterError
+class _ChunkFuture(NamedTuple):
+    future: futures.Future[list[Outcome]]
     calls: int
 
 
 class Mapped:
     """The calls of a `map` that are submitted and not yet returned."""
 
-    def __init__(self, route: Route, plan: MapPlan, arguments: Iterator[tuple[Any, ...]]) -> None:
-        self._route, self._plan, self._tasks = route, plan, plan.tasks
+    def __init__(
+        self, calls: OpenCalls, dispatcher: Dispatcher, plan: MapPlan, arguments: Iterator[tuple[Any, ...]]
+    ) -> None:
+        self._calls, self._dispatcher, self._plan, self._tasks = calls, dispatcher, plan, plan.tasks
         self._sending = plan.tasks.sending
         self._arguments: Iterator[tuple[Any, ...]] | None = arguments
         self._packer = self._tasks.packer(plan.function)
@@ -82,7 +85,7 @@ class Mapped:
         #: How many calls the last batch was short of its planned size, for example because the input iterator was slow.
         #: A seeded map submits exactly that many next, so that its chunk boundaries do not depend on timing.
         self._missing = 0
-        self._chunks: deque[_MapTask] = deque()
+        self._chunks: deque[_ChunkFuture] = deque()
         #: The next batch is submitted when fewer chunks than this are left.
         self._low_water = 0
         self._packed = self._finished = 0
@@ -97,19 +100,19 @@ class Mapped:
             while self._arguments and not self._plan.buffersize:
                 self._submit_batch(self._size)
         except BaseException:
-            _abandon(self._route, self._chunks)
+            _abandon(self._chunks)
             raise
 
-    def start_lazily(self, dispatcher: Dispatcher) -> None:
+    def start_lazily(self) -> None:
         """Submits the first batch, and raises if that fails. Calls are cancelled when this object is freed."""
         self._fails_alone = False
-        weakref.finalize(self, _abandon, self._route, self._chunks).atexit = False
+        weakref.finalize(self, _abandon, self._chunks).atexit = False
         try:
             self._refill()
-            if self._chunks and isinstance(first := self._chunks[0].task, Task):
-                dispatcher.wait_until_accepted(first)
+            if self._chunks and isinstance(first := self._chunks[0].future, TaskFuture):
+                self._dispatcher.wait_until_accepted(first)
         except BaseException:
-            _abandon(self._route, self._chunks)
+            _abandon(self._chunks)
             raise
 
     def submit(self, arguments: Iterable[tuple[Any, ...]]) -> list[futures.Future[list[Outcome]]]:
@@ -118,14 +121,14 @@ class Mapped:
         self.start()
         chunks: list[futures.Future[list[Outcome]]] = []
         while self._chunks:
-            task, calls = self._chunks.popleft()
-            chunks.append(task if isinstance(task, Task) else failed(task))
-            chunks[-1].add_done_callback(partial(self._count_finished, calls))
+            future, calls = self._chunks.popleft()
+            chunks.append(future)
+            future.add_done_callback(partial(self._count_finished, calls))
         return chunks
 
     def chunks(self) -> list[futures.Future[list[Outcome]]]:
         """The futures of the chunks that are submitted and not yet returned."""
-        return [it.task if isinstance(it.task, Task) else failed(it.task) for it in self._chunks]
+        return [it.future for it in self._chunks]
 
     @property
     def unfinished_calls(self) -> int:
@@ -168,8 +171,12 @@ class Mapped:
         except CannotTravel:  # An argument has brought a function or class that cannot be sent.
             chunks = [self._alone(arguments, number) for number, (arguments, _) in enumerate(calls, first)]
             self._packer = self._tasks.packer(self._plan.function)
-        self._chunks += chunks
-        self._route.submit(it.task for it in chunks if isinstance(it.task, Task))
+        for chunk in chunks:
+            if isinstance(chunk, Task):
+                self._chunks.append(_ChunkFuture(future_of(chunk), chunk.calls))
+            else:
+                self._chunks.append(_ChunkFuture(failed(chunk), 1))
+        self._calls.submit([chunk for chunk in chunks if isinstance(chunk, Task)])
         return len(chunks)
 
     def _gathered(self, size: int, step: int) -> list[tuple[tuple[Any, ...], Part | _Unsent]]:
@@ -204,7 +211,7 @@ class Mapped:
         return calls
 
     def _unsent(self, arguments: tuple[Any, ...], error: CannotTravel, number: int) -> _Unsent:
-        if task := self._tasks.unsendable(arguments, {}, error, None):
+        if task := self._tasks.local_task(arguments, {}, error, None):
             return task
         numbered = CannotTravel(f"{error}. This is in call {number}, counted from 0")
         if not self._fails_alone:
@@ -212,14 +219,14 @@ class Mapped:
         mention_hybrid(numbered)
         return numbered
 
-    def _alone(self, arguments: tuple[Any, ...], number: int) -> _MapTask:
+    def _alone(self, arguments: tuple[Any, ...], number: int) -> _Unsent:
         try:
             packer = self._tasks.packer(self._plan.function)
             return self._chunked(packer, [packer.call(arguments, {})], 1)[0]
         except CannotTravel as error:
-            return _MapTask(self._unsent(arguments, error, number), 1)
+            return self._unsent(arguments, error, number)
 
-    def _chunked(self, packer: Packer, calls: Sequence[Part | _Unsent], length: int) -> list[_MapTask]:
+    def _chunked(self, packer: Packer, calls: Sequence[Part | _Unsent], length: int) -> list[Task | CannotTravel]:
         definitions = packer.definitions()
         self._tasks.check(definitions)
         if definitions.needs.uses_job:  # Progress and checkpoints belong to a shard.
@@ -236,7 +243,7 @@ class Mapped:
                 continue
             # The files of a chunk are in a device's memory together.
             weight = len(call.text) + sum(blob.size for blob in call.blobs) // 128 if call.blobs else len(call.text)
-            weight += self._tasks.shared_bytes(call) // 128 if call.paths else 0
+            weight += self._tasks.requests.shared_bytes(call) // 128 if call.paths else 0
             if not group or len(group) > length or size + weight > MAX_ITEM_CHARACTERS:
                 group, size = [packer.callee], 0
                 groups.append(group)
@@ -244,27 +251,10 @@ class Mapped:
                     length = min(longest, -(-(len(calls) - position) // shares)) if position >= shares else 1
             group.append(call)
             size += weight
-        chunks: list[_MapTask] = []
-        for parts in groups:
-            chunks += self._chunks_of(definitions, parts) if isinstance(parts, list) else [_MapTask(parts, 1)]
-        return chunks
+        return [self._task(definitions, parts) if isinstance(parts, list) else parts for parts in groups]
 
-    def _chunks_of(self, definitions: Packed, parts: Sequence[Part]) -> list[_MapTask]:
-        """Creates one chunk for these calls.
-
-        If the shared files that they need cannot be attached, it creates one chunk for each call instead, so that only
-        the affected calls fail.
-        """
-        calls, sending = len(parts) - 1, self._sending
-        stream = next(self._streams) if self._streams else None
-        is_divisible = calls > 1 and (
-            sending.may_split or sending.options.has_time_limit or sending.repeats_failed_chunks
-        )
-        single = partial(_single, self._tasks, self._name, definitions, parts, stream) if is_divisible else None
-        task = self._tasks.task(self._name, definitions, parts, stream, None, single)
-        if single and sending.repeats_failed_chunks and task.done():
-            return [_MapTask(single(position), 1) for position in range(calls)]
-        return [_MapTask(task, calls)]
+    def _task(self, definitions: Packed, parts: Sequence[Part]) -> Task:
+        return self._tasks.task(self._name, definitions, parts, next(self._streams) if self._streams else None)
 
     def results(self) -> Iterator[Any]:
         """Yields the values in order. A call's exception is raised, and cancels the other calls, as closing does."""
@@ -282,19 +272,17 @@ class Mapped:
         finally:
             progress.close()
             self._arguments = None
-            _abandon(self._route, self._chunks)
+            _abandon(self._chunks)
 
     def _next_outcomes(self) -> list[tuple[Any, Exception | None]]:
         """Waits for the first chunk, and returns its outcomes in reverse, so that each is freed once yielded."""
-        task = self._chunks[0].task
-        if not isinstance(task, Task):
-            raise task
+        future = self._chunks[0].future
         try:
-            task.exception(self._time_left())
+            future.exception(self._time_left())
         except futures.TimeoutError as timeout:
             raise OutOfTime(". ".join((TOO_LATE, *timeout.args))) from None
         self._chunks.popleft()
-        outcomes: list[tuple[Any, Exception | None]] = task.result()
+        outcomes: list[tuple[Any, Exception | None]] = future.result()
         outcomes.reverse()
         self._refill()
         return outcomes
@@ -303,20 +291,8 @@ class Mapped:
         return None if self._plan.until is None else max(self._plan.until - time.monotonic(), 0)
 
     def _state(self) -> State:
-        ahead = sum(it.calls for it in self._chunks.copy() if isinstance(it.task, Task) and it.task.done())
-        ahead += self._sending.progress.ended_in_split_chunks
-        return State(self._finished + ahead, *self._route.activity(self._sending))
-
-
-def _single(
-    tasks: TaskFactory,
-    name: str,
-    definitions: Packed,
-    parts: Sequence[Part],
-    stream: RandomStream | None,
-    position: int,
-) -> Task:
-    return tasks.task(name, definitions, (parts[0], parts[position + 1]), stream and stream.for_call(position))
+        ahead = sum(it.calls if it.future.done() else self._calls.ended_calls(it.future) for it in self._chunks.copy())
+        return State(self._finished + ahead, *self._dispatcher.activity(self._sending))
 
 
 def failed(error: BaseException) -> futures.Future[Any]:
@@ -326,7 +302,7 @@ def failed(error: BaseException) -> futures.Future[Any]:
     return future
 
 
-def _abandon(route: Route, chunks: deque[_MapTask]) -> None:
-    tasks = [it.task for it in chunks if isinstance(it.task, Task)]
+def _abandon(chunks: deque[_ChunkFuture]) -> None:
+    unread = [it.future for it in chunks]
     chunks.clear()
-    route.abandon(tasks)
+    abandon(unread)

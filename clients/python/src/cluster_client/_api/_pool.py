@@ -167,7 +167,7 @@ class Pool(standard.Pool):
         with self._changed:
             self._state = _TERMINATE
             self._changed.notify_all()
-        self._executor._route.abandon()
+        self._executor._calls.abandon()
         self._events.put(None)
         self.join()
 
@@ -206,7 +206,7 @@ class Pool(standard.Pool):
             )
 
     def _timeout(self) -> Exception:
-        return multiprocessing.TimeoutError(*filter(None, [self._executor._route.explain_timeout()]))
+        return multiprocessing.TimeoutError(*filter(None, [self._executor._calls.explain_timeout()]))
 
     def _post(self, event: Callable[[], None]) -> None:
         if self._state != _TERMINATE:
@@ -226,7 +226,7 @@ class Pool(standard.Pool):
         if not futures:
             self._post(event)
         if self._state == _TERMINATE:  # They may have been submitted after `terminate` had cancelled the others.
-            self._executor._route.abandon()
+            self._executor._calls.abandon()
 
     def _fail(self, result: _Result, error: BaseException) -> None:
         """Like a standard pool, this reports a task that cannot be sent through its result."""

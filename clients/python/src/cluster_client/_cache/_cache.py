@@ -13,11 +13,12 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Sequence
 from pathlib import Path
+from typing import Any
 
-from .._calls._futures import Task
 from .._codec._exceptions import printable
 from .._packages._resolver import Offer
 from .._pickling._statements import Statements
+from .._results._reading import ExactReader
 from .._support._display import write_line
 from .._transport._api import ApiClient
 from . import _journal, _loaded_code, _overhead, _script_writes
@@ -117,11 +118,11 @@ def _keep_collecting(store: Store) -> None:
         time.sleep(_COLLECT_SECONDS)
 
 
-def _label_of(task: Task) -> Label | None:
-    entry = getattr(task.reader, "listener", None)
+def _label_of(reader: ExactReader | None) -> Label | None:
+    entry: Any = reader and reader.listener
     if entry is None:
         return None
-    return next(iter(entry.labels(task.reader)), None)
+    return next(iter(entry.labels(reader)), None)
 
 
 class ResultCache:
@@ -301,8 +302,8 @@ class ResultCache:
         if report.calls:
             write_line(printable(report.last_line()))
 
-    def accepted(self, job: str, server: str, tasks: Sequence[Task]) -> None:
-        self.store.add_job(job, server, self._program_path, [*map(_label_of, tasks)])
+    def accepted(self, job: str, server: str, readers: Sequence[ExactReader | None]) -> None:
+        self.store.add_job(job, server, self._program_path, [*map(_label_of, readers)])
         if self.left_jobs:
             self.left_jobs.own_job_accepted()
 

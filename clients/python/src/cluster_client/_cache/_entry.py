@@ -9,6 +9,7 @@ import json
 import pickle
 from collections import defaultdict
 from collections.abc import Hashable, Mapping, Sequence
+from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -274,6 +275,8 @@ class Entry:
     continuations: list[Continuation | None]
     #: Whether a device gets the calls as one, and returns the list of their values.
     is_batch: bool = False
+    #: Whether results may be reused only if all calls have one, because they share a stream of random numbers.
+    is_whole: bool = False
 
     def append(self, scope: Scope | None, key: bytes, continuation: Continuation | None = None) -> None:
         self.scopes.append(scope)
@@ -281,7 +284,7 @@ class Entry:
         self.continuations.append(continuation)
 
     def select(self, positions: Sequence[int]) -> Entry:
-        selected = Entry(self.lookup, self.name, [], [], [], self.is_batch)
+        selected = Entry(self.lookup, self.name, [], [], [], self.is_batch, self.is_whole)
         for n in positions:
             selected.append(self.scopes[n], self.keys[n], self.continuations[n])
         return selected
@@ -299,11 +302,11 @@ class Entry:
         """Frees the keys of calls that were cancelled, for equal calls that follow."""
         _keys.release(self.keys)
 
-    def stored(self, places: Places | None = None, *, is_whole: bool = False) -> dict[int, Any]:
-        """Returns the reusable values by position, and replays their effects. With `is_whole`, it is all or none."""
+    def stored(self, places: Places | None = None) -> dict[int, Any]:
+        """Returns the reusable values by position, and replays their effects."""
         if places is None:
             places = self._places()
-        needed = len(self.keys) if is_whole else 0
+        needed = len(self.keys) if self.is_whole else 0
         found = {}
         if sum(map(len, places.values())) >= needed:
             found = self._read(places)
@@ -313,6 +316,16 @@ class Entry:
         if found or self.lookup.continuation:
             self._continue_generators(found)
         return {position: reused.value for position, reused in found.items()}
+
+    def claim(self, found: Mapping[int, Any]) -> Future[Places] | None:
+        """Returns a future for the calls that were not `found`, if a killed run's jobs are computing all of them."""
+        cache = self.lookup.cache
+        if not (cache.left_jobs and cache.policy.waits_for_left_jobs):
+            return None
+        missing = self.select([n for n in range(len(self.keys)) if n not in found])
+        if not missing.keys or missing.scopes[0] is None:
+            return None
+        return cache.left_jobs.claim(missing.keys, functools.partial(self.lookup.accepts, self.name, missing.scopes[0]))
 
     def _places(self) -> Places:
         index = self.lookup.cache.index

@@ -1,8 +1,9 @@
-"""Creates the tasks of a `ClusterExecutor`, whose arguments and results keep their Python types, unlike JSON."""
+"""Packs the calls of a `ClusterExecutor`, whose arguments and results keep their Python types, unlike JSON."""
 
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -10,7 +11,7 @@ from typing import Any
 
 from .._adapters import UNPICKLING
 from .._codec import _registry
-from .._errors import CannotTravel, ClusterError
+from .._errors import CannotTravel
 from .._files._sharing import ItemFiles, Sharing, Submission
 from .._packages._missing import Requests, import_kinds
 from .._pickling._modules import PACKAGE
@@ -24,10 +25,8 @@ from .._support._forking import no_fork
 from .._support._notices import KINDS, Notices, Origin
 from .._support._task import Part
 from .._transport._groups import group_of
-from ._futures import Submitted, Task
 from ._packing import ExactPacker, Packer
-from ._request import Request
-from ._seeds import RandomStream
+from ._request import Request, ResultReader
 from ._sending import Sending
 from ._snapshot import ProcessSettings
 
@@ -88,17 +87,22 @@ class PoolState:
 
 
 class ExactTasks:
-    """Creates the tasks of one `submit` or `map` of a `ClusterExecutor`.
+    """The `RequestFactory` of one `submit` or `map` of a `ClusterExecutor`, or of a task of a program's own pool.
 
-    The tasks carry a snapshot of the process's settings, such as its warning filters, taken when
+    The requests carry a snapshot of the process's settings, such as its warning filters, taken when
     this object is created.
     """
 
-    def __init__(self, sending: Sending, pool: PoolState, *, is_strict: bool = False) -> None:
+    def __init__(
+        self, sending: Sending, pool: PoolState, *, is_strict: bool = False, may_ask_server: bool = True
+    ) -> None:
         """`is_strict` is for calls that can be rerun locally.
 
         It rejects a device's result that contains library objects whose methods would be disabled here for safety.
+        Without `may_ask_server`, code is packed with all its imports, and not only with those that devices have.
         """
+        self._may_ask_server = may_ask_server
+        self._payload_bytes = math.inf
         self.sending, self.pool, self._is_strict = sending, pool, is_strict or pool.can_run_locally
         self._options = options = sending.options
         self.state, self._origin = ProcessSettings(options.variables, pool.generation), Origin.here()
@@ -114,12 +118,12 @@ class ExactTasks:
 
     @property
     def is_reusable(self) -> bool:
-        """Whether later `submit` calls may reuse this task factory.
+        """Whether later `submit` calls may reuse this factory.
 
         It must not hold a snapshot of files, which may change, nor large serialized code.
         """
         has_files = self.pool.sharing.is_used or bool(self._options.files)
-        return not has_files and self._latest is not None and len(self._latest[0].payload) <= _MAX_REUSED_BYTES
+        return not has_files and self._payload_bytes <= _MAX_REUSED_BYTES
 
     def is_current(self) -> bool:
         """Whether the working directory and the process's settings are unchanged since this object was created."""
@@ -142,7 +146,10 @@ class ExactTasks:
     def _pack_now(self, definitions: Sequence[object]) -> Packed:
         with no_fork():
             whole = packed_all(definitions)
-        if self._stays_local(whole) or not (absent := self.sending.finder.absent(self._options.packages, whole.needs)):
+        if not self._may_ask_server or self._stays_local(whole):
+            return whole
+        absent = self.sending.finder.absent(self._options.packages, whole.needs)
+        if not absent:
             return whole
         with no_fork():
             return packed_all(definitions, absent=absent)
@@ -166,81 +173,41 @@ class ExactTasks:
     def shared_bytes(self, call: Part) -> int:
         return self.files.shared_bytes(call)
 
-    def task(
-        self,
-        name: str,
-        definitions: Packed,
-        parts: Sequence[Part],
-        stream: RandomStream | None = None,
-        submitted: Submitted | None = None,
-        single: Callable[[int], Task] | None = None,
-    ) -> Task:
-        if not self._is_local and (self._latest is None or self._latest[0] is not definitions):
-            self._warn_of_differences(definitions)
-        reader = self.reader(name, definitions, parts)
-        try:
-            task = Task(self._request(name, definitions, parts, reader.files, stream), reader, submitted, single)
-        except ClusterError as error:
-            task = Task(Request(self.sending, name, definitions, parts), reader, submitted)
-            task.fail(error)
-        if self.pool.sharing.is_used:
-            task.add_done_callback(reader.files.release)
-        return task
+    def request(self, name: str, definitions: Packed, parts: Sequence[Part]) -> Request:
+        self._payload_bytes = len(definitions.payload)
+        return Request(self.sending, name, definitions, parts, len(parts) - 1, self, state=self.state)
 
-    def attempt(
-        self,
-        name: str,
-        definitions: Packed,
-        parts: Sequence[Part],
-        listener: Listener | None,
-        *,
-        needs_other_machine: bool,
-        is_divisible: bool,
-    ) -> Task:
-        """Creates a task that tries calls on a device in hybrid mode, where a local process may run them too.
+    def prepare(self, request: Request, listener: Listener | None) -> tuple[Request, ResultReader]:
+        if not self._is_local and (self._latest is None or self._latest[0] is not request.definitions):
+            self._warn_of_differences(request.definitions)
+        return self._prepared(request, listener)
 
-        Its result is a `TentativeResult`, which can still be discarded. Raises `CannotTravel` if the calls must stay
-        local, for example because a library setting cannot be sent.
+    def prepare_tentative(self, request: Request, listener: Listener | None) -> tuple[Request, ResultReader]:
+        """Like `prepare`, for calls that a local process may run too. The reader returns a `TentativeResult`.
+
+        Raises `CannotTravel` if the calls must stay local, for example because a library setting cannot be sent.
         """
         if self._is_local:
-            raise ResultIsPickle(name)
-        for problem in self._unsent_settings(definitions):
+            raise ResultIsPickle(request.name)
+        for problem in self._unsent_settings(request.definitions):
             raise CannotTravel(problem)
-        self._warn_of_differences(definitions)
-        reader = self.reader(name, definitions, parts)
-        sending = self.sending.for_attempts(needs_other_machine=needs_other_machine, is_divisible=is_divisible)
-        request = self._request(name, definitions, parts, reader.files)._replace(sending=sending)
+        self._warn_of_differences(request.definitions)
+        prepared, reader = self._prepared(request, listener)
+        return prepared, TentativeReader(reader)
+
+    def _prepared(self, request: Request, listener: Listener | None) -> tuple[Request, ExactReader]:
+        reader = self.reader(request.name, request.definitions, request.parts)
         reader.listener = listener
-        return Task(request, TentativeReader(reader), Submitted())
-
-    def unsendable(self, *_: Any, **__: Any) -> Task | None:
-        return None
-
-    def _request(
-        self,
-        name: str,
-        definitions: Packed,
-        parts: Sequence[Part],
-        files: ItemFiles,
-        stream: RandomStream | None = None,
-    ) -> Request:
-        attachment, limit = files.attachment(), self.sending.task_limit
-        session, may_run_again = (
-            limit.next_session() if limit else None,
-            bool(limit or self.pool.sharing.roots or self._refuses_pickles),
+        limit = self.sending.task_limit
+        prepared = request._replace(
+            parts=[part._replace(tag=None) if part.tag else part for part in request.parts],
+            factory=None,
+            attachment=reader.files.attachment(),
+            session=limit.next_session() if limit else None,
+            may_run_again=bool(limit or self.pool.sharing.roots or self._refuses_pickles),
+            is_local=self._is_local,
         )
-        return Request(
-            self.sending,
-            name,
-            definitions,
-            parts,
-            self.state,
-            session,
-            attachment,
-            may_run_again,
-            self._is_local,
-            stream,
-        )
+        return prepared, reader
 
     def reader(self, name: str, definitions: Packed, parts: Sequence[Part]) -> ExactReader:
         latest = self._latest

@@ -1,4 +1,4 @@
-"""Creates the tasks of the `Cluster` client, which sends arguments and receives results as JSON."""
+"""Packs the calls of the `Cluster` client, which sends arguments and receives results as JSON."""
 
 from __future__ import annotations
 
@@ -8,17 +8,16 @@ from typing import Any, NamedTuple
 from .._pickling._libraries import Mode
 from .._pickling._program import Packed, packed
 from .._results._outcomes import json_outcomes
+from .._results._reading import Listener
 from .._support._task import Outcome, Part
 from .._transport._results import Line
-from ._futures import Submitted, Task
 from ._packing import JsonPacker, Packer
-from ._request import Request
-from ._seeds import RandomStream
+from ._request import Request, ResultReader
 from ._sending import Sending
 
 
 class JsonTasks:
-    """Creates the tasks of the `Cluster` client, whose arguments and results are JSON.
+    """Packs the calls of the `Cluster` client, whose arguments and results are JSON.
 
     `warned` records the lossy conversions to JSON that the user was warned of, so that no warning repeats.
     """
@@ -32,20 +31,12 @@ class JsonTasks:
     def check(self, definitions: Packed) -> None:
         self.sending.finder.check(self.sending.options.packages, definitions.needs)
 
-    def task(
-        self,
-        name: str,
-        definitions: Packed,
-        parts: Sequence[Part],
-        stream: RandomStream | None = None,
-        submitted: Submitted | None = None,
-        single: Callable[[int], Task] | None = None,
-    ) -> Task:
-        reader = _JsonReader(len(parts) - 1, definitions.source_paths, name, self._warned)
-        return Task(Request(self.sending, name, definitions, parts, stream=stream), reader, submitted, single)
+    def request(self, name: str, definitions: Packed, parts: Sequence[Part]) -> Request:
+        return Request(self.sending, name, definitions, parts, len(parts) - 1, self)
 
-    def unsendable(self, *_: object, **__: object) -> None:
-        return None
+    def prepare(self, request: Request, listener: Listener | None) -> tuple[Request, ResultReader]:  # noqa: ARG002
+        reader = _JsonReader(request.calls, request.definitions.source_paths, request.name, self._warned)
+        return request._replace(factory=None), reader
 
     def shared_bytes(self, call: Part) -> int:  # noqa: ARG002
         return 0

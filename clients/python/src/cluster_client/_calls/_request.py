@@ -1,27 +1,35 @@
-"""`Request`, the immutable input of one task for a device, and `ResultReader`, which decodes the task's result."""
+"""`Request`, the packed form of calls, with the interfaces that make one and that decode its result."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import NamedTuple, Protocol
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple, Protocol
 
 from .._errors import ClusterError
 from .._pickling._program import Packed
+from .._results._reading import Listener
 from .._support._task import Blob, Outcome, Part
 from .._transport._results import Line
+from ._packing import Packer
 from ._seeds import RandomStream
 from ._sending import Sending
 from ._snapshot import ProcessSettings
 
 
 class Request(NamedTuple):
-    """All that a device needs to run one or more calls of a function."""
+    """All that a device needs to run one or more calls of a function. `RequestFactory.prepare` completes it."""
 
     sending: Sending
     name: str
     definitions: Packed
     #: The serialized callable, followed by the serialized arguments of each call.
     parts: Sequence[Part]
+    #: The number of the program's calls.
+    calls: int
+    #: None once the request is prepared, because a factory holds the latest code and a snapshot of the shared files.
+    factory: RequestFactory | None
+    #: Whether each part has several of the program's calls, and returns the list of their values.
+    is_batch: bool = False
     #: `state` is a snapshot of the submitting process's settings, which only a `ClusterExecutor` sends.
     #: `session` overrides the client's session name, which selects the interpreters on devices. Tasks share a
     #: job only if both are equal.
@@ -41,6 +49,13 @@ class Request(NamedTuple):
     @property
     def item_parts(self) -> Sequence[Part]:
         return (*self.parts, self.attachment) if self.attachment else self.parts
+
+    @property
+    def is_divisible(self) -> bool:
+        """Whether there may be a reason to send the calls again one by one."""
+        sending = self.sending
+        has_reason = sending.may_split or sending.options.has_time_limit or sending.repeats_failed_chunks
+        return len(self.parts) > 2 and has_reason
 
     def names(self, digest: str) -> bool:
         """Whether the request needs the uploaded file with this hash, for its code, an argument or a shared file."""
@@ -66,4 +81,27 @@ class ResultReader(Protocol):
         """Decodes a task's result into a `(value, exception)` pair for each call.
 
         Raises if the task failed as a whole, and raises `RunAgain` if it must be resubmitted.
+        """
+
+
+class RequestFactory(Protocol):
+    """Packs the calls of one `submit` or `map`, with the settings that the process had at that time."""
+
+    sending: Sending
+
+    def packer(self, function: Callable[..., Any]) -> Packer:
+        """Returns a packer for the calls of a function, with the function's current state."""
+
+    def check(self, definitions: Packed) -> None:
+        """Raises `CannotTravel`, before anything is sent, if the code needs a package that devices cannot have."""
+
+    def shared_bytes(self, call: Part) -> int:
+        """Returns the total size of the files from `share=` whose paths appear in a call's arguments."""
+
+    def request(self, name: str, definitions: Packed, parts: Sequence[Part]) -> Request: ...
+
+    def prepare(self, request: Request, listener: Listener | None) -> tuple[Request, ResultReader]:
+        """Returns the request as a device gets it, and the reader of its result.
+
+        Raises `ClusterError` if the shared files that the calls need cannot be attached.
         """

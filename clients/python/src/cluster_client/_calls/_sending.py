@@ -57,7 +57,8 @@ class Options:
 class JobJournal(Protocol):
     """Records the unfinished server jobs, so that the program can find them again after it was killed and restarted."""
 
-    def accepted(self, job: str, server: str, tasks: Sequence[Any]) -> None: ...
+    def accepted(self, job: str, server: str, readers: Sequence[Any]) -> None:
+        """`readers` has the `ResultReader` of each item, or None for an item that is no longer wanted."""
 
     def retired(self, job: str) -> None: ...
 
@@ -70,7 +71,6 @@ class MapProgress:
         self._keeps_next_job = keeps_first_job
         self._was_slow = False
         self._has_bar = False
-        self._ended_in_split_chunks = 0
 
     def take_kept_job(self) -> bool:
         """Returns whether the job that was just accepted stays in the server's job list."""
@@ -91,14 +91,6 @@ class MapProgress:
     def has_bar(self) -> bool:
         """Whether a progress bar shows why the tasks wait."""
         return self._has_bar
-
-    def count_split_calls(self, ended: int) -> None:
-        self._ended_in_split_chunks += ended
-
-    @property
-    def ended_in_split_chunks(self) -> int:
-        """The number of finished calls in unfinished chunks that are being rerun call by call."""
-        return self._ended_in_split_chunks
 
 
 @dataclass(frozen=True, eq=False)

@@ -1,13 +1,13 @@
-"""The client's view of a job of calls, from its acceptance until its last task is settled."""
+"""The client's view of a job of calls, from its acceptance until its last attempt is settled."""
 
 from __future__ import annotations
 
 import time
 from typing import Any
 
-from .._calls._futures import Task
 from .._calls._request import Request
 from .._support._task import Blob
+from .._tasks._attempt import Attempt
 from .._transport._reasons import PAUSED, reason_in
 from ._batch import Batch
 from ._output import LiveOutput
@@ -31,29 +31,31 @@ class AcceptedJob:
         # job.
         self.is_acknowledged = is_acknowledged
         self.id, self.sending = job, batch.sending
-        self.name = batch.tasks[0].name
-        #: The tasks without a result, by index.
-        self.tasks = dict(enumerate(batch.tasks))
+        self.name = batch.attempts[0].name
+        #: The attempts without a result, by index.
+        self.attempts = dict(enumerate(batch.attempts))
         self._payloads: dict[str, Blob] = {}
-        #: The input of each task, saved for resubmission if the job ends early. To save memory, uploaded arguments are
-        #: replaced with their hashes, except in a chunk that can be split into single calls, which holds them anyway.
+        #: The input of each attempt, saved for resubmission if the job ends early. To save memory, uploaded arguments
+        #: are replaced with their hashes, except in a task that can be split, which holds them anyway.
         self.requests = {
-            index: task.request if task.single else self._with_shared_payload(task.request.without_uploads())
-            for index, task in self.tasks.items()
-            if task.request
+            index: attempt.request
+            if attempt.is_divisible
+            else self._with_shared_payload(attempt.request.without_uploads())
+            for index, attempt in self.attempts.items()
+            if attempt.request
         }
         #: `has_chunks`: the job has chunks of calls that could be resubmitted one call at a time. `is_replaced`: the
         #: job is being cancelled in order to do that.
-        self.has_chunks, self.is_replaced = any(task.single for task in batch.tasks), False
-        #: The tasks that are not done, including those whose results are being read.
-        self.open = set(batch.tasks)
+        self.has_chunks, self.is_replaced = any(attempt.is_divisible for attempt in batch.attempts), False
+        #: The attempts that are not done, including those whose results are being read.
+        self.open = set(batch.attempts)
         self._is_kept = batch.sending.progress.take_kept_job()
         self.begin = time.monotonic()
-        self.size = len(batch.tasks)
+        self.size = len(batch.attempts)
         self.seq = self.started = self.result_bytes = 0
         #: The `seq` of the results whose files are being downloaded.
         self.downloading: set[int] = set()
-        #: When devices got the tasks that have no result yet, oldest first.
+        #: When devices got the attempts that have no result yet, oldest first.
         self.running: dict[int, float] = {}
         # The finished fraction of the job, if running calls report their progress.
         self.progress: float | None = None
@@ -91,16 +93,16 @@ class AcceptedJob:
         now = time.monotonic()
         return now >= next(iter(self.running.values()), now) + _LONG_CALL_SECONDS and not self.waiting
 
-    def take(self, index: int, seq: int) -> Task | None:
-        """Removes and returns the task of a result. None for a repeated result: during a takeover, two streams may
+    def take(self, index: int, seq: int) -> Attempt | None:
+        """Removes and returns the attempt of a result. None for a repeated result: during a takeover, two streams may
         deliver it.
         """
         self.running.pop(index, None)
         self.requests.pop(index, None)
         self.seq = max(self.seq, seq)
-        if index in self.tasks:
+        if index in self.attempts:
             self.downloading.add(seq)
-        return self.tasks.pop(index, None)
+        return self.attempts.pop(index, None)
 
     def received(self, seq: int, size: int) -> int:
         """Records that a result and its files have arrived. Returns the `seq` up to which all have."""
@@ -108,10 +110,10 @@ class AcceptedJob:
         self.result_bytes += size
         return min(self.downloading, default=self.seq + 1) - 1
 
-    def update(self, progress: dict[str, Any]) -> list[Task]:
-        """Applies a progress line, and returns the tasks that devices have got since the last one."""
+    def update(self, progress: dict[str, Any]) -> list[Attempt]:
+        """Applies a progress line, and returns the attempts that devices have got since the last one."""
         now = time.monotonic()
-        started = {it: self.tasks[it] for it in range(self.started, progress["started"]) if it in self.tasks}
+        started = {it: self.attempts[it] for it in range(self.started, progress["started"]) if it in self.attempts}
         self.running |= dict.fromkeys(started, now)
         self.started = max(self.started, progress["started"])
         self.progress = progress.get("progress")

@@ -1,4 +1,4 @@
-"""Collects tasks into a batch, and builds the job submission for it."""
+"""Collects attempts into a batch, and builds the job submission for it."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from typing import Any
 
 from .._calls._environment import Variables
 from .._calls._facts import windows_code_pages
-from .._calls._futures import Task
 from .._calls._sending import Sending
 from .._calls._snapshot import ProcessSettings
 from .._pickling._modules import Needs
 from .._pickling._program import SOURCES_FILE, Packed, program, sources
 from .._support._task import Blob
+from .._tasks._attempt import Attempt
 
 # The size limit for the items of one request. The server allows 8 MiB in all.
 _MAX_BYTES = 7 << 20
@@ -24,7 +24,7 @@ _MAX_ITEMS = 100_000
 # Bytes and files of one batch, so that devices start while the files of later calls are still uploading.
 _MAX_UPLOADS = 4 << 20, 64
 # Smaller upload limits (bytes, files), so that devices start sooner. They apply to a batch of a `map` with automatic
-# chunks while the client has no other task in flight.
+# chunks while the client has no other attempt in flight.
 _FIRST_UPLOADS = 512 << 10, 32
 _MAX_ITEM_FILES, _MAX_DEFINITION_FILES = 1024, 16
 # The bytes reserved for the other fields of `args`, and for the key of each entry.
@@ -34,17 +34,17 @@ _ALWAYS_IMPORTED = {"collections", "functools", "itertools", "json", "math", "os
 
 
 class Batch:
-    """The tasks of one job."""
+    """The attempts of one job."""
 
     def __init__(self, sending: Sending, max_args_bytes: int, *, is_first: bool = False) -> None:
         self.sending = sending
         is_hurried = is_first and sending.may_split
         self._max_upload_bytes, self._max_uploads = _FIRST_UPLOADS if is_hurried else _MAX_UPLOADS
-        self.tasks: list[Task] = []
+        self.attempts: list[Attempt] = []
         #: The files that items name.
         self.item_blobs: dict[str, Blob] = {}
-        #: Whether the job lets a device ask for an optional Python module that was not sent. Any task may then have to
-        #: run again with that module. Set by `job()`.
+        #: Whether the job lets a device ask for an optional Python module that was not sent. Any attempt may then have
+        #: to run again with that module. Set by `job()`.
         self.offers_modules = False
         self._items: list[str] = []
         self._bytes = self._upload_bytes = self._uploads = 0
@@ -61,9 +61,9 @@ class Batch:
         self._session: str | None = None
         self._variables: tuple[tuple[str, str], ...] = ()
 
-    def add(self, task: Task) -> bool:
-        """Adds a task. Returns False if it does not fit this job."""
-        request = task.request
+    def add(self, attempt: Attempt) -> bool:
+        """Adds an attempt. Returns False if it does not fit this job."""
+        request = attempt.request
         assert request
         definitions, parts = request.definitions, request.item_parts
         text = ",".join([part.text for part in parts])
@@ -71,12 +71,12 @@ class Batch:
         is_new = definitions.key not in self._numbers
         blobs = {it.hash: it for part in parts for it in part.blobs if it.hash not in self.item_blobs}
         unsent = [it for it in blobs.values() if not self.sending.uploads.is_sent(it)]
-        if self.tasks and (
-            task.sending is not self.sending
-            or task.opens_job
+        if self.attempts and (
+            attempt.sending is not self.sending
+            or attempt.opens_job
             or request.session != self._session
             or (request.state and request.state.key) != (self._state and self._state[0])
-            or len(self.tasks) == _MAX_ITEMS
+            or len(self.attempts) == _MAX_ITEMS
             or self._bytes + size > _MAX_BYTES
             or (unsent and (self._upload_bytes >= self._max_upload_bytes or self._uploads >= self._max_uploads))
             or (blobs and len(self.item_blobs) >= _MAX_ITEM_FILES)
@@ -84,7 +84,7 @@ class Batch:
             or (is_new and len(self._in_files) >= _MAX_DEFINITION_FILES)
         ):
             return False
-        if not self.tasks:
+        if not self.attempts:
             self._session = request.session
             if request.state:
                 self._state = self._entry(request.state)
@@ -100,12 +100,12 @@ class Batch:
         self._upload_bytes += sum(it.size for it in unsent)
         number, random_state = (
             self._numbers[definitions.key],
-            request.stream and request.stream.state_at(len(self.tasks)),
+            request.stream and request.stream.state_at(len(self.attempts)),
         )
         head = str([number, *random_state] if random_state else number)
         self._items.append(f"[{head},{text}]")
         self._bytes += size + len(head) + 7
-        self.tasks.append(task)
+        self.attempts.append(attempt)
         return True
 
     def _entry(self, content: Packed | ProcessSettings) -> tuple[str, str | None]:
@@ -127,10 +127,10 @@ class Batch:
         """
         return self.sending.options.variables if self._state else None
 
-    def users_of(self, digest: str) -> list[Task]:
-        """The tasks that need a file: those that name it, or all for a file of the whole job."""
-        named = [it for it in self.tasks if it.request and it.request.names(digest)]
-        return named or self.tasks
+    def users_of(self, digest: str) -> list[Attempt]:
+        """The attempts that need a file: those that name it, or all for a file of the whole job."""
+        named = [it for it in self.attempts if it.request and it.request.names(digest)]
+        return named or self.attempts
 
     def job(self) -> tuple[str, list[Blob]]:
         """The JSON of the submission, and all files that it names."""
@@ -143,7 +143,7 @@ class Batch:
         self.offers_modules = bool(packages.get("offered"))
         imports, uses_job = frozenset(self._needs.imports) - _ALWAYS_IMPORTED, self._needs.uses_job
         code = _program_blob(imports, uses_job, variables, json.dumps(packages), watches_files=bool(self._state))
-        names = list(dict.fromkeys(task.name for task in self.tasks))
+        names = list(dict.fromkeys(attempt.name for attempt in self.attempts))
         calls: dict[str, Any] = {
             "definitions": self._entries,
             "initializer": self._initializer,

@@ -1,6 +1,6 @@
-"""The queue of a client's tasks, and the threads that submit them and give them their outcomes.
+"""The queue of a client's attempts on devices, and the threads that submit them and give them their outcomes.
 
-A task is sent at once. Those that arrive while a request waits for `accepted` form the next job.
+An attempt is sent at once. Those that arrive while a request waits for `accepted` form the next job.
 """
 
 from __future__ import annotations
@@ -9,18 +9,20 @@ import contextlib
 import sys
 import threading
 from collections import Counter, deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import CancelledError, Future
 from functools import partial
 from typing import Any
 
-from .._calls._futures import Task
-from .._calls._request import Request
+from .._calls._request import Request, ResultReader
 from .._calls._sending import Sending
 from .._errors import ClusterError, JobFailed, Refused, Unreachable
 from .._results._unpickling import ResultIsPickle
 from .._support._task import Outcome, Postponed, RunAgain
 from .._support._waiting import wait_for
+from .._tasks._attempt import Attempt
+from .._tasks._futures import TaskFuture
+from .._tasks._task import State, Task
 from .._transport._api import Backoff, is_quota_full
 from .._transport._job import ended_early
 from .._transport._releases import CLEANUP_SECONDS, Releases
@@ -48,7 +50,11 @@ _UNASSIGNED = "waiting for a free device"
 
 
 class Dispatcher:
-    """Runs tasks on devices, and gives each exactly one outcome, despite lost connections and server restarts."""
+    """Gives each attempt exactly one outcome, despite lost connections and server restarts.
+
+    Without local processes, it is the pipeline's `Runner`, and makes an attempt for each task. A hybrid run makes its
+    own attempts, and passes them to `enqueue`.
+    """
 
     def __init__(self, connection: Connection, max_in_flight: int | None, *, shows_output: bool) -> None:
         api, script = connection.api, connection.script
@@ -56,10 +62,9 @@ class Dispatcher:
         self._lock = threading.RLock()
         self._has_work = threading.Condition(self._lock)
         self._changed = threading.Condition(self._lock)
-        self._queue: deque[Task] = deque()
-        #: All tasks that are not done, with their jobs once they have one.
-        self._open: dict[Task, AcceptedJob | None] = {}
-        self._awaited: set[Task] = set()
+        self._queue: deque[Attempt] = deque()
+        #: All attempts that are not done, with their jobs once they have one.
+        self._open: dict[Attempt, AcceptedJob | None] = {}
         self._in_flight = self._idle = 0
         self._is_sending = self._is_cancelling = self._waits_for_quota = False
         self._jobs: dict[str, AcceptedJob] = {}
@@ -70,68 +75,93 @@ class Dispatcher:
         self.script = script
         #: A callback that runs a task in a local process instead of on a device. It is used if the task returns pickled
         #: data, which would be unsafe to unpickle if it came from a device.
-        self.run_locally: Callable[[Task, Request], None] | None = None
+        self.run_locally: Callable[[Task, Request, ResultReader], None] | None = None
         # False in hybrid mode, where a local process may finish a call first and the device's result is discarded. The
-        # program then does not wait for this dispatcher's tasks at exit, nor show their output while they run.
+        # program then does not show the output of running attempts, and its `HybridRun` cleans up at exit.
         self._is_watched = not connection.is_optional
         if self._is_watched:
             script.open(self)
-            _exit.register(self)
+            _exit.clean_up_at_exit(self)
 
     # Methods that the caller's threads use
 
-    def submit(self, tasks: Iterable[Task]) -> None:
-        _exit.check_running()
-        self.script.check_not_cancelled()
-        tasks = [it for it in tasks if not it.done()]
+    def add(self, *tasks: Task) -> None:
+        is_private = any(task.request and task.request.sending.is_private for task in tasks)
+        attempts = self._attempts_for(tasks)
         for task in tasks:
-            task.script, task.explain_timeout = self.script, self.explain_timeout
-            self.script.submitted(task.name, task.calls, is_private=task.sending.is_private)
-        self.enqueue(tasks)
+            if task.state is not State.DONE:
+                task.script = self.script
+                self.script.submitted(task.name, task.calls, is_private=is_private)
+        self.enqueue(attempts)
 
-    def enqueue(self, tasks: Iterable[Task]) -> None:
-        """Queues tasks for sending. Unlike `submit`, it does not count them as new calls in the progress reports."""
-        local: list[Task] = []
+    def _attempts_for(self, tasks: Iterable[Task]) -> list[Attempt]:
+        attempts = []
+        for task in tasks:
+            request = task.request
+            assert request
+            attempt = Attempt([task])
+            try:
+                attempt.prepare(request)
+            except ClusterError as error:
+                if request.is_divisible and request.sending.repeats_failed_chunks:  # Some calls may lack those files.
+                    attempts += self._attempts_for(task.split([[n] for n in range(task.calls)], {}))
+                else:
+                    task.fail(error)
+                continue
+            attempts.append(attempt)
+            if not attempt.is_divisible:
+                task.request = None
+        return attempts
+
+    def enqueue(self, attempts: Sequence[Attempt]) -> None:
+        """Queues prepared attempts for sending."""
+        local: list[Attempt] = []
         with self._lock:
-            for task in tasks:
-                if task.done():
+            for attempt in attempts:
+                if attempt.done():
                     continue
-                # Register the callback before recording the task, and record it before queuing it. Wherever Ctrl-C
-                # interrupts these lines, `abandon` can then still cancel the task and clean up after it.
-                task.add_done_callback(self._settled)
-                self._open[task] = None
-                if task.sending.is_awaited:
-                    self._awaited.add(task)
-                (local if task.request and task.request.is_local else self._queue).append(task)
+                # Register the callback before recording the attempt, and record it before queuing it. Wherever Ctrl-C
+                # interrupts these lines, `abandon` can then still cancel the attempt and clean up after it.
+                attempt.add_done_callback(self._settled)
+                if not attempt.is_tentative:
+                    attempt.task.attempt = attempt
+                    attempt.task.move(State.DEVICE_ONLY)
+                self._open[attempt] = None
+                (local if attempt.request and attempt.request.is_local else self._queue).append(attempt)
             self._wake()
-        for task in local:
-            self._run_locally(task, None)
+        # `withdraw` has missed the tasks that were cancelled before they had an attempt.
+        self.abandon([it for it in attempts if not it.is_tentative and it.task.owner.is_cancelled()])
+        for attempt in local:
+            self._run_locally(attempt, None)
 
-    def wait_until_accepted(self, task: Task) -> None:
-        """Waits until the server has accepted the task's job, or raises the error with which it was rejected."""
-        wait_for(self._changed, lambda: task.job or task.done())
-        if not task.job and task.done():
-            task.result()
-
-    def wait(self) -> None:
-        """Returns when all awaited tasks are done."""
-        wait_for(self._changed, lambda: not self._awaited)
-
-    def cancel_waiting(self) -> None:
-        """Cancels the tasks that no device has, and the calls that devices postpone from now on."""
+    def withdraw(self, task: Task) -> None:
         with self._lock:
-            self._is_cancelling = True
-            tasks = list(self._open)
-        for task in reversed(tasks):
+            attempt = task.attempt
+            is_local = task.state is State.LOCAL
+        if attempt:
+            attempt.cancel()
+        elif is_local:
             task.cancel()
 
-    def abandon(self, tasks: Iterable[Task] | None = None) -> None:
-        """Cancels these tasks, or all, even if they are running on devices."""
+    def wait_until_accepted(self, future: TaskFuture) -> None:
+        """Waits until the server has accepted a task's job, or raises the error with which it was rejected."""
+        wait_for(self._changed, lambda: future.job or future.done())
+        if not future.job:
+            future.result()
+
+    def cancel_waiting(self) -> None:
+        """Cancels the attempts that no device has, and the calls that devices postpone from now on."""
         with self._lock:
-            tasks = list(self._open if tasks is None else tasks)
-        for task in reversed(tasks):
-            if not task.cancel():
-                task.fail(CancelledError("The call was cancelled"))
+            self._is_cancelling = True
+            attempts = [attempt for attempt in self._open if not attempt.is_started]
+        self.abandon(attempts)
+
+    def abandon(self, attempts: Iterable[Attempt] | None = None) -> None:
+        """Cancels these attempts, or all, even if they are running on devices."""
+        with self._lock:
+            attempts = list(self._open if attempts is None else attempts)
+        for attempt in reversed(attempts):
+            attempt.cancel()
 
     def clean_up(self) -> None:
         """Stops the unwanted jobs and deletes the finished ones, if the server responds soon."""
@@ -145,20 +175,20 @@ class Dispatcher:
         """Counts the calls that are running on devices, by function name."""
         counts = Counter[str]()
         with self._lock:
-            for task in (job.tasks.get(index) for job in self._jobs.values() for index in job.running):
-                if task and not task.done():
-                    counts[task.name] += task.calls
+            for attempt in (job.attempts.get(index) for job in self._jobs.values() for index in job.running):
+                if attempt and not attempt.done():
+                    counts[attempt.name] += attempt.calls
         return counts
 
     def activity(self, sending: Sending) -> tuple[float, str | None]:
-        """Returns two values for the progress bar of the `map` whose tasks share `sending`.
+        """Returns two values for the progress bar of the `map` whose attempts share `sending`.
 
-        They are the sum of the fractions done that its running tasks have reported, and the reason why one of its
+        They are the sum of the fractions done that its running attempts have reported, and the reason why one of its
         jobs is waiting, or None.
         """
         with self._lock:
             jobs = [job for job in self._jobs.values() if job.sending is sending]
-            reported = (len(it.tasks) - (1 - it.progress) * it.size for it in jobs if it.progress is not None)
+            reported = (len(it.attempts) - (1 - it.progress) * it.size for it in jobs if it.progress is not None)
             reason = next(filter(None, map(AcceptedJob.lasting_wait, jobs)), None)
             return sum(max(it, 0.0) for it in reported), reason
 
@@ -170,23 +200,34 @@ class Dispatcher:
         reason = reasons[0] if reasons else "being sent to the devices"
         return f"The call has not begun: it is {reason}. A timeout includes that time, so allow more for the first call"
 
-    def _settled(self, task: Future[Any]) -> None:
-        assert isinstance(task, Task)
+    def _settled(self, attempt: Future[Any]) -> None:
+        assert isinstance(attempt, Attempt)
         with self._lock:
-            job = self._open.pop(task, None)
-            self._awaited.discard(task)
-            task.single = task.explain_timeout = None
-            # Free the task's input only if the server has accepted its job. Before that, another thread may be reading
-            # the input to build the job.
-            if task.job:
-                task.request = None
+            job = self._open.pop(attempt, None)
+            # Free the attempt's input only if the server has accepted its job. Before that, another thread may be
+            # reading the input to build the job.
+            if attempt.job:
+                attempt.request = None
             if job:
-                self._leave(job, task)
-            if not self._awaited or not task.job:
+                self._leave(job, attempt)
+            task = self._take_task(attempt)
+            if task:
+                task.move(State.DONE)
+            if not (self._open and attempt.job):
                 self._changed.notify_all()
+        if task:
+            _end_task(task, attempt)
 
-    def _leave(self, job: AcceptedJob, task: Task) -> None:
-        job.open.discard(task)
+    def _take_task(self, attempt: Attempt) -> Task | None:
+        """Separates a task from the attempt that would end it, under the lock. Returns None if that has happened."""
+        task = attempt.task
+        if attempt.is_tentative or task.attempt is not attempt:
+            return None
+        task.attempt = None
+        return task
+
+    def _leave(self, job: AcceptedJob, attempt: Attempt) -> None:
+        job.open.discard(attempt)
         if not job.open:
             self._retire(job)
 
@@ -195,9 +236,9 @@ class Dispatcher:
         self._streams.forget(job)
         if job.sending.journal:
             job.sending.journal.retired(job.id)
-        is_unfinished = bool(job.tasks)
-        self._in_flight -= len(job.tasks)
-        job.tasks.clear()
+        is_unfinished = bool(job.attempts)
+        self._in_flight -= len(job.attempts)
+        job.attempts.clear()
         job.requests.clear()
         if not job.is_kept():
             self._releases.release(job.id, is_urgent=is_unfinished or job.result_bytes > _LARGE_JOB_BYTES)
@@ -250,54 +291,54 @@ class Dispatcher:
             self._fail_users(follower, failed)
         except BaseException as error:
             with self._lock:
-                tasks = [task for job in follower.jobs.values() for task in job.open]
+                attempts = [attempt for job in follower.jobs.values() for attempt in job.open]
                 if follower.batch:
-                    tasks += follower.batch.tasks
-                    self._in_flight -= len(follower.batch.tasks)
+                    attempts += follower.batch.attempts
+                    self._in_flight -= len(follower.batch.attempts)
                     self._sent()
-            for task in tasks:
-                task.fail(error)
+            for attempt in attempts:
+                attempt.fail(error)
         finally:
             self._streams.remove(follower)
 
     def _fail_users(self, follower: Follower, failed: UploadFailed) -> None:
-        """Fails the tasks that need a file whose upload failed. The rest of the batch returns to the front of the
+        """Fails the attempts that need a file whose upload failed. The rest of the batch returns to the front of the
         queue.
         """
         assert follower.batch
-        tasks, users = follower.batch.tasks, follower.batch.users_of(failed.hash)
+        attempts, users = follower.batch.attempts, follower.batch.users_of(failed.hash)
         with self._lock:
-            self._in_flight -= len(tasks)
+            self._in_flight -= len(attempts)
             failing = set(users)
-            self._queue.extendleft(task for task in reversed(tasks) if task not in failing)
+            self._queue.extendleft(attempt for attempt in reversed(attempts) if attempt not in failing)
             self._sent()
-        for task in users:
-            request = task.request
-            # Whether the failed upload may concern only some calls of the task, so that the others can succeed alone.
-            # That is so if the file is an argument of a call, or if the task has files from `share=` attached.
+        for attempt in users:
+            request = attempt.request
+            # Whether the failed upload may concern only some of the calls, so that the others can succeed alone. That
+            # is so if the file is an argument of a call, or if the attempt has files from `share=` attached.
             is_of_one_call = request and (
                 request.attachment or any(blob.hash == failed.hash for part in request.parts[1:] for blob in part.blobs)
             )
-            if not (is_of_one_call and task.sending.repeats_failed_chunks and self._split(task)):
-                task.fail(failed.error)
+            if not (is_of_one_call and attempt.sending.repeats_failed_chunks and self._split(attempt)):
+                attempt.fail(failed.error)
 
     def _next_batch(self) -> Batch | None:
         try:
             max_args_bytes = self._api.limits["maxArgsBytes"]
         except Exception as error:
             with self._lock:
-                tasks, self._queue = self._queue, deque()
+                attempts, self._queue = self._queue, deque()
                 self._sent()
-            for task in tasks:
-                task.fail(error)
+            for attempt in attempts:
+                attempt.fail(error)
             return None
         with self._lock:
             batch = None
             while self._queue and self._in_flight < (self._max_in_flight or sys.maxsize):
-                task = self._queue[0]
-                if not task.done():
-                    batch = batch or Batch(task.sending, max_args_bytes, is_first=not self._in_flight)
-                    if not batch.add(task):
+                attempt = self._queue[0]
+                if not attempt.done():
+                    batch = batch or Batch(attempt.sending, max_args_bytes, is_first=not self._in_flight)
+                    if not batch.add(attempt):
                         break
                     self._in_flight += 1
                 self._queue.popleft()
@@ -328,7 +369,7 @@ class Dispatcher:
                     raise
                 if not self._uploads.delete_arguments(blobs):
                     self._wait_for_quota(backoff, error)
-                if all(map(Task.done, follower.batch.tasks)):
+                if all(map(Attempt.done, follower.batch.attempts)):
                     raise
 
     def _wait_for_quota(self, backoff: Backoff, error: Exception) -> None:
@@ -351,8 +392,8 @@ class Dispatcher:
             elif "progress" in line:
                 with self._lock:
                     started = job.update(line["progress"])
-                for task in started:
-                    task.start()
+                for attempt in started:
+                    attempt.start()
             elif "end" in line:
                 self._ended(job, line["end"])
 
@@ -365,142 +406,133 @@ class Dispatcher:
                 return
             job = AcceptedJob(line["jobId"], batch, is_acknowledged=bool(line.get("acknowledge")))
             self._jobs[job.id] = follower.jobs[job.id] = job
-            for task in batch.tasks:
-                task.job = job.id
-                if task.done() or not (batch.offers_modules or (task.request and task.request.may_run_again)):
-                    task.request = None
-                if task in self._open:
-                    self._open[task] = job
+            for attempt in batch.attempts:
+                attempt.job = job.id
+                if not attempt.is_tentative:
+                    attempt.task.owner.job = job.id
+                if attempt.done() or not (batch.offers_modules or (attempt.request and attempt.request.may_run_again)):
+                    attempt.request = None
+                if attempt in self._open:
+                    self._open[attempt] = job
                 else:
-                    job.open.discard(task)
+                    job.open.discard(attempt)
             if not job.open:
                 self._retire(job)
             self._sent()
             if self._is_watched:
                 self._watcher.start()
         if job.sending.journal:
-            job.sending.journal.accepted(job.id, self._api.http.url, batch.tasks)
+            readers = [None if attempt.done() else attempt.reader for attempt in batch.attempts]
+            job.sending.journal.accepted(job.id, self._api.http.url, readers)
         self.show_note(line.get("note"))
 
     def _result(self, job: AcceptedJob, line: Line) -> None:
         with self._lock:
-            task = job.take(line["index"], line["seq"])
-            if task is None:
+            attempt = job.take(line["index"], line["seq"])
+            if attempt is None:
                 return
             self._in_flight -= 1
             self._wake()
         line["shown"] = job.output.take(line["index"])
-        if task.replayed:
-            line["shown"] = task.replayed + (line["shown"] or Counter())
+        if attempt.replayed:
+            line["shown"] = attempt.replayed + (line["shown"] or Counter())
         restorer = Restorer(self._api, line.get("buffers", ()))
         try:
-            if task.start() and line["hasReferences"] and "value" in line:
+            if attempt.start() and line["hasReferences"] and "value" in line:
                 line["value"] = restorer.value(line["value"])
             line["digest"] = restorer.digest_of(line.get("value"))
         except Exception as error:
             line["unreadable"] = error
-        # Acknowledge before completing the task, because the program may exit as soon as it is done.
+        # Acknowledge before completing the attempt, because the program may exit as soon as it is done.
         with self._lock:
             size = line["size"] + restorer.downloaded
             seq = job.received(line["seq"], size)
             if job.is_acknowledged:
                 self._releases.acknowledge(job.id, seq, size)
-        if not task.done():
-            task.context.run(self._fulfil, task, line)
+        if attempt.start():
+            attempt.context.run(self._fulfil, attempt, line)
         if line.get("isSlow"):
             self._replace(job)
 
-    def _fulfil(self, task: Task, line: Line) -> None:
+    def _fulfil(self, attempt: Attempt, line: Line) -> None:
         try:
             if "unreadable" in line:
                 raise line["unreadable"]
-            value = task.reader.read(line)
-            if task.sending.may_split and isinstance(value[-1][1], Postponed) and self._split(task, value):
+            value = attempt.reader.read(line)
+            if attempt.sending.may_split and isinstance(value[-1][1], Postponed) and self._split(attempt, value):
                 return
         except RunAgain as again:
-            self._run_again(task, again, line["shown"])
+            self._run_again(attempt, again, line["shown"])
         except ResultIsPickle as error:
-            self._run_locally(task, error)
+            self._run_locally(attempt, error)
         except Exception as error:
             # A chunk that timed out is retried one call at a time. The server's time limit applies to a whole chunk, so
             # each call then gets the full limit.
-            is_repeated = isinstance(error, TimeoutError) or task.sending.repeats_failed_chunks
-            if not (is_repeated and not isinstance(error, _JOB_ERRORS) and self._split(task)):
+            is_repeated = isinstance(error, TimeoutError) or attempt.sending.repeats_failed_chunks
+            if not (is_repeated and not isinstance(error, _JOB_ERRORS) and self._split(attempt)):
                 # Call `with_traceback` through the class: an exception from a device may have an
                 # attribute of that name.
-                task.fail(BaseException.with_traceback(error, None))
+                attempt.fail(BaseException.with_traceback(error, None))
         else:
-            task.complete(value)
+            attempt.complete(value)
 
-    def _run_locally(self, task: Task, error: ResultIsPickle | None) -> None:
-        request = task.request
+    def _run_locally(self, attempt: Attempt, error: ResultIsPickle | None) -> None:
+        request = attempt.request
         if request is None or self.run_locally is None:
-            task.fail(error or ResultIsPickle(task.name))
+            attempt.fail(error or ResultIsPickle(attempt.name))
             return
-        self._detach(task)
-        task.job = None
+        with self._lock:
+            task = self._take_task(attempt)
+            if task is None:
+                return
+            task.move(State.LOCAL)
+            task.owner.job = None
+        attempt.cancel()
         try:
-            self.run_locally(task, request)
+            self.run_locally(task, request, attempt.reader)
         except Exception as failure:
             task.fail(failure)
 
-    def _detach(self, task: Task) -> None:
-        """Stops tracking a task as part of its server job, so that it can run elsewhere. Its future stays open."""
-        with self._lock:
-            if job := self._open.get(task):
-                self._open[task] = None
-                self._leave(job, task)
+    def _split(self, attempt: Attempt, returned: Sequence[Outcome] = ()) -> bool:
+        """Sends the calls of an attempt's task again, each as a piece. Returns False if it cannot be split.
 
-    def _split(self, chunk: Task, returned: list[Outcome] | None = None) -> bool:
-        """Resubmits the calls of a chunk as one task each, and completes the chunk's future when all are done.
-
-        If `returned` has the chunk's outcomes so far, only the calls marked `Postponed` (not run) are resubmitted.
-        Returns False if the chunk cannot be split.
+        If `returned` has the outcomes so far, only the calls marked `Postponed` (not run) are sent.
         """
-        if (new_single := chunk.single) is None:
+        if not attempt.is_divisible:
             return False
-        outcomes = returned or [(None, Postponed())] * chunk.calls
-        singles = {n: new_single(n) for n, (_, error) in enumerate(outcomes) if isinstance(error, Postponed)}
-
-        def fill(position: int, single: Future[list[Outcome]]) -> None:
-            error: Any = CancelledError() if single.cancelled() else single.exception()
-            with self._lock:
-                outcomes[position] = single.result()[0] if error is None else (None, error)
-                del singles[position]
-                chunk.sending.progress.count_split_calls(1)
-                if singles:
-                    return
-                chunk.sending.progress.count_split_calls(-len(outcomes))
-            chunk.complete(outcomes)
-
-        self._detach(chunk)
+        known = {n: outcome for n, outcome in enumerate(returned) if not isinstance(outcome[1], Postponed)}
         with self._lock:
-            chunk.sending.progress.count_split_calls(len(outcomes) - len(singles))
-        for position, single in list(singles.items()):
-            single.add_done_callback(partial(fill, position))
-            if self._is_cancelling:
-                single.cancel()
-        self.enqueue(list(singles.values()))
-        chunk.add_done_callback(lambda _: self.abandon(singles.values()))
+            task = self._take_task(attempt)
+            if task is None:
+                return True
+            pieces = task.split([[n] for n in range(task.calls) if n not in known], known)
+        attempt.cancel()
+        if self._is_cancelling:
+            for piece in pieces:
+                piece.cancel()
+        else:
+            self.enqueue(self._attempts_for(pieces))
         return True
 
-    def _run_again(self, task: Task, again: RunAgain, shown: Counter[tuple[int, str]] | None) -> None:
-        """Requeues a task at the front, ahead of those that no device has had. Its future stays running."""
-        if (request := task.request) is None:
-            task.fail(ClusterError("A device asked for a call again without a reason: try with redundancy='quorum'"))
+    def _run_again(self, attempt: Attempt, again: RunAgain, shown: Counter[tuple[int, str]] | None) -> None:
+        """Requeues an attempt at the front, ahead of those that no device has had."""
+        if (request := attempt.request) is None:
+            attempt.fail(ClusterError("A device asked for a call again without a reason: try with redundancy='quorum'"))
             return
-        self._requeue(task, request._replace(attachment=again.attachment or request.attachment), shown, is_urgent=True)
+        self._requeue(
+            attempt, request._replace(attachment=again.attachment or request.attachment), shown, is_urgent=True
+        )
 
     def _requeue(
-        self, task: Task, request: Request, shown: Counter[tuple[int, str]] | None, *, is_urgent: bool
+        self, attempt: Attempt, request: Request, shown: Counter[tuple[int, str]] | None, *, is_urgent: bool
     ) -> None:
         with self._lock:
-            if job := self._open.get(task):
-                limit = task.sending.task_limit
-                task.request = request._replace(session=limit.next_session() if limit else None)
-                task.job, task.replayed, self._open[task] = None, shown, None
-                (self._queue.appendleft if is_urgent else self._queue.append)(task)
-                self._leave(job, task)
+            if job := self._open.get(attempt):
+                limit = attempt.sending.task_limit
+                attempt.request = request._replace(session=limit.next_session() if limit else None)
+                attempt.job, attempt.replayed, self._open[attempt] = None, shown, None
+                (self._queue.appendleft if is_urgent else self._queue.append)(attempt)
+                self._leave(job, attempt)
                 self._wake()
 
     def _replace(self, job: AcceptedJob) -> None:
@@ -510,12 +542,12 @@ class Dispatcher:
         """
         with self._lock:
             if job.sending.may_split and job.has_chunks:
-                job.has_chunks, job.is_replaced = False, any(task.single for task in job.tasks.values())
+                job.has_chunks, job.is_replaced = False, any(attempt.is_divisible for attempt in job.attempts.values())
                 if job.is_replaced:
                     self._releases.cancel(job.id)
 
-    def _repeat(self, job: AcceptedJob, tasks: dict[int, Task], requests: dict[int, Request]) -> None:
-        """Resubmits the tasks that had no result when their job ended early.
+    def _repeat(self, job: AcceptedJob, attempts: dict[int, Attempt], requests: dict[int, Request]) -> None:
+        """Resubmits the attempts that had no result when their job ended early.
 
         Call this with the lock held, so that all are queued before the next batch is built, and form few new jobs.
         """
@@ -526,22 +558,38 @@ class Dispatcher:
         # The chunks that stay whole go into a job of their own. If they shared one with the slow single calls, devices
         # would report that job as slow, and these chunks would be split too.
         needs_own_job = job.is_replaced
-        for index, task in tasks.items():
-            if calls_to_split > 0 and task.context.run(self._split, task):
-                calls_to_split -= task.calls
-            elif request := task.request or requests.get(index):
-                if needs_own_job and task.single:
-                    task.opens_job, needs_own_job = True, False
-                shown = (task.replayed or Counter()) + (job.output.take(index) or Counter())
-                self._requeue(task, request, shown or None, is_urgent=False)
+        for index, attempt in attempts.items():
+            if calls_to_split > 0 and attempt.context.run(self._split, attempt):
+                calls_to_split -= attempt.calls
+            elif request := attempt.request or requests.get(index):
+                if needs_own_job and attempt.is_divisible:
+                    attempt.opens_job, needs_own_job = True, False
+                shown = (attempt.replayed or Counter()) + (job.output.take(index) or Counter())
+                self._requeue(attempt, request, shown or None, is_urgent=False)
 
     def _ended(self, job: AcceptedJob, end: dict[str, Any]) -> None:
         with self._lock:
-            tasks, requests, job.tasks, job.requests = job.tasks, job.requests, {}, {}
-            self._in_flight -= len(tasks)
+            attempts, requests, job.attempts, job.requests = job.attempts, job.requests, {}, {}
+            self._in_flight -= len(attempts)
             self._wake()
             if end.get("abandoned") or (job.is_replaced and end.get("status") == "cancelled"):
-                self._repeat(job, tasks, requests)
+                self._repeat(job, attempts, requests)
                 return
-        for task in tasks.values():
-            task.fail(ended_early(job.id, end))
+        for attempt in attempts.values():
+            attempt.fail(ended_early(job.id, end))
+
+
+def _end_task(task: Task, attempt: Attempt) -> None:
+    if attempt.cancelled():
+        task.cancel()
+        return
+    error = attempt.exception()
+    if error is None:
+        try:
+            [(_, outcomes)] = attempt.divide(attempt.result())
+        except ClusterError as malformed:
+            error = malformed.with_traceback(None)
+        else:
+            task.deliver(outcomes)
+            return
+    task.fail(error)

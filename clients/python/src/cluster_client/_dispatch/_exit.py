@@ -14,19 +14,29 @@ from typing import Protocol
 from .._transport import _script
 
 
-class _Client(Protocol):
+class _Calls(Protocol):
     def wait(self) -> None: ...
+    def abandon(self) -> None: ...
+
+
+class _Runner(Protocol):
     def abandon(self) -> None: ...
     def clean_up(self) -> None: ...
 
 
-_clients: weakref.WeakSet[_Client] = weakref.WeakSet()
+_awaited: weakref.WeakSet[_Calls] = weakref.WeakSet()
+_runners: weakref.WeakSet[_Runner] = weakref.WeakSet()
 _is_exiting = threading.Event()
 
 
-def register(client: _Client) -> None:
-    """Makes the exit handlers cover a dispatcher, for as long as it lives."""
-    _clients.add(client)
+def wait_at_exit(calls: _Calls) -> None:
+    """Makes the end of the program wait for an executor's calls, for as long as `calls` lives."""
+    _awaited.add(calls)
+
+
+def clean_up_at_exit(runner: _Runner) -> None:
+    """Makes the end of the program stop a runner's remaining work, for as long as that lives."""
+    _runners.add(runner)
 
 
 def run_first(hook: Callable[[], None]) -> None:
@@ -51,19 +61,19 @@ def _wait() -> None:
     _is_exiting.set()
     try:
         if not isinstance(getattr(sys, "last_value", None), KeyboardInterrupt):
-            for client in list(_clients):
-                client.wait()
+            for calls in list(_awaited):
+                calls.wait()
             return
     except KeyboardInterrupt:
         pass
-    for client in list(_clients):
-        client.abandon()
+    for calls in list(_awaited):
+        calls.abandon()
 
 
 def _clean_up() -> None:
-    for client in list(_clients):
-        client.abandon()
-        client.clean_up()
+    for runner in list(_runners):
+        runner.abandon()
+        runner.clean_up()
     _script.close_all()
 
 
@@ -73,4 +83,5 @@ with contextlib.suppress(RuntimeError):
 atexit.register(_clean_up)
 if sys.platform != "win32":
     # A forked child must neither wait for its parent's calls nor cancel them.
-    os.register_at_fork(after_in_child=_clients.clear)
+    os.register_at_fork(after_in_child=_awaited.clear)
+    os.register_at_fork(after_in_child=_runners.clear)

@@ -7,9 +7,9 @@ import threading
 from collections import Counter
 from collections.abc import Mapping
 
-from .._calls._futures import Task
 from .._errors import ClusterError
 from .._support._display import Piece, show
+from .._tasks._attempt import Attempt
 from .._transport._api import ApiClient
 
 _STREAMS = {"[log]": 1, "[warn]": 2}
@@ -28,8 +28,8 @@ class LiveOutput:
         self._lock = threading.Lock()
         self._shown: dict[int, Counter[Piece]] = {}
 
-    def poll(self, api: ApiClient, tasks: Mapping[int, Task]) -> None:
-        """Shows the new lines of the tasks that are still in `tasks`. After an error, they come later."""
+    def poll(self, api: ApiClient, attempts: Mapping[int, Attempt]) -> None:
+        """Shows the new lines of the attempts that are still in `attempts`. After an error, they come later."""
         if self._has_gap:
             return
         try:
@@ -48,12 +48,12 @@ class LiveOutput:
             level, _, text = line.partition(" ")
             is_cut = line.endswith(_CUT_MARK) and len(line.encode("utf-16-le", "surrogatepass")) >= _CUT_BYTES
             with self._lock:
-                if (task := tasks.get(entry["shard"])) and level in _STREAMS and not is_cut:
+                if (attempt := attempts.get(entry["shard"])) and level in _STREAMS and not is_cut:
                     piece = _STREAMS[level], f"{text}\n"
                     self._shown.setdefault(entry["shard"], Counter())[piece] += 1
-                    task.context.copy().run(show, [piece], task.replayed)
+                    attempt.context.copy().run(show, [piece], attempt.replayed)
 
     def take(self, index: int) -> Counter[Piece] | None:
-        """Removes and returns the lines that were shown for a task. The task must have left `tasks` first."""
+        """Removes and returns the lines that were shown for an attempt. The attempt must have left `attempts` first."""
         with self._lock:
             return self._shown.pop(index, None)

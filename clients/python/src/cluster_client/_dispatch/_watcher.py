@@ -54,7 +54,7 @@ class Watcher:
             for job in sorted(long, key=lambda it: it.polled)[:_MAX_POLLS] if self._shows_output else ():
                 job.polled = time.monotonic()
                 with contextlib.suppress(OSError, ValueError):  # The output is closed, and the reports must go on.
-                    job.output.poll(self._api, job.tasks)
+                    job.output.poll(self._api, job.attempts)
 
     def _check_for_pause(self, jobs: Sequence[AcceptedJob]) -> None:
         """Asks the server whether an idle job is paused, for at most one job in each interval."""

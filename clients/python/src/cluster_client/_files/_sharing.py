@@ -255,11 +255,6 @@ class ItemFiles:
                 error.args = (f"{size}. The files written to outputs= count too: divide the work among more calls",)
             raise
 
-    def release(self, _: object) -> None:
-        """Drops the snapshot, so that a future that the caller keeps does not keep the copies of old files."""
-        self._state = self._attachments = None
-        del self._submission
-
     def _part(self) -> Part:
         assert self._state and self._attachments
         snapshot = self._state.snapshot

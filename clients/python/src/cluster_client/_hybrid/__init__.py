@@ -1,8 +1,8 @@
 """Hybrid execution: calls run in local processes and on devices at the same time.
 
-    a program's own pool (`_replace`)        ClusterExecutor(hybrid=True) (`_route`)
+    a program's own pool (`_replace`)        ClusterExecutor(hybrid=True) (`_local_workers`)
                            \\                 /
-                    `Work`, in one `SharedQueue` for each pool
+                    `Task`, in one `SharedQueue` for each pool
                            /                 \\
     local processes take it from the front    `DeviceSide` offers it to devices
 

@@ -7,16 +7,18 @@ from collections import deque
 from collections.abc import Callable, Hashable, Sequence
 from concurrent.futures import Future
 from functools import partial
+from typing import Any
 
+from .._calls._request import Request
 from .._errors import CannotTravel, Unreachable
-from .._results._reading import TentativeResult
 from .._results._unread import summary_of
 from .._support._display import counted
-from ._check import Check, Sample
+from .._tasks._attempt import Attempt, first_error
+from .._tasks._check import Check, Sample
+from .._tasks._functions import CHEAP_SECONDS, Function
+from .._tasks._task import State, Task
 from ._forecast import BATCHES_PER_SLOT
-from ._functions import CHEAP_SECONDS, Function
 from ._queue import DEVICES, SharedQueue
-from ._work import Attempt, Sendable, State, Work
 
 #: At most this many batches are sent to devices before results are read again, as each takes 1 to 2 ms to pack.
 _MAX_OFFERS = 256
@@ -36,7 +38,7 @@ class DeviceSide:
     def __init__(
         self,
         queue: SharedQueue,
-        send: Callable[[Sequence[Future[TentativeResult]]], None],
+        send: Callable[[Sequence[Attempt]], None],
         *,
         compares: bool,
         max_attempts: int | None = None,
@@ -51,11 +53,11 @@ class DeviceSide:
         #: Each with the time at which it ended. Other threads append to this queue.
         self._ended_attempts: deque[tuple[Attempt, float]] = deque()
         self._awaiting_comparison: list[Attempt] = []
-        self._unsent_attempts: list[Future[TentativeResult]] = []
+        self._unsent_attempts: list[Attempt] = []
 
     @property
     def is_idle(self) -> bool:
-        return not (self._queue.works or self._queue.forecast.remote or self._ended_attempts)
+        return not (self._queue.tasks or self._queue.forecast.remote or self._ended_attempts)
 
     def step(self) -> None:
         """Reads, compares and accepts the results that have arrived, then sends further tasks to devices."""
@@ -85,11 +87,11 @@ class DeviceSide:
             attempts = list(self._queue.forecast.remote)
             for attempt in attempts:
                 self._queue.forecast.remote.remove(attempt, self._host.now())
-        self._host.abandon([attempt.future for attempt in attempts if attempt.future])
+        self._host.abandon(attempts)
         self._ended_attempts.clear()
-        for work in self._queue.works.copy():
-            if work.pickling_error and self._queue.drop(work):
-                work.fail(work.pickling_error)
+        for task in self._queue.tasks.copy():
+            if task.pickling_error and self._queue.drop(task):
+                task.fail(task.pickling_error)
         checks = self._checks
         self._checks = {}
         for check in checks.values():
@@ -119,9 +121,9 @@ class DeviceSide:
                 # The runs that a first comparison still needs must not queue behind results that cannot count yet.
                 if self._compares_results and not attempt.function.compared and forecast.remote.is_full:
                     break
-                for work in batch:
-                    work.attempt = attempt
-                    queue.move(work, State.OFFERED)
+                for task in batch:
+                    task.attempt = attempt
+                    queue.move(task, State.OFFERED)
                 forecast.remote.add(attempt, now)
                 offers.append(attempt)
                 if len(offers) == min(free, _MAX_OFFERS):
@@ -136,31 +138,31 @@ class DeviceSide:
         with queue.lock:
             now = self._host.now()
             queue.forecast.revise(now)
-            latest = next(reversed(queue.works), None)
+            latest = next(reversed(queue.tasks), None)
             if latest and queue.forecast.remote:
                 queue.batch_size = queue.forecast.batch_size(latest, now)
             else:
                 queue.batch_size = 1
 
-    def _worth_sending(self, works: list[Work], now: float) -> list[Work]:
-        examples = {(work.function, work.calls): work for work in works}
-        kinds = {kind for kind, work in examples.items() if self._queue.forecast.is_worth_sending(work, now)}
+    def _worth_sending(self, tasks: list[Task], now: float) -> list[Task]:
+        examples = {(task.function, task.calls): task for task in tasks}
+        kinds = {kind for kind, task in examples.items() if self._queue.forecast.is_worth_sending(task, now)}
         if not kinds:
             return []
-        return [work for work in works if (work.function, work.calls) in kinds]
+        return [task for task in tasks if (task.function, task.calls) in kinds]
 
     def _pack_and_start(self, attempt: Attempt) -> None:
-        work = attempt.work
-        cancelled = [it for it in attempt.works if it.is_cancelled()]
+        task = attempt.task
+        cancelled = [it for it in attempt.tasks if it.owner.is_cancelled()]
         if cancelled:
             # `wait` and `as_completed` learn of a future's cancellation only from `set_running_or_notify_cancel`.
-            self._queue.drop(*(it for it in cancelled if not it.claim()))
-        elif work.function.stays_local and not work.pickling_error:
+            self._queue.drop(*(it for it in cancelled if not it.owner.claim()))
+        elif task.function.stays_local and not task.pickling_error:
             self._leave_to_local_processes(attempt, None)
         elif self._is_wanted(attempt):
             try:
                 began = time.thread_time()
-                sendable = work.pack(attempt.works[1:])
+                request = task.source.pack(attempt.tasks)
                 attempt.cpu_seconds = time.thread_time() - began
             except Exception as error:
                 self._leave_to_local_processes(attempt, error)
@@ -168,27 +170,28 @@ class DeviceSide:
             with self._queue.lock:
                 if not self._is_wanted(attempt):
                     return
-                self._queue.release(attempt.works[sendable.tasks :])
-                attempt.fit_to(sendable)
-            attempt.check = self._check_for(work, sendable)
+                count = attempt.count_tasks_in(request)
+                self._queue.release(attempt.tasks[count:])
+                attempt.shorten(count)
+            attempt.check = self._check_for(task, request)
             # First send the tasks that run both here and on devices: no other result is accepted until theirs match.
             self._add_samples(attempt.check)
-            self._start_attempt(attempt, sendable)
+            self._start_attempt(attempt, request)
 
-    def _start_attempt(self, attempt: Attempt, sendable: Sendable) -> None:
+    def _start_attempt(self, attempt: Attempt, request: Request) -> None:
         try:
-            future = sendable.new_attempt()
+            self._host.prepare(attempt, request)
         except Exception as error:
             self._leave_to_local_processes(attempt, error)
             return
         with self._queue.lock:
             if attempt not in self._queue.forecast.remote:  # A local process has taken the task meanwhile.
                 return
-            attempt.future = future
-        future.add_done_callback(partial(self._on_attempt_done, attempt))
-        self._unsent_attempts.append(future)
+        attempt.add_done_callback(self._on_attempt_done)
+        self._unsent_attempts.append(attempt)
 
-    def _on_attempt_done(self, attempt: Attempt, _: object) -> None:
+    def _on_attempt_done(self, attempt: Future[Any]) -> None:
+        assert isinstance(attempt, Attempt)
         self._ended_attempts.append((attempt, self._host.now()))
         self._host.wake()
 
@@ -197,20 +200,20 @@ class DeviceSide:
         while queue.for_devices:
             with queue.lock:
                 attempt = Attempt([queue.for_devices.pop(0)])
-                if attempt.work.state is State.DONE:
+                if attempt.task.state is State.DONE:
                     continue
-                attempt.work.attempt = attempt
+                attempt.task.attempt = attempt
                 queue.forecast.remote.add(attempt, self._host.now())
             self._pack_and_start(attempt)
 
     def _request_more_tasks(self) -> None:
         queue = self._queue
         with queue.lock:
-            latest = next(reversed(queue.works), None)
+            latest = next(reversed(queue.tasks), None)
             if latest is None or not queue.forecast.is_worth_sending(latest, self._host.now()):
                 return
             wanted = (self._limit() + _REQUESTED_PER_PROCESS * queue.processes) * queue.batch_size
-            missing = wanted - len(queue.works)
+            missing = wanted - len(queue.tasks)
         for _ in range(min(missing, _MAX_OFFERS)):
             request = queue.request_more
             if not (request and request(latest.function)):
@@ -219,32 +222,33 @@ class DeviceSide:
     def _note_few_tasks(self) -> None:
         queue = self._queue
         with queue.lock:
-            work, began = next(iter(queue.forecast.local.running.items()), (None, 0.0))
-        if work is None or work.function.most_tasks > queue.processes or work.function.stays_local:
+            task, began = next(iter(queue.forecast.local.running.items()), (None, 0.0))
+        if task is None or task.function.most_tasks > queue.processes or task.function.stays_local:
             return
-        if work.function.total_local_seconds + self._host.now() - began >= _FEW_TASKS_SECONDS:
+        if task.function.total_local_seconds + self._host.now() - began >= _FEW_TASKS_SECONDS:
             slots = queue.processes + queue.forecast.remote.capacity
-            unit = "call" if work.calls == 1 else "chunk"
-            count = counted(work.function.most_tasks, unit)
+            unit = "call" if task.calls == 1 else "chunk"
+            count = counted(task.function.most_tasks, unit)
             text = (
                 f"The script makes only {count} at a time, at most one for each process, so none waits for a device. "
                 f"{slots:,} {unit}s would fill the fleet, and {4 * slots:,} would keep it busy"
             )
-            self._host.note(work.function, "few tasks", text)
+            self._host.note(task.function, "few tasks", text)
 
     # Comparing devices' results with local ones
 
-    def _check_for(self, work: Work, sendable: Sendable) -> Check:
+    def _check_for(self, task: Task, request: Request) -> Check:
+        code, variables = task.source.versions(request)
         # The local pool cannot pickle this task, so there will be no local result to compare a device's with.
-        if work.pickling_error:
-            return Check(work.function, sendable.code, is_required=False)
-        key = work.function, sendable.code, sendable.variables
+        if task.pickling_error:
+            return Check(task.function, code, is_required=False)
+        key = task.function, code, variables
         if key not in self._checks:
             if len(self._checks) >= _MAX_CHECKS:
                 del self._checks[next(iter(self._checks))]
-            self._checks[key] = Check(work.function, sendable.code, is_required=self._compares_results)
+            self._checks[key] = Check(task.function, code, is_required=self._compares_results)
             with self._queue.lock:
-                seconds = work.calls * self._queue.forecast.call_seconds(work.function, self._host.now())
+                seconds = task.calls * self._queue.forecast.call_seconds(task.function, self._host.now())
                 # Devices are assumed to get half of the waiting tasks.
                 self._checks[key].limit_cost(seconds, seconds * len(self._queue.waiting) / 2)
         return self._checks[key]
@@ -259,33 +263,33 @@ class DeviceSide:
             chosen = self._choose_sample(wanted.function)
             if chosen is None:
                 break
-            work, sample = chosen
+            task, sample = chosen
             try:
-                sendable = work.pack()
+                request = task.source.pack([task])
             except Exception as error:
-                self._leave_to_local_processes(Attempt([work], sample), error)
+                self._leave_to_local_processes(Attempt([task], sample), error)
                 continue
-            check = self._check_for(work, sendable)
+            check = self._check_for(task, request)
             # Skip a task that has ended locally: the program may have changed its arguments while it was packed.
-            if work in self._queue.works and check.lacks_samples:
+            if task in self._queue.tasks and check.lacks_samples:
                 check.samples.append(sample)
-                sample.run_again = partial(self._run_sample, work, sample, sendable)
+                sample.run_again = partial(self._run_sample, task, sample, request)
                 sample.run_again()
 
-    def _choose_sample(self, function: Function) -> tuple[Work, Sample] | None:
+    def _choose_sample(self, function: Function) -> tuple[Task, Sample] | None:
         with self._queue.lock:
-            for work in self._queue.forecast.local:
-                if work.function is function and not (work.sample or work.objection or function.stays_local):
-                    work.sample = Sample()
-                    return work, work.sample
+            for task in self._queue.forecast.local:
+                if task.function is function and not (task.sample or task.device_failure or function.stays_local):
+                    task.sample = Sample()
+                    return task, task.sample
         return None
 
-    def _run_sample(self, work: Work, sample: Sample, sendable: Sendable) -> None:
-        attempt = Attempt([work], sample)
+    def _run_sample(self, task: Task, sample: Sample, request: Request) -> None:
+        attempt = Attempt([task], sample)
         sample.started_runs += 1
         with self._queue.lock:
             self._queue.forecast.remote.add(attempt, self._host.now())
-        self._start_attempt(attempt, sendable)
+        self._start_attempt(attempt, request)
 
     def _run_samples(self) -> None:
         with self._queue.lock:
@@ -323,34 +327,31 @@ class DeviceSide:
     # Receiving devices' results
 
     def _read_result(self, attempt: Attempt, ended_at: float) -> None:
-        work = attempt.work
-        function = attempt.work.function
-        assert attempt.future
+        task = attempt.task
+        function = attempt.task.function
         with self._queue.lock:
             if attempt not in self._queue.forecast.remote:
                 return
         try:
-            result = attempt.future.result()
+            [(result, _)] = attempt.result()
             if attempt.sample and result.objection:
                 result.judge(is_sample=True)
             finished = []
             if not result.objection:
                 finished = attempt.divide([(it, None) for it in result.values])
-            for each, own in finished:
-                each.check(own)
         except BaseException as error:
             self._leave_to_local_processes(attempt, error)
             return
-        if result.change and not (result.objection or work.pickling_error):
+        if result.change and not (result.objection or task.pickling_error):
             self._queue.keep_local(function, result.change)
-        if result.objection and not work.pickling_error:
+        if result.objection and not task.pickling_error:
             self._leave_to_local_processes(attempt, result.objection, may_raise_here=result.has_raised)
             return
         with self._queue.lock:
             function.failures = 0
             forecast = self._queue.forecast
             seconds = forecast.remote.finish(attempt, ended_at)
-            has_overrun = 0 < len(finished) < len(attempt.works)
+            has_overrun = 0 < len(finished) < len(attempt.tasks)
             if has_overrun:
                 self._requeue_unstarted(attempt, len(finished))
             if seconds is not None:
@@ -361,19 +362,19 @@ class DeviceSide:
         function.sent_seconds += seconds * attempt.calls
         if attempt.sample:
             function.sampled_seconds += seconds * attempt.calls
-            attempt.sample.remote.append(result.values)
+            attempt.sample.remote.append([value for _, own in finished for value, _ in own])
         else:
             is_full = seconds * attempt.planned_calls >= CHEAP_SECONDS and not has_overrun
             if is_full:  # Otherwise a full batch would have cost less for each call.
                 function.overhead.add((attempt.cpu_seconds + result.cpu_seconds) / attempt.calls)
-            attempt.result = result
+            attempt.tentative = result
             self._awaiting_comparison.append(attempt)
 
     def _requeue_unstarted(self, attempt: Attempt, finished: int) -> None:
         """Takes back the tasks of a batch that has overrun, for batches no larger than the part that has fitted."""
-        unstarted = attempt.works[finished:]
-        for work in unstarted:
-            work.max_batch_size = finished
+        unstarted = attempt.tasks[finished:]
+        for task in unstarted:
+            task.max_batch_size = finished
         self._queue.release(unstarted)
         attempt.shorten(finished)
 
@@ -381,7 +382,7 @@ class DeviceSide:
         held = self._awaiting_comparison
         self._awaiting_comparison = []
         for attempt in held:
-            if attempt.work.function.is_banned and not attempt.work.pickling_error:
+            if attempt.task.function.is_banned and not attempt.task.pickling_error:
                 self._leave_to_local_processes(attempt, None)
             elif attempt.check and attempt.check.has_passed:
                 self._accept_result(attempt)
@@ -390,33 +391,33 @@ class DeviceSide:
 
     def _accept_result(self, attempt: Attempt) -> None:
         queue = self._queue
-        work = attempt.work
-        assert attempt.result
+        task = attempt.task
+        assert attempt.tentative
         with queue.lock:
             if not self._is_wanted(attempt):
                 return
-            if not queue.reserved.isdisjoint(attempt.works):
+            if not queue.reserved.isdisjoint(attempt.tasks):
                 self._awaiting_comparison.append(attempt)
                 return
-            for each in attempt.works:
+            for each in attempt.tasks:
                 queue.move(each, State.ACCEPTING)
-        cancelled = [each for each in attempt.works if not each.claim()]
+        cancelled = [each for each in attempt.tasks if not each.owner.claim()]
         if cancelled:
             queue.drop(*cancelled)
             self._leave_to_local_processes(attempt, None)
             return
         try:
-            outcomes = attempt.result.accept()
+            finished = attempt.divide(attempt.tentative.accept())
         except Exception as problem:
-            outcomes = [(None, problem)] * work.calls
-        error = next((error for _, error in outcomes if error is not None), None)
+            finished = [(task, [(None, problem)] * task.calls)]
+        error = first_error(outcome for _, own in finished for outcome in own)
         # The device's output files could not be written on this machine, so run the task in a local process.
-        if error is not None and not work.pickling_error:
+        if error is not None and not task.pickling_error:
             self._leave_to_local_processes(attempt, error)
             return
-        wanted = [(each, own) for each, own in attempt.divide(outcomes) if queue.end_on_device(each)]
+        wanted = [(each, own) for each, own in finished if queue.end_on_device(each)]
         if wanted:
-            self._host.count_ended(work.function, sum(each.calls for each, _ in wanted), DEVICES, error)
+            self._host.count_ended(task.function, sum(each.calls for each, _ in wanted), DEVICES, error)
         for each, own in wanted:
             each.deliver(own)
 
@@ -429,38 +430,38 @@ class DeviceSide:
         With `may_raise_here`, the user is told only once the same task has succeeded locally.
         """
         queue = self._queue
-        work = attempt.work
+        task = attempt.task
         sample = attempt.sample
         reason = _reason_of(cause)
         with queue.lock:
             queue.forecast.remote.remove(attempt, self._host.now())
-            is_open = work in queue.works if sample else self._is_wanted(attempt)
+            is_open = task in queue.tasks if sample else self._is_wanted(attempt)
             if sample:
                 sample.is_inconclusive = True
-            elif not work.pickling_error:
-                for each in (it for it in reversed(attempt.works) if it.attempt is attempt):
+            elif not task.pickling_error:
+                for each in (it for it in reversed(attempt.tasks) if it.attempt is attempt):
                     queue.move(each, State.QUEUED)
             has_succeeded_here = sample is not None and sample.local is not None
-            function = work.function
-            if reason and len(attempt.works) > 1:
-                for each in attempt.works:
+            function = task.function
+            if reason and len(attempt.tasks) > 1:
+                for each in attempt.tasks:
                     each.max_batch_size = 1
             elif reason and (is_open or has_succeeded_here):
                 function.failures += 1
-                work.objection = reason
-                if not work.pickling_error and (has_succeeded_here or function.stays_local or not may_raise_here):
-                    function.objection = function.objection or reason
-        if is_open and work.pickling_error and not sample and queue.drop(work):
+                task.device_failure = reason
+                if not task.pickling_error and (has_succeeded_here or function.stays_local or not may_raise_here):
+                    function.device_failure = function.device_failure or reason
+        if is_open and task.pickling_error and not sample and queue.drop(task):
             # Neither a local process nor a device can run the task. Report the device's error if it got that far, and
             # otherwise the pickling error that an ordinary pool would raise.
-            if attempt.future and isinstance(cause, BaseException):
-                work.fail(cause)
+            if attempt.done() and isinstance(cause, BaseException):
+                task.fail(cause)
             else:
-                work.fail(work.pickling_error)
+                task.fail(task.pickling_error)
         queue.wake_pool()
 
     def _is_wanted(self, attempt: Attempt) -> bool:
-        return attempt.work.attempt is attempt
+        return attempt.task.attempt is attempt
 
 
 def _reason_of(cause: BaseException | str | None) -> str | None:

@@ -20,8 +20,9 @@ from collections.abc import Hashable, Iterator
 from functools import cache, partial
 from typing import Generic, TypeVar
 
-from ._functions import CHEAP_SECONDS, WORTH_LOADING_SECONDS, Function
-from ._work import Attempt, Work
+from .._tasks._attempt import Attempt
+from .._tasks._functions import CHEAP_SECONDS, WORTH_LOADING_SECONDS, Function
+from .._tasks._task import Task
 
 _K = TypeVar("_K", bound=Hashable)
 
@@ -130,12 +131,12 @@ class Forecast:
     """Predicts when a pool's tasks would finish locally and on devices."""
 
     def __init__(self, processes: int) -> None:
-        self.local: Slots[Work] = Slots(processes)
+        self.local: Slots[Task] = Slots(processes)
         self.remote: Slots[Attempt] = Slots(0)
 
     def call_seconds(self, function: Function, now: float) -> float:
         """Estimates a call's local run time: the recent mean, or more if a running call exceeds that."""
-        oldest = next((work for work in self.local.running if work.function is function), None)
+        oldest = next((task for task in self.local.running if task.function is function), None)
         at_least = 0.0
         if oldest is not None:
             at_least = (now - self.local.running[oldest]) / oldest.calls
@@ -152,17 +153,17 @@ class Forecast:
         function.slowness.add(max(seconds - _TRANSIT_SECONDS, seconds / 2, 0) / local)
         function.timed_batch_seconds = local
 
-    def batch_size(self, work: Work, now: float, tasks: float = math.inf) -> int:
-        """The number of tasks like this one that a device should get together, if there are `tasks` in all."""
-        if work.function.local.is_stale or not work.function.may_batch:
+    def batch_size(self, task: Task, now: float, count: float = math.inf) -> int:
+        """The number of tasks like this one that a device should get together, if there are `count` in all."""
+        if task.function.local.is_stale or not task.function.may_batch:
             return 1
-        seconds = self.typical_seconds(work.function, now) * work.calls
-        share = tasks * seconds / max(BATCHES_PER_SLOT * self.remote.capacity, 1)
+        seconds = self.typical_seconds(task.function, now) * task.calls
+        share = count * seconds / max(BATCHES_PER_SLOT * self.remote.capacity, 1)
         return max(int(min(max(share, _MIN_BATCH_SECONDS), _MAX_BATCH_SECONDS) / max(seconds, MIN_TASK_SECONDS)), 1)
 
-    def is_worth_sending(self, work: Work, now: float) -> bool:
-        function = work.function
-        seconds = self.call_seconds(work.function, now)
+    def is_worth_sending(self, task: Task, now: float) -> bool:
+        function = task.function
+        seconds = self.call_seconds(task.function, now)
         is_measured = len(function.overhead.latest) >= _MIN_OVERHEADS
         overhead = (is_measured and function.overhead.median()) or _ASSUMED_OVERHEAD_SECONDS
         if function.local.mean is None:
@@ -171,7 +172,7 @@ class Forecast:
             shortest = CHEAP_SECONDS
         else:
             shortest = MIN_TASK_SECONDS
-        is_long = seconds * work.calls >= shortest
+        is_long = seconds * task.calls >= shortest
         return is_long and seconds >= _MIN_TIME_PER_OVERHEAD * overhead and not function.stays_local
 
     def revise(self, now: float) -> list[float]:
@@ -194,23 +195,23 @@ class Forecast:
                 attempt.overdue_at = end + _TRANSIT_SECONDS + _OVERDUE_FRACTION * seconds
         return free
 
-    def offers(self, waiting: list[Work], tasks: int, now: float) -> Iterator[list[Work]]:
+    def offers(self, waiting: list[Task], count: int, now: float) -> Iterator[list[Task]]:
         """Yields the batches that devices should get, and removes them from `waiting`.
 
-        That list has the tasks that are worth sending, in the order in which local processes would take them. `tasks`
+        That list has the tasks that are worth sending, in the order in which local processes would take them. `count`
         also counts those that devices already have.
         """
         processes = self.local.capacity
         free = self.revise(now)
         seconds_of = cache(partial(self.call_seconds, now=now))
-        backlog = sum(seconds_of(work.function) * work.calls for work in waiting)
+        backlog = sum(seconds_of(task.function) * task.calls for task in waiting)
         idle_processes = max(processes - len(self.local), 0)
         while len(waiting) > idle_processes:
             spare = len(waiting) - idle_processes
             mean = backlog / len(waiting)
             function = waiting[-1].function
             local_end = self.local.seconds_until_free(len(waiting) - 1, mean, now) + mean
-            size = min(self.batch_size(waiting[-1], now, tasks), spare)
+            size = min(self.batch_size(waiting[-1], now, count), spare)
             delay = free[0] - now + _TRANSIT_SECONDS
             position = len(waiting) - size
             usual = function.slowness.median()
@@ -223,9 +224,9 @@ class Forecast:
             elif self.remote or now < function.last_sent_to_device_at + _RETRY_SECONDS:
                 return
             first = waiting[position]
-            batch = _batch_from(waiting[position : position + min(self.batch_size(first, now, tasks), spare)])
+            batch = _batch_from(waiting[position : position + min(self.batch_size(first, now, count), spare)])
             del waiting[position : position + len(batch)]
-            seconds = seconds_of(first.function) * sum(work.calls for work in batch)
+            seconds = seconds_of(first.function) * sum(task.calls for task in batch)
             backlog -= seconds
             heapq.heapreplace(free, now + delay + (usual or 1) * seconds)
             function.last_sent_to_device_at = now
@@ -245,18 +246,18 @@ class Forecast:
 
     def is_faster_here(self, attempt: Attempt, now: float) -> bool:
         """Whether the local processes would finish a batch before its device does."""
-        processes = min(len(attempt.works), self.local.capacity)
+        processes = min(len(attempt.tasks), self.local.capacity)
         return now + self.typical_seconds(attempt.function, now) * attempt.calls / processes < attempt.expected_at
 
 
-def _batch_from(works: list[Work]) -> list[Work]:
+def _batch_from(tasks: list[Task]) -> list[Task]:
     """Returns the first task, and as many of those that follow it as may go with it."""
-    first = works[0]
+    first = tasks[0]
     limit = first.max_batch_size
     batch = [first]
-    for work in works[1:]:
-        limit = min(limit, work.max_batch_size)
-        if len(batch) >= limit or work.function is not first.function or work.calls > first.calls:
+    for task in tasks[1:]:
+        limit = min(limit, task.max_batch_size)
+        if len(batch) >= limit or task.function is not first.function or task.calls > first.calls:
             break
-        batch.append(work)
+        batch.append(task)
     return batch

@@ -11,14 +11,14 @@ import itertools
 import threading
 from collections import Counter
 from collections.abc import Callable, Collection, Sequence
-from concurrent.futures import Future
 from operator import attrgetter
 from typing import Any, Protocol
 
-from .._results._reading import TentativeResult
+from .._calls._request import Request
+from .._tasks._attempt import Attempt
+from .._tasks._functions import CHEAP_SECONDS, Function
+from .._tasks._task import State, Task
 from ._forecast import MIN_TASK_SECONDS, Forecast
-from ._functions import CHEAP_SECONDS, Function
-from ._work import TRANSITIONS, Attempt, State, Work
 
 #: A pool's input is read ahead by this many tasks or bytes, so that devices have tasks to choose from. That is about as
 #: much as the pipe of a standard pool holds. A large fleet gets more tasks, to fill its batches.
@@ -52,7 +52,10 @@ class Host(Protocol):
     def wake(self) -> None:
         """Wakes the thread that sends tasks to devices and reads their results."""
 
-    def abandon(self, attempts: Sequence[Future[TentativeResult]]) -> None: ...
+    def prepare(self, attempt: Attempt, request: Request) -> None:
+        """Makes an attempt ready for sending. Raises an error that says why devices cannot run its calls."""
+
+    def abandon(self, attempts: Sequence[Attempt]) -> None: ...
 
     def note(self, function: Function, kind: str, text: str, advise: Advise | None = None) -> None:
         """Tells the user why a function runs on this machine, once for each kind of reason."""
@@ -87,16 +90,16 @@ class SharedQueue:
         self.lock = threading.Lock()
         self.forecast = Forecast(processes)
         #: All unfinished tasks, and those that are `QUEUED` or `OFFERED`.
-        self.works: dict[Work, None] = {}
-        self.waiting: set[Work] = set()
+        self.tasks: dict[Task, None] = {}
+        self.waiting: set[Task] = set()
         #: The `QUEUED` tasks by their position, and the batches of the `OFFERED` ones.
-        self._queued: list[Work] = []
+        self._queued: list[Task] = []
         self._offered: dict[Attempt, None] = {}
         self._positions = itertools.count()
         #: The waiting tasks that are followers of a local one. Nothing else may complete them.
-        self.reserved: set[Work] = set()
+        self.reserved: set[Task] = set()
         #: The `DEVICE_ONLY` tasks that have no attempt yet.
-        self.for_devices: list[Work] = []
+        self.for_devices: list[Task] = []
         #: A callback that makes joblib submit one more task than it would by itself. None for other pools.
         self.request_more: Callable[[Function], object] | None = None
         #: Is told the number of trivial calls of a function that have skipped the queue.
@@ -177,74 +180,71 @@ class SharedQueue:
             self.host.count_submitted(function, calls)
             self.host.count_ended(function, calls, LOCAL, None)
 
-    def move(self, work: Work, state: State) -> list[Future[TentativeResult]]:
+    def move(self, task: Task, state: State) -> list[Attempt]:
         """Changes a task's state, under the lock. Returns the attempt that this makes useless, for `Host.abandon`."""
-        assert state in TRANSITIONS[work.state], (work.state, state)
-        before = work.state
-        work.state = state
+        before = task.state
+        task.move(state)
         now = self.host.now()
-        attempt = work.attempt
+        attempt = task.attempt
         if state is State.QUEUED and before is not State.OFFERED:
-            self.works[work] = None
-            self.waiting.add(work)
-            self._queued_bytes += work.size
-        elif state not in (State.QUEUED, State.OFFERED) and work in self.waiting:
-            self.waiting.remove(work)
-            self.reserved.discard(work)
-            self._queued_bytes -= work.size
+            self.tasks[task] = None
+            self.waiting.add(task)
+            self._queued_bytes += task.size
+        elif state not in (State.QUEUED, State.OFFERED) and task in self.waiting:
+            self.waiting.remove(task)
+            self.reserved.discard(task)
+            self._queued_bytes -= task.size
         if before is State.QUEUED:
-            del self._queued[bisect.bisect_left(self._queued, work.position, key=_position_of)]
+            del self._queued[bisect.bisect_left(self._queued, task.position, key=_position_of)]
         if state is State.QUEUED:
-            bisect.insort(self._queued, work, key=_position_of)
+            bisect.insort(self._queued, task, key=_position_of)
         if attempt and before is State.OFFERED:
             self._offered.pop(attempt, None)
         if attempt and state is State.OFFERED:
             self._offered[attempt] = None
         if before is State.LOCAL:
-            self.forecast.local.remove(work, now)
+            self.forecast.local.remove(task, now)
         if state is State.LOCAL:
-            self.forecast.local.add(work, now)
-            work.followers = [it for it in work.successors() if it in self.waiting and it not in self.reserved]
-            self.reserved.update(work.followers)
+            self.forecast.local.add(task, now)
+            task.followers = [it for it in task.successors() if it in self.waiting and it not in self.reserved]
+            self.reserved.update(task.followers)
         if state in (State.DONE, State.DEVICE_ONLY):
-            self.reserved.difference_update(work.followers)
-            work.followers = ()
-        if state in (State.DONE, State.DEVICE_ONLY, State.UNCERTAIN) and work.sample:
-            work.sample.is_inconclusive = True
-            work.sample = None
+            self.reserved.difference_update(task.followers)
+            task.followers = ()
+        if state in (State.DONE, State.DEVICE_ONLY, State.UNCERTAIN) and task.sample:
+            task.sample.is_inconclusive = True
+            task.sample = None
         if state is State.DEVICE_ONLY:
-            self.for_devices.append(work)
+            self.for_devices.append(task)
         if state is State.DONE:
-            del self.works[work]
-            if not self.works:
+            del self.tasks[task]
+            if not self.tasks:
                 self.count_saved()
         if attempt is None or state in (State.OFFERED, State.ACCEPTING):
             return []
-        work.attempt = None
+        task.attempt = None
         if before is State.ACCEPTING:
             return []
-        self.release(attempt.works)
+        self.release(attempt.tasks)
         self.forecast.remote.remove(attempt, now)
-        if attempt.future is None:
-            return []
-        return [attempt.future]
+        return [attempt]
 
-    def release(self, works: Sequence[Work]) -> None:
+    def release(self, tasks: Sequence[Task]) -> None:
         """Takes offered tasks out of their batch, under the lock."""
-        for work in works:
-            if work.state is State.OFFERED:
-                work.attempt = None
-                self.move(work, State.QUEUED)
+        for task in tasks:
+            if task.state is State.OFFERED:
+                task.attempt = None
+                self.move(task, State.QUEUED)
 
-    def end_on_device(self, work: Work) -> bool:
+    def end_on_device(self, task: Task) -> bool:
         """Records that a device's result was accepted. Returns whether the program still wants it."""
         with self.lock:
-            if work.state is State.DONE:
+            if task.state is State.DONE:
                 return False
-            seconds = self.forecast.typical_seconds(work.function, self.host.now()) * work.calls
-            work.function.saved_seconds += seconds / self.processes
+            seconds = self.forecast.typical_seconds(task.function, self.host.now()) * task.calls
+            task.function.saved_seconds += seconds / self.processes
             self._ended_seconds[DEVICES] += seconds
-            self.move(work, State.DONE)
+            self.move(task, State.DONE)
         return True
 
     def count_saved(self) -> None:
@@ -254,40 +254,40 @@ class SharedQueue:
         if ended[DEVICES]:
             self.host.count_saved(max(sum(ended.values()) / self.processes - (self.host.now() - self._busy_since), 0))
 
-    def add(self, *works: Work) -> None:
+    def add(self, *tasks: Task) -> None:
         """Queues tasks. This starts nothing locally: the pool must then call `take` to fill its processes."""
         error = self.host.cancellation()
         if error:
-            for work in works:
-                work.fail(error)
+            for task in tasks:
+                task.fail(error)
             return
-        function = works[0].function
-        self.host.count_submitted(function, sum(work.calls for work in works))
+        function = tasks[0].function
+        self.host.count_submitted(function, sum(task.calls for task in tasks))
         with self.lock:
-            if not self.works:
+            if not self.tasks:
                 self._busy_since = self.host.now()
                 function.local.is_stale = True
-            for work in works:
-                work.position = next(self._positions)
-                self.move(work, State.QUEUED)
-            function.most_tasks = max(function.most_tasks, len(self.works))
+            for task in tasks:
+                task.position = next(self._positions)
+                self.move(task, State.QUEUED)
+            function.most_tasks = max(function.most_tasks, len(self.tasks))
         self.host.wake()
 
-    def take(self) -> Work | None:
+    def take(self) -> Task | None:
         """Returns the next task for the local processes, which must run it, or None if they should get none now."""
         while True:
             with self.lock:
                 now = self.host.now()
-                work, alarm = self._next_local_task(now)
-                attempts = self._take_from_device(work, now) if work else []
+                task, alarm = self._next_local_task(now)
+                attempts = self._take_from_device(task, now) if task else []
             self.host.abandon(attempts)
             if alarm is not None:
                 self.host.call_later(alarm - now, self._wake_for_deadline)
-            if work is None or work.claim():
-                return work
-            self.drop(work)
+            if task is None or task.owner.claim():
+                return task
+            self.drop(task)
 
-    def _next_local_task(self, now: float) -> tuple[Work | None, float | None]:
+    def _next_local_task(self, now: float) -> tuple[Task | None, float | None]:
         """Returns the first task that no device is expected to finish, or else the one that devices would end last.
 
         The second value is the time at which to reconsider the skipped tasks, or None if no new timer is needed.
@@ -305,23 +305,23 @@ class SharedQueue:
         # A single process must make its calls in order, so nothing may overtake followers that it has not run yet.
         if local.capacity == 1 and self.reserved:
             return None, None
-        due = [attempt.works for attempt in self._offered if not attempt.may_be_passed(now)]
+        due = [attempt.tasks for attempt in self._offered if not attempt.may_be_passed(now)]
         candidates = filter(None, map(self._first_unreserved, [self._queued, *due]))
         first = min(candidates, key=_position_of, default=None)
         if first or local.is_full:
             return first, None
         return self._task_from_devices(now)
 
-    def _task_from_devices(self, now: float) -> tuple[Work | None, float | None]:
+    def _task_from_devices(self, now: float) -> tuple[Task | None, float | None]:
         """Like `_next_local_task`, for an idle process when devices have all waiting tasks."""
-        awaited: dict[Attempt, Work] = {}
+        awaited: dict[Attempt, Task] = {}
         for attempt in self._offered:
-            work = self._first_unreserved(attempt.works)
-            if work is None:
+            task = self._first_unreserved(attempt.tasks)
+            if task is None:
                 continue
             if not self._may_wait_for(attempt, now):
-                return work, None
-            awaited[attempt] = work
+                return task, None
+            awaited[attempt] = task
         if not awaited:
             return None, None
         last = max(awaited, key=lambda it: it.expected_at)
@@ -333,8 +333,8 @@ class SharedQueue:
         self._next_wake_at = deadline
         return None, deadline
 
-    def _first_unreserved(self, works: Sequence[Work]) -> Work | None:
-        return next((work for work in works if work not in self.reserved), None)
+    def _first_unreserved(self, tasks: Sequence[Task]) -> Task | None:
+        return next((task for task in tasks if task not in self.reserved), None)
 
     def _wake_for_deadline(self) -> None:
         self._next_wake_at = -float("inf")
@@ -347,20 +347,20 @@ class SharedQueue:
             return True
         return False
 
-    def _take_from_device(self, work: Work, now: float) -> list[Future[TentativeResult]]:
-        attempt = work.attempt
+    def _take_from_device(self, task: Task, now: float) -> list[Attempt]:
+        attempt = task.attempt
         if attempt and now > attempt.expected_at:
             if attempt.awaited_since is not None:
-                work.function.saved_seconds -= (now - attempt.awaited_since) / self.processes
+                task.function.saved_seconds -= (now - attempt.awaited_since) / self.processes
             # The attempt is cut short, so its time is only a lower bound. But that already exceeds the forecast.
             seconds = self.forecast.remote.remove(attempt, now)
             if seconds is not None:
                 self.forecast.add_remote(attempt, seconds, now)
-        return self.move(work, State.LOCAL)
+        return self.move(task, State.LOCAL)
 
     def end_local(
         self,
-        work: Work,
+        task: Task,
         values: Callable[[], Sequence[Any]],
         error: BaseException | None,
         *,
@@ -371,30 +371,30 @@ class SharedQueue:
 
         Call this before the program can change the result. `values` returns a copy of it, for a comparison.
         """
-        function = work.function
+        function = task.function
         with self.lock:
-            if work.state not in (State.LOCAL, State.UNCERTAIN):
+            if task.state not in (State.LOCAL, State.UNCERTAIN):
                 return False
-            ended = [work, *(it for it in work.followers if with_followers and it in self.works)]
+            ended = [task, *(it for it in task.followers if with_followers and it in self.tasks)]
             calls = sum(it.calls for it in ended)
-            sample = work.sample
-            work.sample = None
-            seconds = self.forecast.local.remove(work, self.host.now())
-            if work.measured_seconds is not None:
-                seconds = work.measured_seconds
+            sample = task.sample
+            task.sample = None
+            seconds = self.forecast.local.remove(task, self.host.now())
+            if task.measured_seconds is not None:
+                seconds = task.measured_seconds
             if seconds is not None:
                 # The time of a pool's first tasks includes the start of its processes.
                 is_rough = self._ended_local_tasks < self.processes
-                timed_calls = calls if error is None else work.calls
+                timed_calls = calls if error is None else task.calls
                 function.add_local(seconds, timed_calls, is_rough=is_rough)
                 self._ended_local_tasks += 1
                 function.total_local_seconds += seconds / self.processes
                 self._ended_seconds[LOCAL] += seconds
             attempts = [attempt for it in ended for attempt in self.move(it, State.DONE)]
-            if work.objection and error is not None:  # It raises here too, so the device was not at fault.
+            if task.device_failure and error is not None:  # It raises here too, so the device was not at fault.
                 function.failures = max(function.failures - 1, 0)
         self.host.abandon(attempts)
-        reason = function.objection or work.objection
+        reason = function.device_failure or task.device_failure
         if error is None and reason:
             self.host.note(function, "failure", reason, advise)
         if sample:
@@ -417,47 +417,52 @@ class SharedQueue:
     def process_died(self) -> None:
         """The pool replaces a process that has crashed, but does not tell which task it had."""
         with self.lock:
-            for work in self.forecast.local:
-                self.move(work, State.UNCERTAIN)
+            for task in self.forecast.local:
+                self.move(task, State.UNCERTAIN)
 
-    def leave_to_devices(self, work: Work, error: BaseException) -> None:
+    def leave_to_devices(self, task: Task, error: BaseException) -> None:
         with self.lock:
-            if work in self.works:
-                work.pickling_error = error
-                work.objection = None
-                self.move(work, State.DEVICE_ONLY)
+            if task in self.tasks:
+                task.pickling_error = error
+                task.device_failure = None
+                self.move(task, State.DEVICE_ONLY)
         self.host.wake()
 
-    def drop(self, *works: Work, only_waiting: bool = False) -> list[Work]:
+    def drop(self, *tasks: Task, only_waiting: bool = False) -> list[Task]:
         """Removes tasks that were cancelled or have failed, and returns those that had not ended."""
         with self.lock:
-            among: Collection[Work] = self.works
+            among: Collection[Task] = self.tasks
             if only_waiting:
                 among = self.waiting - self.reserved
-            dropped = [work for work in works if work in among]
-            attempts = [attempt for work in dropped for attempt in self.move(work, State.DONE)]
+            dropped = [task for task in tasks if task in among]
+            attempts = [attempt for task in dropped for attempt in self.move(task, State.DONE)]
         self.host.abandon(attempts)
-        for work in dropped:
-            work.discard()
-            self.host.count_ended(work.function, work.calls, None, None)
+        for task in dropped:
+            task.release_keys()
+            self.host.count_ended(task.function, task.calls, None, None)
         return dropped
+
+    def withdraw(self, task: Task) -> None:
+        """Like `drop`, but a local task stays, because it occupies its process until it ends."""
+        if task.state is not State.LOCAL:
+            self.drop(task)
 
     def fail_all(self, error: BaseException) -> None:
         """Fails every unfinished task. Tasks in local processes keep running, and their results are discarded."""
         with self.lock:
-            works = list(self.works)
-        for work in self.drop(*works):
-            work.fail(error)
+            tasks = list(self.tasks)
+        for task in self.drop(*tasks):
+            task.fail(error)
 
     def running(self) -> Counter[str]:
         """Counts the calls that are running locally or on devices, by function name."""
         counts = Counter[str]()
         with self.lock:
-            remote = (work for attempt in self.forecast.remote.running if not attempt.sample for work in attempt.works)
-            for work in (*self.forecast.local.running, *remote):
-                counts[work.function.name] += work.calls
+            remote = (task for attempt in self.forecast.remote.running if not attempt.sample for task in attempt.tasks)
+            for task in (*self.forecast.local.running, *remote):
+                counts[task.function.name] += task.calls
         return counts
 
-    def unassigned(self) -> list[Work]:
+    def unassigned(self) -> list[Task]:
         """The tasks near the front that no device is working on or has failed at. The caller holds the lock."""
-        return [work for work in self._queued[: self.capacity] if not work.objection]
+        return [task for task in self._queued[: self.capacity] if not task.device_failure]

@@ -12,23 +12,23 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import CancelledError, Future
-from typing import Any, cast
+from concurrent.futures import CancelledError
+from typing import Any
 
-from .._calls._futures import Task
+from .._calls._request import Request
 from .._calls._sending import Sending
 from .._codec._exceptions import printable
 from .._dispatch._connection import Connection
 from .._dispatch._dispatcher import Dispatcher
 from .._errors import ClusterError, advice
 from .._pickling._program import name_of
-from .._results._reading import TentativeResult
 from .._support._display import counted, write_line
+from .._tasks._attempt import Attempt
+from .._tasks._functions import Function, identity_of, innermost_function
 from .._transport._groups import is_private
 from ._bar import RunBar
 from ._device_side import DeviceSide
 from ._fleet import Fleet
-from ._functions import Function, identity_of, innermost_function
 from ._queue import DEVICES, LOCAL, Advise, SharedQueue
 
 _log = logging.getLogger("cluster_client")
@@ -66,7 +66,7 @@ class HybridRun:
         self.fleet = Fleet(connection, fields, self._on_fleet_update)
         #: The progress bar for `replace_pools(progress=True)`. None for a `ClusterExecutor`, which draws its own bars.
         self.bar: RunBar | None = None
-        self._is_private = is_private(fields)
+        self.is_private = is_private(fields)
         self._owner_process_id = os.getpid()
         self._lock = threading.RLock()
         self._device_sides: dict[SharedQueue, DeviceSide] = {}
@@ -125,11 +125,6 @@ class HybridRun:
         """Has the server confirm that it supports the device group and privacy options of tasks that will be sent."""
         self.connection.guard.check_with_server(sending.options.fields)
 
-    @property
-    def needs_other_machine(self) -> bool:
-        """Whether the server runs a browser on this machine, which would compete with the local processes."""
-        return self.fleet.has_own_browser
-
     # The methods that each pool's task queue calls, as declared by the protocol `Host` in `_queue.py`
 
     now = staticmethod(time.monotonic)
@@ -162,7 +157,11 @@ class HybridRun:
         elif (self.fleet.slots or self._is_idle) and not self._wants_step.is_set():
             self._wants_step.set()
 
-    def abandon(self, attempts: Sequence[Future[TentativeResult]] | None = None) -> None:
+    def prepare(self, attempt: Attempt, request: Request) -> None:
+        # A browser that the server runs on this machine would compete with the local processes.
+        attempt.prepare_tentative(request, needs_other_machine=self.fleet.has_own_browser)
+
+    def abandon(self, attempts: Sequence[Attempt] | None = None) -> None:
         """Cancels the given runs on devices.
 
         Without an argument, signals that the whole script was cancelled in the dashboard. The background thread is then
@@ -171,7 +170,7 @@ class HybridRun:
         if attempts is None:
             self._wants_step.set()
         elif attempts:
-            self._dispatcher.abandon(cast("Sequence[Task]", attempts))
+            self._dispatcher.abandon(attempts)
 
     def note(self, function: Function, kind: str, text: str, advise: Advise | None = None) -> None:
         note = f"calls of {function.name} run on this machine. Reason: {text}"
@@ -181,7 +180,7 @@ class HybridRun:
         self._saved_seconds += seconds
 
     def count_submitted(self, function: Function, calls: int) -> None:
-        self.connection.script.submitted(function.name, calls, is_private=self._is_private)
+        self.connection.script.submitted(function.name, calls, is_private=self.is_private)
         bar = self.bar
         if bar:
             bar.add(function.name, calls)
@@ -272,8 +271,8 @@ class HybridRun:
 
     def _drop_tasks_and_close_queue(self, queue: SharedQueue) -> None:
         with queue.lock:
-            works = list(queue.works)
-        queue.drop(*works)
+            tasks = list(queue.tasks)
+        queue.drop(*tasks)
         self._close_device_side(queue)
 
     def _close_device_side(self, queue: SharedQueue) -> None:
@@ -284,9 +283,9 @@ class HybridRun:
             side.close()
             queue.wake_pool()
 
-    def _send_attempts(self, attempts: Sequence[Future[TentativeResult]]) -> None:
+    def _send_attempts(self, attempts: Sequence[Attempt]) -> None:
         self._has_sent = True
-        self._dispatcher.enqueue(cast("Sequence[Task]", attempts))
+        self._dispatcher.enqueue(attempts)
 
     def _on_fleet_update(self, problem: str | None) -> None:
         if problem and not self._is_finished:

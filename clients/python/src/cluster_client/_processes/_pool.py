@@ -6,14 +6,17 @@ import sys
 import threading
 from collections.abc import Callable
 from concurrent.futures import CancelledError, Executor, Future
+from functools import partial
 from typing import Any
 
-from .._calls._futures import Task
-from .._calls._request import Request
+from .._calls._request import Request, ResultReader
+from .._device._batches import is_batch
 from .._device._state import Monitor
 from .._pickling._program import Packed
 from .._results._reading import ExactReader
 from .._support._task import Outcome
+from .._tasks._attempt import unbatched
+from .._tasks._task import Task
 
 #: Serialized code up to this size is sent with every task. Larger code is sent only after the worker process reports
 #: that it has no cached copy.
@@ -58,15 +61,22 @@ class LocalPool:
         if executor:
             executor.shutdown(**options)
 
-    def call(self, function: Callable[[], Any], on_end: OnEnd) -> None:
+    def call(self, task: Task, on_end: OnEnd) -> None:
         """Runs a call that could not be packed, and leaves the pickling to the executor."""
+        assert task.chunk
+        [(function, args, kwargs)] = task.chunk.calls()
 
         def read(future: Future[Any]) -> None:
-            error: Any = CancelledError() if future.cancelled() else future.exception()
-            on_end([(None, error) if error else (future.result(), None)], None, None)
+            error = CancelledError() if future.cancelled() else future.exception()
+            if error is not None:
+                on_end([(None, error)] * task.calls, None, None)  # type: ignore[list-item]
+            elif is_batch(function):
+                on_end([(value, None) for value in future.result()], None, None)
+            else:
+                on_end([(future.result(), None)], None, None)
 
         try:
-            self.submit(function).add_done_callback(read)
+            self.submit(partial(function, *args, **kwargs)).add_done_callback(read)
         except Exception as error:
             on_end([], error, None)
 
@@ -74,6 +84,7 @@ class LocalPool:
         self,
         task: Task,
         request: Request,
+        reader: ResultReader,
         directory: str,
         on_end: OnEnd,
         max_payload_bytes: float = _INLINE_PAYLOAD_BYTES,
@@ -85,19 +96,22 @@ class LocalPool:
 
         def read(future: Future[tuple[bytes, str | None] | None]) -> None:
             try:
-                if task.done():
+                if task.owner.is_cancelled():
                     raise CancelledError
                 if (result := future.result()) is None:
-                    self.run(task, request, directory, on_end, float("inf"))
+                    self.run(task, request, reader, directory, on_end, float("inf"))
                     return
-                outcomes = reader.read_native(result[0], has_shown_output=shows_output)
+                outcomes = exact.read_native(result[0], has_shown_output=shows_output)
+                if request.is_batch:
+                    outcomes = unbatched(outcomes, task.calls)
             except (Exception, CancelledError) as error:
                 on_end([], error, None)
             else:
                 on_end(outcomes, None, result[1])
 
-        assert request.state and isinstance(task.reader, ExactReader)
-        reader, options, listener = task.reader, request.sending.options, task.reader.listener
+        assert request.state and isinstance(reader, ExactReader)
+        exact = reader
+        options = request.sending.options
         # If a notebook or a test has replaced a stream, the process cannot print there, and returns its output instead.
         shows_output = sys.stdout is sys.__stdout__ and sys.stderr is sys.__stderr__
         args = {
@@ -110,7 +124,7 @@ class LocalPool:
         text = f"[{','.join(part.text for part in request.parts)}]"
         files = {blob.hash: blob.read() for part in request.parts for blob in part.blobs}
         try:
-            monitor = listener.monitor() if listener else Monitor()
+            monitor = task.entry.monitor() if task.entry else Monitor()
             future = self.submit(_run_item, text, files, args, directory, monitor, shows_output=shows_output)
         except Exception as error:
             on_end([], error, None)

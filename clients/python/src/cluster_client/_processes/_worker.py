@@ -3,30 +3,11 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from .._calls._chunk import Chunk, Sealed
 from .._device._state import SAMPLE, Call, Monitor, Uses, shared_among
-
-
-class Chunk(NamedTuple):
-    """Calls in the compact form in which a pool holds them."""
-
-    function: Any
-    items: Sequence[Any]
-    #: Each item is the only argument of a call ("map"), its positional arguments ("starmap"), or a whole `Call`.
-    form: str
-
-    def calls(self, limit: int | None = None) -> list[Call]:
-        items, named = self.items[:limit], dict[str, Any]()
-        if self.form == "map":
-            return [(self.function, (item,), named) for item in items]
-        return [(self.function, item, named) for item in items] if self.form == "starmap" else list(items)
-
-    def select(self, positions: Sequence[int]) -> Chunk:
-        if type(positions) is range:
-            return self._replace(items=self.items[positions.start : positions.stop])
-        return self._replace(items=[*map(self.items.__getitem__, positions)])
 
 
 class Report(NamedTuple):
@@ -41,33 +22,6 @@ class Report(NamedTuple):
     is_stateless: bool = False
 
 
-class Sealed:
-    """Unpickles as its value, or as the error of unpickling that, which would end the process and lose its task."""
-
-    def __init__(self, value: object, pickler: Any) -> None:
-        self._value, self._pickler = value, pickler
-        #: The pickle, if it was made in advance, and the error with which pickling has failed.
-        self.content: bytes | None = None
-        self.error: Exception | None = None
-
-    def pickled(self) -> bytes:
-        try:
-            return bytes(self._pickler.dumps(self._value))
-        except Exception as error:
-            self.error = error
-            raise
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        return _unsealed, (self._pickler.loads, self.content or self.pickled())
-
-
-def _unsealed(loads: Callable[[bytes], Any], content: bytes) -> Any:
-    try:
-        return loads(content)
-    except Exception as error:
-        return error
-
-
 _initializer_error: Exception | None = None
 
 
@@ -77,7 +31,7 @@ def initialize(observer: Callable[[Call], None] | None, call: Any) -> None:
     `call` has the initializer with its arguments, and may be sealed.
     """
     global _initializer_error
-    call = call._value if isinstance(call, Sealed) else call  # A fork pickles nothing.
+    call = call.value if isinstance(call, Sealed) else call  # A fork pickles nothing.
     if isinstance(call, Exception):
         _initializer_error = call
     elif observer:

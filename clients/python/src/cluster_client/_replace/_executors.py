@@ -16,9 +16,10 @@ from collections import deque
 from concurrent.futures import Future, InvalidStateError
 from typing import Any
 
+from .._tasks._task import Errors, Owner, Task
 from ._formats import calls_in
 from ._shared_pool import SharedPool
-from ._tasks import Piece, PoolTask
+from ._source import PoolSource
 
 _log = logging.getLogger("cluster_client")
 
@@ -47,13 +48,14 @@ class _WorkIdGate:
     def __init__(self, executor: Any, shared: SharedPool) -> None:
         self.shared = shared
         self.is_replaced = False
+        self._source = PoolSource(shared)
         self._executor = weakref.ref(executor)
         self._work_ids = executor._work_ids
         self._wakeup = executor._executor_manager_thread_wakeup
         self._manager: Any = None
         self._item_class: Any = None
-        #: The ids of the work items for pieces. The executor's own count from zero.
-        self._piece_ids = itertools.count(-1, -1)
+        #: The ids of the work items for tasks from the shared queue. The executor's own count from zero.
+        self._task_ids = itertools.count(-1, -1)
         self._completions: deque[tuple[int, Any, BaseException | None]] = deque()
         shared.open(executor._max_workers, self.wake, self._has_ended)
         self._work_ids.get = self.get
@@ -97,16 +99,18 @@ class _WorkIdGate:
         return work_id
 
     def _next_work_id(self, pending: dict[int, Any]) -> int | None:
-        """Returns the id of a trivial task, or of a new work item for a piece from the shared queue."""
+        """Returns the id of a trivial task, or of a new work item for one from the shared queue."""
         tasks = self.shared.queue
         while True:
             work_id = self._read_submissions()
             if work_id is not None:
                 return work_id
-            piece = tasks.take()
-            if isinstance(piece, Piece):
-                work_id = next(self._piece_ids)
-                pending[work_id] = self._item_class(_PieceFuture(self, piece), *piece.local_call())
+            task = tasks.take()
+            if task:
+                work_id = next(self._task_ids)
+                pending[work_id] = self._item_class(
+                    _LocalFuture(self, self._source, task), *self._source.local_call(task)
+                )
                 return work_id
             # Cancellations may have emptied the shared queue while further tasks wait to enter it.
             if tasks.waiting or not self._work_ids.queue:
@@ -123,17 +127,17 @@ class _WorkIdGate:
             if item is None:
                 continue
             try:
-                calls = calls_in(item.fn, item.args, item.kwargs)
+                chunk = calls_in(item.fn, item.args, item.kwargs)
                 self._item_class = type(item)
-                function = shared.run.function(calls.chunk.function)
-                count = len(calls.chunk.items)
+                function = shared.run.function(chunk.function)
+                count = len(chunk.items)
                 # A trivial task waits until the shared queue is empty, so that it does not overtake earlier ones.
                 if shared.queue.waiting and (shared.is_trivial(function, count) or shared.queue.is_full(function)):
                     submitted.appendleft(work_id)
                     break
                 if shared.bypass(function, count):
                     return work_id
-                PoolTask(shared, _Owner(self, work_id, item.future), calls).start()
+                self._source.submit(_Owner(self, work_id, item.future, is_single=chunk.is_single), chunk)
             except Exception:
                 _log.exception("A task runs on this machine and is not kept, because of an error in cluster_client")
                 return work_id
@@ -145,9 +149,10 @@ class _WorkIdGate:
         raise queue.Empty
 
 
-class _Owner:
-    def __init__(self, gate: _WorkIdGate, work_id: int, future: Future[Any]) -> None:
+class _Owner(Owner):
+    def __init__(self, gate: _WorkIdGate, work_id: int, future: Future[Any], *, is_single: bool) -> None:
         self._gate = gate
+        self._is_single = is_single
         self._id = work_id
         self._future = future
         self._is_claimed: bool | None = None
@@ -161,22 +166,26 @@ class _Owner:
                 is_open = not self._future.done() or self._future.cancelled()
                 self._is_claimed = is_open and self._future.set_running_or_notify_cancel()
                 if not self._is_claimed:
-                    self.complete(None, None)
+                    self._gate.finish(self._id, None, None)
             return self._is_claimed
 
-    def complete(self, value: Any, error: BaseException | None) -> None:
-        self._gate.finish(self._id, value, error)
+    def complete(self, values: list[Any], errors: Errors) -> None:  # noqa: ARG002
+        self._gate.finish(self._id, values[0] if self._is_single else values, None)
+
+    def fail(self, error: BaseException) -> None:
+        self._gate.finish(self._id, None, error)
 
 
-class _PieceFuture(Future[Any]):
-    def __init__(self, gate: _WorkIdGate, piece: Piece) -> None:
+class _LocalFuture(Future[Any]):
+    def __init__(self, gate: _WorkIdGate, source: PoolSource, task: Task) -> None:
         super().__init__()
         self._gate = gate
-        self._piece = piece
+        self._source = source
+        self._task = task
 
     def set_result(self, result: Any) -> None:
-        self._piece.end_local(result, None)
+        self._source.end_local(self._task, result, None)
 
     def set_exception(self, exception: BaseException | None) -> None:
-        self._piece.end_local(None, exception)
+        self._source.end_local(self._task, None, exception)
         self._gate.wake()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import weakref
 from typing import Any
 
-from .._hybrid._functions import Function
+from .._tasks._functions import Function
 from ._shared_pool import SharedPool
 
 

@@ -5,23 +5,15 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from functools import partial
 from types import FunctionType
-from typing import Any, NamedTuple
+from typing import Any
 
-from .._processes._worker import Chunk
+from .._calls._chunk import Chunk
 
 _POOL_MAPPERS = {"mapstar": "map", "starmapstar": "starmap"}
 _POOL_MODULES = ("multiprocessing.pool", "multiprocess.pool")
 
 
-class TaskCalls(NamedTuple):
-    chunk: Chunk
-    #: Whether the pool expects the value of the only call, and not a list.
-    is_single: bool = False
-    #: The callable that joblib has submitted, which also configures nested uses of joblib.
-    joblib: Any = None
-
-
-def calls_in(function: Any, args: Any, kwargs: Mapping[str, Any]) -> TaskCalls:
+def calls_in(function: Any, args: Any, kwargs: Mapping[str, Any]) -> Chunk:
     """Returns the calls of a pool's task, without the wrappers that the pool adds."""
     if type(function) is FunctionType:
         if function.__module__ in _POOL_MODULES and function.__name__ in _POOL_MAPPERS:
@@ -29,21 +21,21 @@ def calls_in(function: Any, args: Any, kwargs: Mapping[str, Any]) -> TaskCalls:
             function, items = args[0]
             inner = _inside_pathos(function)
             if form == "map" and inner is not None:
-                return TaskCalls(Chunk(inner, items, "starmap"))
-            return TaskCalls(Chunk(function, items, form))
+                return Chunk(inner, items, "starmap")
+            return Chunk(function, items, form)
         inner = _inside_pathos(function)
         if inner is not None and len(args) == 1:
             function = inner
             args = args[0]
     elif type(function) is partial:
         if _is_named(function.func, "_process_chunk", ("concurrent", "loky", "joblib")):
-            return TaskCalls(Chunk(function.args[0], args[0], "starmap"))
+            return Chunk(function.args[0], args[0], "starmap")
     elif type(function).__module__.startswith("joblib."):
         # Some joblib backends wrap the batch of calls in an object that captures tracebacks, and keep it in `func`.
         batch = getattr(function, "func", function)
         if type(batch).__name__ == "BatchedCalls" and batch.items:
-            return TaskCalls(Chunk(batch.items[0][0], batch.items, "call"), joblib=function)
-    return TaskCalls(Chunk(function, [(function, args, kwargs)], "call"), is_single=True)
+            return Chunk(batch.items[0][0], batch.items, "call", joblib=function)
+    return Chunk(function, [(function, args, kwargs)], "call")
 
 
 def joblib_task(original: Any, function: object, args: tuple[Any, ...]) -> Any:

@@ -13,7 +13,8 @@ from multiprocessing.reduction import ForkingPickler
 from typing import Any
 
 from .._cache import _recorder
-from .._processes._worker import Sealed, initialize
+from .._calls._chunk import Sealed
+from .._processes._worker import initialize
 from ._executors import attach_to_executor
 from ._extra_batches import ExtraBatches
 from ._pools import Processes, attach_to_pool

@@ -12,18 +12,19 @@ import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any
 
-from .._hybrid._functions import Function
-from .._processes._worker import Chunk
+from .._calls._chunk import Chunk
+from .._tasks._functions import Function
+from .._tasks._task import Errors, Owner, Task
 from ._formats import calls_in
 from ._shared_pool import SharedPool
-from ._tasks import Division, Piece, PoolTask
+from ._source import PoolSource, source_of
 
 _log = logging.getLogger("cluster_client")
 
 #: A task as `multiprocessing.Pool` queues it: `(job, index, function, args, kwargs)`.
-_Task = tuple[int, int, Any, Any, Any]
+_PoolTask = tuple[int, int, Any, Any, Any]
 #: A pool that lacks one of these private attributes runs its tasks locally.
 _REQUIRED_ATTRIBUTES = ("_taskqueue", "_cache", "_outqueue", "_task_handler", "_result_handler", "_processes")
 _POLL_SECONDS = 0.25
@@ -119,7 +120,7 @@ class _TaskQueueGate:
     def has_ended(self) -> bool:
         return self._task_thread._state != "RUN" or not self._result_thread.is_alive()
 
-    def put(self, sequence: tuple[Iterable[_Task], Callable[[int], None] | None]) -> None:
+    def put(self, sequence: tuple[Iterable[_PoolTask], Callable[[int], None] | None]) -> None:
         self._tasks.put((self._trivial_tasks(_TaskInput(*sequence)), None))
 
     def __getattr__(self, name: str) -> Any:
@@ -133,14 +134,14 @@ class _TaskQueueGate:
         self._jobs[key] = _Job(receive, *args)
         return key
 
-    def _end_piece(self, piece: Piece, key: int, outcome: tuple[bool, Any]) -> None:
+    def _end_local(self, task: Task, key: int, outcome: tuple[bool, Any]) -> None:
         self._ended_tasks += 1
         del self._jobs[key]
         has_succeeded, value = outcome
         if has_succeeded:
-            piece.end_local(value, None)
+            source_of(task).end_local(task, value, None)
         else:
-            piece.end_local(None, value)
+            source_of(task).end_local(task, None, value)
         self._feed()
 
     def _end_marker(self, job: int, index: int, key: int, outcome: tuple[bool, Any]) -> None:
@@ -176,7 +177,7 @@ class _TaskQueueGate:
     # Tasks
 
     def _feed(self) -> None:
-        """Moves pieces from the shared queue to the pool's own, as its processes need them."""
+        """Moves tasks from the shared queue to the pool's own, as its processes need them."""
         with self._feed_lock:
             expected_exits = 0
             if self._max_tasks:
@@ -184,13 +185,13 @@ class _TaskQueueGate:
             if self._processes and self._processes.has_new_crash(expected_exits):
                 self._shared.queue.process_died()
                 self._markers.release()
-            while isinstance(piece := self._shared.queue.take(), Piece):
-                key = self._expect(self._end_piece, piece)
-                self._tasks.put(([(key, key, *piece.local_call())], None))
+            while task := self._shared.queue.take():
+                key = self._expect(self._end_local, task)
+                self._tasks.put(([(key, key, *source_of(task).local_call(task))], None))
         if self._read_condition():
             self._may_read.set()
 
-    def _trivial_tasks(self, tasks: _TaskInput, is_returned: threading.Event | None = None) -> Iterator[_Task]:
+    def _trivial_tasks(self, tasks: _TaskInput, is_returned: threading.Event | None = None) -> Iterator[_PoolTask]:
         """Yields the leading trivial tasks to the pool's task thread, and leaves the rest to `_read_inputs`.
 
         If that thread has itself passed `tasks` here, it waits for `is_returned`.
@@ -206,7 +207,7 @@ class _TaskQueueGate:
         if self._inputs:
             self._may_read.set()
 
-    def _bypassing(self, tasks: _TaskInput) -> Iterator[_Task]:
+    def _bypassing(self, tasks: _TaskInput) -> Iterator[_PoolTask]:
         for task in tasks:
             function, calls = tasks.measure(task, self._shared.run.function)
             if not self._shared.bypass(function, calls, self._is_one_of_few(task)):
@@ -231,7 +232,7 @@ class _TaskQueueGate:
             return SHARED_MARKER_STRIDE * processes
         return _MARKER_STRIDE * processes
 
-    def _is_one_of_few(self, task: _Task) -> bool:
+    def _is_one_of_few(self, task: _PoolTask) -> bool:
         """Whether the task is of a map with no more chunks than by default."""
         result = self._jobs.get(task[0])
         size = getattr(result, "_chunksize", None)
@@ -246,14 +247,14 @@ class _TaskQueueGate:
 
     def _read(self, tasks: _TaskInput) -> None:
         shared = self._shared
-        division = None
+        source = PoolSource(shared, is_volatile=tasks.is_volatile)
         tries_bypass = False
         for task in tasks:
             try:
-                calls = calls_in(*task[2:])
-                function = shared.run.function(calls.chunk.function)
+                chunk = calls_in(*task[2:])
+                function = shared.run.function(chunk.function)
                 # A task that `bypass` has just refused comes back here, and must then enter the queue.
-                is_trivial = partial(shared.is_trivial, function, len(calls.chunk.items), self._is_one_of_few(task))
+                is_trivial = partial(shared.is_trivial, function, len(chunk.items), self._is_one_of_few(task))
                 tries_bypass = not tries_bypass and is_trivial()
                 if tries_bypass:
                     self._wait_until(partial(self._is_decided, is_trivial))
@@ -262,8 +263,8 @@ class _TaskQueueGate:
                     self._tasks.put((self._trivial_tasks(tasks, is_returned), None))
                     is_ready = is_returned.is_set
                 else:
-                    division = division or self._division(self._jobs.get(task[0]), function, calls.chunk)
-                    PoolTask(shared, _Owner(self, *task[:2]), calls, division).start(is_volatile=tasks.is_volatile)
+                    source.division = source.division or self._division(self._jobs.get(task[0]), function, chunk)
+                    source.submit(_Owner(self, *task[:2], is_single=chunk.is_single), chunk)
                     is_ready = partial(self._has_space, function, tasks)
             except Exception:
                 _log.exception("Tasks run on this machine and are not kept, because of an error in cluster_client")
@@ -293,8 +294,8 @@ class _TaskQueueGate:
             self._may_read.wait(_POLL_SECONDS)
         return False
 
-    def _division(self, result: Any, function: Function, chunk: Chunk) -> Division | None:
-        """Divides a map that has the default chunks, unless `maxtasksperchild` counts those."""
+    def _division(self, result: Any, function: Function, chunk: Chunk) -> Callable[[], int] | None:
+        """Sizes the pieces of a map that has the default chunks, unless `maxtasksperchild` counts those."""
         processes = self._shared.queue.processes
         run = self._shared.run
         if not (hasattr(result, "_chunksize") and type(result._value) is list):
@@ -318,7 +319,7 @@ class _TaskQueueGate:
                 seconds = earlier_seconds
             return max(least, piece_size(count, processes + (run.slots or 0), seconds))
 
-        return Division(size)
+        return size
 
 
 def piece_size(count: int, slots: int, call_seconds: float | None) -> int:
@@ -329,28 +330,30 @@ def piece_size(count: int, slots: int, call_seconds: float | None) -> int:
     return max(even, timed)
 
 
-class _Owner(NamedTuple):
-    gate: _TaskQueueGate
-    job: int
-    position: int
+class _Owner(Owner):
+    def __init__(self, gate: _TaskQueueGate, job: int, index: int, *, is_single: bool) -> None:
+        self._gate = gate
+        self._job = job
+        self._index = index
+        self._is_single = is_single
 
     def is_cancelled(self) -> bool:
-        return self.gate.has_ended()
+        return self._gate.has_ended()
 
     def claim(self) -> bool:
-        return not self.gate.has_ended()
+        return not self._gate.has_ended()
 
-    def complete(self, value: Any, error: BaseException | None) -> None:
-        if error is None:
-            self.gate.complete(self.job, self.position, (True, value))
-        else:
-            self.gate.complete(self.job, self.position, (False, error))
+    def complete(self, values: list[Any], errors: Errors) -> None:  # noqa: ARG002
+        self._gate.complete(self._job, self._index, (True, values[0] if self._is_single else values))
+
+    def fail(self, error: BaseException) -> None:
+        self._gate.complete(self._job, self._index, (False, error))
 
 
 class _TaskInput:
     """An iterator over the tasks of one call of `Pool.map`, `imap` or the like, which can take back its last task."""
 
-    def __init__(self, tasks: Iterable[_Task], set_length: Callable[[int], None] | None) -> None:
+    def __init__(self, tasks: Iterable[_PoolTask], set_length: Callable[[int], None] | None) -> None:
         """`set_length` is the callback through which the result iterator of `imap` learns the total number of tasks."""
         self._tasks = iter(tasks)
         self._set_length = set_length
@@ -361,23 +364,23 @@ class _TaskInput:
         self.is_volatile = set_length is not None or self.is_single
         self.has_ended = False
         self._read_task_count = 0
-        self._put_back_tasks: list[_Task] = []
+        self._put_back_tasks: list[_PoolTask] = []
         self._single_call: tuple[Function, int] | None = None
 
-    def measure(self, task: _Task, function_of: Callable[[object], Function]) -> tuple[Function, int]:
+    def measure(self, task: _PoolTask, function_of: Callable[[object], Function]) -> tuple[Function, int]:
         """Returns a task's function and number of calls. Without chunks, those are the same for the whole input."""
         if self._single_call:
             return self._single_call
-        calls = calls_in(*task[2:])
-        measured = function_of(calls.chunk.function), len(calls.chunk.items)
-        if calls.is_single:
+        chunk = calls_in(*task[2:])
+        measured = function_of(chunk.function), len(chunk.items)
+        if chunk.is_single:
             self._single_call = measured
         return measured
 
     def __iter__(self) -> _TaskInput:
         return self
 
-    def __next__(self) -> _Task:
+    def __next__(self) -> _PoolTask:
         if self._put_back_tasks:
             return self._put_back_tasks.pop()
         task = next(self._tasks, None)
@@ -389,5 +392,5 @@ class _TaskInput:
         self._read_task_count += 1
         return task
 
-    def put_back(self, task: _Task) -> None:
+    def put_back(self, task: _PoolTask) -> None:
         self._put_back_tasks.append(task)

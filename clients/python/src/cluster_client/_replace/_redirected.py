@@ -10,13 +10,13 @@ from typing import Any
 from .._api._executor import ClusterExecutor
 from .._api._pool import Pool
 from .._calls._exact import Warned, working_directory
-from .._calls._futures import Task
-from .._calls._request import Request
+from .._calls._request import Request, ResultReader
 from .._errors import RanLocally
 from .._processes._pool import LocalPool
 from .._results._unpickling import ResultIsPickle
 from .._support._notices import Origin
 from .._support._task import Outcome
+from .._tasks._task import Task
 from ._replacement import active
 from ._shared_pool import generations
 
@@ -69,7 +69,7 @@ class RedirectedExecutor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[
             self._warm = []
 
     def terminate_workers(self) -> None:
-        self._route.abandon()
+        self._calls.abandon()
         self.shutdown()
 
     kill_workers = terminate_workers
@@ -79,7 +79,7 @@ class _LocalExecutor(ProcessPoolExecutor):
     """A `ProcessPoolExecutor` that runs locally: `replace_pools` redirects that class, but not its subclasses."""
 
 
-def _run_locally(pool: LocalPool, warned: Warned, task: Task, request: Request) -> None:
+def _run_locally(pool: LocalPool, warned: Warned, task: Task, request: Request, reader: ResultReader) -> None:
     text = f"{task.name} runs on this machine instead of the cluster. {ResultIsPickle(task.name)}"
     if text not in warned.texts:
         warned.texts.add(text)
@@ -89,10 +89,10 @@ def _run_locally(pool: LocalPool, warned: Warned, task: Task, request: Request) 
         if error:
             task.fail(error)
         else:
-            task.complete(outcomes)
+            task.deliver(outcomes)
 
-    if task.start():
-        pool.run(task, request, working_directory(), on_end)
+    if task.owner.claim():
+        pool.run(task, request, reader, working_directory(), on_end)
 
 
 class RedirectedPool(Pool):

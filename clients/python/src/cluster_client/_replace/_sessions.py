@@ -36,7 +36,7 @@ class Sessions:
             self._unconfigured_queues.add(queue)
         if key not in self._sessions:
             # An initializer takes over the unconfigured interpreters if they are idle.
-            is_in_use = self._is_named or any(it.works or it.forecast.remote for it in self._unconfigured_queues)
+            is_in_use = self._is_named or any(it.tasks or it.forecast.remote for it in self._unconfigured_queues)
             if None in self._sessions and not is_in_use:
                 self._sessions[key] = self._sessions.pop(None)
             else:

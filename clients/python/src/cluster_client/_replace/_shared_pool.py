@@ -18,19 +18,20 @@ from .._cache._entry import Entry, Lookup, OwnProcesses
 from .._cache._fingerprint import Digest, Hasher
 from .._cache._generators import seeded_origins
 from .._cache._inputs import initializer_of
+from .._calls._chunk import Chunk
 from .._calls._exact import ExactTasks, PoolState
 from .._calls._joblib import check_scikit_learn
 from .._calls._packing import fitting
+from .._calls._request import Request
 from .._calls._sending import Sending
 from .._device._state import Call
 from .._errors import CannotTravel, ClusterError
 from .._files._sharing import Sharing
-from .._hybrid._functions import SLOW_SECONDS, Function, identities_of
-from .._hybrid._work import Sendable
 from .._pickling._program import Packed, packed_initializer
-from .._processes._worker import Chunk
+from .._pipeline import Pipeline
 from .._support._forking import no_fork
 from .._support._task import Part
+from .._tasks._functions import SLOW_SECONDS, Function
 from .._transport import _restrictions
 from ._advice import Advisor
 from ._sessions import Sessions
@@ -85,6 +86,8 @@ class SharedPool:
     def open(self, processes: int, wake: Callable[[], None], has_ended: Callable[[], bool]) -> None:
         self.queue = self.run.new_queue(processes, wake, has_ended, self._jobs.max_in_flight)
         self.queue.on_bypassed = self._count_skipped
+        script = self._jobs.connection.script
+        self.pipeline = Pipeline(self.queue, script, is_private=self.run.is_private, runs_callbacks=False)
 
     @property
     def is_outdated(self) -> bool:
@@ -179,7 +182,7 @@ class SharedPool:
             for callee, args, kwargs in calls:
                 tasks.packer(callee).call(args, kwargs)
 
-    def pack(self, calls: Iterator[Call], entry_of: Callable[[int], Entry | None], *, is_joblib: bool) -> Sendable:
+    def pack(self, calls: Sequence[Call], *, is_joblib: bool) -> Request:
         """Packs the first call and those that fit with it. Each is pickled by itself, as the pool would do."""
         if self.is_outdated:
             raise CannotTravel("Its pool was opened before a block that restricts the devices: open the pool inside it")
@@ -187,14 +190,14 @@ class SharedPool:
             raise self._contradiction
         with no_fork():
             tasks = self._context.copy().run(ExactTasks, self._current_sending(), self._state)
-            callee, args, kwargs = next(calls)
+            callee, args, kwargs = calls[0]
             packer = tasks.packer(callee)
             first = packer.call(args, kwargs)
         self.run.confirm_options(tasks.sending)
         definitions = packer.definitions()
 
         def further() -> Iterator[list[Part]]:
-            for call in itertools.takewhile(lambda it: _is_same_callee(it[0], callee), calls):
+            for call in itertools.takewhile(lambda it: _is_same_callee(it[0], callee), calls[1:]):
                 with no_fork():
                     part = packer.call(*call[1:])
                 # Other code would need a comparison of its own.
@@ -207,16 +210,7 @@ class SharedPool:
         tasks.check(definitions)
         if is_joblib:
             check_scikit_learn(tasks.sending, packer.definitions)
-        new_attempt = partial(
-            tasks.attempt,
-            packer.name,
-            definitions,
-            [packer.callee, *parts],
-            entry_of(len(parts)),
-            needs_other_machine=self.run.needs_other_machine,
-            is_divisible=True,
-        )
-        return Sendable(identities_of(definitions), definitions.key, new_attempt, len(parts))
+        return tasks.request(packer.name, definitions, [packer.callee, *parts])
 
 
 def _is_same_callee(one: Any, other: Any) -> bool:

@@ -104,15 +104,15 @@ class Function:
         #: Whether a device's result has had output or files. None before the first result.
         self.has_effects: bool | None = None
         #: A reason why devices have failed, which the user is told after the next successful local task.
-        self.objection: str | None = None
+        self.device_failure: str | None = None
         #: The most tasks that were unfinished at once.
         self.most_tasks = 0
         #: No task counts as trivial until this many more were timed.
         self.timed_tasks_due = 0
         #: The local run time of the attempts on devices: of all, and of those that only served a comparison.
         self.sent_seconds = self.sampled_seconds = 0.0
-        #: For each version of the code (`Sendable.code`) for which devices have matched the local results: the parts of
-        #: its result that vary from run to run, and that later comparisons therefore ignore.
+        #: For each version of the code (`Source.versions`) for which devices have matched the local results: the parts
+        #: of its result that vary from run to run, and that later comparisons therefore ignore.
         self.compared: dict[Hashable, set[Field]] = {}
         self._bypass_until: float | None = None
 
