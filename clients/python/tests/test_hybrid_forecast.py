@@ -55,6 +55,20 @@ def test_devices_get_their_share_of_the_work_whatever_the_length_of_a_call(calls
     assert len(batches) <= calls * seconds / 0.3
 
 
+@pytest.mark.parametrize("names", ["s" * 100 + "U", "U" * 20 + "s" * 20, "U" * 6 + "s" * 24, "Us" * 500])
+def test_each_function_is_judged_by_its_own_speed_and_the_best_is_offered_first(names):
+    functions = {"s": Function("suitable()"), "U": Function("unsuitable()")}
+    for function, slowness in zip(functions.values(), (1, 200)):
+        function.local.add(0.3)
+        function.slowness.add(slowness)
+        function.saved_seconds = 1
+    forecast = Forecast(1)
+    forecast.remote.capacity = 8
+    waiting = [Task(None, None, name, 1, functions[name]) for name in names]
+    batches = itertools.islice(forecast.offers(waiting, len(waiting), 0), 16)
+    assert [task.name for batch in batches for task in batch] == ["s"] * 16
+
+
 def test_devices_get_nothing_that_an_idle_process_can_take():
     assert not offered(4, 10)
 

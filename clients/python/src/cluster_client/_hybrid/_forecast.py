@@ -1,7 +1,8 @@
 """Decides which queued tasks to send to devices, and when a local process should wait for a device's result.
 
 One rule decides: devices get a batch if they would finish it before the local processes have finished all other waiting
-work. It is applied again whenever a task ends, so neither the length of a call nor the kind of loop matters.
+work. It is applied again whenever a task ends, so neither the length of a call nor the kind of loop matters. Each
+function is judged by its own speed on devices, and the one that they run best is offered first.
 
 Sending a batch to an idle slot cannot delay the program, because a local process can still take it over. So that
 decision assumes the best speed that devices have recently had. Waiting for a device can delay the program, so that
@@ -16,6 +17,7 @@ from __future__ import annotations
 
 import heapq
 import math
+from collections import defaultdict
 from collections.abc import Hashable, Iterator
 from functools import cache, partial
 from typing import Generic, TypeVar
@@ -196,41 +198,47 @@ class Forecast:
         return free
 
     def offers(self, waiting: list[Task], count: int, now: float) -> Iterator[list[Task]]:
-        """Yields the batches that devices should get, and removes them from `waiting`.
+        """Yields the batches that devices should get.
 
-        That list has the tasks that are worth sending, in the order in which local processes would take them. `count`
+        `waiting` has the tasks that are worth sending, in the order in which local processes would take them. `count`
         also counts those that devices already have.
         """
-        processes = self.local.capacity
         free = self.revise(now)
         seconds_of = cache(partial(self.call_seconds, now=now))
-        backlog = sum(seconds_of(task.function) * task.calls for task in waiting)
-        idle_processes = max(processes - len(self.local), 0)
-        while len(waiting) > idle_processes:
-            spare = len(waiting) - idle_processes
-            mean = backlog / len(waiting)
-            function = waiting[-1].function
-            local_end = self.local.seconds_until_free(len(waiting) - 1, mean, now) + mean
-            size = min(self.batch_size(waiting[-1], now, count), spare)
-            delay = free[0] - now + _TRANSIT_SECONDS
-            position = len(waiting) - size
+        backlog_tasks = len(waiting)
+        backlog_seconds = sum(seconds_of(task.function) * task.calls for task in waiting)
+        idle_processes = max(self.local.capacity - len(self.local), 0)
+        for function, tasks in _by_speed_on_devices(waiting[idle_processes:]):
             usual = function.slowness.median()
-            if usual is None:
-                if function.total_local_seconds + local_end < WORTH_LOADING_SECONDS:
-                    return
-            elif delay + self._hoped_seconds(function, usual, size * mean) < local_end:
-                if function.has_helped:
-                    position = idle_processes
-            elif self.remote or now < function.last_sent_to_device_at + _RETRY_SECONDS:
-                return
-            first = waiting[position]
-            batch = _batch_from(waiting[position : position + min(self.batch_size(first, now, count), spare)])
-            del waiting[position : position + len(batch)]
-            seconds = seconds_of(first.function) * sum(task.calls for task in batch)
-            backlog -= seconds
-            heapq.heapreplace(free, now + delay + (usual or 1) * seconds)
-            function.last_sent_to_device_at = now
-            yield batch
+            while tasks:
+                mean = backlog_seconds / backlog_tasks
+                local_end = self.local.seconds_until_free(backlog_tasks - 1, mean, now) + mean
+                delay = free[0] - now + _TRANSIT_SECONDS
+                place = self._next_batch(tasks, count, now, is_first=usual is not None and function.has_helped)
+                seconds = seconds_of(function) * sum(task.calls for task in tasks[place])
+                if usual is None:
+                    if function.total_local_seconds + local_end < WORTH_LOADING_SECONDS:
+                        break
+                elif delay + self._hoped_seconds(function, usual, seconds) >= local_end:
+                    if self.remote or now < function.last_sent_to_device_at + _RETRY_SECONDS:
+                        break
+                    place = self._next_batch(tasks, count, now, is_first=False)
+                batch = tasks[place]
+                del tasks[place]
+                seconds = seconds_of(function) * sum(task.calls for task in batch)
+                backlog_tasks -= len(batch)
+                backlog_seconds -= seconds
+                heapq.heapreplace(free, now + delay + (usual or 1) * seconds)
+                function.last_sent_to_device_at = now
+                yield batch
+
+    def _next_batch(self, tasks: list[Task], count: int, now: float, *, is_first: bool) -> slice:
+        """Returns the place of a batch at the start or near the end of a function's waiting tasks."""
+        start = 0
+        if not is_first:
+            start = max(len(tasks) - self.batch_size(tasks[-1], now, count), 0)
+        size = self.batch_size(tasks[start], now, count)
+        return slice(start, start + _joinable_count(tasks[start : start + size]))
 
     def _hoped_seconds(self, function: Function, usual: float, seconds: float) -> float:
         """The time that a device would take for `seconds` of local work.
@@ -250,14 +258,19 @@ class Forecast:
         return now + self.typical_seconds(attempt.function, now) * attempt.calls / processes < attempt.expected_at
 
 
-def _batch_from(tasks: list[Task]) -> list[Task]:
-    """Returns the first task, and as many of those that follow it as may go with it."""
-    first = tasks[0]
-    limit = first.max_batch_size
-    batch = [first]
-    for task in tasks[1:]:
+def _by_speed_on_devices(tasks: list[Task]) -> list[tuple[Function, list[Task]]]:
+    """Groups tasks by their function. The one that loses the least time on devices comes first."""
+    groups = defaultdict[Function, list[Task]](list)
+    for task in tasks:
+        groups[task.function].append(task)
+    return sorted(groups.items(), key=lambda group: group[0].slowness.median() or 1)
+
+
+def _joinable_count(tasks: list[Task]) -> int:
+    """Counts the first task, and those after it that may go with it."""
+    limit = tasks[0].max_batch_size
+    for count, task in enumerate(tasks[1:], 1):
         limit = min(limit, task.max_batch_size)
-        if len(batch) >= limit or task.function is not first.function or task.calls > first.calls:
-            break
-        batch.append(task)
-    return batch
+        if count >= limit or task.calls > tasks[0].calls:
+            return count
+    return len(tasks)
