@@ -6,7 +6,9 @@ The pool, the server and the devices are models. `benchmarks/classroom.py` measu
 import heapq
 import itertools
 import random
+import statistics
 from collections import deque
+from functools import partial
 from types import SimpleNamespace
 
 from cluster_client._device._chunks import BATCH_SECONDS
@@ -34,7 +36,8 @@ class Calls(Task):
     def __init__(self, room, calls):
         super().__init__(self, self, "f()", len(calls), room.function)
         self.room = room
-        self.seconds = sum(calls)
+        self.lengths = calls
+        self.may_stop_early = room.style == "joblib"
         self.later = []
 
     def is_cancelled(self):
@@ -42,6 +45,16 @@ class Calls(Task):
 
     def claim(self):
         return True
+
+    def _new_piece(self, positions):
+        return Calls(self.room, [self.lengths[n] for n in positions])
+
+    def started_calls(self, slowness):
+        """The lengths of the calls that run before the task has overrun."""
+        if not self.may_stop_early:
+            return self.lengths
+        starts = itertools.accumulate(self.lengths, initial=0)
+        return [seconds for seconds, start in zip(self.lengths, starts) if start * slowness < BATCH_SECONDS]
 
     def successors(self):
         return [] if self.room.is_stateless else self.later
@@ -57,6 +70,17 @@ class Calls(Task):
 
     def fail(self, error):
         raise error
+
+
+def joblib_batches(calls):
+    """The worst case of joblib's automatic batches: they grow as the first calls suggest, and never shrink."""
+    largest = max(round(0.2 / statistics.mean(calls[:16])), 1)
+    batches, start = deque(), 0
+    while start < len(calls):
+        size = min(2 ** (len(batches) // PROCESSES), largest)
+        batches.append(calls[start : start + size])
+        start += size
+    return batches
 
 
 class Result:
@@ -97,10 +121,12 @@ class Classroom:
         self.side = DeviceSide(self.queue, self._send, compares=True)
         self.unfinished = len(calls)
         self.is_stateless = False
-        self._style = style
+        self.style = style
         self._piece_size = piece_size(len(calls), PROCESSES + self.slots, self.function.local.mean)
         size = -(-len(calls) // (4 * PROCESSES)) if style == "map" else 1
         self._input = deque(calls[n : n + size] for n in range(0, len(calls), size))
+        if style == "joblib":
+            self._input = joblib_batches(calls)
         self._pipe = deque()
         self._idle_processes = 0
         self.call_later(POOL_START_SECONDS, self._start_processes)
@@ -168,24 +194,24 @@ class Classroom:
         while self._pipe and self._idle_processes:
             self._idle_processes -= 1
             task = self._pipe.popleft()
-            task.measured_seconds = task.seconds
-            self.call_later(task.seconds + LOCAL_OVERHEAD, lambda task=task: self._end_local(task))
+            lengths = task.started_calls(1)
+            self.call_later(sum(lengths) + LOCAL_OVERHEAD, partial(self._end_local, task, lengths))
 
     def _read_chunk(self):
         """Moves the next chunk of the input into the queue, or past it. Returns False if it has to wait."""
         queue = self.queue
         calls = self._input[0]
-        if queue.is_trivial(self.function, len(calls), self._style == "map"):
+        if queue.is_trivial(self.function, len(calls), self.style == "map"):
             if queue.waiting or self._is_pipe_full():
                 return False
-            if queue.bypass(self.function, len(calls), self._style == "map"):
+            if queue.bypass(self.function, len(calls), self.style == "map"):
                 self._pipe.append(Calls(self, self._input.popleft()))
                 return True
         if queue.is_full(self.function):
             return False
         self._input.popleft()
-        size = 1
-        if self._style == "map":
+        size = len(calls)
+        if self.style == "map":
             size = self._piece_size
         pieces = [Calls(self, calls[n : n + size]) for n in range(0, len(calls), size)]
         for number, piece in enumerate(pieces):
@@ -195,7 +221,7 @@ class Classroom:
 
     def _is_pipe_full(self):
         """An executor queues one task more than it has processes. A `Pool` waits half a second for a marker."""
-        if self._style == "submit":
+        if self.style == "submit":
             return len(self._pipe) > PROCESSES
         if len(self._pipe) < MAX_MARKERS * SHARED_MARKER_STRIDE * PROCESSES:
             self._pipe_is_stuck_at = None
@@ -203,7 +229,10 @@ class Classroom:
         self._pipe_is_stuck_at = self._pipe_is_stuck_at or self.time
         return self.time < self._pipe_is_stuck_at + 0.5
 
-    def _end_local(self, task):
+    def _end_local(self, task, lengths):
+        if len(lengths) < task.calls and task in self.queue.tasks:
+            task = self.queue.split_local(task, len(lengths))
+        task.measured_seconds = sum(lengths)
         self._idle_processes += 1
         self.unfinished -= task.calls
         self.is_stateless = True
@@ -242,9 +271,10 @@ class Classroom:
         seconds = 0.0
         item.computed = Result()
         for task in item.tasks:
-            seconds += task.seconds * self.slowness[slot] * self.random.uniform(0.98, 1.05)
-            item.computed.values += [None] * task.calls
-            if seconds >= BATCH_SECONDS:
+            lengths = task.started_calls(self.slowness[slot])
+            seconds += sum(lengths) * self.slowness[slot] * self.random.uniform(0.98, 1.05)
+            item.computed.values += [None] * len(lengths)
+            if seconds >= BATCH_SECONDS or len(lengths) < task.calls:
                 break
         self._running[item] = slot
         self.call_later(self._loading.pop(slot, 0) + self.overhead + seconds, lambda: self._end_remote(item))

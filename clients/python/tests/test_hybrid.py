@@ -550,6 +550,7 @@ OVERRUNNING_LOOPS = {
     "plain": ("multiprocessing.Pool(1)", "pool.imap(late, range(60))"),
     "chunks": ("ProcessPoolExecutor(1)", "pool.map(late, range(60), chunksize=2)"),
     "own executor": ("ClusterExecutor(hybrid=True, local_workers=1)", "pool.map(late, range(60))"),
+    "joblib": ("__import__('joblib').Parallel(2, batch_size=6)", "pool((late, (n,), {}) for n in range(60))"),
 }
 
 
@@ -569,7 +570,7 @@ def run_overrunning(directory, kind, statement, *options, rounds=None):
     body = f"""
         from cluster_client._hybrid._device_side import DeviceSide
         overruns, requeue = [], DeviceSide._requeue_unstarted
-        DeviceSide._requeue_unstarted = lambda side, it, count: overruns.append(it) or requeue(side, it, count)
+        DeviceSide._requeue_unstarted = lambda side, it, ended: overruns.append(it) or requeue(side, it, ended)
         with {pool} as pool:
             for count in range(1, 30):
                 assert list({loop}) == list(range(60))
@@ -584,7 +585,7 @@ def run_overrunning(directory, kind, statement, *options, rounds=None):
     return output, int(count), messages
 
 
-@pytest.mark.parametrize("kind", ["plain", pytest.param("own executor", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("kind", ["plain", "joblib", pytest.param("own executor", marks=pytest.mark.slow)])
 def test_batch_that_overruns_hands_back_its_unstarted_calls_and_each_prints_once(state, directory, kind):
     output, rounds, messages = run_overrunning(directory, kind, "print(f'{number}\\n', end='', flush=True)")
     assert sorted(map(int, output)) == sorted([*range(60)] * rounds)
@@ -592,11 +593,42 @@ def test_batch_that_overruns_hands_back_its_unstarted_calls_and_each_prints_once
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("kind", ["plain", "chunks"])
+@pytest.mark.parametrize("kind", ["plain", "chunks", "joblib"])
 def test_finished_calls_of_a_batch_that_overruns_are_kept_for_resuming(state, directory, kind):
     _, rounds, _ = run_overrunning(directory, kind, "pass")
     _, _, messages = run_overrunning(directory, kind, "pass", "--resume", rounds=rounds)
     assert f"Reused {60 * rounds:,} of {60 * rounds:,} calls" in messages
+
+
+@pytest.mark.parametrize("has_state", [False, True])
+def test_local_process_hands_back_the_rest_of_a_joblib_batch_that_overruns_unless_it_has_state(
+    state, directory, has_state
+):
+    state.permits = 0
+    definitions = f"""
+        seen = []
+
+        def late(number):
+            if "cluster_client._device._chunks" in sys.modules:
+                sys.modules["cluster_client._device._chunks"].BATCH_SECONDS = 0
+            seen.extend([number] * {has_state})
+            print(f"{{number}}\\n", end="", flush=True)
+            time.sleep(0.01)
+            return len(seen)
+    """
+    body = """
+        import joblib
+        from cluster_client._hybrid._queue import SharedQueue
+        splits, split = [], SharedQueue.split
+        SharedQueue.split = lambda *args: splits.append(args) or split(*args)
+        hybrid_run().is_reachable()
+        hybrid_run().fleet.wait_until_known(60)
+        hybrid_run().function(late).has_effects = False
+        print(max(joblib.Parallel(2, batch_size=5)(map(joblib.delayed(late), range(40)))), bool(splits))
+    """
+    (*printed, last), _ = run(directory, body, "--hybrid", definitions=definitions)
+    assert sorted(map(int, printed)) == list(range(40))
+    assert last == ("5 False" if has_state else "0 True")
 
 
 @pytest.mark.slow

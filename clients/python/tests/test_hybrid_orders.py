@@ -16,6 +16,10 @@ GROWING = [(n / 1500) ** 3 for n in range(1500)]
 ORDERS = {
     "growing imap": ("imap", lambda _: GROWING),
     "growing map": ("map", lambda _: GROWING),
+    "growing joblib": ("joblib", lambda _: [n / 800 for n in range(900)]),
+    "steeply growing joblib": ("joblib", lambda _: GROWING),
+    "trivial, then long joblib": ("joblib", lambda _: [0.0005] * 2000 + [1] * 500),
+    "sawtooth joblib": ("joblib", lambda _: GROWING[::10] * 10),
     "falling submit": ("submit", lambda _: GROWING[::-1]),
     "falling map": ("map", lambda _: GROWING[::-1]),
     "random": ("imap", lambda draw: draw.sample(GROWING, len(GROWING))),
@@ -71,4 +75,4 @@ def test_processes_take_over_from_stuck_devices_before_they_have_run_out_of_othe
     oldest = []
     room.call_later(30, lambda: oldest.append(min(task.position for task in room.queue.tasks)))
     room.efficiency("imap", [1] * 400)
-    assert oldest[0] > 50
+    assert oldest[0] > (50,)

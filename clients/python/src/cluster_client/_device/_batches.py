@@ -24,15 +24,15 @@ def is_batch(function: object) -> bool:
     return type(function) is partial and function.func in (run_batch, call_each)
 
 
-def run_batch(nesting_level: int, calls: Sequence[Call]) -> list[Any]:
+def run_batch(nesting_level: int, calls: Sequence[Call], stops_overruns: bool = False) -> list[Any]:
     """Runs tasks so that a `Parallel` within them knows that it is nested. Tasks without one need no joblib."""
     joblib = sys.modules.get("joblib")
     if joblib is None:
-        return call_each(calls)
+        return call_each(calls, (), stops_overruns)
     # joblib chooses the same backends for nested calls. In a browser, its threading backend is sequential too.
     backend = joblib.parallel.ThreadingBackend if nesting_level == 1 else joblib.parallel.SequentialBackend
     with joblib.parallel_config(backend=backend(nesting_level=nesting_level)):
-        return call_each(calls)
+        return call_each(calls, (), stops_overruns)
 
 
 def call_each(calls: Sequence[Call], others: Sequence[Call] = (), stops_overruns: bool = False) -> list[Any]:

@@ -13,6 +13,7 @@ from .._calls._request import Request
 from .._errors import CannotTravel, Unreachable
 from .._results._unread import summary_of
 from .._support._display import counted
+from .._support._task import Outcome
 from .._tasks._attempt import Attempt, first_error
 from .._tasks._check import Check, Sample
 from .._tasks._functions import CHEAP_SECONDS, Function
@@ -351,9 +352,9 @@ class DeviceSide:
             function.failures = 0
             forecast = self._queue.forecast
             seconds = forecast.remote.finish(attempt, ended_at)
-            has_overrun = 0 < len(finished) < len(attempt.tasks)
+            has_overrun = 0 < sum(len(own) for _, own in finished) < attempt.calls
             if has_overrun:
-                self._requeue_unstarted(attempt, len(finished))
+                self._requeue_unstarted(attempt, finished)
             if seconds is not None:
                 forecast.add_remote(attempt, seconds, ended_at)
             attempt.expected_at = ended_at
@@ -370,13 +371,18 @@ class DeviceSide:
             attempt.tentative = result
             self._awaiting_comparison.append(attempt)
 
-    def _requeue_unstarted(self, attempt: Attempt, finished: int) -> None:
-        """Takes back the tasks of a batch that has overrun, for batches no larger than the part that has fitted."""
-        unstarted = attempt.tasks[finished:]
+    def _requeue_unstarted(self, attempt: Attempt, finished: Sequence[tuple[Task, Sequence[Outcome]]]) -> None:
+        """Takes back the calls of a batch that has overrun, for batches no larger than the part that has fitted."""
+        unstarted = attempt.tasks[len(finished) :]
         for task in unstarted:
-            task.max_batch_size = finished
+            task.max_batch_size = len(finished)
         self._queue.release(unstarted)
-        attempt.shorten(finished)
+        last, outcomes = finished[-1]
+        # A function that is banned, as for its state, runs the whole task again locally.
+        if len(outcomes) < last.calls and last.attempt is attempt and not attempt.function.is_banned:
+            self._queue.split(last, len(outcomes))
+        attempt.shorten(len(finished))
+        attempt.calls = sum(len(own) for _, own in finished)
 
     def _accept_compared_results(self) -> None:
         held = self._awaiting_comparison

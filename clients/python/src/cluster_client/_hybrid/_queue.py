@@ -28,6 +28,8 @@ _AHEAD_BYTES = 32 << 20
 #: to this many tasks for each local process and each device slot.
 _SHORT_QUEUE_TASKS_PER_SLOT = 4
 _MAX_AHEAD_TASKS = 10_000
+#: The unstarted calls of a task that has overrun form pieces of this share of the calls that have fitted.
+_PIECE_SHARE = 1 / 3
 
 
 #: Gets the reason why devices have failed, and returns the lines that tell the user what to do about it.
@@ -184,6 +186,10 @@ class SharedQueue:
         """Changes a task's state, under the lock. Returns the attempt that this makes useless, for `Host.abandon`."""
         before = task.state
         task.move(state)
+        return self._record_move(task, before)
+
+    def _record_move(self, task: Task, before: State) -> list[Attempt]:
+        state = task.state
         now = self.host.now()
         attempt = task.attempt
         if state is State.QUEUED and before is not State.OFFERED:
@@ -208,7 +214,7 @@ class SharedQueue:
             self.forecast.local.add(task, now)
             task.followers = [it for it in task.successors() if it in self.waiting and it not in self.reserved]
             self.reserved.update(task.followers)
-        if state in (State.DONE, State.DEVICE_ONLY):
+        if state in (State.DONE, State.DEVICE_ONLY, State.SPLIT):
             self.reserved.difference_update(task.followers)
             task.followers = ()
         if state in (State.DONE, State.DEVICE_ONLY, State.UNCERTAIN) and task.sample:
@@ -216,7 +222,7 @@ class SharedQueue:
             task.sample = None
         if state is State.DEVICE_ONLY:
             self.for_devices.append(task)
-        if state is State.DONE:
+        if state in (State.DONE, State.SPLIT):
             del self.tasks[task]
             if not self.tasks:
                 self.count_saved()
@@ -235,6 +241,35 @@ class SharedQueue:
             if task.state is State.OFFERED:
                 task.attempt = None
                 self.move(task, State.QUEUED)
+
+    def split(self, task: Task, finished: int) -> Task:
+        """Queues the unstarted calls of a task that has stopped early, in small pieces. The caller holds the lock.
+
+        Returns the piece for its `finished` first calls, which takes its place in its process or attempt.
+        """
+        before = task.state
+        size = max(int(finished * _PIECE_SHARE), 1)
+        calls = range(task.calls)
+        pieces = task.split([calls[:finished], *(calls[n : n + size] for n in calls[finished::size])], {})
+        for number, piece in enumerate(pieces):
+            piece.position = (*task.position, number)
+            self.move(piece, State.QUEUED)
+        head = pieces[0]
+        head.sample = task.sample
+        head.device_failure = task.device_failure
+        attempt = task.attempt
+        task.attempt = None
+        self._record_move(task, before)
+        if attempt:
+            attempt.tasks[attempt.tasks.index(task)] = head
+            head.attempt = attempt
+        self.move(head, State.OFFERED if attempt else State.LOCAL)
+        return head
+
+    def split_local(self, task: Task, finished: int) -> Task:
+        """Like `split`, for a task that a local process has stopped early. One that was dropped stays as it is."""
+        with self.lock:
+            return self.split(task, finished) if task in self.tasks else task
 
     def end_on_device(self, task: Task) -> bool:
         """Records that a device's result was accepted. Returns whether the program still wants it."""
@@ -268,7 +303,7 @@ class SharedQueue:
                 self._busy_since = self.host.now()
                 function.local.is_stale = True
             for task in tasks:
-                task.position = next(self._positions)
+                task.position = (next(self._positions),)
                 self.move(task, State.QUEUED)
             function.most_tasks = max(function.most_tasks, len(self.tasks))
         self.host.wake()

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from .._calls._chunk import Chunk, Sealed
+from .._device._chunks import until_overrun
 from .._device._state import SAMPLE, Call, Monitor, Uses, shared_among
 
 
@@ -40,8 +41,11 @@ def initialize(observer: Callable[[Call], None] | None, call: Any) -> None:
         call[0](*call[1])
 
 
-def run(chunk: Chunk | Exception, monitor: Monitor, needed: int) -> Report:
-    """Runs the first `needed` calls, and the others too if those may have left state for them."""
+def run(chunk: Chunk | Exception, monitor: Monitor, needed: int, stops_overruns: bool) -> Report:
+    """Runs the first `needed` calls, and the others too if those may have left state for them.
+
+    With `stops_overruns`, a call is not needed if it would start after the task has overrun.
+    """
     if isinstance(chunk := _initializer_error or chunk, Exception):
         return Report([], None, chunk)
     first = chunk.calls(SAMPLE)
@@ -51,9 +55,11 @@ def run(chunk: Chunk | Exception, monitor: Monitor, needed: int) -> Report:
         if type(monitor) is Monitor and chunk.form == "map":  # These may be millions of tiny calls.
             values = [chunk.function(item) for item in chunk.items[:needed]]
         else:
-            values = [monitor.call(position, call) for position, call in enumerate(chunk.calls(needed))]
-        if needed < len(chunk.items) and monitor.possible_change():
-            values += [monitor.call(position, call) for position, call in enumerate(chunk.calls()[needed:], needed)]
+            numbered = until_overrun if stops_overruns else enumerate
+            values = [monitor.call(position, call) for position, call in numbered(chunk.calls(needed))]
+        made = len(values)
+        if made < len(chunk.items) and monitor.possible_change():
+            values += [monitor.call(position, call) for position, call in enumerate(chunk.calls()[made:], made)]
     finally:
         change = monitor.change()
     is_stateless = change is None and not (monitor.watch and monitor.watch.uncomparable)

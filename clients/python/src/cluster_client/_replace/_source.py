@@ -50,6 +50,8 @@ class PoolSource(Source):
         task = Task(self, owner, function.name, len(chunk.items), function)
         task.chunk = chunk
         task.stops_at_error = True
+        # joblib sizes its batches by earlier calls. A pool with a known pickler may have to send a task whole.
+        task.may_stop_early = chunk.joblib is not None and pool.pickler is None
         task.lacks_entry = task.calls > _MAX_EAGER_CALLS and task.calls > self.piece_size(task) and not pool.resumes
         if not (task.lacks_entry or owner.is_cancelled()):
             task.entry = pool.entry(function, chunk)
@@ -111,10 +113,11 @@ class PoolSource(Source):
         return is_batch, is_joblib, source_of(task)._entry(task) is not None
 
     def _pack(self, tasks: Sequence[Task], *, is_batch: bool) -> Request:
-        calls = [_device_call(task, is_batch=is_batch) for task in tasks]
+        stops_overruns = self._pool.stops_overruns
+        calls = [_device_call(task, is_batch=is_batch, stops_overruns=stops_overruns) for task in tasks]
         # Calls that need no copies of their own travel as one, which is much cheaper on both sides.
         if len(calls) > 1 and all(call[0] is calls[0][0] and is_plain(call) for call in calls):
-            request = self._pool.pack([_as_one(calls, [], stops_overruns=self._pool.stops_overruns)], is_joblib=False)
+            request = self._pool.pack([_as_one(calls, [], stops_overruns=stops_overruns)], is_joblib=False)
             is_batch = True
         else:
             request = self._pool.pack(calls, is_joblib=_chunk_of(tasks[0]).joblib is not None)
@@ -132,7 +135,8 @@ class PoolSource(Source):
         needed = len(chunk.items) if task.function.has_state else task.calls
         if self._pool.pickler and task.sealed is None:
             task.sealed = Sealed(chunk, self._pool.pickler)
-        args = task.sealed or chunk, self._monitor(task), needed
+        stops_overruns = task.may_stop_early and bool(self._pool.run.slots) and not task.function.stays_local
+        args = task.sealed or chunk, self._monitor(task), needed, stops_overruns
         joblib = _chunk_of(task).joblib
         if joblib:
             return joblib_task(joblib, _worker.run, args), (), {}
@@ -152,6 +156,8 @@ class PoolSource(Source):
         elif error is None:
             report = outcome[0] if _chunk_of(task).joblib else outcome
         queue = self._pool.queue
+        if 0 < len(report.values) < task.calls:
+            task = queue.split_local(task, len(report.values))
         task.measured_seconds = report.seconds
         is_unpicklable = isinstance(error, _PICKLING_ERRORS) and task.sealed and error is task.sealed.error
         error = report.load_error or error
@@ -219,11 +225,11 @@ def _shared_objects(task: Task) -> list[object]:
     return shared_among(_chunk_of(task).calls(SAMPLE), others.calls())
 
 
-def _device_call(task: Task, *, is_batch: bool) -> Call:
+def _device_call(task: Task, *, is_batch: bool, stops_overruns: bool) -> Call:
     calls = readable_calls(_chunk_of(task))
     if _chunk_of(task).joblib:
         batch, portable = joblib_batch(calls, nesting_level=1)
-        return batch, (portable,), {}
+        return batch, (portable, stops_overruns and task.may_stop_early), {}
     if is_batch:
         return _as_one(calls, _shared_objects(task))
     return calls[0]

@@ -67,11 +67,14 @@ class Attempt(Future[list[Outcome]]):
         """With a `sample`, the attempt only serves a comparison."""
         super().__init__()
         self.tasks = tasks
-        self.task = tasks[0]
         self.sample = sample
         self.name = self.task.name
         self.context = self.task.context.copy()
         self.calls = self.planned_calls = sum(task.calls for task in tasks)
+
+    @property
+    def task(self) -> Task:
+        return self.tasks[0]
 
     @property
     def function(self) -> Function:
@@ -134,13 +137,14 @@ class Attempt(Future[list[Outcome]]):
     def divide(self, outcomes: list[Outcome]) -> list[tuple[Task, list[Outcome]]]:
         """Pairs each task that has run with the outcomes of its calls. A batch that overruns hands back its last tasks.
 
-        Raises `ClusterError` if a device has returned no task, a part of one, or too many.
+        Raises `ClusterError` if a device has returned no call, too many, or a part of a task that must run whole.
         """
         if self.is_batch:
             outcomes = unbatched(outcomes, self.calls)
         remaining = iter(outcomes)
         shares = [(task, own) for task in self.tasks if (own := [*islice(remaining, task.calls)])]
-        if not 0 < len(outcomes) <= self.calls or any(len(own) < task.calls for task, own in shares):
+        is_cut = any(len(own) < task.calls and not task.may_stop_early for task, own in shares)
+        if is_cut or not 0 < len(outcomes) <= self.calls:
             raise ClusterError(_MALFORMED)
         return shares
 

@@ -90,8 +90,9 @@ class Sample:
 
 
 def _differences(one: Sequence[Any], other: Sequence[Any]) -> dict[Field, str]:
+    """Compares the values of the calls that both runs have made. One may have stopped early."""
     found: dict[Field, str] = {}
-    for first, second in zip(one, other, strict=True):
+    for first, second in zip(one, other):
         found = differences(first, second) | found
     return found
 

@@ -51,9 +51,9 @@ TRANSITIONS = {
     State.RESUMING: {State.SPLIT, State.DEVICE_ONLY, State.DONE},
     State.SPLIT: {State.DONE},
     State.QUEUED: {State.OFFERED, State.LOCAL, State.DONE},
-    State.OFFERED: {State.QUEUED, State.LOCAL, State.ACCEPTING, State.DONE},
-    State.LOCAL: {State.UNCERTAIN, State.DEVICE_ONLY, State.DONE},
-    State.UNCERTAIN: {State.DEVICE_ONLY, State.DONE},
+    State.OFFERED: {State.QUEUED, State.LOCAL, State.SPLIT, State.ACCEPTING, State.DONE},
+    State.LOCAL: {State.SPLIT, State.UNCERTAIN, State.DEVICE_ONLY, State.DONE},
+    State.UNCERTAIN: {State.SPLIT, State.DEVICE_ONLY, State.DONE},
     State.DEVICE_ONLY: {State.SPLIT, State.LOCAL, State.ACCEPTING, State.DONE},
     State.ACCEPTING: {State.QUEUED, State.DONE},
     State.DONE: {State.DONE},
@@ -158,8 +158,10 @@ class Task:
 
     # A hybrid run
     function: Function
-    #: The number of tasks that have entered its queue before it.
-    position = 0
+    #: Its place in the order of the queue. Pieces that replace a task there extend that task's position.
+    position: tuple[int, ...] = ()
+    #: Whether it may stop between two calls when it overruns. The other calls then wait again, as pieces.
+    may_stop_early = False
     sample: Sample | None = None
     #: Why a device has failed at the task, which then runs locally.
     device_failure: str | None = None
@@ -206,6 +208,7 @@ class Task:
         piece.stops_at_error = self.stops_at_error
         piece.is_awaited = self.is_awaited
         piece.entry = self.entry and self.entry.select(positions)
+        piece.may_stop_early = self.may_stop_early
         piece.lacks_entry = self.lacks_entry
         self.source.select(self, piece)
         return piece
