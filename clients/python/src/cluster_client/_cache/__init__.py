@@ -4,7 +4,7 @@ A call's *scope* is a hash of its code, globals and settings. Its *key* also cov
 equal calls before it. Neither depends on chunks, or on where the call runs. A stored result also has *conditions*,
 which describe the place that computed it, and which the run that reuses it must accept.
 
-A `Lookup` finds stored results, and makes an `Entry` for the other calls. Execution knows that only as a `Listener`.
+A `Lookup` finds stored results, and makes an `Entry` for the other calls. Each `Task` carries its own.
 
 A device has only the inputs that were sent. A local process can read anything, so it also writes a `Record` of the
 inputs that its calls were seen to use. `_observer` fills an ordered log (`_accesses`), from which a pure function

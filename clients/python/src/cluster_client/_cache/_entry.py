@@ -265,7 +265,7 @@ class Lookup:
 
 @dataclass(slots=True)
 class Entry:
-    """The place of some calls in the cache. It is the `Listener` of the task that computes them."""
+    """The place of some calls in the cache. It is the `Listener` of the attempt that computes them."""
 
     lookup: Lookup
     name: str

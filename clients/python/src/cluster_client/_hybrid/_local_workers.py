@@ -87,7 +87,7 @@ class LocalWorkers:
         self._feed_local_processes()
         # loky has registered its exit hook while starting the first call. Exit hooks run in reverse order, so one that
         # is registered now can stop unwanted calls before loky waits for them.
-        if not self._has_hooked_exit:
+        if self._queue.tasks and not self._has_hooked_exit:
             self._has_hooked_exit = True
             _exit.run_first(partial(_stop_unawaited, weakref.ref(self), os.getpid()))
 

@@ -10,7 +10,6 @@ from typing import Any, NamedTuple, Protocol
 from .._device._files import DEVICE_TEMPORARY
 from .._device._filters import is_overflow
 from .._device._output import MAX_OUTPUT_BYTES
-from .._device._state import Monitor
 from .._errors import CannotTravel, ClusterError, mention_hybrid
 from .._files._sharing import ItemFiles
 from .._support._display import listed_paths, show
@@ -51,10 +50,7 @@ class Reporting(NamedTuple):
 
 
 class Listener(Protocol):
-    """Follows a task's calls wherever they run, on behalf of the layer that has submitted it."""
-
-    def monitor(self) -> Monitor:
-        """Returns the picklable object that makes the calls in a local process."""
+    """Learns of a device's result, on behalf of the layer that keeps results."""
 
     def on_device_result(self, reader: ExactReader, line: Line, outcomes: Sequence[Outcome]) -> None:
         """Gets a device's result, after its output was shown and its files were written."""
