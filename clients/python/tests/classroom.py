@@ -84,7 +84,7 @@ def joblib_batches(calls):
 
 
 class Result:
-    cpu_seconds, change, has_effects, objection = 0.0, None, False, None
+    cpu_seconds, change, has_effects, device_failure = 0.0, None, False, None
 
     def __init__(self):
         self.values = []

@@ -20,7 +20,7 @@ import pytest
 from conftest import REAL
 
 from cluster_client import ClusterError, ClusterExecutor, DeviceDiffers
-from cluster_client._calls._sending import Options
+from cluster_client._calls._batch_options import Options
 from cluster_client._dispatch._batch import Batch
 from cluster_client._dispatch._dispatcher import Dispatcher
 from cluster_client._files import _sharing

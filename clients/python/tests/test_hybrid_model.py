@@ -27,8 +27,8 @@ class Result:
 
     cpu_seconds, change, has_effects, has_raised = 0.0, None, False, False
 
-    def __init__(self, tasks, values, objection=None, is_refused=False):
-        self.tasks, self.values, self.objection, self.is_refused = tasks, values, objection, is_refused
+    def __init__(self, tasks, values, device_failure=None, is_refused=False):
+        self.tasks, self.values, self.device_failure, self.is_refused = tasks, values, device_failure, is_refused
 
     def judge(self, is_sample):
         assert is_sample
@@ -176,8 +176,8 @@ class World:
             if self.happens(0.3):  # The batch overruns.
                 tasks = tasks[: self.random.randint(1, len(tasks))]
             values = [task.number if task.function is self.right else -1 for task in tasks]
-            objection = "it overflowed" if self.happens(0.1) else None
-            attempt.complete([(Result(tasks, values, objection, is_refused=self.happens(0.05)), None)])
+            device_failure = "it overflowed" if self.happens(0.1) else None
+            attempt.complete([(Result(tasks, values, device_failure, is_refused=self.happens(0.05)), None)])
 
     def cancel(self):
         if self.happens(0.3) and self.tasks and not (task := self.random.choice(self.tasks)).is_claimed:

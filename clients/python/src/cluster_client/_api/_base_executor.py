@@ -13,9 +13,9 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, NoReturn
 
+from .._calls._batch_options import BatchOptions, Files, MapProgress, Options
 from .._calls._environment import Variables
 from .._calls._packing import Packer
-from .._calls._sending import Files, MapProgress, Options, Sending
 from .._codec._exceptions import printable
 from .._dispatch._connection import Connection
 from .._dispatch._dispatcher import Dispatcher
@@ -136,7 +136,7 @@ class BaseExecutor(Executor, ABC):
         self.shutdown()
 
     @abstractmethod
-    def _tasks(self, sending: Sending) -> TaskFactory:
+    def _tasks(self, batch_options: BatchOptions) -> TaskFactory:
         """Returns the task factory for the `submit` or `map` that is being called."""
 
     def _check_open(self) -> None:
@@ -202,8 +202,8 @@ class BaseExecutor(Executor, ABC):
         chunksize = chunksize or self._chunksize
         # Seeded random numbers follow the chunks, and devices that check each other must run the same calls.
         has_fixed_chunks = chunksize or not options.is_captured or options.fields.keys() & {"seed", "deterministic"}
-        sending = dataclasses.replace(
-            self._jobs.sending(options),
+        batch_options = dataclasses.replace(
+            self._jobs.batch_options(options),
             is_awaited=is_awaited and self._jobs.awaits_calls,
             may_split=not has_fixed_chunks,
             repeats_failed_chunks=repeats_failed_chunks,
@@ -212,7 +212,7 @@ class BaseExecutor(Executor, ABC):
         self._mapped.add(name_of(function))
         plan = MapPlan(
             function,
-            self._tasks(sending),
+            self._tasks(batch_options),
             _length(iterables),
             chunksize,
             buffersize,

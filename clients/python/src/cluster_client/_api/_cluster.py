@@ -8,9 +8,9 @@ from concurrent.futures import Future
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from .._calls._json import JsonTasks
+from .._calls._batch_options import BatchOptions, Files
+from .._calls._json import JsonRequests
 from .._calls._packing import JsonPacker, RecentFunction
-from .._calls._sending import Files, Sending
 from .._errors import ClusterError
 from .._files._directories import expanded
 from .._support._options import CallOptions, JobOptions
@@ -91,8 +91,8 @@ class Cluster(BaseExecutor):
         mapped.start_lazily()
         return mapped.results()
 
-    def _tasks(self, sending: Sending) -> TaskFactory:
-        return TaskFactory(JsonTasks(sending, self._warned))
+    def _tasks(self, batch_options: BatchOptions) -> TaskFactory:
+        return TaskFactory(JsonRequests(batch_options, self._warned))
 
     def run(
         self,

@@ -8,9 +8,9 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from .._cache._cache import ResultCache
+from .._calls._batch_options import BatchOptions, JobJournal, Options
 from .._calls._exact import PoolState
 from .._calls._seeds import Seeds
-from .._calls._sending import JobJournal, Options, Sending
 from .._calls._task_limit import TaskLimit
 from .._dispatch._connection import Connection
 from .._hybrid._run import HybridRun
@@ -37,7 +37,7 @@ class JobContext:
     #: Whether `shutdown` and the end of the program wait for the calls.
     awaits_calls: bool = True
     #: The latest result of `submitting`, with the restrictions under which it was made.
-    _submissions: tuple[object, Sending] | None = None
+    _submissions: tuple[object, BatchOptions] | None = None
 
     @property
     def has_submitted(self) -> bool:
@@ -61,12 +61,12 @@ class JobContext:
         if self.needs_server:
             self.connection.guard.check_with_server(fields)
 
-    def sending(self, options: Options) -> Sending:
+    def batch_options(self, options: Options) -> BatchOptions:
         finder = self.connection.finder
         uploads = self.connection.uploads
-        return Sending(finder, uploads, options, self.task_limit, self.journal, is_awaited=self.awaits_calls)
+        return BatchOptions(finder, uploads, options, self.task_limit, self.journal, is_awaited=self.awaits_calls)
 
-    def submitting(self) -> Sending:
+    def submitting(self) -> BatchOptions:
         """Returns the job settings that all `submit` calls of the executor share.
 
         They are rebuilt when `replace_pools` changes the device group or the privacy that it imposes on the process.
@@ -74,7 +74,7 @@ class JobContext:
         restrictions = _restrictions.current()
         if self._submissions is None or self._submissions[0] != restrictions:
             options = replace(self.options, files=dict(self.options.files), fields=self.fields_with({}))
-            self._submissions = restrictions, self.sending(options)
+            self._submissions = restrictions, self.batch_options(options)
         return self._submissions[1]
 
 

@@ -18,9 +18,9 @@ from .._cache._cache import Keeping, ResultCache, Resume, store_for
 from .._cache._entry import Lookup
 from .._cache._inputs import initializer_of
 from .._cache._policy import DEVICES_ONLY, with_local_processes
+from .._calls._batch_options import BatchOptions, Files
 from .._calls._environment import Env, variables_of
-from .._calls._exact import ExactTasks, PoolState
-from .._calls._sending import Files, Sending
+from .._calls._exact import ExactRequests, PoolState
 from .._calls._task_limit import TaskLimit
 from .._codec import _registry
 from .._device._batches import run_batch
@@ -91,7 +91,7 @@ class ClusterExecutor(BaseExecutor):
     #: `replace_pools` creates, because it reports once for all of them.
     _reports_reuse = True
     _local_workers: LocalWorkers | None = None
-    _latest_tasks: tuple[object, TaskFactory, ExactTasks] | None = None
+    _latest_tasks: tuple[object, TaskFactory, ExactRequests] | None = None
 
     def __init__(
         self,
@@ -282,30 +282,32 @@ class ClusterExecutor(BaseExecutor):
         Repeated `submit` calls from the same place, as in a loop, reuse one task factory for as long as the process's
         settings stay the same.
         """
-        sending, latest, self._latest_tasks = self._jobs.submitting(), self._latest_tasks, None
+        batch_options, latest, self._latest_tasks = self._jobs.submitting(), self._latest_tasks, None
         place = threading.get_ident(), CAN_RUN_LOCALLY.get(), len(sys.modules), _call_stack()
         # Cache the task factory only for plain functions. Other callables may hold large data, which the
         # cache would keep alive.
         is_plain = type(function) in (FunctionType, BuiltinFunctionType)
-        key = (sending, getattr(function, "__code__", None), name_of(function), place) if is_plain else None
+        key = (batch_options, getattr(function, "__code__", None), name_of(function), place) if is_plain else None
         if latest and latest[0] == key and latest[2].is_current():
             _, tasks, requests = latest
         else:
-            requests = self._requests(sending)
+            requests = self._requests(batch_options)
             tasks = self._tasks_of(requests)
         future = self._submit(tasks, tasks.packer(function), args, kwargs, submitted)
         if key and requests.is_reusable:
             self._latest_tasks = key, tasks, requests
         return future
 
-    def _tasks(self, sending: Sending) -> TaskFactory:
-        return self._tasks_of(self._requests(sending))
+    def _tasks(self, batch_options: BatchOptions) -> TaskFactory:
+        return self._tasks_of(self._requests(batch_options))
 
-    def _requests(self, sending: Sending) -> ExactTasks:
+    def _requests(self, batch_options: BatchOptions) -> ExactRequests:
         may_ask_server = self._hybrid_run is None
-        return ExactTasks(sending, self._context.pool, is_strict=CAN_RUN_LOCALLY.get(), may_ask_server=may_ask_server)
+        return ExactRequests(
+            batch_options, self._context.pool, is_strict=CAN_RUN_LOCALLY.get(), may_ask_server=may_ask_server
+        )
 
-    def _tasks_of(self, requests: ExactTasks) -> TaskFactory:
+    def _tasks_of(self, requests: ExactRequests) -> TaskFactory:
         cache = self._context.cache
         lookup = Lookup(cache, requests, self._hashed_initializer) if cache else None
         return TaskFactory(requests, lookup, self._hybrid_run, self._context.pool.refusal)

@@ -46,7 +46,7 @@ class TaskFactory:
     ) -> None:
         """A hybrid `run` needs no server here. With a `refusal`, none of its calls can be packed."""
         self.requests = requests
-        self.sending = requests.sending
+        self.batch_options = requests.batch_options
         self._lookup = lookup
         self._run = run
         self._refusal = refusal
@@ -115,7 +115,7 @@ class TaskFactory:
         function = self._run.function(self._function, name) if self._run else None
         task = Task(self._source, future, name, calls, function)
         task.stops_at_error = submitted is not None
-        task.is_awaited = self.sending.is_awaited
+        task.is_awaited = self.batch_options.is_awaited
         return task
 
 
@@ -160,7 +160,7 @@ class _PackedSource(Source):
     def pack(self, tasks: Sequence[Task]) -> Request:
         first = _request_of(tasks[0])
         assert self._run and first.factory
-        self._run.confirm_options(first.sending)
+        self._run.confirm_options(first.batch_options)
         first.factory.check(first.definitions)
         similar = [tasks[0], *takewhile(partial(_can_join, tasks[0]), tasks[1:])]
         parts = [*fitting(_request_of(task).parts[1:] for task in similar)]

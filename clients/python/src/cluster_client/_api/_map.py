@@ -73,12 +73,12 @@ class Mapped:
         self, calls: OpenCalls, dispatcher: Dispatcher, plan: MapPlan, arguments: Iterator[tuple[Any, ...]]
     ) -> None:
         self._calls, self._dispatcher, self._plan, self._tasks = calls, dispatcher, plan, plan.tasks
-        self._sending = plan.tasks.sending
+        self._batch_options = plan.tasks.batch_options
         self._arguments: Iterator[tuple[Any, ...]] | None = arguments
         self._packer = self._tasks.packer(plan.function)
         self._tasks.check(self._packer.definitions())
         self._name = self._packer.name
-        options = self._sending.options
+        options = self._batch_options.options
         self._size = _FIRST_CALLS if plan.count is None else min(max(plan.count, 1), _MAX_CALLS)
         self._is_seeded = seed_of(options.fields) is not None
         self._streams = None if plan.has_own_seed else plan.seeds.streams(options.fields)
@@ -142,7 +142,7 @@ class Mapped:
         """Starts a progress bar, which the caller must close."""
         progress = Progress(self._name, self._plan.count, self._state, is_shown=self._plan.is_shown)
         if progress.is_visible:
-            self._sending.progress.show_bar()
+            self._batch_options.progress.show_bar()
         return progress
 
     def _refill(self) -> None:
@@ -165,7 +165,7 @@ class Mapped:
             self._size = min(self._size * _GROWTH, _MAX_CALLS)
         if self._is_seeded and self._streams is None:
             texts = hash(tuple(part.text for _, part in calls if isinstance(part, Part)))
-            self._streams = self._plan.seeds.streams(self._sending.options.fields, (self._name, texts))
+            self._streams = self._plan.seeds.streams(self._batch_options.options.fields, (self._name, texts))
         try:
             chunks = self._chunked(self._packer, [part for _, part in calls], length)
         except CannotTravel:  # An argument has brought a function or class that cannot be sent.
@@ -234,7 +234,7 @@ class Mapped:
         groups: list[list[Part] | _Unsent] = []
         group: list[Part] = []
         size = 0
-        shares = max(self._plan.parallelism(), _MIN_SHARES) if self._sending.may_split and length > 1 else 0
+        shares = max(self._plan.parallelism(), _MIN_SHARES) if self._batch_options.may_split and length > 1 else 0
         longest = min(_HEAD_FACTOR * length, _MAX_CALLS // _USUAL_ITEMS)
         for position, call in enumerate(calls):
             if not isinstance(call, Part):
@@ -292,7 +292,7 @@ class Mapped:
 
     def _state(self) -> State:
         ahead = sum(it.calls if it.future.done() else self._calls.ended_calls(it.future) for it in self._chunks.copy())
-        return State(self._finished + ahead, *self._dispatcher.activity(self._sending))
+        return State(self._finished + ahead, *self._dispatcher.activity(self._batch_options))
 
 
 def failed(error: BaseException) -> futures.Future[Any]:

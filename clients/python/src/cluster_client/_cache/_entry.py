@@ -13,7 +13,7 @@ from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from .._calls._exact import ExactTasks
+from .._calls._exact import ExactRequests
 from .._device._state import Monitor
 from .._errors import ClusterError, OutOfTime
 from .._files._snapshot import SharedFiles
@@ -58,14 +58,18 @@ class Reused(NamedTuple):
 
 
 class Lookup:
-    """The cache as the calls of one pool, `submit` or `map` see it, with the settings of `tasks`."""
+    """The cache as the calls of one pool, `submit` or `map` see it, with the settings of `requests`."""
 
     def __init__(
-        self, cache: ResultCache, tasks: ExactTasks, initializer: Initializer, processes: OwnProcesses | None = None
+        self,
+        cache: ResultCache,
+        requests: ExactRequests,
+        initializer: Initializer,
+        processes: OwnProcesses | None = None,
     ) -> None:
         self.cache = cache
-        self.tasks = tasks
-        self.trust = _conditions.trust_conditions(tasks.sending.options.fields, cache.api.http.url)
+        self.requests = requests
+        self.trust = _conditions.trust_conditions(requests.batch_options.options.fields, cache.api.http.url)
         #: Where the default generators must continue for the next call that is computed.
         self.continuation: Continuation | None = None
         self._initializer = initializer
@@ -115,7 +119,7 @@ class Lookup:
                 key = identity, code.code.key
                 if key in self._scopes:
                     return self._scopes[key]
-                scope = scope_of(call, code, self._initializer, self.tasks, self.cache.statements)
+                scope = scope_of(call, code, self._initializer, self.requests, self.cache.statements)
                 if self._processes:
                     scope = scope._replace(main_globals=checksums_of(scope.variables))
         except Exception as error:
@@ -128,11 +132,11 @@ class Lookup:
 
     def condition(self, name: str, scope: Scope, shared: SharedFiles | None = None) -> str:
         """Returns the condition `name` as it holds now."""
-        files = self.tasks.files
-        sending = self.tasks.sending
+        files = self.requests.files
+        batch_options = self.requests.batch_options
         value: object
         if name == PACKAGES:
-            value = [sending.finder.identity(sending.options.packages, it.needs) for it in scope.codes]
+            value = [batch_options.finder.identity(batch_options.options.packages, it.needs) for it in scope.codes]
         elif name == PATHS:
             value = files.sharing.is_used and [files.cwd, self._shared_and_output_paths()]
         elif name == SHARED_FILES:
@@ -144,7 +148,7 @@ class Lookup:
         return f"{name}={digest_of(value)}"
 
     def _shared_and_output_paths(self) -> list[str]:
-        sharing = self.tasks.files.sharing
+        sharing = self.requests.files.sharing
         return [str(it.real) for it in (*sharing.roots, *sharing.outputs.roots)]
 
     def accepts(self, name: str, scope: Scope, conditions: Sequence[str]) -> bool:
@@ -160,7 +164,7 @@ class Lookup:
         """Returns the reason why this run would not accept a device's result that was obtained in this way."""
         if not set(self.trust) <= set(conditions):
             return f"the results of {name} were obtained without this run's group or redundancy"
-        if self.tasks.pool.is_compared and scope.is_configured and COMPARED not in conditions:
+        if self.requests.pool.is_compared and scope.is_configured and COMPARED not in conditions:
             return f"devices computed {name} without your configuration of a library"
         return None
 
@@ -177,7 +181,7 @@ class Lookup:
     def _describe_change(self, name: str, condition: str) -> str:
         reason = f"{_conditions.DESCRIPTIONS[name]} has changed"
         if name == SHARED_FILES:
-            paths = self.cache.listings.changed_paths(condition, self.tasks.files.state(()).snapshot)
+            paths = self.cache.listings.changed_paths(condition, self.requests.files.state(()).snapshot)
             if paths:
                 return f"{reason} ({listed_paths(paths)})"
         return reason
@@ -216,7 +220,7 @@ class Lookup:
             with no_fork():
                 return Record.unpickled(message)
         calls = len(label.key_list())
-        reader = self.tasks.reader(name, scope.codes[0], [Part("")] * (1 + calls))
+        reader = self.requests.reader(name, scope.codes[0], [Part("")] * (1 + calls))
         names = json.loads(_conditions.value_in(label.conditions, CLASSES))
         reader.code = with_stored_references(reader.code, names, scope.codes)
         is_strict = self.cache.policy.must_match_this_machine
@@ -242,7 +246,7 @@ class Lookup:
         if not (prefix and self.cache.journal):
             return None
         names = [LOCAL_PACKAGES]
-        if self.tasks.pool.sharing.roots:
+        if self.requests.pool.sharing.roots:
             names.append(SHARED_FILES)
         try:
             conditions = [LOCAL, *(self.condition(it, scope) for it in names)]
@@ -382,10 +386,10 @@ class Entry:
     def labels(self, reader: ExactReader, failed: Sequence[int] = ()) -> list[Label]:
         """Returns the labels for a device's result: one for each scope, and none if the result must not be stored."""
         lookup = self.lookup
-        if reader.code.unpickles or not lookup.tasks.sending.finder.is_offer_current():
+        if reader.code.unpickles or not lookup.requests.batch_options.finder.is_offer_current():
             return []
         common = [*lookup.trust, f"{CLASSES}={json.dumps(names_of(reader.code))}"]
-        if lookup.tasks.pool.is_compared:
+        if lookup.requests.pool.is_compared:
             common.append(COMPARED)
         if self.is_batch:
             common.append(BATCH)
@@ -398,11 +402,11 @@ class Entry:
         return labels
 
     def _device_conditions(self, scope: Scope) -> list[str]:
-        tasks = self.lookup.tasks
+        requests = self.lookup.requests
         names = [LOCAL_PACKAGES, PATHS]
-        if tasks.sending.options.packages or any(it.needs.modules or it.needs.optional for it in scope.codes):
+        if requests.batch_options.options.packages or any(it.needs.modules or it.needs.optional for it in scope.codes):
             names.append(PACKAGES)
-        if tasks.pool.sharing.roots:
+        if requests.pool.sharing.roots:
             names.append(SHARED_FILES)
         return names
 

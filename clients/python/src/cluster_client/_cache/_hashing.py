@@ -34,7 +34,7 @@ class HashingPacker:
         self.callee = packer.callee
         self._packer = packer
         self._function = function
-        self._hasher = Hasher(lambda buffer: lookup.tasks.sending.uploads.of_bytes(buffer).hash)
+        self._hasher = Hasher(lambda buffer: lookup.requests.batch_options.uploads.of_bytes(buffer).hash)
         self._callee_digest: Digest | None = None
 
     def definitions(self) -> Packed:
@@ -70,7 +70,7 @@ def entry_of(request: Request, lookup: Lookup) -> Entry:
     entry = lookup.entry(request.name, digests, request.definitions.key, _salt(request.stream, digests))
     entry.is_whole = request.stream is not None
     if lookup.cache.index:
-        lookup.tasks.files.renew([path for part in request.parts for path in part.paths])
+        lookup.requests.files.renew([path for part in request.parts for path in part.paths])
     return entry
 
 

@@ -15,8 +15,8 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from .._calls._exact import ExactTasks, working_directory
-from .._calls._sending import Sending
+from .._calls._batch_options import BatchOptions
+from .._calls._exact import ExactRequests, working_directory
 from .._pickling import _modules
 from .._pickling._program import Packed, sources
 from .._pickling._statements import Statements, dependencies
@@ -80,7 +80,9 @@ def initializer_of(function: object, arguments: Sequence[Any]) -> Initializer:
         return error
 
 
-def scope_of(call: Digest, code: Fingerprint, initializer: Initializer, tasks: ExactTasks, found: Statements) -> Scope:
+def scope_of(
+    call: Digest, code: Fingerprint, initializer: Initializer, requests: ExactRequests, found: Statements
+) -> Scope:
     if isinstance(initializer, Exception):
         raise initializer.with_traceback(None)
     hashed = [(call, code)]
@@ -93,10 +95,10 @@ def scope_of(call: Digest, code: Fingerprint, initializer: Initializer, tasks: E
     configuration = found.affecting(codes)
     reads_arguments = re.search(r"\bargv\b|parse_\w*args", text)
     settings = {
-        **_settings(tasks.state.payload, packages),
+        **_settings(requests.state.payload, packages),
         _CONFIGURATION: digest_of(configuration),
         _ARGUMENTS: digest_of(reads_arguments and sys.argv[1:]),
-        _OPTIONS: _options_digest(tasks.sending),
+        _OPTIONS: _options_digest(requests.batch_options),
     }
     code_parts = {f"{_CODE}:{name}": it for fingerprint in fingerprints for name, it in fingerprint.parts.items()}
     keys = [it.key for it in codes]
@@ -132,10 +134,10 @@ def _with_needs_of_arguments(code: Packed, arguments: Digest) -> Packed:
     return code._replace(needs=needs)
 
 
-def _options_digest(sending: Sending) -> str:
+def _options_digest(batch_options: BatchOptions) -> str:
     ignored = _PLACEMENT_FIELDS | _TRUST_FIELDS
-    fields = {name: it for name, it in sending.options.fields.items() if name not in ignored}
-    files = {name: it.hash for name, it in sending.files().items()}
+    fields = {name: it for name, it in batch_options.options.fields.items() if name not in ignored}
+    files = {name: it.hash for name, it in batch_options.files().items()}
     return digest_of([fields, files])
 
 

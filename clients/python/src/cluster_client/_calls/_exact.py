@@ -25,9 +25,9 @@ from .._support._forking import no_fork
 from .._support._notices import KINDS, Notices, Origin
 from .._support._task import Part
 from .._transport._groups import group_of
+from ._batch_options import BatchOptions
 from ._packing import ExactPacker, Packer
 from ._request import Request, ResultReader
-from ._sending import Sending
 from ._snapshot import ProcessSettings
 
 _MAX_FROZEN = 16
@@ -86,7 +86,7 @@ class PoolState:
     refusal: CannotTravel | None = None
 
 
-class ExactTasks:
+class ExactRequests:
     """The `RequestFactory` of one `submit` or `map` of a `ClusterExecutor`, or of a task of a program's own pool.
 
     The requests carry a snapshot of the process's settings, such as its warning filters, taken when
@@ -94,7 +94,7 @@ class ExactTasks:
     """
 
     def __init__(
-        self, sending: Sending, pool: PoolState, *, is_strict: bool = False, may_ask_server: bool = True
+        self, batch_options: BatchOptions, pool: PoolState, *, is_strict: bool = False, may_ask_server: bool = True
     ) -> None:
         """`is_strict` is for calls that can be rerun locally.
 
@@ -103,11 +103,11 @@ class ExactTasks:
         """
         self._may_ask_server = may_ask_server
         self._payload_bytes = math.inf
-        self.sending, self.pool, self._is_strict = sending, pool, is_strict or pool.can_run_locally
-        self._options = options = sending.options
+        self.batch_options, self.pool, self._is_strict = batch_options, pool, is_strict or pool.can_run_locally
+        self._options = options = batch_options.options
         self.state, self._origin = ProcessSettings(options.variables, pool.generation), Origin.here()
         has_data, has_group = bool(options.files), group_of(options.fields) is not None
-        self.files = Submission(pool.sharing, sending.uploads, pool.warned.notices, has_data, has_group)
+        self.files = Submission(pool.sharing, batch_options.uploads, pool.warned.notices, has_data, has_group)
         self.directory = working_directory()
         self._refuses_pickles = pool.is_replaced and not options.unpickles
         #: Whether the function must run locally because it pickles its results, which is unsafe to accept from devices.
@@ -131,7 +131,7 @@ class ExactTasks:
 
     def packer(self, function: Callable[..., Any]) -> Packer:
         self._is_local = self._refuses_pickles and pickles_results([function])
-        return ExactPacker(function, self.sending.uploads, self._pack, has_share=bool(self.pool.sharing.roots))
+        return ExactPacker(function, self.batch_options.uploads, self._pack, has_share=bool(self.pool.sharing.roots))
 
     def _pack(self, definitions: Sequence[object]) -> Packed:
         frozen, key = self.pool.frozen, tuple(map(id, definitions))
@@ -148,7 +148,7 @@ class ExactTasks:
             whole = packed_all(definitions)
         if not self._may_ask_server or self._stays_local(whole):
             return whole
-        absent = self.sending.finder.absent(self._options.packages, whole.needs)
+        absent = self.batch_options.finder.absent(self._options.packages, whole.needs)
         if not absent:
             return whole
         with no_fork():
@@ -168,14 +168,14 @@ class ExactTasks:
                 'Use devices that you trust, with group= and results="pickle"'
             )
         for code in filter(None, (self._options.initializer, definitions)):
-            self.sending.finder.check(self._options.packages, code.needs)
+            self.batch_options.finder.check(self._options.packages, code.needs)
 
     def shared_bytes(self, call: Part) -> int:
         return self.files.shared_bytes(call)
 
     def request(self, name: str, definitions: Packed, parts: Sequence[Part]) -> Request:
         self._payload_bytes = len(definitions.payload)
-        return Request(self.sending, name, definitions, parts, len(parts) - 1, self, state=self.state)
+        return Request(self.batch_options, name, definitions, parts, len(parts) - 1, self, state=self.state)
 
     def prepare(self, request: Request, listener: Listener | None) -> tuple[Request, ResultReader]:
         if not self._is_local and (self._latest is None or self._latest[0] is not request.definitions):
@@ -198,7 +198,7 @@ class ExactTasks:
     def _prepared(self, request: Request, listener: Listener | None) -> tuple[Request, ExactReader]:
         reader = self.reader(request.name, request.definitions, request.parts)
         reader.listener = listener
-        limit = self.sending.task_limit
+        limit = self.batch_options.task_limit
         prepared = request._replace(
             parts=[part._replace(tag=None) if part.tag else part for part in request.parts],
             factory=None,
@@ -215,10 +215,12 @@ class ExactTasks:
             latest = self._latest = definitions, self._sent_code(name, definitions), self._reporting(name, definitions)
         _, code, reporting = latest
         files = ItemFiles(self.files, reporting.origin, parts, code.source_paths.values())
-        checks: dict[str, Callable[[object], None]] = {"imports": Requests(self.sending.finder, self._options.packages)}
+        checks: dict[str, Callable[[object], None]] = {
+            "imports": Requests(self.batch_options.finder, self._options.packages)
+        }
         checks |= files.checks
-        if self.sending.task_limit:
-            checks["spent"] = self.sending.task_limit.reader()
+        if self.batch_options.task_limit:
+            checks["spent"] = self.batch_options.task_limit.reader()
         return ExactReader(code, len(parts) - 1, reporting, files, checks)
 
     def _sent_code(self, name: str, definitions: Packed) -> SentCode:
@@ -236,7 +238,7 @@ class ExactTasks:
         initializer, environment, warned = self._options.initializer, self.state.environment, self.pool.warned
         kinds = {
             **KINDS,
-            **import_kinds(self.sending.finder, self._options.packages),
+            **import_kinds(self.batch_options.finder, self._options.packages),
             "variable": environment.explain_read,
             "environment": environment.explain_listing,
             "global": lookups_of(definitions, initializer),
@@ -253,7 +255,7 @@ class ExactTasks:
             warned.warn_once(problem)
         if "logging" in definitions.needs.imports and not self._options.is_captured:
             warned.warn_once(_CHECKED_LOGS)
-        if self.sending.task_limit and not self._options.is_captured:
+        if self.batch_options.task_limit and not self._options.is_captured:
             warned.warn_once(_CHECKED_LIMIT)
         if not self.pool.is_compared and (text := warned.statements.warning(definitions, self._options.initializer)):
             warned.warn_once(text)

@@ -11,7 +11,7 @@ from .._device._batches import run_batch
 from .._errors import CannotTravel
 from .._packages._messages import INSTALL_CAVEAT, INSTALL_COMMAND
 from .._pickling._program import Packed, name_of
-from ._sending import Sending
+from ._batch_options import BatchOptions
 
 #: The packages whose warning filters scikit-learn may pass on. Other filters would need their packages on devices.
 _FILTERED = ("builtins", "numpy", "scipy", "sklearn")
@@ -38,9 +38,9 @@ def portable(function: Any) -> Any:
     return function
 
 
-def check_scikit_learn(sending: Sending, definitions: Callable[[], Packed]) -> None:
+def check_scikit_learn(batch_options: BatchOptions, definitions: Callable[[], Packed]) -> None:
     """Rejects scikit-learn tasks if devices have another minor version, whose internals and pickles differ."""
-    versions = sending.finder.versions(sending.options.packages, "scikit-learn")
+    versions = batch_options.finder.versions(batch_options.options.packages, "scikit-learn")
     if (
         versions
         and versions[0].split(".")[:2] != versions[1].split(".")[:2]

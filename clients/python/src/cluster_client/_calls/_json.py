@@ -11,28 +11,28 @@ from .._results._outcomes import json_outcomes
 from .._results._reading import Listener
 from .._support._task import Outcome, Part
 from .._transport._results import Line
+from ._batch_options import BatchOptions
 from ._packing import JsonPacker, Packer
 from ._request import Request, ResultReader
-from ._sending import Sending
 
 
-class JsonTasks:
+class JsonRequests:
     """Packs the calls of the `Cluster` client, whose arguments and results are JSON.
 
     `warned` records the lossy conversions to JSON that the user was warned of, so that no warning repeats.
     """
 
-    def __init__(self, sending: Sending, warned: set[str]) -> None:
-        self.sending, self._warned = sending, warned
+    def __init__(self, batch_options: BatchOptions, warned: set[str]) -> None:
+        self.batch_options, self._warned = batch_options, warned
 
     def packer(self, function: Callable[..., Any]) -> Packer:
-        return JsonPacker(function, packed(function, Mode.CLUSTER), self.sending.uploads, self._warned)
+        return JsonPacker(function, packed(function, Mode.CLUSTER), self.batch_options.uploads, self._warned)
 
     def check(self, definitions: Packed) -> None:
-        self.sending.finder.check(self.sending.options.packages, definitions.needs)
+        self.batch_options.finder.check(self.batch_options.options.packages, definitions.needs)
 
     def request(self, name: str, definitions: Packed, parts: Sequence[Part]) -> Request:
-        return Request(self.sending, name, definitions, parts, len(parts) - 1, self)
+        return Request(self.batch_options, name, definitions, parts, len(parts) - 1, self)
 
     def prepare(self, request: Request, listener: Listener | None) -> tuple[Request, ResultReader]:  # noqa: ARG002
         reader = _JsonReader(request.calls, request.definitions.source_paths, request.name, self._warned)

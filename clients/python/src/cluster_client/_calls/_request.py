@@ -10,16 +10,16 @@ from .._pickling._program import Packed
 from .._results._reading import Listener
 from .._support._task import Blob, Outcome, Part
 from .._transport._results import Line
+from ._batch_options import BatchOptions
 from ._packing import Packer
 from ._seeds import RandomStream
-from ._sending import Sending
 from ._snapshot import ProcessSettings
 
 
 class Request(NamedTuple):
     """All that a device needs to run one or more calls of a function. `RequestFactory.prepare` completes it."""
 
-    sending: Sending
+    batch_options: BatchOptions
     name: str
     definitions: Packed
     #: The serialized callable, followed by the serialized arguments of each call.
@@ -53,8 +53,10 @@ class Request(NamedTuple):
     @property
     def is_divisible(self) -> bool:
         """Whether there may be a reason to send the calls again one by one."""
-        sending = self.sending
-        has_reason = sending.may_split or sending.options.has_time_limit or sending.repeats_failed_chunks
+        batch_options = self.batch_options
+        has_reason = (
+            batch_options.may_split or batch_options.options.has_time_limit or batch_options.repeats_failed_chunks
+        )
         return len(self.parts) > 2 and has_reason
 
     def names(self, digest: str) -> bool:
@@ -87,7 +89,7 @@ class ResultReader(Protocol):
 class RequestFactory(Protocol):
     """Packs the calls of one `submit` or `map`, with the settings that the process had at that time."""
 
-    sending: Sending
+    batch_options: BatchOptions
 
     def packer(self, function: Callable[..., Any]) -> Packer:
         """Returns a packer for the calls of a function, with the function's current state."""

@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any
 
 from .. import _current
+from ._call_hooks import CallHooks, Item
 from ._chunks import until_overrun
-from ._concern import Concern, Item
 from ._files import DEVICE_TEMPORARY
 from ._state import Call, Monitor, Watch, shared_among
 
@@ -50,7 +50,7 @@ def call_each(calls: Sequence[Call], others: Sequence[Call] = (), stops_overruns
         return [(monitor or Monitor()).call(position, call) for position, call in numbered(calls)]
 
 
-class Leftovers(Concern):
+class Leftovers(CallHooks):
     """Reports, in the section `state`, a variable that a hybrid run's item has changed or a temporary file it left."""
 
     #: The variables and temporary files after the previous item, if that was watched and changed nothing.

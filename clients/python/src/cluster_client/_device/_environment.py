@@ -14,7 +14,7 @@ from types import CodeType, FrameType
 from typing import Any
 
 from . import _notices
-from ._concern import Concern, Item, is_importing, is_library, module_of, stack
+from ._call_hooks import CallHooks, Item, is_importing, is_library, module_of, stack
 
 #: Modules that read a variable only because their caller asks for it, as `expandvars` and `Template.substitute` do.
 _PROXIES = frozenset(("os", "posixpath", "ntpath", "pathlib", "collections", "_collections_abc", "copy", "string"))
@@ -176,7 +176,7 @@ class _Watched(_Environ):  # type: ignore[misc]
             _assigned.add(name)
 
 
-class Environment(Concern):
+class Environment(CallHooks):
     """Reports reads of environment variables that the caller did not send."""
 
     def begin_item(self, item: Item) -> None:  # noqa: ARG002

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import Any
 
 from . import _environment, _notices, _remote, _word_size
-from ._concern import Concern, Item, is_library
+from ._call_hooks import CallHooks, Item, is_library
 from ._import_hooks import when_imported
 
 #: The name in `env=` that sends the command line.
@@ -226,7 +226,7 @@ def _install(condition: str) -> None:
             when_imported(module, functools.partial(hook, names, install))
 
 
-class Facts(Concern):
+class Facts(CallHooks):
     """Gives the interpreter a process id, and explains the errors that come from its word size or version."""
 
     def __init__(self) -> None:

@@ -18,7 +18,7 @@ import weakref
 from collections.abc import Iterator
 from typing import Any
 
-from ._concern import SETUP, Concern, Item, is_library, module_of, stack
+from ._call_hooks import SETUP, CallHooks, Item, is_library, module_of, stack
 from ._import_hooks import when_imported
 from ._remote import Scope
 from ._variables import Variables
@@ -141,7 +141,7 @@ class _Record:
         self.kept = 0
 
 
-class Files(Concern):
+class Files(CallHooks):
     """Shows the caller's files during each call, and cleans up after it."""
 
     _item: Item

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable
 from typing import Any
 
 from . import _notices, _remote
-from ._concern import is_own
+from ._call_hooks import is_own
 
 EXPLANATION = (
     "Devices cannot detect numpy's floating-point errors, whatever np.errstate or np.seterr says: a division by zero "

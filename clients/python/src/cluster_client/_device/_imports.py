@@ -14,7 +14,7 @@ from types import FrameType, ModuleType
 from typing import Any
 
 from . import _forks, _notices
-from ._concern import Concern, Item, is_own, module_of
+from ._call_hooks import CallHooks, Item, is_own, module_of
 
 # Packages that import on behalf of other code.
 _IMPORT_SYSTEM = frozenset(("importlib", "_frozen_importlib", "pkgutil", "lazy_loader"))
@@ -31,7 +31,7 @@ class _Stop(BaseException):
     """Ends a call without letting its library remember that the module is missing."""
 
 
-class Imports(Concern):
+class Imports(CallHooks):
     """The last finder in `sys.meta_path`, so it is asked only for modules that no other one has."""
 
     def __init__(self) -> None:

@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from . import _notices
-from ._concern import Concern, Item
+from ._call_hooks import CallHooks, Item
 
 # The limit for the log records of one item, as JSON.
 MAX_CHARACTERS = 4 << 20
@@ -78,7 +78,7 @@ def _plain(value: object) -> object:
         return str(value)
 
 
-class Logs(Concern):
+class Logs(CallHooks):
     """Collects records for the section `logs`, each as the JSON that `_results/_logs.py` reads."""
 
     def __init__(self) -> None:

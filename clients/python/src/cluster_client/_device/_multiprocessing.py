@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from types import ModuleType
 from typing import NoReturn
 
-from ._concern import is_library, module_of
+from ._call_hooks import is_library, module_of
 from ._import_hooks import while_importing
 
 _MODULES = ("multiprocessing.resource_tracker", "multiprocessing.shared_memory", "multiprocessing.synchronize")

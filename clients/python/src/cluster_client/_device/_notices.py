@@ -4,7 +4,7 @@
 
 Notices are part of the result, also in checked jobs, where the results of devices must be equal. So add a notice each
 time its cause occurs, never once per interpreter, keep times and random names out of it, and add none for the one-time
-work of libraries (see `_concern.is_importing`). The runner ensures that the caller's own caches hide no cause.
+work of libraries (see `_call_hooks.is_importing`). The runner ensures that the caller's own caches hide no cause.
 """
 
 from __future__ import annotations

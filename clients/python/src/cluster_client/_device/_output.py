@@ -7,7 +7,7 @@ import sys
 import warnings
 from typing import Any
 
-from ._concern import Concern, Item, is_importing, module_of, stack
+from ._call_hooks import CallHooks, Item, is_importing, module_of, stack
 from ._files import files
 from ._filters import is_overflow
 from ._sandbox import ADVICE
@@ -37,7 +37,7 @@ class _Tee(io.RawIOBase):
         return len(content)
 
 
-class Output(Concern):
+class Output(CallHooks):
     """Redirects both streams and the display of warnings. Its streams outlive an item, because handlers keep them.
 
     Text may differ from run to run, so checked jobs return only the warnings of an overflow. The rest is in their log.

@@ -10,7 +10,7 @@ For a `Cluster`, the callable is null and each call is JSON. For a `ClusterExecu
 With the options `share` or `outputs`, an object that `_files` reads follows the calls. In a seeded job, `number` may be
 replaced with a list of that number and the generator state for `_random`.
 
-Subclasses of `Concern` provide the hooks that run before and after the calls.
+Subclasses of `CallHooks` provide the hooks that run before and after the calls.
 """
 
 from __future__ import annotations
@@ -29,8 +29,8 @@ from .. import _adapters, _current  # noqa: F401 (fills the registry)
 from .._codec._encoder import Encoder, dumps, types_to_admit
 from .._codec._format import Unsupported
 from . import _batches, _facts, _lookups, _notices, _pickled, _random
+from ._call_hooks import CallHooks, Item
 from ._chunks import ItemCalls
-from ._concern import Concern, Item
 from ._environment import Environment
 from ._files import files
 from ._imports import Imports
@@ -48,7 +48,7 @@ _MAX_SCOPES = 8
 _MAX_KEPT_BYTES = 16 << 20
 
 
-class MissingGlobals(Concern):
+class MissingGlobals(CallHooks):
     """Lets the caller explain a `NameError` for one of its globals."""
 
     def end_call(self, error: BaseException | None) -> None:
@@ -57,7 +57,7 @@ class MissingGlobals(Concern):
 
 
 _output = Output()
-_CONCERNS: tuple[Concern, ...] = (
+_HOOKS: tuple[CallHooks, ...] = (
     _batches.Leftovers(),
     _output,
     logs,
@@ -72,8 +72,8 @@ _CONCERNS: tuple[Concern, ...] = (
 
 
 def _hooks(name: str) -> list[Callable[..., None]]:
-    """The concerns' overrides of a hook. Calling the empty ones too would take longer than a short call."""
-    return [getattr(it, name) for it in _CONCERNS if getattr(type(it), name) is not getattr(Concern, name)]
+    """The overrides of one hook. Calling the empty ones too would take longer than a short call."""
+    return [getattr(it, name) for it in _HOOKS if getattr(type(it), name) is not getattr(CallHooks, name)]
 
 
 _BEGIN_CALL, _END_CALL = _hooks("begin_call"), _hooks("end_call")[::-1]
@@ -90,8 +90,8 @@ def run_natively() -> None:
 
     It drops the hooks with which a device imitates that machine, such as those for its files.
     """
-    global _CONCERNS, _BEGIN_CALL, _END_CALL, _runs_on_callers_machine
-    _CONCERNS, _runs_on_callers_machine = (_output, logs, MissingGlobals(), Settings()), True
+    global _HOOKS, _BEGIN_CALL, _END_CALL, _runs_on_callers_machine
+    _HOOKS, _runs_on_callers_machine = (_output, logs, MissingGlobals(), Settings()), True
     _BEGIN_CALL, _END_CALL = _hooks("begin_call"), _hooks("end_call")[::-1]
 
 
@@ -183,9 +183,9 @@ def run_exact(item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[Any
     global _tasks_started
     notices: list[list[Notice]] = [[] for _ in calls]
     with contextlib.ExitStack() as ends:
-        for concern in _CONCERNS:
-            concern.begin_item(item)
-            ends.callback(concern.end_item, item)
+        for hooks in _HOOKS:
+            hooks.begin_item(item)
+            ends.callback(hooks.end_item, item)
         # A refusal would count as a dissent in a cross-checked job.
         if _tasks_started >= item.args.get("maxTasks", math.inf) and not item.is_checked:
             item.again["spent"] = True
@@ -299,12 +299,12 @@ def _initialize(entry: Sequence[Any], notices: list[Notice]) -> Scope:
         _scopes.clear()
     scope = Scope()
     with _Call(notices):
-        for concern in _CONCERNS:
-            concern.begin_initializer()
+        for hooks in _HOOKS:
+            hooks.begin_initializer()
         scope.load(_payload(entry))
         scope.initialize(scope.definitions[0])
-        for concern in reversed(_CONCERNS):
-            concern.end_initializer()
+        for hooks in reversed(_HOOKS):
+            hooks.end_initializer()
     _initialized[key] = scope, list(notices)
     return scope
 

@@ -13,7 +13,7 @@ from types import FrameType
 from typing import Any, NamedTuple, NoReturn
 
 from . import _floating_point, _fonts, _multiprocessing, _notices
-from ._concern import Concern, Item, is_importing, is_own, module_of
+from ._call_hooks import CallHooks, Item, is_importing, is_own, module_of
 from ._import_hooks import when_imported
 
 # The advice for each unavailable feature, by the text of its `sandbox` notice.
@@ -107,7 +107,7 @@ def _kind_of(error: BaseException) -> str | None:
     return None
 
 
-class Sandbox(Concern):
+class Sandbox(CallHooks):
     """Installs the errors, and gives a notice for one that the call has caught or wrapped in another."""
 
     def __init__(self) -> None:

@@ -18,7 +18,7 @@ from .._adapters import _options
 from .._codec import _registry
 from .._codec._registry import Setting, Values
 from . import _environment, _facts, _filters, _logs, _notices, _remote, _time_zone
-from ._concern import Concern, Item
+from ._call_hooks import CallHooks, Item
 from ._import_hooks import when_imported
 
 #: Imports and the runtime need this much depth, so a lower limit only holds during calls.
@@ -130,7 +130,7 @@ def imported_settings() -> list[str]:
     return [it for it in (*SETTINGS, *_registry.MODULES) if sys.modules.get(it) and setting_of(it)]
 
 
-class Settings(Concern):
+class Settings(CallHooks):
     """Applies the state of an item, which is a compressed pickle of `Values` by the names of modules."""
 
     def __init__(self) -> None:

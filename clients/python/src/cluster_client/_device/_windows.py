@@ -27,7 +27,7 @@ from collections.abc import Callable
 from typing import Any
 
 from . import _files, _notices
-from ._concern import is_library, module_of
+from ._call_hooks import is_library, module_of
 from ._files import DEVICE_HOME, DEVICE_TEMPORARY, on_windows
 
 #: The paths of the device itself that the caller's code may get: those of `files=`, and those of libraries.

@@ -17,7 +17,7 @@ from types import FunctionType
 from typing import Any
 
 from . import _filters, _notices, _remote
-from ._concern import is_own
+from ._call_hooks import is_own
 
 REPORTS = {
     "limits": "read the limits of numpy's default integer, which has 32 bits on devices. Use np.int64",

@@ -30,7 +30,7 @@ class AcceptedJob:
         # Whether the server frees results once the client acknowledges them. Older servers keep them as long as the
         # job.
         self.is_acknowledged = is_acknowledged
-        self.id, self.sending = job, batch.sending
+        self.id, self.batch_options = job, batch.batch_options
         self.name = batch.attempts[0].name
         #: The attempts without a result, by index.
         self.attempts = dict(enumerate(batch.attempts))
@@ -49,7 +49,7 @@ class AcceptedJob:
         self.has_chunks, self.is_replaced = any(attempt.is_divisible for attempt in batch.attempts), False
         #: The attempts that are not done, including those whose results are being read.
         self.open = set(batch.attempts)
-        self._is_kept = batch.sending.progress.take_kept_job()
+        self._is_kept = batch.batch_options.progress.take_kept_job()
         self.begin = time.monotonic()
         self.size = len(batch.attempts)
         self.seq = self.started = self.result_bytes = 0
@@ -75,7 +75,7 @@ class AcceptedJob:
         if len(definitions.payload) <= _MAX_UNSHARED_BYTES:
             return request
         if definitions.key not in self._payloads:
-            self._payloads[definitions.key] = self.sending.uploads.of_bytes(definitions.payload)
+            self._payloads[definitions.key] = self.batch_options.uploads.of_bytes(definitions.payload)
         return request._replace(definitions=definitions._replace(payload=self._payloads[definitions.key].read()))
 
     def is_kept(self) -> bool:

@@ -9,9 +9,9 @@ import uuid
 from functools import cache, lru_cache
 from typing import Any
 
+from .._calls._batch_options import BatchOptions
 from .._calls._environment import Variables
 from .._calls._facts import windows_code_pages
-from .._calls._sending import Sending
 from .._calls._snapshot import ProcessSettings
 from .._pickling._modules import Needs
 from .._pickling._program import SOURCES_FILE, Packed, program, sources
@@ -36,9 +36,9 @@ _ALWAYS_IMPORTED = {"collections", "functools", "itertools", "json", "math", "os
 class Batch:
     """The attempts of one job."""
 
-    def __init__(self, sending: Sending, max_args_bytes: int, *, is_first: bool = False) -> None:
-        self.sending = sending
-        is_hurried = is_first and sending.may_split
+    def __init__(self, batch_options: BatchOptions, max_args_bytes: int, *, is_first: bool = False) -> None:
+        self.batch_options = batch_options
+        is_hurried = is_first and batch_options.may_split
         self._max_upload_bytes, self._max_uploads = _FIRST_UPLOADS if is_hurried else _MAX_UPLOADS
         self.attempts: list[Attempt] = []
         #: The files that items name.
@@ -55,7 +55,7 @@ class Batch:
         self._latest: Packed | None = None
         self._remaining = max_args_bytes - _ARGS_RESERVE
         self._inline_bytes = self._remaining // 4
-        initializer = sending.options.initializer
+        initializer = batch_options.options.initializer
         self._initializer = initializer and self._entry(initializer)
         self._state: tuple[str, str | None] | None = None
         self._session: str | None = None
@@ -70,9 +70,9 @@ class Batch:
         size = len(text) if text.isascii() else len(text.encode())
         is_new = definitions.key not in self._numbers
         blobs = {it.hash: it for part in parts for it in part.blobs if it.hash not in self.item_blobs}
-        unsent = [it for it in blobs.values() if not self.sending.uploads.is_sent(it)]
+        unsent = [it for it in blobs.values() if not self.batch_options.uploads.is_sent(it)]
         if self.attempts and (
-            attempt.sending is not self.sending
+            attempt.batch_options is not self.batch_options
             or attempt.opens_job
             or request.session != self._session
             or (request.state and request.state.key) != (self._state and self._state[0])
@@ -125,7 +125,7 @@ class Batch:
 
         None for a `Cluster`, which lacks that option.
         """
-        return self.sending.options.variables if self._state else None
+        return self.batch_options.options.variables if self._state else None
 
     def users_of(self, digest: str) -> list[Attempt]:
         """The attempts that need a file: those that name it, or all for a file of the whole job."""
@@ -134,10 +134,10 @@ class Batch:
 
     def job(self) -> tuple[str, list[Blob]]:
         """The JSON of the submission, and all files that it names."""
-        sending, options = self.sending, self.sending.options
-        found, packages = sending.finder.for_devices(options.packages, self._needs)
-        wheels = [sending.uploads.blob(path) for path in found.wheels]
-        files = sending.files() | {f"cluster-client/{it.key}": Blob(it.key, it.payload) for it in self._in_files}
+        batch_options, options = self.batch_options, self.batch_options.options
+        found, packages = batch_options.finder.for_devices(options.packages, self._needs)
+        wheels = [batch_options.uploads.blob(path) for path in found.wheels]
+        files = batch_options.files() | {f"cluster-client/{it.key}": Blob(it.key, it.payload) for it in self._in_files}
         files[SOURCES_FILE] = _sources_blob()
         variables = self._variables if self._needs.modules else ()
         self.offers_modules = bool(packages.get("offered"))
@@ -151,10 +151,10 @@ class Batch:
         }
         calls |= {"pickles": True} if options.unpickles else {}
         calls |= {"types": [it.__qualname__ for it in options.result_types]} if options.result_types else {}
-        calls |= {"maySplit": uuid.uuid4().hex} if sending.may_split else {}
-        calls |= {"watchesState": True} if sending.watches_state else {}
-        calls |= {"stopsOverruns": True} if sending.stops_overruns else {}
-        calls |= {"maxTasks": sending.task_limit.max_tasks} if sending.task_limit else {}
+        calls |= {"maySplit": uuid.uuid4().hex} if batch_options.may_split else {}
+        calls |= {"watchesState": True} if batch_options.watches_state else {}
+        calls |= {"stopsOverruns": True} if batch_options.stops_overruns else {}
+        calls |= {"maxTasks": batch_options.task_limit.max_tasks} if batch_options.task_limit else {}
         job = {
             "language": "python",
             "name": names[0][:100] + (f" and {len(names) - 1} more" if len(names) > 1 else ""),
@@ -165,7 +165,7 @@ class Batch:
             **{name: it for name, it in options.fields.items() if name not in ("results", "resultTypes")},
             **({"session": self._session} if self._session else {}),
         }
-        if sending.needs_other_machine:
+        if batch_options.needs_other_machine:
             job["requires"] = {**(options.fields.get("requires") or {}), "otherMachine": True}
         text = f'{json.dumps(job, separators=(",", ":"))[:-1]},"items":[{",".join(self._items)}]}}'
         return text, [code, *wheels, *files.values(), *self.item_blobs.values()]

@@ -14,8 +14,8 @@ from concurrent.futures import CancelledError, Future
 from functools import partial
 from typing import Any
 
+from .._calls._batch_options import BatchOptions
 from .._calls._request import Request, ResultReader
-from .._calls._sending import Sending
 from .._errors import ClusterError, JobFailed, Refused, Unreachable
 from .._results._unpickling import ResultIsPickle
 from .._support._task import Outcome, Postponed, RunAgain
@@ -86,7 +86,7 @@ class Dispatcher:
     # Methods that the caller's threads use
 
     def add(self, *tasks: Task) -> None:
-        is_private = any(task.request and task.request.sending.is_private for task in tasks)
+        is_private = any(task.request and task.request.batch_options.is_private for task in tasks)
         attempts = self._attempts_for(tasks)
         for task in tasks:
             if task.state is not State.DONE:
@@ -103,7 +103,9 @@ class Dispatcher:
             try:
                 attempt.prepare(request)
             except ClusterError as error:
-                if request.is_divisible and request.sending.repeats_failed_chunks:  # Some calls may lack those files.
+                if (
+                    request.is_divisible and request.batch_options.repeats_failed_chunks
+                ):  # Some calls may lack those files.
                     attempts += self._attempts_for(task.split([[n] for n in range(task.calls)], {}))
                 else:
                     task.fail(error)
@@ -180,14 +182,14 @@ class Dispatcher:
                     counts[attempt.name] += attempt.calls
         return counts
 
-    def activity(self, sending: Sending) -> tuple[float, str | None]:
-        """Returns two values for the progress bar of the `map` whose attempts share `sending`.
+    def activity(self, batch_options: BatchOptions) -> tuple[float, str | None]:
+        """Returns two values for the progress bar of the `map` whose attempts share `batch_options`.
 
         They are the sum of the fractions done that its running attempts have reported, and the reason why one of its
         jobs is waiting, or None.
         """
         with self._lock:
-            jobs = [job for job in self._jobs.values() if job.sending is sending]
+            jobs = [job for job in self._jobs.values() if job.batch_options is batch_options]
             reported = (len(it.attempts) - (1 - it.progress) * it.size for it in jobs if it.progress is not None)
             reason = next(filter(None, map(AcceptedJob.lasting_wait, jobs)), None)
             return sum(max(it, 0.0) for it in reported), reason
@@ -234,8 +236,8 @@ class Dispatcher:
     def _retire(self, job: AcceptedJob) -> None:
         del self._jobs[job.id]
         self._streams.forget(job)
-        if job.sending.journal:
-            job.sending.journal.retired(job.id)
+        if job.batch_options.journal:
+            job.batch_options.journal.retired(job.id)
         is_unfinished = bool(job.attempts)
         self._in_flight -= len(job.attempts)
         job.attempts.clear()
@@ -319,7 +321,7 @@ class Dispatcher:
             is_of_one_call = request and (
                 request.attachment or any(blob.hash == failed.hash for part in request.parts[1:] for blob in part.blobs)
             )
-            if not (is_of_one_call and attempt.sending.repeats_failed_chunks and self._split(attempt)):
+            if not (is_of_one_call and attempt.batch_options.repeats_failed_chunks and self._split(attempt)):
                 attempt.fail(failed.error)
 
     def _next_batch(self) -> Batch | None:
@@ -337,7 +339,7 @@ class Dispatcher:
             while self._queue and self._in_flight < (self._max_in_flight or sys.maxsize):
                 attempt = self._queue[0]
                 if not attempt.done():
-                    batch = batch or Batch(attempt.sending, max_args_bytes, is_first=not self._in_flight)
+                    batch = batch or Batch(attempt.batch_options, max_args_bytes, is_first=not self._in_flight)
                     if not batch.add(attempt):
                         break
                     self._in_flight += 1
@@ -421,9 +423,9 @@ class Dispatcher:
             self._sent()
             if self._is_watched:
                 self._watcher.start()
-        if job.sending.journal:
+        if job.batch_options.journal:
             readers = [None if attempt.done() else attempt.reader for attempt in batch.attempts]
-            job.sending.journal.accepted(job.id, self._api.http.url, readers)
+            job.batch_options.journal.accepted(job.id, self._api.http.url, readers)
         self.show_note(line.get("note"))
 
     def _result(self, job: AcceptedJob, line: Line) -> None:
@@ -459,7 +461,7 @@ class Dispatcher:
             if "unreadable" in line:
                 raise line["unreadable"]
             value = attempt.reader.read(line)
-            if attempt.sending.may_split and isinstance(value[-1][1], Postponed) and self._split(attempt, value):
+            if attempt.batch_options.may_split and isinstance(value[-1][1], Postponed) and self._split(attempt, value):
                 return
         except RunAgain as again:
             self._run_again(attempt, again, line["shown"])
@@ -468,7 +470,7 @@ class Dispatcher:
         except Exception as error:
             # A chunk that timed out is retried one call at a time. The server's time limit applies to a whole chunk, so
             # each call then gets the full limit.
-            is_repeated = isinstance(error, TimeoutError) or attempt.sending.repeats_failed_chunks
+            is_repeated = isinstance(error, TimeoutError) or attempt.batch_options.repeats_failed_chunks
             if not (is_repeated and not isinstance(error, _JOB_ERRORS) and self._split(attempt)):
                 # Call `with_traceback` through the class: an exception from a device may have an
                 # attribute of that name.
@@ -528,7 +530,7 @@ class Dispatcher:
     ) -> None:
         with self._lock:
             if job := self._open.get(attempt):
-                limit = attempt.sending.task_limit
+                limit = attempt.batch_options.task_limit
                 attempt.request = request._replace(session=limit.next_session() if limit else None)
                 attempt.job, attempt.replayed, self._open[attempt] = None, shown, None
                 (self._queue.appendleft if is_urgent else self._queue.append)(attempt)
@@ -541,7 +543,7 @@ class Dispatcher:
         Results that are already finished still arrive. `_repeat` then resubmits the other calls one by one.
         """
         with self._lock:
-            if job.sending.may_split and job.has_chunks:
+            if job.batch_options.may_split and job.has_chunks:
                 job.has_chunks, job.is_replaced = False, any(attempt.is_divisible for attempt in job.attempts.values())
                 if job.is_replaced:
                     self._releases.cancel(job.id)
@@ -553,7 +555,7 @@ class Dispatcher:
         """
         calls_to_split = 0
         if job.is_replaced:
-            was_slow = job.sending.progress.note_slow_job()
+            was_slow = job.batch_options.progress.note_slow_job()
             calls_to_split = sys.maxsize if was_slow else _FIRST_SPLIT_CALLS
         # The chunks that stay whole go into a job of their own. If they shared one with the slow single calls, devices
         # would report that job as slow, and these chunks would be split too.

@@ -46,7 +46,7 @@ class Watcher:
                 if not jobs:
                     self._report(jobs)
                     return
-                long = [it for it in jobs if it.has_long_call() and it.sending.options.is_captured]
+                long = [it for it in jobs if it.has_long_call() and it.batch_options.options.is_captured]
             self._check_for_pause(jobs)
             if interval % _INTERVALS_PER_NOTES == 0:
                 self.notes.show(*polled_status(self._api.http, jobs[0].id).get("notes", ()))
@@ -68,6 +68,6 @@ class Watcher:
     def _report(self, jobs: Sequence[AcceptedJob]) -> None:
         waits: dict[str, str] = {}
         for job in jobs:
-            if (reason := job.lasting_wait()) and not job.sending.progress.has_bar:
+            if (reason := job.lasting_wait()) and not job.batch_options.progress.has_bar:
                 waits.setdefault(reason, job.name)
         self._reporter.report(waits)

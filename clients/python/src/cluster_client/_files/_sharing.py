@@ -16,7 +16,7 @@ from itertools import chain, islice
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from .._device._concern import SETUP
+from .._device._call_hooks import SETUP
 from .._device._files import DEVICE_HOME
 from .._errors import ClusterError, DeviceDiffers, RemoteError, UntrustedOutput
 from .._support._notices import Notices, Origin

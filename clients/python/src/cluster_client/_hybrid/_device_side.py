@@ -335,18 +335,18 @@ class DeviceSide:
                 return
         try:
             [(result, _)] = attempt.result()
-            if attempt.sample and result.objection:
+            if attempt.sample and result.device_failure:
                 result.judge(is_sample=True)
             finished = []
-            if not result.objection:
+            if not result.device_failure:
                 finished = attempt.divide([(it, None) for it in result.values])
         except BaseException as error:
             self._leave_to_local_processes(attempt, error)
             return
-        if result.change and not (result.objection or task.pickling_error):
+        if result.change and not (result.device_failure or task.pickling_error):
             self._queue.keep_local(function, result.change)
-        if result.objection and not task.pickling_error:
-            self._leave_to_local_processes(attempt, result.objection, may_raise_here=result.has_raised)
+        if result.device_failure and not task.pickling_error:
+            self._leave_to_local_processes(attempt, result.device_failure, may_raise_here=result.has_raised)
             return
         with self._queue.lock:
             function.failures = 0

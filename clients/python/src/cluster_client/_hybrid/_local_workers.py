@@ -19,7 +19,7 @@ from functools import cache, partial
 from types import ModuleType
 from typing import Any
 
-from .._calls._exact import ExactTasks
+from .._calls._exact import ExactRequests
 from .._dispatch import _exit
 from .._errors import ClusterError
 from .._processes._pool import LocalPool
@@ -112,7 +112,7 @@ class LocalWorkers:
         if request is None:
             self._pool_for_unpacked_calls.call(task, on_end)
             return
-        assert isinstance(request.factory, ExactTasks)
+        assert isinstance(request.factory, ExactRequests)
         reader = request.factory.reader(request.name, request.definitions, request.parts)
         self._pool_for_packed_calls.run(task, request, reader, request.factory.directory, on_end)
 

@@ -15,8 +15,8 @@ from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import CancelledError
 from typing import Any
 
+from .._calls._batch_options import BatchOptions
 from .._calls._request import Request
-from .._calls._sending import Sending
 from .._codec._exceptions import printable
 from .._dispatch._connection import Connection
 from .._dispatch._dispatcher import Dispatcher
@@ -121,9 +121,9 @@ class HybridRun:
         self.fleet.wait_until_known((self._began_at or 0) + _CLOSING_SECONDS - self.now())
         return self.fleet.is_reachable
 
-    def confirm_options(self, sending: Sending) -> None:
+    def confirm_options(self, batch_options: BatchOptions) -> None:
         """Has the server confirm that it supports the device group and privacy options of tasks that will be sent."""
-        self.connection.guard.check_with_server(sending.options.fields)
+        self.connection.guard.check_with_server(batch_options.options.fields)
 
     # The methods that each pool's task queue calls, as declared by the protocol `Host` in `_queue.py`
 

@@ -53,7 +53,7 @@ class _Found(NamedTuple):
     resolution: Resolution
     #: The packages that functions import themselves, each with the name that it has on this machine.
     used: Mapping[str, str]
-    # The `packages` argument of `_concern.Item`.
+    # The `packages` argument of `_call_hooks.Item`.
     for_devices: Mapping[str, Any]
 
 

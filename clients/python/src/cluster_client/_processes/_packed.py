@@ -20,7 +20,7 @@ from typing import Any
 
 from .._codec._registry import Setting
 from .._device import _batches, _runner, _settings
-from .._device._concern import Item
+from .._device._call_hooks import Item
 from .._device._state import Monitor
 
 _MAX_PAYLOADS = 4

@@ -111,7 +111,7 @@ class LocalPool:
 
         assert request.state and isinstance(reader, ExactReader)
         exact = reader
-        options = request.sending.options
+        options = request.batch_options.options
         # If a notebook or a test has replaced a stream, the process cannot print there, and returns its output instead.
         shows_output = sys.stdout is sys.__stdout__ and sys.stderr is sys.__stderr__
         args = {

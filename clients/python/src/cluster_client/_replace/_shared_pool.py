@@ -18,12 +18,12 @@ from .._cache._entry import Entry, Lookup, OwnProcesses
 from .._cache._fingerprint import Digest, Hasher
 from .._cache._generators import seeded_origins
 from .._cache._inputs import initializer_of
+from .._calls._batch_options import BatchOptions
 from .._calls._chunk import Chunk
-from .._calls._exact import ExactTasks, PoolState
+from .._calls._exact import ExactRequests, PoolState
 from .._calls._joblib import check_scikit_learn
 from .._calls._packing import fitting
 from .._calls._request import Request
-from .._calls._sending import Sending
 from .._device._state import Call
 from .._errors import CannotTravel, ClusterError
 from .._files._sharing import Sharing
@@ -49,7 +49,7 @@ class SharedPool:
     #: Whether the latest task had stored results.
     has_reused = False
     advisor: Advisor | None = None
-    _sending: Sending | None = None
+    _batch_options: BatchOptions | None = None
 
     def __init__(
         self,
@@ -122,8 +122,10 @@ class SharedPool:
     @cached_property
     def _lookup(self) -> Lookup:
         assert self._cache
-        tasks = ExactTasks(self._jobs.sending(replace(self._jobs.options, fields=self._fields)), self._state)
-        return Lookup(self._cache, tasks, initializer_of(*self._initializer), self._processes)
+        requests = ExactRequests(
+            self._jobs.batch_options(replace(self._jobs.options, fields=self._fields)), self._state
+        )
+        return Lookup(self._cache, requests, initializer_of(*self._initializer), self._processes)
 
     def entry(self, function: Function, chunk: Chunk) -> Entry | None:
         """Gives calls their place in the cache, unless that would take a noticeable part of their time."""
@@ -140,7 +142,7 @@ class SharedPool:
                 digests = Hasher().of_calls(readable_calls(chunk))
             except Exception as error:
                 digests = [error] * len(chunk.items)
-        lookup.tasks.files.renew()
+        lookup.requests.files.renew()
         version = None if self._sends_globals else self._generation
         entry = lookup.entry(function.name, digests, version)
         self._hashing_seconds[function].append((time.thread_time() - began) / len(digests))
@@ -166,21 +168,21 @@ class SharedPool:
             return None
         return packed_initializer(*self._initializer)
 
-    def _current_sending(self) -> Sending:
+    def _current_batch_options(self) -> BatchOptions:
         packed = self._packed_initializer
         session = self._sessions.choose(self.queue, self._initializer[0], packed)
-        if self._sending is None or self._sending.options.fields["session"] != session:
+        if self._batch_options is None or self._batch_options.options.fields["session"] != session:
             options = replace(self._jobs.options, fields=self._fields | {"session": session}, initializer=packed)
             # A hybrid run leaves no jobs for a later one to pick up.
-            self._sending = replace(self._jobs.sending(options), journal=None)
-        return self._sending
+            self._batch_options = replace(self._jobs.batch_options(options), journal=None)
+        return self._batch_options
 
     def check_travel(self, calls: Sequence[Call]) -> None:
         """Raises `CannotTravel` for the first call that cannot be packed by itself."""
         with no_fork():
-            tasks = self._context.copy().run(ExactTasks, self._current_sending(), self._state)
+            requests = self._context.copy().run(ExactRequests, self._current_batch_options(), self._state)
             for callee, args, kwargs in calls:
-                tasks.packer(callee).call(args, kwargs)
+                requests.packer(callee).call(args, kwargs)
 
     def pack(self, calls: Sequence[Call], *, is_joblib: bool) -> Request:
         """Packs the first call and those that fit with it. Each is pickled by itself, as the pool would do."""
@@ -189,11 +191,11 @@ class SharedPool:
         if self._contradiction:
             raise self._contradiction
         with no_fork():
-            tasks = self._context.copy().run(ExactTasks, self._current_sending(), self._state)
+            requests = self._context.copy().run(ExactRequests, self._current_batch_options(), self._state)
             callee, args, kwargs = calls[0]
-            packer = tasks.packer(callee)
+            packer = requests.packer(callee)
             first = packer.call(args, kwargs)
-        self.run.confirm_options(tasks.sending)
+        self.run.confirm_options(requests.batch_options)
         definitions = packer.definitions()
 
         def further() -> Iterator[list[Part]]:
@@ -207,10 +209,10 @@ class SharedPool:
                 yield [part]
 
         parts = [part for [part] in fitting(itertools.chain([[first]], further()))]
-        tasks.check(definitions)
+        requests.check(definitions)
         if is_joblib:
-            check_scikit_learn(tasks.sending, packer.definitions)
-        return tasks.request(packer.name, definitions, [packer.callee, *parts])
+            check_scikit_learn(requests.batch_options, packer.definitions)
+        return requests.request(packer.name, definitions, [packer.callee, *parts])
 
 
 def _is_same_callee(one: Any, other: Any) -> bool:

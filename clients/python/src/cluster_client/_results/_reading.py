@@ -93,7 +93,7 @@ class ExactReader:
         """Decodes a device's result from an earlier run, replays its effects, and returns its values by position.
 
         Raises `ClusterError`, with the reason, if the calls at the positions `wanted` must run again. With `is_strict`,
-        any objection is such a reason. With `is_batch`, the values are in one or more lists.
+        any `device_failure` is such a reason. With `is_batch`, the values are in one or more lists.
         """
         message = decoded({"value": content}, None if is_batch else calls, self.code)
         outcomes, sections, self._calls = message.outcomes, message.sections, len(message.outcomes)
@@ -106,8 +106,8 @@ class ExactReader:
             raise ClusterError(f"{self.code.name} changes existing files")
         if "seen" in sections and (changed := self.files.changed_paths(sections["seen"])):
             raise ClusterError(f"a shared file has changed ({listed_paths(changed)})")
-        if is_strict and (objection := self.objection(message._replace(outcomes=[]))):
-            raise ClusterError(objection)
+        if is_strict and (device_failure := self.device_failure(message._replace(outcomes=[]))):
+            raise ClusterError(device_failure)
         lists = [value for value, _ in _started(outcomes)] if is_batch else []
         is_malformed = is_batch and (any(type(it) is not list for it in lists) or sum(map(len, lists)) != calls)
         if is_malformed or (self.code.refuses_pickles and holds_pickle(value for value, _ in outcomes)):
@@ -133,7 +133,7 @@ class ExactReader:
             raise ResultIsPickle(self.code.name)
         return message
 
-    def objection(self, message: Message, *, is_sample: bool = False) -> str | None:
+    def device_failure(self, message: Message, *, is_sample: bool = False) -> str | None:
         """Returns a reason to suspect that the calls behaved differently on the device than they would locally.
 
         Examples are an exception, an integer overflow and a missing file. Returns None if there is no such reason.
@@ -219,11 +219,13 @@ class TentativeResult:
     def judge(self, *, is_sample: bool) -> None:
         """Looks for a reason to reject the result. `is_sample` means that it only serves a comparison."""
         message = self._message._replace(outcomes=_started(self._message.outcomes))
-        self.objection: str | None = self._reader.objection(message, is_sample=is_sample)
-        #: Whether the objection is an exception, which the call may raise anywhere.
-        self.has_raised = (self.objection or "").startswith(_RAISED)
-        if not self.objection and self._has_temporary_path:
-            self.objection = "It returns or prints the path of a temporary file, which would exist only on the device"
+        self.device_failure: str | None = self._reader.device_failure(message, is_sample=is_sample)
+        #: Whether that failure is an exception, which the call may raise anywhere.
+        self.has_raised = (self.device_failure or "").startswith(_RAISED)
+        if not self.device_failure and self._has_temporary_path:
+            self.device_failure = (
+                "It returns or prints the path of a temporary file, which would exist only on the device"
+            )
 
     def accept(self) -> list[Outcome]:
         with no_fork():
@@ -231,9 +233,9 @@ class TentativeResult:
             # output would otherwise appear twice.
             self._reader.write_files(self._message)
             outcomes = self._message.outcomes[: len(self.values)]
-            if self.objection or all(error is None for _, error in outcomes):
+            if self.device_failure or all(error is None for _, error in outcomes):
                 self._reader.show(self._message)
-        if self._reader.listener and not (self.objection or self.change):
+        if self._reader.listener and not (self.device_failure or self.change):
             self._reader.listener.on_device_result(self._reader, self._line, self._message.outcomes)
         return outcomes
 

@@ -39,7 +39,7 @@ def _explain_sandbox(kind: str) -> str | None:
 
 
 #: A device reports each event that may change a call's result with a kind and a text. This maps a kind to the function
-#: that turns the text into a message for the user. `ExactTasks` adds the kinds that need details of the submission.
+#: that turns the text into a message for the user. `ExactRequests` adds the kinds that need details of the submission.
 KINDS: Mapping[str, Explain] = {
     "fact": _facts.REPORTS.get,
     "version": _explain_version,

@@ -10,9 +10,9 @@ from concurrent.futures import Future, InvalidStateError
 from itertools import accumulate, islice
 
 from .._cache._entry import Entry
-from .._calls._exact import ExactTasks
+from .._calls._batch_options import BatchOptions
+from .._calls._exact import ExactRequests
 from .._calls._request import Request, ResultReader
-from .._calls._sending import Sending
 from .._errors import ClusterError
 from .._results._reading import TentativeResult
 from .._support._task import Outcome
@@ -31,7 +31,7 @@ class Attempt(Future[list[Outcome]]):
     """
 
     # These are set by `prepare`.
-    sending: Sending
+    batch_options: BatchOptions
     reader: ResultReader
     #: None again once the input is no longer needed, which frees the arguments.
     request: Request | None = None
@@ -88,16 +88,20 @@ class Attempt(Future[list[Outcome]]):
 
     def prepare_tentative(self, request: Request, *, needs_other_machine: bool) -> None:
         """Like `prepare`, in a hybrid run. Raises `CannotTravel` if the calls must stay local."""
-        assert isinstance(request.factory, ExactTasks)
+        assert isinstance(request.factory, ExactRequests)
         self.is_tentative = True
         may_stop = request.is_batch or request.calls == len(self.tasks)
-        sending = request.sending.for_attempts(needs_other_machine=needs_other_machine, is_divisible=may_stop)
-        self._set_input(*request.factory.prepare_tentative(request._replace(sending=sending), self._entry(request)))
+        batch_options = request.batch_options.for_attempts(
+            needs_other_machine=needs_other_machine, is_divisible=may_stop
+        )
+        self._set_input(
+            *request.factory.prepare_tentative(request._replace(batch_options=batch_options), self._entry(request))
+        )
 
     def _set_input(self, request: Request, reader: ResultReader) -> None:
         self.request = request
         self.reader = reader
-        self.sending = request.sending
+        self.batch_options = request.batch_options
         self.name = request.name
         self.is_batch = request.is_batch
 

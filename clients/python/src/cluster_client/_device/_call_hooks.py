@@ -1,4 +1,4 @@
-"""The interface of the modules that act around the calls of a `ClusterExecutor`. `_runner._CONCERNS` lists them."""
+"""The interface of the modules that act around the calls of a `ClusterExecutor`. `_runner._HOOKS` lists them."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ class Item:
         self.drops_definitions = self.drops_initializer = False
 
 
-class Concern:
+class CallHooks:
     """Hooks, of which a subclass overrides those that it needs. The `end` hooks run in reverse order."""
 
     def begin_item(self, item: Item) -> None:

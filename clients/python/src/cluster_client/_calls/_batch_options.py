@@ -94,7 +94,7 @@ class MapProgress:
 
 
 @dataclass(frozen=True, eq=False)
-class Sending:
+class BatchOptions:
     """The options of a group of tasks that may be batched into the same server job.
 
     Each `map` has its own instance, and all `submit` calls of a client share one.
@@ -120,7 +120,7 @@ class Sending:
     progress: MapProgress = field(default_factory=MapProgress)
     #: The blobs of those `files` that were given as bytes. Copies share them, so that each is hashed once.
     _fixed: dict[str, Blob] = field(default_factory=dict)
-    _for_attempts: dict[tuple[bool, bool], Sending] = field(default_factory=dict, init=False)
+    _for_attempts: dict[tuple[bool, bool], BatchOptions] = field(default_factory=dict, init=False)
 
     def __post_init__(self) -> None:
         for name, content in self.options.files.items():
@@ -131,7 +131,7 @@ class Sending:
     def is_private(self) -> bool:
         return is_private(self.options.fields)
 
-    def for_attempts(self, *, needs_other_machine: bool, is_divisible: bool) -> Sending:
+    def for_attempts(self, *, needs_other_machine: bool, is_divisible: bool) -> BatchOptions:
         """Returns the variant for a hybrid run's attempts, in which devices report state.
 
         `is_divisible` means that an attempt may end after any call. Devices that check each other must run the same.
