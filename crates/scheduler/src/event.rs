@@ -289,12 +289,12 @@ pub struct JobOutline {
     /// `RECLAIM_SEC`, because a worker may bring it back with its ticket.
     pub reclaim: bool,
     /// Set for a multi-node job. All fields except the plan then describe only this node's part.
-    pub share: Option<Share>,
+    pub share: Option<NodeShards>,
 }
 
 /// One node's share of a multi-node job.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Share {
+pub struct NodeShards {
     /// Incomplete shards that this node owns.
     pub open: RangeSetBlaze<u64>,
     /// Number of shards that this node completed.

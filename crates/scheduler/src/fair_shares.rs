@@ -11,7 +11,7 @@ use std::collections::VecDeque;
 use shared::ids::JobId;
 
 use crate::event::Owner;
-use crate::pending_shards::{Holder, Turn};
+use crate::pending_shards::{Holder, TimeSlice};
 
 /// A waiting time that does not end.
 pub(crate) const NEVER: u64 = u64::MAX;
@@ -25,10 +25,10 @@ const MAX_MISSES: u32 = 8;
 /// The rule for when an attempt may be stopped.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Protection {
-    /// The time until its turn begins, in milliseconds, or [`NEVER`] if it cannot be stopped.
+    /// The time until its time slice begins, in milliseconds, or [`NEVER`] if it cannot be stopped.
     pub(crate) delay_ms: u64,
-    pub(crate) turn: Turn,
-    /// The part of the turn that has passed, in milliseconds.
+    pub(crate) slice: TimeSlice,
+    /// The part of the slice that has passed, in milliseconds.
     pub(crate) run_ms: u64,
 }
 
@@ -43,15 +43,15 @@ impl Protection {
 
     /// Returns the time until the attempt may be stopped for `request`, in milliseconds.
     const fn against(self, request: Request) -> u64 {
-        let turn_ms = self.turn.length_against(request.turn);
+        let slice_ms = self.slice.length_against(request.slice);
         self.delay_ms
-            .saturating_add(turn_ms.saturating_sub(self.run_ms))
+            .saturating_add(slice_ms.saturating_sub(self.run_ms))
     }
 }
 
 /// A running attempt.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Occupant {
+pub(crate) struct RunningAttempt {
     pub(crate) holder: Holder,
     pub(crate) job: JobId,
     /// The work that is lost if it is stopped, in milliseconds.
@@ -64,18 +64,18 @@ pub(crate) struct Occupant {
 pub(crate) struct Request {
     pub(crate) job: JobId,
     pub(crate) slots: u64,
-    /// The turn of its next shard.
-    pub(crate) turn: Turn,
+    /// The time slice of its next shard.
+    pub(crate) slice: TimeSlice,
 }
 
-/// An owner's slots and needs. Attempts without a share form a party of their own, with a weight of 0.
+/// An owner's slots and needs. Attempts without a share have an entry of their own, with a weight of 0.
 #[derive(Debug, Default)]
-pub(crate) struct Party {
+pub(crate) struct OwnerSlots {
     pub(crate) owner: Owner,
     pub(crate) weight: u64,
     pub(crate) slots: u64,
     /// In the order in which they should be stopped.
-    pub(crate) occupants: VecDeque<Occupant>,
+    pub(crate) attempts: VecDeque<RunningAttempt>,
     /// In the order in which they should be served.
     pub(crate) requests: VecDeque<Request>,
     /// The time for which the owner has been below its share, in milliseconds.
@@ -84,7 +84,7 @@ pub(crate) struct Party {
     misses: u32,
 }
 
-impl Party {
+impl OwnerSlots {
     pub(crate) fn new(owner: Owner) -> Self {
         Self {
             owner,
@@ -110,43 +110,43 @@ impl Party {
 /// A slot that should pass to another owner's job.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Transfer {
-    pub(crate) from: Occupant,
+    pub(crate) from: RunningAttempt,
     pub(crate) owner: Owner,
     pub(crate) job: JobId,
     /// The time until the transfer is due, in milliseconds, or [`NEVER`].
     pub(crate) wait_ms: u64,
 }
 
-/// Plans transfers, and changes `parties` as if they had happened. An owner must wait for `patience_ms` before any is
-/// due. `may_replace` says whether a job could run in an occupant's slot.
+/// Plans transfers, and changes `owners` as if they had happened. An owner must wait for `patience_ms` before any is
+/// due. `may_replace` says whether a job could run in an attempt's slot.
 ///
-/// Each party and occupant that is examined uses up one unit of `budget`. The plan is incomplete if none is left.
+/// Each owner and attempt that is examined uses up one unit of `budget`. The plan is incomplete if none is left.
 pub(crate) fn plan(
-    parties: &mut [Party],
+    owners: &mut [OwnerSlots],
     patience_ms: u64,
     budget: &mut usize,
-    may_replace: impl Fn(JobId, &Occupant) -> bool,
+    may_replace: impl Fn(JobId, &RunningAttempt) -> bool,
 ) -> Vec<Transfer> {
     let mut transfers = Vec::new();
     while *budget > 0
-        && let Some(taker) = neediest(parties)
+        && let Some(taker) = neediest(owners)
     {
-        *budget = budget.saturating_sub(parties.len());
-        let request = parties[taker].requests[0];
-        let is_suitable = |occupant: &Occupant| {
+        *budget = budget.saturating_sub(owners.len());
+        let request = owners[taker].requests[0];
+        let is_suitable = |running: &RunningAttempt| {
             *budget = budget.saturating_sub(1);
-            may_replace(request.job, occupant)
+            may_replace(request.job, running)
         };
-        let Some((giver, position)) = choose(parties, taker, request, is_suitable) else {
-            give_up_request(&mut parties[taker]);
+        let Some((giver, position)) = choose(owners, taker, request, is_suitable) else {
+            give_up_request(&mut owners[taker]);
             continue;
         };
-        let giver = &mut parties[giver];
-        let from = giver.occupants.remove(position).expect("just chosen");
+        let giver = &mut owners[giver];
+        let from = giver.attempts.remove(position).expect("just chosen");
         giver.slots -= 1;
         giver.has_given = true;
 
-        let taker = &mut parties[taker];
+        let taker = &mut owners[taker];
         let due_ms = match patience_ms {
             NEVER => NEVER,
             _ => patience_ms.saturating_sub(taker.waited_ms),
@@ -163,62 +163,62 @@ pub(crate) fn plan(
     transfers
 }
 
-fn neediest(parties: &[Party]) -> Option<usize> {
-    let ranks = parties.iter().enumerate().filter_map(|(index, party)| {
-        let turn_ms = party.requests.front()?.turn.length_ms;
-        Some((party.level(), turn_ms, Reverse(party.waited_ms), index))
+fn neediest(owners: &[OwnerSlots]) -> Option<usize> {
+    let ranks = owners.iter().enumerate().filter_map(|(index, usage)| {
+        let slice_ms = usage.requests.front()?.slice.length_ms;
+        Some((usage.level(), slice_ms, Reverse(usage.waited_ms), index))
     });
     ranks.min().map(|(.., index)| index)
 }
 
-/// Returns the party that gives a slot for `request`, and the position of its occupant.
+/// Returns the owner that gives a slot for `request`, and the position of its attempt.
 fn choose(
-    parties: &[Party],
+    owners: &[OwnerSlots],
     taker: usize,
     request: Request,
-    mut is_suitable: impl FnMut(&Occupant) -> bool,
+    mut is_suitable: impl FnMut(&RunningAttempt) -> bool,
 ) -> Option<(usize, usize)> {
-    let taker = &parties[taker];
-    let givers = parties.iter().enumerate();
+    let taker = &owners[taker];
+    let givers = owners.iter().enumerate();
     let givers = givers.filter(|(_, giver)| taker.may_take_from(giver));
     let offers = givers.filter_map(|(index, giver)| {
-        let position = giver.occupants.iter().position(&mut is_suitable)?;
-        let occupant = giver.occupants[position];
-        let wait_ms = occupant.protection.against(request);
+        let position = giver.attempts.iter().position(&mut is_suitable)?;
+        let running = giver.attempts[position];
+        let wait_ms = running.protection.against(request);
         // An owner without any slot takes the first that it can get. Others wait for the owner that has the most.
         let is_urgent = taker.has_none() || wait_ms == NEVER;
         let urgent_ms = if is_urgent { wait_ms } else { 0 };
-        let rank = (urgent_ms, Reverse(giver.level()), wait_ms, occupant.loss_ms);
+        let rank = (urgent_ms, Reverse(giver.level()), wait_ms, running.loss_ms);
         Some((rank, (index, position)))
     });
     offers.min().map(|(_, choice)| choice)
 }
 
-fn give_up_request(party: &mut Party) {
-    party.requests.pop_front();
-    party.misses += 1;
-    if party.misses == MAX_MISSES {
-        party.requests.clear();
+fn give_up_request(usage: &mut OwnerSlots) {
+    usage.requests.pop_front();
+    usage.misses += 1;
+    if usage.misses == MAX_MISSES {
+        usage.requests.clear();
     }
 }
 
-/// Gives a slot to the party's first request, whose further needs then wait behind its other requests.
-fn receive(party: &mut Party, transfer: Transfer) {
-    let mut request = party.requests.pop_front().expect("a taker has a request");
+/// Gives a slot to the owner's first request, whose further needs then wait behind its other requests.
+fn receive(usage: &mut OwnerSlots, transfer: Transfer) {
+    let mut request = usage.requests.pop_front().expect("a taker has a request");
     request.slots -= 1;
     if request.slots > 0 {
-        party.requests.push_back(request);
+        usage.requests.push_back(request);
     }
     // Later owners may have to wait for this slot in turn, which tells them for how long.
-    if party.slots == 0 {
-        party.occupants.push_back(Occupant {
+    if usage.slots == 0 {
+        usage.attempts.push_back(RunningAttempt {
             protection: Protection {
                 delay_ms: transfer.wait_ms,
-                turn: request.turn,
+                slice: request.slice,
                 run_ms: 0,
             },
             ..transfer.from
         });
     }
-    party.slots += 1;
+    usage.slots += 1;
 }

@@ -3,15 +3,15 @@
 //! A job has two states: the working one, into which results are folded on arrival, and the committed one,
 //! which is the only one that clients see. The deltas in the `ledger` are the difference.
 //!
-//! See `job/results` for result handling, `job/delta` for building deltas, and `job/share` for multi-node
+//! See `job/results` for result handling, `job/delta` for building deltas, and `job/multi_node` for multi-node
 //! jobs.
 
 mod compatibility;
 mod delta;
 mod disputes;
 mod early_end;
+mod multi_node;
 mod results;
-mod share;
 mod verifiers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,8 +46,8 @@ use crate::trust::Trust;
 use crate::usage::UsageKey;
 use compatibility::Compatibility;
 use delta::Batch;
+use multi_node::MultiNode;
 use results::given_up;
-use share::Shared;
 
 pub(crate) use compatibility::{FAIR_WAIT_MS, REVIEW_MS};
 pub(crate) use results::{Delivery, Reply};
@@ -131,7 +131,7 @@ pub(crate) struct Job {
     /// The highest high-water mark in any delta.
     reserved: u64,
     /// `None` unless the job is multi-node.
-    shared: Option<Box<Shared>>,
+    shared: Option<Box<MultiNode>>,
     /// The next delta releases this node's share.
     is_leaving: bool,
     was_started: bool,
@@ -161,8 +161,8 @@ impl Job {
         let (pending_shards, shared, completed_count, granted) = match &outline.share {
             Some(share) => {
                 let open = u64::try_from(share.open.len()).unwrap_or(u64::MAX);
-                let shared = Box::new(Shared::new(&outline, share));
-                let pending_shards = share::pending_shards(&outline, share);
+                let shared = Box::new(MultiNode::new(&outline, share));
+                let pending_shards = multi_node::pending_shards(&outline, share);
                 (
                     pending_shards,
                     Some(shared),
@@ -335,7 +335,7 @@ impl Job {
                 .map(BlockedReason::Devices);
             // Only the number of other nodes' workers is known, so a multi-node job does not report these reasons.
             let reason = candidates.unfit().unwrap_or(BlockedReason::NoWorkers);
-            devices.or((!self.is_shared()).then_some(reason))
+            devices.or((!self.is_multi_node()).then_some(reason))
         } else if self.pending_shards.has_queued_opinions() {
             Some(BlockedReason::Browser)
         } else if !candidates.has_other(&[]) {
@@ -572,7 +572,7 @@ impl Job {
     /// Ends a job whose shards are all completed but whose end was not stored.
     pub(crate) fn end_if_complete(&mut self) {
         let is_whole = self.completed_count == self.plan.total_shards();
-        if is_whole && !self.is_ending && self.reducer.is_some() && !self.is_shared() {
+        if is_whole && !self.is_ending && self.reducer.is_some() && !self.is_multi_node() {
             self.end(JobEnd::Reduced);
         }
     }
@@ -704,7 +704,7 @@ impl Job {
         held: &std::collections::BTreeMap<u64, Vec<(Holder, crate::assignment_batch::Slot)>>,
     ) {
         let completed = u128::from(self.completed_count);
-        assert!(self.completed.len() == completed || self.is_shared());
+        assert!(self.completed.len() == completed || self.is_multi_node());
         let is_open = |shard: u64| !self.completed.contains(shard);
         let open = held
             .iter()

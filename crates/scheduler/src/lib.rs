@@ -47,8 +47,8 @@ pub use config::SchedulerConfig;
 pub use event::{
     BlockedReason, Claim, Command, Contribution, Delta, DeviceIdentity, Effect, Ending,
     Environment, Event, Granted, HeldShard, JobAssignment, JobEnd, JobKind, JobOutline,
-    JobProgress, JobView, Network, Owner, Profile, QuotaExceeded, RemoteState, RunningShard,
-    ShardResults, ShardVotes, Share, SpareSlots, WorkerStatus, WorkerView,
+    JobProgress, JobView, Network, NodeShards, Owner, Profile, QuotaExceeded, RemoteState,
+    RunningShard, ShardResults, ShardVotes, SpareSlots, WorkerStatus, WorkerView,
 };
 pub use group::Group;
 pub use resources::Resources;

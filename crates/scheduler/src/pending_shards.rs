@@ -11,8 +11,8 @@ mod retries;
 mod searches;
 mod second_opinions;
 mod suspects;
+mod time_slices;
 mod tracked;
-mod turns;
 mod votes;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -30,8 +30,8 @@ use tracked::Tracked;
 
 pub(crate) use copies::Takeover;
 pub(crate) use restarts::Claim;
+pub(crate) use time_slices::TimeSlice;
 pub(crate) use tracked::{KeptFailure, Lost, MemoryRecord};
-pub(crate) use turns::Turn;
 
 /// Once this many failed shards wait for retry, no new shards are assigned, so that one broken device cannot
 /// fail its way through the whole job.
@@ -86,8 +86,8 @@ pub(crate) struct PendingShards {
     blamed: BTreeSet<(WorkerId, u64)>,
     /// Tracked shards whose last holder is a speculative copy.
     copies: BTreeMap<u64, Takeover>,
-    /// The turns of the tracked shards that were preempted.
-    turns: BTreeMap<u64, Turn>,
+    /// The time slices of the tracked shards that were preempted.
+    time_slices: BTreeMap<u64, TimeSlice>,
     in_flight: u64,
     /// The shard of a search's hit, or else `u64::MAX`.
     last_needed: u64,
@@ -114,7 +114,7 @@ impl PendingShards {
             tracked: BTreeMap::new(),
             blamed: BTreeSet::new(),
             copies: BTreeMap::new(),
-            turns: BTreeMap::new(),
+            time_slices: BTreeMap::new(),
             in_flight: 0,
             last_needed: u64::MAX,
             dropped: 0,
@@ -323,7 +323,7 @@ impl PendingShards {
             return Vec::new();
         };
         self.copies.remove(&shard);
-        self.turns.remove(&shard);
+        self.time_slices.remove(&shard);
         for worker in entry.lost_on() {
             self.blamed.remove(&(worker.clone(), shard));
         }
@@ -427,7 +427,7 @@ impl PendingShards {
             assert!(holders.iter().all(|(_, slot)| slot.is_tracked));
         }
         assert_eq!(self.in_flight, with_workers);
-        assert!(self.turns.keys().all(|shard| self.is_open(*shard)));
+        assert!(self.time_slices.keys().all(|shard| self.is_open(*shard)));
         for (shard, entry) in &self.tracked {
             let is_queued = self.requeued.contains(*shard)
                 || self.awaiting_opinions.contains(shard)

@@ -5,6 +5,7 @@
 
 mod balance;
 mod changes;
+mod checkpoints;
 mod commits;
 mod copies;
 mod dispatch;
@@ -16,8 +17,8 @@ mod hold_limit;
 mod invariants;
 mod leases;
 mod lending;
-mod long_shards;
 mod membership;
+mod multi_node;
 mod preemption;
 mod queues;
 mod reports;
@@ -25,7 +26,6 @@ mod results;
 mod reviews;
 mod runs;
 mod searches;
-mod shares;
 mod silence;
 mod suspects;
 mod switching;
@@ -62,7 +62,7 @@ use membership::SessionEnd;
 use preemption::Preemption;
 use queues::Queues;
 
-pub use long_shards::CheckpointAccess;
+pub use checkpoints::CheckpointAccess;
 pub use runs::Demand;
 
 /// A deadline missed by more than this means that the process was stalled, in milliseconds.

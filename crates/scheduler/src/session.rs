@@ -44,7 +44,7 @@ pub(crate) const FULL: u64 = 1_000_000;
 
 /// A session's state for one job.
 #[derive(Debug, Default)]
-pub(crate) struct Share {
+pub(crate) struct WorkerJobState {
     /// The job's owner.
     pub(crate) owner: Owner,
     /// The job's environment, if its start is costly.
@@ -64,7 +64,7 @@ pub(crate) struct Share {
     pub(crate) unproductive_since: Option<Millis>,
 }
 
-impl Share {
+impl WorkerJobState {
     /// Returns the part of the worker's capacity that the job takes, in millionths.
     fn fill(&self) -> u64 {
         u64::from(self.held) * FULL / u64::from(self.capacity.max(1))
@@ -156,11 +156,11 @@ pub(crate) struct Session {
     /// Other workers would finish the unassigned shards sooner, so this one is not offered any for a while.
     pub(crate) is_resting: bool,
     /// Several owners have jobs, and all its attempts have run for `preempt_after_ms`. Nothing is queued behind them.
-    pub(crate) is_clogged: bool,
+    pub(crate) runs_only_long_attempts: bool,
     /// The latest assignment is a suspect shard, which must run alone.
     pub(crate) is_alone: bool,
     pub(crate) batches: BTreeMap<Nonce, AssignmentBatch>,
-    pub(crate) shares: BTreeMap<JobId, Share>,
+    pub(crate) jobs: BTreeMap<JobId, WorkerJobState>,
     pub(crate) unproved: Unproved,
     pub(crate) latency: Latency,
     pub(crate) pace: Pace,
@@ -212,10 +212,10 @@ impl Session {
             is_clearing: false,
             is_draining: false,
             is_resting: false,
-            is_clogged: false,
+            runs_only_long_attempts: false,
             is_alone: false,
             batches: BTreeMap::new(),
-            shares: BTreeMap::new(),
+            jobs: BTreeMap::new(),
             unproved: Unproved::default(),
             latency: Latency::default(),
             pace: Pace::default(),
@@ -283,11 +283,11 @@ impl Session {
 
     /// Whether it holds an attempt of the job.
     pub(crate) fn holds(&self, job: JobId) -> bool {
-        self.shares.get(&job).is_some_and(|share| share.held > 0)
+        self.jobs.get(&job).is_some_and(|state| state.held > 0)
     }
 
     pub(crate) fn uses_gpu(&self) -> bool {
-        self.shares.values().any(|it| it.needs_gpu && it.held > 0)
+        self.jobs.values().any(|it| it.needs_gpu && it.held > 0)
     }
 
     /// The job and shard of an attempt that it holds.
@@ -311,23 +311,23 @@ impl Session {
 
     /// For each job whose attempts wait for a costly start: its environment, and their number.
     pub(crate) fn starting(&self) -> impl Iterator<Item = (Environment, u32)> {
-        let held = self.shares.values().filter(|share| share.held > 0);
-        held.filter_map(|share| Some((share.environment?, share.held)))
+        let held = self.jobs.values().filter(|state| state.held > 0);
+        held.filter_map(|state| Some((state.environment?, state.held)))
             .filter(|(environment, _)| self.status.lacks(*environment))
     }
 
     /// Forgets a job that has ended, and the primary environment if no other job of the session uses it.
-    pub(crate) fn remove_share(&mut self, job: JobId) {
-        self.shares.remove(&job);
-        let mut shares = self.shares.values();
+    pub(crate) fn remove_job(&mut self, job: JobId) {
+        self.jobs.remove(&job);
+        let mut jobs = self.jobs.values();
         self.primary
-            .take_if(|primary| shares.all(|it| it.environment != Some(primary.environment)));
+            .take_if(|primary| jobs.all(|it| it.environment != Some(primary.environment)));
     }
 
     /// Returns the job of which the worker holds the most attempts.
     pub(crate) fn main_job(&self) -> Option<JobId> {
-        let held = self.shares.iter().filter(|(_, share)| share.held > 0);
-        held.max_by_key(|(_, share)| share.held)
+        let held = self.jobs.iter().filter(|(_, state)| state.held > 0);
+        held.max_by_key(|(_, state)| state.held)
             .map(|(job, _)| *job)
     }
 
@@ -379,19 +379,19 @@ impl Session {
             && !self.is_reserved()
             && self.remaining_credit() > 0
             && !self.is_idle()
-            && !self.is_clogged
+            && !self.runs_only_long_attempts
             && 2 * self.fill() <= FULL
     }
 
     /// Returns the number of slots that have not returned a result of the job yet, at least.
     pub(crate) fn cold_slots(&self, job: JobId) -> u64 {
-        let results = self.shares.get(&job).map_or(0, |it| it.results);
+        let results = self.jobs.get(&job).map_or(0, |it| it.results);
         u64::from(self.slots).saturating_sub(results)
     }
 
     /// Whether the worker has returned a result of the job, and is still there.
     pub(crate) fn is_proven(&self, job: JobId) -> bool {
-        let has_results = self.shares.get(&job).is_some_and(|it| it.results > 0);
+        let has_results = self.jobs.get(&job).is_some_and(|it| it.results > 0);
         has_results && self.is_connected && self.silence.is_none()
     }
 
@@ -405,18 +405,18 @@ impl Session {
 
     /// Returns the part of the worker's capacity that all its jobs take, in millionths.
     pub(crate) fn fill(&self) -> u64 {
-        self.shares.values().map(Share::fill).sum()
+        self.jobs.values().map(WorkerJobState::fill).sum()
     }
 
     /// The slots that each of its jobs occupies, in millionths, with the job's owner.
     pub(crate) fn loads(&self) -> impl Iterator<Item = (Owner, u64)> {
-        let held = self.shares.values().filter(|share| share.held > 0);
+        let held = self.jobs.values().filter(|state| state.held > 0);
         let slots = u64::from(self.slots);
-        held.map(move |share| {
-            let all = FULL * slots.min(share.held.into());
+        held.map(move |state| {
+            let all = FULL * slots.min(state.held.into());
             // Before the first result each attempt may be a long one.
-            let known = share.speed.shard_us().map(|_| share.fill() * slots);
-            (share.owner, known.map_or(all, |it| it.min(all)))
+            let known = state.speed.shard_us().map(|_| state.fill() * slots);
+            (state.owner, known.map_or(all, |it| it.min(all)))
         })
     }
 
@@ -429,7 +429,7 @@ impl Session {
             if matches!(slot.state, SlotState::Held { .. })
                 && let Some((job, _)) = batch.segment(index)
             {
-                self.shares.entry(job).or_default().held += 1;
+                self.jobs.entry(job).or_default().held += 1;
             }
         }
         self.held += batch.held();
@@ -446,7 +446,7 @@ impl Session {
         Some(batch)
     }
 
-    /// Puts a batch back, or closes it if it is finished. The caller must have updated `Share::held`.
+    /// Puts a batch back, or closes it if it is finished. The caller must have updated `WorkerJobState::held`.
     pub(crate) fn put_batch(&mut self, nonce: Nonce, batch: AssignmentBatch) {
         if batch.is_over() {
             self.close(nonce, &batch);
@@ -466,8 +466,8 @@ impl Session {
             let before = batch.held();
             batch.set(attempt.index, state);
             if batch.held() != before {
-                let share = self.shares.entry(job).or_default();
-                share.held = share.held + batch.held() - before;
+                let state = self.jobs.entry(job).or_default();
+                state.held = state.held + batch.held() - before;
             }
         }
         self.put_batch(attempt.nonce, batch);

@@ -1,7 +1,7 @@
 //! Jobs: the submitted spec, and the accumulated deltas from the scheduler.
 
 use range_set_blaze::RangeSetBlaze;
-use scheduler::{Delta, Ending, Granted, Share};
+use scheduler::{Delta, Ending, Granted, NodeShards};
 use shared::api::{Checked, TaskBrief};
 use shared::browser::Incompatibility;
 use shared::ids::{JobId, ShardIndex};
@@ -188,7 +188,7 @@ pub struct OwnPart {
     /// Completed shards that failed.
     pub failed_shards: u64,
     pub reducer_state: Option<ReducerState>,
-    pub share: Share,
+    pub share: NodeShards,
 }
 
 /// Counts of ended jobs, and the most recent ones.

@@ -1,6 +1,6 @@
 //! A stored job on its way to the scheduler.
 
-use scheduler::{Environment, JobKind, JobOutline, Owner, RemoteState, Share};
+use scheduler::{Environment, JobKind, JobOutline, NodeShards, Owner, RemoteState};
 use shared::api::Language;
 use shared::ids::JobId;
 use shared::job::{JobSpec, Program, environment_id};
@@ -42,7 +42,7 @@ impl ReadyJob {
     pub(crate) fn submitted(job: NewJob, is_shared: bool) -> Self {
         let total = job.spec.plan().total_shards();
         let mark = job.high_water.min(total);
-        let share = is_shared.then(|| Share {
+        let share = is_shared.then(|| NodeShards {
             open: shards_between(0, mark),
             completed: 0,
             elsewhere: RemoteState {
@@ -75,7 +75,7 @@ impl ReadyJob {
             seq: progress.seq,
             failed_shards: progress.failed_shards,
             reducer_state: progress.reducer_state,
-            share: Share::default(),
+            share: NodeShards::default(),
         };
         let is_shared = own.is_some();
         let done = own.unwrap_or(all);

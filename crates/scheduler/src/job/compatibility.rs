@@ -192,7 +192,7 @@ impl Job {
     /// Whether another node has a newer browser than any here. Shards move only that way, so none goes in circles. A job
     /// with requirements stays, because that browser's device may not meet them.
     fn has_newer_node(&self, active: &Active) -> bool {
-        self.is_shared()
+        self.is_multi_node()
             && !self.exclusions.required_for_checks().is_demanding()
             && generation(active.remote_browser) > generation(active.newest_browser())
     }

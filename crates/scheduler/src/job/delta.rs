@@ -67,7 +67,7 @@ impl Job {
         }
         let is_raised = self.raise_reserve(block);
         let seq = self.ledger.next_seq();
-        let claim = self.is_shared().then(|| self.ask(slots, block, seq));
+        let claim = self.is_multi_node().then(|| self.ask(slots, block, seq));
         let batch = std::mem::take(&mut self.batch);
         let shared = self.shared.as_mut();
         let has_unpublished_stats =
@@ -158,7 +158,7 @@ impl Job {
         let total = self.plan.total_shards();
         let ahead = self.pending_shards.fresh() + self.reserved.saturating_sub(self.granted);
         let is_enough = self.reserved >= total || self.hit().is_some();
-        if self.is_ending || is_enough || ahead > block / 2 || self.is_shared() {
+        if self.is_ending || is_enough || ahead > block / 2 || self.is_multi_node() {
             return false;
         }
         self.reserved = self.reserved.saturating_add(block).min(total);

@@ -34,7 +34,10 @@ impl Job {
 
     /// Ends a search once all shards before its hit are completed. With several nodes, only the store knows that.
     pub(super) fn end_if_found(&mut self) {
-        if let Some(hit) = self.hit().filter(|_| !self.is_ending && !self.is_shared()) {
+        if let Some(hit) = self
+            .hit()
+            .filter(|_| !self.is_ending && !self.is_multi_node())
+        {
             let in_batch = self.batch.completed.iter().filter(|it| **it < hit).count();
             if (below(hit) - &self.completed).len() == in_batch as u128 {
                 self.end(JobEnd::Reduced);

@@ -17,8 +17,8 @@ use super::jobs::{Nature, Spec};
 use super::rng::Rng;
 use crate::{
     Claim, Command, Delta, DeviceIdentity, Effect, Ending, Event, Granted, Group, JobAssignment,
-    JobEnd, JobOutline, JobProgress, Network, Owner, Profile, RemoteState, Scheduler,
-    SchedulerConfig, Share,
+    JobEnd, JobOutline, JobProgress, Network, NodeShards, Owner, Profile, RemoteState, Scheduler,
+    SchedulerConfig,
 };
 
 /// Interval at which a node polls the store, in milliseconds.
@@ -547,7 +547,7 @@ impl Row {
             high_water: self.spec.shards,
             is_paused: self.is_paused,
             reclaim,
-            share: Some(Share {
+            share: Some(NodeShards {
                 open: own.open.clone(),
                 completed: own.completed,
                 elsewhere: self.elsewhere(number, true),

@@ -99,7 +99,7 @@ impl PendingShards {
         if is_plain {
             self.unqueue(shard);
             self.tracked.remove(&shard);
-            self.turns.remove(&shard);
+            self.time_slices.remove(&shard);
         }
         is_plain
     }

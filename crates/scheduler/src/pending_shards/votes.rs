@@ -106,7 +106,7 @@ impl PendingShards {
         let shards = self.awaiting_votes.take(most, goes, |_| true);
         for shard in &shards {
             self.tracked.remove(shard);
-            self.turns.remove(shard);
+            self.time_slices.remove(shard);
         }
         shards
     }

@@ -279,7 +279,7 @@ impl Scheduler {
     fn has_capacity(&self, taker: &Taker, job: &Job, takeover: Takeover, finish_ms: f64) -> bool {
         let session = &self.sessions[&taker.id];
         let taken = taker.shards.len() as u32;
-        let held = session.shares.get(&job.id).map_or(0, |it| it.held);
+        let held = session.jobs.get(&job.id).map_or(0, |it| it.held);
         let may_queue = takeover == Takeover::Move && finish_ms <= BATCH_TARGET_MS as f64;
         let is_compatible = |(_, first, _): &(Holder, Outlook, Takeover)| {
             first.run.job == job.id && !job.pending_shards.is_suspect(first.run.slot.shard)

@@ -175,7 +175,7 @@ impl Scheduler {
             }
             session.put_batch(nonce, batch);
         }
-        session.remove_share(job);
+        session.remove_job(job);
         for attempt in held {
             self.revoke(Holder {
                 session: id,

@@ -178,12 +178,12 @@ impl Scheduler {
             session.is_alone = false;
             session.jobs_round = JobsRound::default();
             for (assignment, capacity) in filling.jobs.iter().zip(filling.capacities) {
-                let share = session.shares.entry(assignment.job).or_default();
-                share.capacity = capacity;
+                let state = session.jobs.entry(assignment.job).or_default();
+                state.capacity = capacity;
                 let job = &self.jobs[&assignment.job];
-                share.owner = job.owner;
-                share.needs_gpu = job.needs_gpu();
-                share.environment = job.costly_environment();
+                state.owner = job.owner;
+                state.needs_gpu = job.needs_gpu();
+                state.environment = job.costly_environment();
             }
         }
         self.watch_leases(id);

@@ -86,8 +86,8 @@ pub(super) fn capacity(session: &Session, job: &Job, trust: &Trust) -> u32 {
     match job.kind {
         JobKind::Add => ADD_CAPACITY,
         JobKind::RunJs | JobKind::Program => {
-            let share = session.shares.get(&job.id);
-            let own_us = share.and_then(|share| share.speed.shard_us());
+            let state = session.jobs.get(&job.id);
+            let own_us = state.and_then(|state| state.speed.shard_us());
             let target_us = session.latency.target_us();
             speed::capacity(session.slots, target_us, own_us, job.speed.shard_us())
                 .min(job.max_held.max(session.slots))
@@ -97,10 +97,7 @@ pub(super) fn capacity(session: &Session, job: &Job, trust: &Trust) -> u32 {
 
 /// See [`speed::guided`].
 fn guided(session: &Session, job: &Job, remaining: u64, all_slots: u64) -> u32 {
-    let own_us = session
-        .shares
-        .get(&job.id)
-        .and_then(|it| it.speed.shard_us());
+    let own_us = session.jobs.get(&job.id).and_then(|it| it.speed.shard_us());
     speed::guided(
         (remaining, job.pending_shards.in_flight()),
         (session.slots, all_slots),
@@ -117,12 +114,12 @@ pub(super) fn wanted(
     filling: &Filling,
     (all_slots, run_ms): (u64, f64),
 ) -> u32 {
-    let share = session.shares.get(&job.id);
+    let state = session.jobs.get(&job.id);
     if job.excludes(session) || (job.needs_gpu() && (filling.uses_gpu || session.uses_gpu())) {
         return 0;
     }
     let added = filling.batch.len();
-    let held = share.map_or(0, |share| share.held);
+    let held = state.map_or(0, |state| state.held);
     let remaining = job.pending_shards.remaining();
     let has_two_rounds = remaining + job.pending_shards.in_flight() >= 2 * all_slots;
     // In a cross-checked job, each result that arrives after the last assignment costs a check of its own.

@@ -93,7 +93,7 @@ impl Scheduler {
         let Some(session) = self.sessions.get(&id) else {
             return;
         };
-        for job in session.shares.keys() {
+        for job in session.jobs.keys() {
             if let Some(job) = self.jobs.get_mut_unmarked(*job) {
                 job.migrated.forget_session(id, goes_on);
             }

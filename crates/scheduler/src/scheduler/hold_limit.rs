@@ -45,8 +45,8 @@ impl HoldLimit {
 impl Scheduler {
     pub(super) fn hold_limit(&self, session: &Session, job: &Job) -> HoldLimit {
         let workload = self.model.workload(job.environment);
-        let share = session.shares.get(&job.id);
-        let held = share.map_or(0, |share| u64::from(share.held));
+        let state = session.jobs.get(&job.id);
+        let held = state.map_or(0, |state| u64::from(state.held));
         let run_ms = if workload.is_measured() {
             self.model.typical_ms(job.environment)
         } else if held < job.pending_shards.in_flight() {
@@ -61,7 +61,7 @@ impl Scheduler {
         let limit_ms = SLACK_MS as f64 + FACTOR * (job.start.ms() as f64 + run_ms);
         HoldLimit {
             limit_ms: limit_ms.max(workload.backoff_ms()),
-            unproductive_since: share.and_then(|share| share.unproductive_since),
+            unproductive_since: state.and_then(|state| state.unproductive_since),
         }
     }
 

@@ -20,8 +20,11 @@ impl Scheduler {
             session.check_counts();
             let is_watched = self.timers.is_set(Timer::Lease(*id));
             assert!(is_watched || session.held() == 0, "leases are watched");
-            for job in session.shares.keys() {
-                assert!(self.jobs[job].members.contains(id), "shares have members");
+            for job in session.jobs.keys() {
+                assert!(
+                    self.jobs[job].members.contains(id),
+                    "a job knows its members"
+                );
             }
         }
         assert_eq!(self.workers.len(), self.sessions.len());
@@ -32,7 +35,7 @@ impl Scheduler {
             let none = BTreeMap::new();
             let held = held.get(id).unwrap_or(&none);
             for session in &job.members {
-                assert!(self.sessions[session].shares.contains_key(id));
+                assert!(self.sessions[session].jobs.contains_key(id));
             }
             if !job.is_ending() {
                 job.check(held);
@@ -57,7 +60,7 @@ impl Scheduler {
         assert_eq!(self.uncommitted.bytes(), 0);
         for session in self.sessions.values() {
             assert!(session.batches.is_empty(), "{:?}", session.batches);
-            assert!(session.shares.is_empty());
+            assert!(session.jobs.is_empty());
             assert_eq!(session.held(), 0);
         }
     }
@@ -157,10 +160,10 @@ impl Session {
             }
         }
         assert_eq!((self.held(), self.taken()), (held, taken));
-        for (job, share) in &self.shares {
-            assert_eq!(share.held, by_job.remove(job).unwrap_or(0));
+        for (job, state) in &self.jobs {
+            assert_eq!(state.held, by_job.remove(job).unwrap_or(0));
         }
-        assert!(by_job.is_empty(), "every held attempt has a share");
+        assert!(by_job.is_empty(), "every held attempt has a job state");
         assert!(self.fill() <= 1 << 40 && FULL > 0);
     }
 }

@@ -44,7 +44,7 @@ impl Scheduler {
             return;
         };
         let late_ms = |job: &JobId| self.jobs.get(job).and_then(Job::late_ms);
-        let mut held = session.shares.iter().filter(|(_, share)| share.held > 0);
+        let mut held = session.jobs.iter().filter(|(_, state)| state.held > 0);
         if !held.any(|(job, _)| late_ms(job).is_some()) {
             return;
         }
@@ -284,8 +284,8 @@ impl Scheduler {
         let slot = batch.slot(attempt.index).filter(Slot::is_held)?;
         let (job, _) = batch.segment(attempt.index)?;
         batch.track(attempt.index);
-        if let Some(share) = session.shares.get_mut(&job) {
-            share.unproductive_since.get_or_insert(batch.sent);
+        if let Some(state) = session.jobs.get_mut(&job) {
+            state.unproductive_since.get_or_insert(batch.sent);
         }
         session.set_state(attempt, state);
         if let Some(job) = self.jobs.change(job) {
@@ -365,7 +365,7 @@ impl Scheduler {
         let found = self.find(holder).and_then(|(job, slot)| {
             let job = self.jobs.change(job)?;
             (slot.state == SlotState::Taken && !job.is_ending()).then(|| {
-                if job.is_shared() {
+                if job.is_multi_node() {
                     job.pending_shards.withhold(slot.shard);
                 }
                 job.pending_shards.claim(slot.shard, number)

@@ -112,7 +112,7 @@ impl Scheduler {
         };
         session.is_draining = true;
         let running = session.running();
-        let jobs: Vec<JobId> = session.shares.keys().copied().collect();
+        let jobs: Vec<JobId> = session.jobs.keys().copied().collect();
         for job in jobs {
             let verdicts = self.jobs.get_mut_unmarked(job).map(|job| job.let_go(id));
             self.send_dispositions(&verdicts.unwrap_or_default());
@@ -176,7 +176,7 @@ impl Scheduler {
         };
         session.start_next(self.now);
         session.take_stopped(true, self.now, &mut self.slot_uses);
-        for job in session.shares.keys() {
+        for job in session.jobs.keys() {
             if let Some(job) = self.jobs.change(*job) {
                 job.members.remove(&id);
             }

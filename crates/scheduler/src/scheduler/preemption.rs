@@ -1,12 +1,12 @@
 //! Preemption: an owner that has been below its fair share for `preempt_after_ms` gets slots from owners above theirs.
 //!
 //! The fair queue shares out the slots that become free, which is enough while shards are short. So while several
-//! owners have jobs, a periodic review counts their slots (`census`), plans transfers (`crate::fair_shares`), and
+//! owners have jobs, a periodic review counts their slots (`slot_counts`), plans transfers (`crate::fair_shares`), and
 //! carries out those that are due. It also sets each owner's *ceiling*: the number of shards of its
 //! [long jobs](Job::is_long) that workers may hold, unless a slot would otherwise stay idle. Without a ceiling, a
 //! preempted owner would take back each slot as soon as the other owner's shard has finished.
 
-mod census;
+mod slot_counts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,13 +18,13 @@ use super::Scheduler;
 use super::filling::{Filling, capacity};
 use crate::assignment_batch::{AssignmentBatch, attempt};
 use crate::event::{BlockedReason, Owner};
-use crate::fair_shares::{NEVER, Occupant, Transfer, plan};
+use crate::fair_shares::{NEVER, RunningAttempt, Transfer, plan};
 use crate::job::Job;
 use crate::pending_shards::Holder;
 use crate::session::Session;
 use crate::timers::Timer;
 
-use census::Census;
+use slot_counts::SlotCounts;
 
 /// The interval between reviews, in milliseconds.
 const REVIEW_MS: u64 = 500;
@@ -86,27 +86,27 @@ impl Scheduler {
         let is_enforced = is_shared && self.config.preempt_after_ms > 0;
         self.mark_long_jobs(is_enforced);
         self.reposition_changed();
-        self.free_clogged_queues(is_enforced);
+        self.free_blocked_queues(is_enforced);
 
-        let mut census = self.take_census();
+        let mut counts = self.count_slots();
         let budget = BUDGET_PER_LOOK * self.config.looks;
         let mut budget_left = budget;
         let transfers = plan(
-            &mut census.parties,
+            &mut counts.owners,
             self.patience_ms(),
             &mut budget_left,
-            |job, occupant| self.may_replace(job, occupant, &census.queued),
+            |job, running| self.may_replace(job, running, &counts.queued),
         );
         self.preemption.ceilings = match is_enforced {
-            true => census.ceilings(),
+            true => counts.ceilings(),
             false => BTreeMap::new(),
         };
-        self.note_waits(&transfers, &census);
+        self.note_waits(&transfers, &counts);
         if !self.uncommitted.is_too_much(self.now) {
-            self.carry_out(&transfers, &census);
+            self.carry_out(&transfers, &counts);
         }
         if is_shared {
-            let examined = census.examined + budget - budget_left;
+            let examined = counts.examined + budget - budget_left;
             let pause_ms = REVIEW_MS.max((examined / EXAMINED_PER_MS) as u64);
             self.timers.set(Timer::Shares, self.now.plus(pause_ms));
         }
@@ -119,8 +119,8 @@ impl Scheduler {
         }
     }
 
-    /// Returns the shortest turn of a job's shards. It allows those that are known to be long to finish.
-    fn least_turn_ms(&self, job: &Job) -> u64 {
+    /// Returns the shortest time slice of a job's shards. It allows those that are known to be long to finish.
+    fn min_slice_ms(&self, job: &Job) -> u64 {
         let usual_ms = job.shard_ms().unwrap_or(0);
         self.config.preempt_after_ms.max(2 * usual_ms)
     }
@@ -139,9 +139,9 @@ impl Scheduler {
         }
     }
 
-    /// Takes back the shards that are queued on [clogged](Session::is_clogged) workers, so that any slot can get them.
-    fn free_clogged_queues(&mut self, is_enforced: bool) {
-        let is_clogged = |session: &Session| {
+    /// Takes back the shards that are queued behind [long attempts](Session::runs_only_long_attempts), so that any slot can get them.
+    fn free_blocked_queues(&mut self, is_enforced: bool) {
+        let runs_only_long_attempts = |session: &Session| {
             let runs = session.runs(self.now);
             let mut begun = runs.iter().filter(|it| !self.is_held_up(session, **it));
             let is_old = |run_ms: u64| run_ms >= self.config.preempt_after_ms;
@@ -152,17 +152,18 @@ impl Scheduler {
                 && begun.all(|run| is_old(run.run_ms))
         };
         let sessions = self.sessions.iter();
-        let changed = sessions.filter(|(_, it)| it.is_clogged != is_clogged(it));
+        let changed =
+            sessions.filter(|(_, it)| it.runs_only_long_attempts != runs_only_long_attempts(it));
         let changed: Vec<WorkerSessionId> = changed.map(|(id, _)| *id).collect();
         for id in changed {
             let Some(session) = self.sessions.change(id) else {
                 continue;
             };
-            session.is_clogged = !session.is_clogged;
-            if session.is_clogged {
+            session.runs_only_long_attempts = !session.runs_only_long_attempts;
+            if session.runs_only_long_attempts {
                 let queued: Vec<_> = session.waiting().map(|run| run.attempt).collect();
                 for attempt in queued {
-                    self.take_back_freely(Holder {
+                    self.revoke_without_penalty(Holder {
                         session: id,
                         attempt,
                     });
@@ -172,12 +173,17 @@ impl Scheduler {
         self.reposition_changed();
     }
 
-    /// Whether a job would get the slot of `occupant` if that were stopped.
-    fn may_replace(&self, id: JobId, occupant: &Occupant, queued: &census::Queued) -> bool {
-        let session_id = occupant.holder.session;
+    /// Whether a job would get the slot of `running` if that were stopped.
+    fn may_replace(
+        &self,
+        id: JobId,
+        running: &RunningAttempt,
+        queued: &slot_counts::Queued,
+    ) -> bool {
+        let session_id = running.holder.session;
         let (session, job) = (&self.sessions[&session_id], &self.jobs[&id]);
         let lacks_gpu = job.needs_gpu() && session.uses_gpu() && !session.holds(id);
-        if job.excludes(session) || (lacks_gpu && !self.jobs[&occupant.job].needs_gpu()) {
+        if job.excludes(session) || (lacks_gpu && !self.jobs[&running.job].needs_gpu()) {
             return false;
         }
         let candidates = job.candidates(&self.queues.active);
@@ -196,7 +202,7 @@ impl Scheduler {
         if !has_credit {
             return 0;
         }
-        let held = session.shares.get(&job.id).map_or(0, |it| it.held);
+        let held = session.jobs.get(&job.id).map_or(0, |it| it.held);
         let room = capacity(session, job, &self.trust).saturating_sub(held);
         room.min(job.allowance(session, &self.trust))
     }
@@ -209,7 +215,7 @@ impl Scheduler {
     }
 
     /// Updates since when each owner is below its share, and tells the jobs without a slot when they will get one.
-    fn note_waits(&mut self, transfers: &[Transfer], census: &Census) {
+    fn note_waits(&mut self, transfers: &[Transfer], counts: &SlotCounts) {
         let mut waits: BTreeMap<Owner, u64> = BTreeMap::new();
         for transfer in transfers {
             let wait_ms = waits.entry(transfer.owner).or_insert(NEVER);
@@ -226,7 +232,7 @@ impl Scheduler {
                 Some(_) => self.config.preempt_after_ms.max(FIRST_REPORT_MS),
                 None => FIRST_REPORT_MS,
             };
-            let is_waiting = census.without_slot.contains(&job.id)
+            let is_waiting = counts.without_slot.contains(&job.id)
                 && self.now.since(job.advanced_at) >= report_ms;
             let wait_ms = *waits.get(&job.owner).filter(|_| is_waiting)?;
             let seconds = (wait_ms != NEVER).then(|| rounded_up(wait_ms));
@@ -243,7 +249,7 @@ impl Scheduler {
         }
     }
 
-    fn carry_out(&mut self, transfers: &[Transfer], census: &Census) {
+    fn carry_out(&mut self, transfers: &[Transfer], counts: &SlotCounts) {
         let mut due: BTreeMap<WorkerSessionId, BTreeMap<JobId, Vec<Holder>>> = BTreeMap::new();
         for transfer in transfers.iter().filter(|it| it.wait_ms == 0) {
             let holder = transfer.from.holder;
@@ -258,17 +264,17 @@ impl Scheduler {
             let ahead = session.waiting().chain(held_up);
             let ahead = ahead.filter(|run| !takers.contains_key(&run.job));
             for attempt in Vec::from_iter(ahead.map(|run| run.attempt)) {
-                self.take_back_freely(Holder {
+                self.revoke_without_penalty(Holder {
                     session: id,
                     attempt,
                 });
             }
-            for (job, occupants) in takers {
-                let queued = census.queued.get(&(id, job)).copied().unwrap_or(0) as usize;
+            for (job, attempts) in takers {
+                let queued = counts.queued.get(&(id, job)).copied().unwrap_or(0) as usize;
                 let filled =
-                    queued + self.assign_now(id, job, occupants.len().saturating_sub(queued));
+                    queued + self.assign_now(id, job, attempts.len().saturating_sub(queued));
                 let is_cleared = filled == 0 && self.may_clear_for(id, &self.jobs[&job]);
-                for holder in occupants.into_iter().take(filled.max(is_cleared.into())) {
+                for holder in attempts.into_iter().take(filled.max(is_cleared.into())) {
                     self.preempt(holder);
                 }
                 if is_cleared && self.sessions[&id].is_free() {
@@ -313,7 +319,7 @@ impl Scheduler {
         let Some(run) = runs.find(|it| it.attempt == holder.attempt) else {
             return;
         };
-        let least_ms = self.least_turn_ms(&self.jobs[&run.job]);
+        let least_ms = self.min_slice_ms(&self.jobs[&run.job]);
         let start_ms = self.jobs[&run.job].start.ms();
         if let Some(session) = self.sessions.change(holder.session) {
             session.note_preempted(holder.attempt);
@@ -330,7 +336,7 @@ impl Scheduler {
             shards.note_preempted(slot.shard, run.run_ms, least_ms);
             job.is_long = true;
         }
-        self.take_back_freely(holder);
+        self.revoke_without_penalty(holder);
         if let Some(job) = self.jobs.change(run.job) {
             // The job may first have to enter the queue. Then its owner goes behind those that have not had a turn.
             self.queues.reposition_job(job, false);
@@ -339,17 +345,17 @@ impl Scheduler {
     }
 
     /// Revokes an attempt as if it had never been assigned: neither its shard nor its worker is to blame.
-    fn take_back_freely(&mut self, holder: Holder) {
+    fn revoke_without_penalty(&mut self, holder: Holder) {
         let Some((job_id, slot)) = self.find(holder) else {
             return;
         };
-        let share = self.sessions[&holder.session].shares.get(&job_id);
-        let unproductive_since = share.and_then(|it| it.unproductive_since);
+        let state = self.sessions[&holder.session].jobs.get(&job_id);
+        let unproductive_since = state.and_then(|it| it.unproductive_since);
         self.take_back(holder);
         self.revoke(holder);
         let session = self.sessions.change(holder.session);
-        if let Some(share) = session.and_then(|it| it.shares.get_mut(&job_id)) {
-            share.unproductive_since = unproductive_since;
+        if let Some(state) = session.and_then(|it| it.jobs.get_mut(&job_id)) {
+            state.unproductive_since = unproductive_since;
         }
         if let Some(job) = self.jobs.change(job_id) {
             job.pending_shards.refund_attempt(slot.shard);

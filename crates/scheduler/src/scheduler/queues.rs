@@ -61,7 +61,7 @@ impl Queues {
     /// Whether a multi-node job must be left to other nodes, because of the limits of this node's workers.
     pub(super) fn cannot_run(&self, job: &Job) -> bool {
         let candidates = job.candidates(&self.active);
-        job.is_shared()
+        job.is_multi_node()
             && (candidates.lack_group()
                 || job.is_left_to_newer_node(&self.active)
                 || job.is_verified_elsewhere(&self.active)
@@ -148,7 +148,7 @@ impl Queues {
         }
         if job.wants_shards(self.slots_for(job)) {
             self.claimable.insert(job.id);
-        } else if job.is_shared() {
+        } else if job.is_multi_node() {
             self.claimable.remove(&job.id);
         }
         self.jobs.reposition(job, was_served);

@@ -21,13 +21,13 @@ impl Scheduler {
         };
         let old = session.status.limits();
         let is_loading_changed = session.status.loading() != report.loading;
-        let held = session.shares.iter_mut().filter(|(_, it)| it.held > 0);
-        for (job, share) in held.filter_map(|(job, it)| Some((self.jobs.get(job)?, it))) {
+        let held = session.jobs.iter_mut().filter(|(_, it)| it.held > 0);
+        for (job, state) in held.filter_map(|(job, it)| Some((self.jobs.get(job)?, it))) {
             if session
                 .status
                 .is_loading_or_uploading(job.id, job.environment)
             {
-                share.excused_until = self.now;
+                state.excused_until = self.now;
             }
             if is_loading_changed {
                 self.outbox.job_changed(job.id);
@@ -40,7 +40,7 @@ impl Scheduler {
         let (affinity, idle) = (&mut self.queues.affinity, session.positions.idle);
         affinity.remove_report(id, &previous, idle);
         affinity.add_report(id, &session.status, idle);
-        for job in session.shares.keys() {
+        for job in session.jobs.keys() {
             if let Some(job) = self.jobs.get_mut_unmarked(*job)
                 && previous.start_ms(job.environment).is_none()
                 && let Some(ms) = session.status.start_ms(job.environment)
@@ -90,7 +90,7 @@ impl Scheduler {
             return false;
         };
         let mut is_lifted = false;
-        for job in session.shares.keys() {
+        for job in session.jobs.keys() {
             let is_excluded = |job: &Job| job.exclusions.lacks_data(&session.worker);
             if self.jobs.get(job).is_some_and(is_excluded)
                 && let Some(job) = self.jobs.change(*job)
@@ -131,9 +131,9 @@ impl Scheduler {
     }
 
     fn since_excuse_ms(&self, session: &Session, id: JobId) -> u64 {
-        match (self.jobs.get(&id), session.shares.get(&id)) {
+        match (self.jobs.get(&id), session.jobs.get(&id)) {
             (Some(job), _) if session.status.is_loading_or_uploading(id, job.environment) => 0,
-            (_, Some(share)) => self.now.since(share.excused_until),
+            (_, Some(state)) => self.now.since(state.excused_until),
             (_, None) => u64::MAX,
         }
     }

@@ -142,7 +142,7 @@ impl IncomingResults<'_> {
         rows: impl Iterator<Item = ResultRow>,
     ) {
         let held_before = batch.held();
-        let of_job = self.session.shares.get(&job_id).map_or(0, |it| it.held);
+        let of_job = self.session.jobs.get(&job_id).map_or(0, |it| it.held);
         let mut stats = JobResults::default();
         let mut job = self.jobs.change(job_id);
         let mut rows = rows.peekable();
@@ -221,8 +221,8 @@ impl IncomingResults<'_> {
     }
 
     fn note_taken(&mut self, job: JobId, no_longer_held: u32, stats: JobResults) {
-        if let Some(share) = self.session.shares.get_mut(&job) {
-            share.held -= no_longer_held;
+        if let Some(state) = self.session.jobs.get_mut(&job) {
+            state.held -= no_longer_held;
         }
         let sum = self.stats_by_job.entry(job).or_default();
         sum.rows += stats.rows;
@@ -314,10 +314,10 @@ impl IncomingResults<'_> {
                 job.run_speed.note(by_run.min(possible_us), stats.rows);
                 job.advanced_at = self.now;
             }
-            if let Some(share) = self.session.shares.get_mut(id) {
-                share.results += stats.rows;
-                share.unproductive_since = None;
-                share.speed.note(shard_us, stats.rows);
+            if let Some(state) = self.session.jobs.get_mut(id) {
+                state.results += stats.rows;
+                state.unproductive_since = None;
+                state.speed.note(shard_us, stats.rows);
             }
         }
         self.session.busy_since = self.now;

@@ -62,7 +62,7 @@ impl Scheduler {
         let Some(held_ms) = held_ms.filter(|_| is_measured && job.may_copy()) else {
             return false;
         };
-        let has_answered = session.shares.get(&job.id).is_some_and(|it| it.results > 0);
+        let has_answered = session.jobs.get(&job.id).is_some_and(|it| it.results > 0);
         held_ms > FAIR_WAIT_MS as f64 || (!has_answered && limit.is_below(run.run_ms))
     }
 }

@@ -80,7 +80,7 @@ impl Scheduler {
         }
         let sessions = self.holders(job).take(MAX_LOOKED_AT);
         let runs = sessions.flat_map(|session| self.timed_runs(session));
-        let spent_ms = |shard| job.pending_shards.turn(shard, 0).spent_ms;
+        let spent_ms = |shard| job.pending_shards.time_slice(shard, 0).spent_ms;
         let mut own = runs.filter(|run| run.job == job.id);
         spent_ms(None) >= limit_ms
             || own.any(|run| spent_ms(Some(run.slot.shard)) + run.run_ms >= limit_ms)

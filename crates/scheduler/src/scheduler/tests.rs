@@ -22,6 +22,7 @@ use crate::{
 
 mod affinity;
 mod browsers;
+mod checkpoints;
 mod checks;
 mod commits;
 mod contributions;
@@ -36,7 +37,6 @@ mod hostile;
 mod late_results;
 mod lending;
 mod limits;
-mod long_shards;
 mod policy;
 mod preemption;
 mod requirements;

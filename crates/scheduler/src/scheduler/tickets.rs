@@ -79,7 +79,7 @@ impl Scheduler {
         session.add_batch(nonce, batch, self.now);
         for JobAssignment { job, .. } in jobs {
             if let Some(it) = self.jobs.change(*job) {
-                session.shares.entry(*job).or_default().owner = it.owner;
+                session.jobs.entry(*job).or_default().owner = it.owner;
                 it.members.insert(id);
             }
         }

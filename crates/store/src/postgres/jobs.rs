@@ -1,7 +1,7 @@
 //! Insertion and queries of jobs in PostgreSQL.
 
 use range_set_blaze::RangeSetBlaze;
-use scheduler::{Delta, Share};
+use scheduler::{Delta, NodeShards};
 use shared::ids::{JobId, ShardIndex};
 use shared::job::OnShardError;
 use shared::wire::ShardResult;
@@ -197,7 +197,7 @@ pub(super) fn unfinished_job(
             seq: own.seq,
             failed_shards: own.failed,
             reducer_state: own.state,
-            share: Share {
+            share: NodeShards {
                 open: own.open,
                 completed: own.completed,
                 elsewhere,

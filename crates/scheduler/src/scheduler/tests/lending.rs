@@ -1,5 +1,5 @@
 use super::*;
-use crate::{Environment, RemoteState, Share, SpareSlots};
+use crate::{Environment, NodeShards, RemoteState, SpareSlots};
 
 /// Two idle slots of another node, on which this job's shards have taken a second.
 const SPARE: SpareSlots = SpareSlots {
@@ -18,7 +18,7 @@ fn submit(bench: &mut Bench, name: u8, policy: Policy) -> JobId {
     };
     bench.submit_with(name, 2, |outline| {
         (outline.policy, outline.environment) = (policy, Environment(7));
-        outline.share = Some(Share {
+        outline.share = Some(NodeShards {
             open: (0..1).collect(),
             completed: 0,
             elsewhere,

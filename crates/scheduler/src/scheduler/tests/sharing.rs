@@ -387,7 +387,7 @@ fn node_leaves_others_their_share_until_they_have_had_time_to_claim_it() {
     };
     let job = bench.submit_with(1, 10, |outline| {
         let (open, elsewhere) = ((0..5).collect(), elsewhere.clone());
-        outline.share = Some(crate::Share {
+        outline.share = Some(crate::NodeShards {
             open,
             completed: 0,
             elsewhere,

@@ -8,9 +8,9 @@ use shared::limits::LEASE_MS;
 
 use super::Scheduler;
 use crate::event::Owner;
-use crate::fair_shares::{NEVER, Occupant, Party, Protection, Request};
+use crate::fair_shares::{NEVER, OwnerSlots, Protection, Request, RunningAttempt};
 use crate::job::Job;
-use crate::pending_shards::{Holder, Turn};
+use crate::pending_shards::{Holder, TimeSlice};
 use crate::session::{Run, Session};
 
 /// The time that a worker gets to begin an attempt for which it has a slot, in milliseconds.
@@ -20,8 +20,8 @@ const BEGIN_MS: u64 = 5_000;
 pub(super) type Queued = BTreeMap<(WorkerSessionId, JobId), u32>;
 
 #[derive(Debug, Default)]
-pub(super) struct Census {
-    pub(super) parties: Vec<Party>,
+pub(super) struct SlotCounts {
+    pub(super) owners: Vec<OwnerSlots>,
     pub(super) queued: Queued,
     /// The jobs that need a slot and have none.
     pub(super) without_slot: BTreeSet<JobId>,
@@ -31,16 +31,16 @@ pub(super) struct Census {
     pub(super) examined: usize,
 }
 
-impl Census {
-    /// Returns the owners' ceilings, once a plan has been applied to the parties. Every owner with a share may have one
+impl SlotCounts {
+    /// Returns the owners' ceilings, once a plan has been applied to `owners`. Every owner with a share may have one
     /// shard queued, or owners with short shards could keep all slots for ever.
     pub(super) fn ceilings(&self) -> BTreeMap<Owner, u64> {
         let mut ceilings = BTreeMap::new();
-        for party in &self.parties {
-            let ceiling = ceilings.entry(party.owner).or_default();
-            if party.weight > 0 {
-                let short = self.short_slots.get(&party.owner).copied().unwrap_or(0);
-                *ceiling = party.slots.saturating_sub(short).max(1);
+        for usage in &self.owners {
+            let ceiling = ceilings.entry(usage.owner).or_default();
+            if usage.weight > 0 {
+                let short = self.short_slots.get(&usage.owner).copied().unwrap_or(0);
+                *ceiling = usage.slots.saturating_sub(short).max(1);
             }
         }
         ceilings
@@ -59,8 +59,8 @@ struct Running<'a> {
 }
 
 impl Scheduler {
-    pub(super) fn take_census(&self) -> Census {
-        let mut census = Census::default();
+    pub(super) fn count_slots(&self) -> SlotCounts {
+        let mut counts = SlotCounts::default();
         // Keyed by owner, and by whether the attempts have a share.
         let mut running: BTreeMap<(Owner, bool), Vec<Running<'_>>> = BTreeMap::new();
         let mut with_slot: BTreeSet<JobId> = BTreeSet::new();
@@ -71,55 +71,55 @@ impl Scheduler {
                 continue;
             }
             let begun = self.running_on(*id, session);
-            for (job, share) in &session.shares {
+            for (job, state) in &session.jobs {
                 let own = begun.iter().filter(|it| it.job.id == *job).count() as u32;
-                if share.held > own {
-                    census.queued.insert((*id, *job), share.held - own);
-                    *queued_of.entry(*job).or_default() += u64::from(share.held - own);
+                if state.held > own {
+                    counts.queued.insert((*id, *job), state.held - own);
+                    *queued_of.entry(*job).or_default() += u64::from(state.held - own);
                 }
             }
-            census.examined += begun.len() + session.shares.len();
+            counts.examined += begun.len() + session.jobs.len();
             for it in begun {
                 let has_share = self.preemption.has_share(it.job);
                 if has_share && !it.job.is_long {
-                    *census.short_slots.entry(it.job.owner).or_default() += 1;
+                    *counts.short_slots.entry(it.job.owner).or_default() += 1;
                 }
                 with_slot.insert(it.job.id);
-                let of_party = running.entry((it.job.owner, has_share));
-                of_party.or_default().push(it);
+                let of_owner = running.entry((it.job.owner, has_share));
+                of_owner.or_default().push(it);
             }
         }
 
-        let mut parties: BTreeMap<(Owner, bool), Party> = BTreeMap::new();
+        let mut owners: BTreeMap<(Owner, bool), OwnerSlots> = BTreeMap::new();
         for ((owner, has_share), attempts) in running {
-            let mut party = Party::new(owner);
-            party.slots = attempts.len() as u64;
-            party.occupants = self.occupants(&attempts, has_share).into();
-            parties.insert((owner, has_share), party);
+            let mut usage = OwnerSlots::new(owner);
+            usage.slots = attempts.len() as u64;
+            usage.attempts = self.attempts(&attempts, has_share).into();
+            owners.insert((owner, has_share), usage);
         }
         let mut jobs: Vec<&Job> = self.jobs.values().collect();
         jobs.sort_by_key(|it| (self.unfollowed.contains(&it.id), it.queue_entry.position));
-        census.examined += jobs.len() + self.sessions.len();
+        counts.examined += jobs.len() + self.sessions.len();
         for job in jobs {
             let has_share = self.preemption.has_share(job);
-            let party = parties.entry((job.owner, has_share));
-            let party = party.or_insert_with(|| Party::new(job.owner));
+            let usage = owners.entry((job.owner, has_share));
+            let usage = usage.or_insert_with(|| OwnerSlots::new(job.owner));
             if !has_share {
                 continue;
             }
-            party.weight = party.weight.max(job.weight());
+            usage.weight = usage.weight.max(job.weight());
             let below_since = self.preemption.below_since.get(&job.owner);
-            party.waited_ms = below_since.map_or(0, |since| self.now.since(*since));
+            usage.waited_ms = below_since.map_or(0, |since| self.now.since(*since));
             let queued = queued_of.get(&job.id).copied().unwrap_or(0);
-            if let Some(request) = self.request(job, queued, party.slots) {
-                party.requests.push_back(request);
+            if let Some(request) = self.request(job, queued, usage.slots) {
+                usage.requests.push_back(request);
                 if !with_slot.contains(&job.id) {
-                    census.without_slot.insert(job.id);
+                    counts.without_slot.insert(job.id);
                 }
             }
         }
-        census.parties = parties.into_values().collect();
-        census
+        counts.owners = owners.into_values().collect();
+        counts
     }
 
     fn running_on<'a>(&'a self, id: WorkerSessionId, session: &'a Session) -> Vec<Running<'a>> {
@@ -148,24 +148,24 @@ impl Scheduler {
             && !self.jobs.get(&run.job).is_some_and(is_loading)
     }
 
-    /// Describes the attempts of one party, in the order in which they should be stopped.
-    fn occupants(&self, attempts: &[Running<'_>], has_share: bool) -> Vec<Occupant> {
+    /// Describes the attempts of one owner, in the order in which they should be stopped.
+    fn attempts(&self, attempts: &[Running<'_>], has_share: bool) -> Vec<RunningAttempt> {
         let longest = attempts.iter().enumerate();
         let longest = longest.max_by_key(|(_, it)| it.run.run_ms).map(|it| it.0);
-        let occupants = attempts.iter().enumerate().map(|(index, it)| {
-            let has_turn = has_share && Some(index) == longest;
-            let occupant = Occupant {
+        let attempts = attempts.iter().enumerate().map(|(index, it)| {
+            let has_slice = has_share && Some(index) == longest;
+            let running = RunningAttempt {
                 holder: it.holder(),
                 job: it.job.id,
                 loss_ms: self.loss_ms(it),
-                protection: self.protection(it, has_turn),
+                protection: self.protection(it, has_slice),
             };
-            let is_unstoppable = occupant.protection.delay_ms == NEVER;
-            ((is_unstoppable, has_turn, occupant.loss_ms), occupant)
+            let is_unstoppable = running.protection.delay_ms == NEVER;
+            ((is_unstoppable, has_slice, running.loss_ms), running)
         });
-        let mut occupants: Vec<_> = occupants.collect();
-        occupants.sort_by_key(|(rank, _)| *rank);
-        occupants.into_iter().map(|(_, it)| it).collect()
+        let mut attempts: Vec<_> = attempts.collect();
+        attempts.sort_by_key(|(rank, _)| *rank);
+        attempts.into_iter().map(|(_, it)| it).collect()
     }
 
     fn loss_ms(&self, it: &Running<'_>) -> u64 {
@@ -178,16 +178,16 @@ impl Scheduler {
         checkpoint_at.map_or(it.run.run_ms, |at| self.now.since(at))
     }
 
-    fn protection(&self, it: &Running<'_>, has_turn: bool) -> Protection {
+    fn protection(&self, it: &Running<'_>, has_slice: bool) -> Protection {
         let is_webkit = it.session.device.browser.map(|it| it.engine) == Some(Engine::Safari);
         let runs_wasm = it.job.exclusions.required.language.needs_runtime();
         if is_webkit && runs_wasm {
             return Protection::of(NEVER);
         }
-        if has_turn {
+        if has_slice {
             return Protection {
                 delay_ms: 0,
-                turn: self.turn(it.job, Some(it.run.slot.shard)),
+                slice: self.time_slice(it.job, Some(it.run.slot.shard)),
                 run_ms: it.timed_ms,
             };
         }
@@ -199,8 +199,8 @@ impl Scheduler {
         }
     }
 
-    fn turn(&self, job: &Job, shard: Option<u64>) -> Turn {
-        job.pending_shards.turn(shard, self.least_turn_ms(job))
+    fn time_slice(&self, job: &Job, shard: Option<u64>) -> TimeSlice {
+        job.pending_shards.time_slice(shard, self.min_slice_ms(job))
     }
 
     /// Returns what a job needs, if anything. `queued` of its attempts wait on workers, and its owner holds `slots`.
@@ -214,7 +214,7 @@ impl Scheduler {
         (unassigned + queued > 0 && has_devices()).then(|| Request {
             job: job.id,
             slots: unassigned + queued,
-            turn: self.turn(job, None),
+            slice: self.time_slice(job, None),
         })
     }
 }

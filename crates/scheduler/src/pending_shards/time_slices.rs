@@ -1,22 +1,22 @@
-//! The turns of preempted shards, which grow so that every finite shard ends.
+//! The time slices of preempted shards, which grow so that every finite shard ends.
 
 use super::PendingShards;
 
 /// The time for which a shard cannot be preempted while it is its owner's longest-running one.
 ///
-/// The turn of an endless shard grows without bound, so a waiting shard may cut a turn down to the length of its own.
-/// Once a shard has lost a whole turn's time in that way, it gets one turn in full.
+/// The slice of an endless shard grows without bound, so a waiting shard may cut a slice down to the length of its own.
+/// Once a shard has lost a whole slice's time in that way, it gets one slice in full.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Turn {
+pub(crate) struct TimeSlice {
     pub(crate) length_ms: u64,
-    /// The run time of the attempts that were stopped early since the last full turn.
+    /// The run time of the attempts that were stopped early since the last full slice.
     cut_ms: u64,
     /// The run time of all its preempted attempts.
     pub(crate) spent_ms: u64,
 }
 
-impl Turn {
-    /// Returns how long the turn lasts if a shard with the turn `other` waits for the slot.
+impl TimeSlice {
+    /// Returns how long the slice lasts if a shard with the slice `other` waits for the slot.
     pub(crate) const fn length_against(self, other: Self) -> u64 {
         match self.cut_ms < self.length_ms && other.length_ms < self.length_ms {
             true => other.length_ms,
@@ -42,34 +42,34 @@ impl Turn {
 }
 
 impl PendingShards {
-    /// Returns the turn of a shard, or of the first preempted one for `None`. It lasts at least `least_ms`.
-    pub(crate) fn turn(&self, shard: Option<u64>, least_ms: u64) -> Turn {
+    /// Returns the slice of a shard, or of the first preempted one for `None`. It lasts at least `least_ms`.
+    pub(crate) fn time_slice(&self, shard: Option<u64>, least_ms: u64) -> TimeSlice {
         let known = match shard {
-            Some(shard) => self.turns.get(&shard),
-            None => self.turns.values().next(),
+            Some(shard) => self.time_slices.get(&shard),
+            None => self.time_slices.values().next(),
         };
-        let turn = known.copied().unwrap_or_default();
-        Turn {
-            length_ms: turn.length_ms.max(least_ms),
-            ..turn
+        let slice = known.copied().unwrap_or_default();
+        TimeSlice {
+            length_ms: slice.length_ms.max(least_ms),
+            ..slice
         }
     }
 
     pub(crate) fn has_preempted_shards(&self) -> bool {
-        !self.turns.is_empty()
+        !self.time_slices.is_empty()
     }
 
-    /// Records that an attempt was preempted after `run_ms`. `least_ms` is as for [`PendingShards::turn`].
+    /// Records that an attempt was preempted after `run_ms`. `least_ms` is as for [`PendingShards::time_slice`].
     pub(crate) fn note_preempted(&mut self, shard: u64, run_ms: u64, least_ms: u64) {
         if !self.is_open(shard) {
             return;
         }
-        // A suspect that has run for so long without harm would otherwise claim a whole worker in each of its turns.
+        // A suspect that has run for so long without harm would otherwise claim a whole worker in each of its time slices.
         if run_ms >= least_ms {
             self.clear_losses(shard);
         }
-        let turn = self.turn(Some(shard), least_ms).after(run_ms);
-        self.turns.insert(shard, turn);
+        let slice = self.time_slice(Some(shard), least_ms).after(run_ms);
+        self.time_slices.insert(shard, slice);
     }
 
     /// Lets the next attempt of a requeued shard have the number of its last one.

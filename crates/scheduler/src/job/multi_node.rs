@@ -12,7 +12,9 @@ use shared::time::Millis;
 use super::Job;
 use crate::candidates::{Active, Candidates};
 use crate::checks::Checks;
-use crate::event::{Claim, DeviceIdentity, Granted, JobOutline, RemoteState, ShardVotes, Share};
+use crate::event::{
+    Claim, DeviceIdentity, Granted, JobOutline, NodeShards, RemoteState, ShardVotes,
+};
 use crate::ledger::{Uncommitted, Verdict};
 use crate::migrated::MigratedAttempt;
 use crate::pending_shards::PendingShards;
@@ -29,7 +31,7 @@ const MAX_REFERRED: usize = 4_096;
 
 /// State of a multi-node job.
 #[derive(Debug)]
-pub(super) struct Shared {
+pub(super) struct MultiNode {
     elsewhere: RemoteState,
     /// The first and the latest time at which `elsewhere` was polled.
     seen: Option<(Millis, Millis)>,
@@ -62,8 +64,8 @@ pub(super) struct Shared {
     checked: Checked,
 }
 
-impl Shared {
-    pub(super) fn new(outline: &JobOutline, share: &Share) -> Self {
+impl MultiNode {
+    pub(super) fn new(outline: &JobOutline, share: &NodeShards) -> Self {
         Self {
             elsewhere: share.elsewhere.clone(),
             seen: None,
@@ -114,7 +116,7 @@ impl Shared {
 }
 
 /// This node's initial pending shards.
-pub(super) fn pending_shards(outline: &JobOutline, share: &Share) -> PendingShards {
+pub(super) fn pending_shards(outline: &JobOutline, share: &NodeShards) -> PendingShards {
     let free = share.elsewhere.free;
     if outline.reclaim {
         return PendingShards::resumed(free, outline.high_water, share.open.clone());
@@ -128,7 +130,7 @@ pub(super) fn pending_shards(outline: &JobOutline, share: &Share) -> PendingShar
 }
 
 impl Job {
-    pub(crate) const fn is_shared(&self) -> bool {
+    pub(crate) const fn is_multi_node(&self) -> bool {
         self.shared.is_some()
     }
 
@@ -174,13 +176,13 @@ impl Job {
     /// Whether all shards have an owner, and may move between nodes by speed.
     pub(crate) fn may_lend(&self) -> bool {
         let is_settled =
-            |it: &Shared| it.elsewhere.free == 0 && it.asked.is_none() && it.giving.is_empty();
+            |it: &MultiNode| it.elsewhere.free == 0 && it.asked.is_none() && it.giving.is_empty();
         self.shared.as_deref().is_some_and(is_settled) && self.is_open() && !self.is_checked()
     }
 
     /// Whether this node has nothing left to assign, while others have unfinished shards.
     pub(crate) fn waits_for_other_nodes(&self) -> bool {
-        let has_open = |it: &Shared| it.elsewhere.open > 0;
+        let has_open = |it: &MultiNode| it.elsewhere.open > 0;
         self.may_lend()
             && self.pending_shards.remaining() == 0
             && self.shared.as_deref().is_some_and(has_open)
@@ -288,7 +290,7 @@ impl Job {
 
     /// Whether a shard that is unavailable here may belong to another node.
     pub(crate) fn may_be_elsewhere(&self, shard: u64) -> bool {
-        self.is_shared()
+        self.is_multi_node()
             && !self.is_ending
             && !self.is_completed(shard)
             && self.pending_shards.needs(shard)
