@@ -4,13 +4,13 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use shared::ids::WorkerId;
-use shared::job::FeatureSet;
 use shared::limits::MAX_SHARD_ATTEMPTS;
 
 use crate::browsers::{BrowserKind, Prospect, generation, might_succeed};
 use crate::config::MAX_REFUSERS;
 use crate::event::{BlockedReason, DeviceIdentity, Network, Profile};
 use crate::group::Group;
+use crate::refusal::Refusal;
 use crate::resources::Resources;
 
 /// Number of devices among which one will respond, whatever happens to the others.
@@ -29,7 +29,7 @@ impl Limits {
         resources: Resources {
             group: None,
             memory_mb: u32::MAX,
-            features: FeatureSet::NONE,
+            features: shared::job::FeatureSet::NONE,
             language: shared::api::Language::Javascript,
         },
         data_left: None,
@@ -138,10 +138,6 @@ impl Active {
         (devices > 0 && self.limited == self.len()).then_some((devices, bytes))
     }
 
-    fn count(&self, required: Resources) -> usize {
-        required.find_in(&self.by_resources).sum()
-    }
-
     /// Returns the number of workers in `group`, or of all for `None`.
     fn len_of(&self, group: Option<Group>) -> usize {
         group.map_or(self.len(), |it| {
@@ -162,11 +158,6 @@ impl Active {
         let members = members.filter_map(|it| self.workers.get_key_value(it));
         all.into_iter().flatten().chain(members)
     }
-
-    fn has(&self, worker: &WorkerId, required: Resources) -> bool {
-        let found = self.workers.get(worker);
-        found.is_some_and(|(_, limits)| limits.resources.cover(required))
-    }
 }
 
 /// Lowers a count, and removes its entry at zero.
@@ -182,11 +173,11 @@ pub(crate) fn decrement<K: Ord>(counts: &mut BTreeMap<K, usize>, key: K) {
 /// The workers that must not be given a job.
 #[derive(Debug, Default)]
 pub(crate) struct Exclusions {
-    /// Workers that refuse the job, by their volunteer's choice or after too many executor crashes.
+    /// Workers that have declined the job.
     refusers: BTreeSet<WorkerId>,
     /// Other workers, whose data limit does not allow it. Each has a session, which bounds their number.
     lacking_data: BTreeSet<WorkerId>,
-    /// Workers that are set aside for a while, because the job fails on their browser, or they do not answer.
+    /// See [`Refusal::SetAside`].
     pub(crate) set_aside: BTreeSet<WorkerId>,
     /// The first browsers that have rescued a shard. They are asked about every later failure.
     pub(crate) rescuers: Vec<BrowserKind>,
@@ -241,16 +232,13 @@ impl Exclusions {
         }
     }
 
-    pub(crate) fn excludes(&self, worker: &WorkerId, limits: Limits) -> bool {
-        !limits.resources.cover(self.required) || self.names(worker)
-    }
-
-    fn names(&self, worker: &WorkerId) -> bool {
-        self.is_unwilling(worker) || self.set_aside.contains(worker)
-    }
-
-    fn is_unwilling(&self, worker: &WorkerId) -> bool {
-        self.refusers.contains(worker) || self.lacks_data(worker)
+    /// Returns the workers that are excluded by name, with the reason. A worker may be in several lists.
+    const fn lists(&self) -> [(&BTreeSet<WorkerId>, Refusal); 3] {
+        [
+            (&self.refusers, Refusal::Declined),
+            (&self.lacking_data, Refusal::DataLimit),
+            (&self.set_aside, Refusal::SetAside),
+        ]
     }
 }
 
@@ -327,72 +315,60 @@ impl<'a> Candidates<'a> {
         }
     }
 
-    /// Whether any candidate, however busy, is not in `tried`.
-    pub(crate) fn has_other(self, tried: &[WorkerId]) -> bool {
-        let Self {
-            active,
-            exclusions,
-            required,
-        } = self;
-        let (refusers, lacking_data) = (&exclusions.refusers, &exclusions.lacking_data);
-        let fitting = active.count(required);
-        if fitting > refusers.len() + lacking_data.len() + exclusions.set_aside.len() + tried.len()
-        {
-            return true;
-        }
-        let tried = tried.iter().filter(|it| !exclusions.names(it));
-        let set_aside = exclusions
-            .set_aside
-            .iter()
-            .filter(|it| !exclusions.is_unwilling(it));
-        let named = refusers
-            .iter()
-            .chain(lacking_data)
-            .chain(set_aside)
-            .chain(tried);
-        fitting > named.filter(|it| active.has(it, required)).count()
+    /// Returns the reason why a worker with these resources is no candidate, if it is none.
+    pub(crate) fn refusal(self, worker: &WorkerId, resources: Resources) -> Option<Refusal> {
+        let lists = self.exclusions.lists().into_iter();
+        let named = lists.filter_map(|(list, refusal)| list.contains(worker).then_some(refusal));
+        named.chain(resources.shortfall(self.required)).min()
     }
 
-    /// The reason why there are no candidates, if limits are part of it.
+    /// Whether any candidate, however busy, is not in `tried`.
+    pub(crate) fn has_other(self, tried: &[WorkerId]) -> bool {
+        let fitting: usize = self.required.find_in(&self.active.by_resources).sum();
+        let lists = self.exclusions.lists();
+        let named: usize = lists.iter().map(|(list, _)| list.len()).sum();
+        let is_fitting = |(_, it): &(&WorkerId, Resources)| it.cover(self.required);
+        fitting > named + tried.len() || fitting > self.named(tried).filter(is_fitting).count()
+    }
+
+    /// Returns the active workers that are excluded by name or are among `others`, each once.
+    fn named(self, others: &'a [WorkerId]) -> impl Iterator<Item = (&'a WorkerId, Resources)> {
+        let lists = self.exclusions.lists().into_iter();
+        let named: BTreeSet<_> = lists.flat_map(|(list, _)| list).chain(others).collect();
+        let with_resources = move |it| Some((it, self.active.workers.get(it)?.1.resources));
+        named.into_iter().filter_map(with_resources)
+    }
+
+    /// Counts the active workers by their [refusal](Self::refusal), without visiting each of them.
+    fn count_refusals(self) -> BTreeMap<Option<Refusal>, usize> {
+        let mut counts = BTreeMap::new();
+        for (resources, workers) in &self.active.by_resources {
+            *counts
+                .entry(resources.shortfall(self.required))
+                .or_default() += workers;
+        }
+        for (worker, resources) in self.named(&[]) {
+            decrement(&mut counts, resources.shortfall(self.required));
+            *counts.entry(self.refusal(worker, resources)).or_default() += 1;
+        }
+        counts
+    }
+
+    /// Summarises the refusals of a job without candidates, unless all workers have declined it.
     pub(crate) fn unfit(self) -> Option<BlockedReason> {
-        let Self {
-            active, exclusions, ..
-        } = self;
-        let Resources {
-            group,
-            memory_mb,
-            features,
-            language,
-        } = self.required;
-        let named = |workers: &BTreeSet<WorkerId>, required| {
-            workers.iter().filter(|it| active.has(it, required)).count()
-        };
-        // Counts workers that accept the job and have these resources. Each requirement below includes the one before.
-        let willing = |required| active.count(required) - named(&exclusions.refusers, required);
-        let with = |memory_mb, features| Resources {
-            group,
-            memory_mb,
-            features,
-            language,
-        };
-        // Workers at their data limit are not counted by group.
-        let out_of_data = if group.is_none() {
-            active.out_of_data
-        } else {
-            0
-        };
-        let all = willing(with(0, FeatureSet::NONE).in_any_language());
-        let with_language = willing(with(0, FeatureSet::NONE));
-        let with_gpu = willing(with(0, FeatureSet::new(features.has_gpu(), [])));
-        let with_features = willing(with(0, features));
-        (all + out_of_data > 0).then(|| BlockedReason::Unfit {
-            devices: active.len_of(group) + out_of_data,
-            data_limit: out_of_data + named(&exclusions.lacking_data, self.required),
-            language: (language, all - with_language),
-            gpu: with_language - with_gpu,
-            features: with_gpu - with_features,
-            memory: with_features - willing(with(memory_mb, features)),
-            refused: active.len_of(group) - all,
+        let counts = self.count_refusals();
+        let count = |refusal| counts.get(&Some(refusal)).copied().unwrap_or(0);
+        // Workers at their data limit are inactive, and are not counted by group.
+        let out_of_data = self.required.group.map_or(self.active.out_of_data, |_| 0);
+        let devices = self.active.len_of(self.required.group) + out_of_data;
+        (devices > count(Refusal::Declined)).then(|| BlockedReason::Unfit {
+            devices,
+            data_limit: out_of_data + count(Refusal::DataLimit),
+            language: (self.required.language, count(Refusal::Language)),
+            gpu: count(Refusal::NoGpu),
+            features: count(Refusal::Features),
+            memory: count(Refusal::Memory),
+            refused: count(Refusal::Declined),
         })
     }
 
@@ -504,7 +480,7 @@ impl<'a> Candidates<'a> {
     /// Returns the best prospect of a second opinion from a present worker.
     pub(crate) fn best_prospect(self, opinions: Opinions<'_>) -> Option<Prospect> {
         let prospect = |(worker, (device, resources)): (&WorkerId, &Present)| {
-            let is_eligible = resources.cover(self.required) && !self.exclusions.names(worker);
+            let is_eligible = self.refusal(worker, *resources).is_none();
             is_eligible.then(|| self.prospect_of(*device, resources.memory_mb, opinions))?
         };
         let browsers = self.active.browsers.iter();
@@ -555,9 +531,8 @@ impl<'a> Candidates<'a> {
 
     fn willing(self) -> impl Iterator<Item = (&'a WorkerId, DeviceIdentity)> {
         let workers = self.active.iter_of(self.required.group);
-        let willing = workers.filter(move |(it, (_, limits))| {
-            limits.resources.cover(self.required) && !self.exclusions.names(it)
-        });
+        let willing =
+            workers.filter(move |(it, (_, limits))| self.refusal(it, limits.resources).is_none());
         willing.map(|(worker, (device, _))| (worker, *device))
     }
 }

@@ -15,7 +15,6 @@ mod results;
 mod verifiers;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 
 use range_set_blaze::RangeSetBlaze;
 use shared::api::Checked;
@@ -34,7 +33,7 @@ use crate::event::{
 };
 use crate::ledger::{Ledger, Pending, Uncommitted, Verdict};
 use crate::migrated::MigratedAttempts;
-use crate::pending_shards::{Holder, Issued, PendingShards};
+use crate::pending_shards::{Holder, PendingShards};
 use crate::queue_position::QueuePosition;
 use crate::resources::Resources;
 use crate::rounds::Round;
@@ -418,40 +417,6 @@ impl Job {
     /// The active workers that are eligible for this job.
     pub(crate) const fn candidates<'a>(&'a self, active: &'a Active) -> Candidates<'a> {
         Candidates::new(active, &self.exclusions)
-    }
-
-    /// See [`PendingShards::issue`].
-    pub(crate) fn issue(
-        &mut self,
-        positions: Range<u32>,
-        worker: (&WorkerId, DeviceIdentity),
-        active: &Active,
-        holder: impl Fn(u32) -> Holder,
-    ) -> Vec<Issued> {
-        let exclusions = &self.exclusions;
-        let candidates = Candidates::new(active, exclusions);
-        self.pending_shards
-            .issue(positions, worker, candidates, holder)
-    }
-
-    /// See [`PendingShards::issue_suspect`].
-    pub(crate) fn issue_suspect(
-        &mut self,
-        worker: (&WorkerId, DeviceIdentity),
-        active: &Active,
-        now: Millis,
-        holder: Holder,
-    ) -> Option<Issued> {
-        let exclusions = &self.exclusions;
-        let candidates = Candidates::new(active, exclusions);
-        self.pending_shards
-            .issue_suspect(worker, candidates, now, holder)
-    }
-
-    /// Whether the worker refuses the job, or lacks the resources or data for it.
-    pub(crate) fn excludes(&self, session: &Session) -> bool {
-        self.exclusions
-            .excludes(&session.worker, session.status.limits())
     }
 
     /// Whether the shard's result is stored.

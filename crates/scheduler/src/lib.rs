@@ -29,6 +29,7 @@ mod outbox;
 mod pace;
 mod pending_shards;
 mod queue_position;
+mod refusal;
 mod resources;
 mod retries;
 mod rounds;

@@ -10,6 +10,7 @@ mod restarts;
 mod retries;
 mod searches;
 mod second_opinions;
+mod selection;
 mod suspects;
 mod time_slices;
 mod tracked;
@@ -22,7 +23,6 @@ use range_set_blaze::RangeSetBlaze;
 use shared::ids::{AttemptId, WorkerId, WorkerSessionId};
 use shared::time::Millis;
 
-use crate::candidates::Candidates;
 use crate::event::DeviceIdentity;
 use crate::retries::Retries;
 
@@ -30,6 +30,7 @@ use tracked::Tracked;
 
 pub(crate) use copies::Takeover;
 pub(crate) use restarts::Claim;
+pub(crate) use selection::Selection;
 pub(crate) use time_slices::TimeSlice;
 pub(crate) use tracked::{KeptFailure, Lost, MemoryRecord};
 
@@ -191,73 +192,6 @@ impl PendingShards {
     /// Sets the number of ungranted shards, after other nodes claimed or released some.
     pub(crate) const fn set_ungranted(&mut self, shards: u64) {
         self.ungranted = shards;
-    }
-
-    /// Assigns at most one shard to each of the `positions` of a batch for `worker`, retries first. `holder` gives the
-    /// attempt at a position.
-    pub(crate) fn issue(
-        &mut self,
-        positions: Range<u32>,
-        (worker, device): (&WorkerId, DeviceIdentity),
-        candidates: Candidates<'_>,
-        holder: impl Fn(u32) -> Holder,
-    ) -> Vec<Issued> {
-        let mut issued = Vec::new();
-        let mut positions = positions;
-        let may_run = |tried: &[WorkerId]| candidates.may_run(worker, tried);
-        let mut again = self.take_for_opinion(positions.len(), (worker, device), candidates);
-        again.extend(
-            self.requeued
-                .take(positions.len() - again.len(), may_run, |_| true),
-        );
-        for (shard, position) in again.into_iter().zip(&mut positions) {
-            self.entry(shard).note_given(worker);
-            issued.push(self.issue_tracked(shard, holder(position)));
-        }
-        let tracked = &self.tracked;
-        let may_check = !candidates.needs_verifier(device);
-        let asked = self.awaiting_votes.take(
-            if may_check { positions.len() } else { 0 },
-            |others| candidates.may_vote(device, others),
-            |shard| tracked[&shard].is_for((worker, device), candidates),
-        );
-        for (shard, position) in asked.into_iter().zip(&mut positions) {
-            self.entry(shard).note_given(worker);
-            issued.push(self.issue_tracked(shard, holder(position)));
-        }
-        if self.may_start_new() {
-            while !positions.is_empty()
-                && let Some(shard) = self.pop_withheld()
-                && let Some(position) = positions.next()
-            {
-                issued.push(self.issue_tracked(shard, holder(position)));
-            }
-            self.issue_fresh(positions.len() as u64, &mut issued);
-        }
-        self.in_flight += issued.len() as u64;
-        issued
-    }
-
-    /// Whether [`PendingShards::issue`] would give `worker` a shard.
-    pub(crate) fn has_shard_for(
-        &self,
-        (worker, device): (&WorkerId, DeviceIdentity),
-        candidates: Candidates<'_>,
-    ) -> bool {
-        let is_for = |shard: u64| self.tracked[&shard].is_for((worker, device), candidates);
-        let may_run = |tried: &[WorkerId]| candidates.may_run(worker, tried);
-        let may_vote = |others: &[DeviceIdentity]| {
-            !candidates.needs_verifier(device) && candidates.may_vote(device, others)
-        };
-        let has_new = self.fresh_count > 0 || (!self.is_withholding && !self.withheld.is_empty());
-        (has_new && self.may_start_new())
-            || self.requeued.has_any(may_run, |_| true)
-            || self.awaiting_opinions.iter().copied().any(is_for)
-            || self.awaiting_votes.has_any(may_vote, is_for)
-    }
-
-    fn may_start_new(&self) -> bool {
-        self.queued_retries() < MAX_WAITING && self.awaiting_votes.len() < MAX_AWAITING_VOTES
     }
 
     /// Assigns up to `most` fresh shards.

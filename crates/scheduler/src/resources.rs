@@ -7,6 +7,7 @@ use shared::ids::WorkerSessionId;
 use shared::job::FeatureSet;
 
 use crate::group::Group;
+use crate::refusal::Refusal;
 
 /// Group, memory and features. Real devices have few distinct values, so workers are indexed by them.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,10 +24,22 @@ pub struct Resources {
 impl Resources {
     /// Whether a worker with these resources may run a job that has these requirements.
     pub fn cover(self, required: Self) -> bool {
-        required.admits(self.group)
-            && self.memory_mb >= required.memory_mb
-            && self.features.contains(required.features)
-            && self.features.runs(required.language)
+        self.shortfall(required).is_none()
+    }
+
+    /// Returns the first of the requirements that these resources do not meet.
+    pub(crate) fn shortfall(self, required: Self) -> Option<Refusal> {
+        if !required.admits(self.group) {
+            Some(Refusal::Group)
+        } else if !self.features.runs(required.language) {
+            Some(Refusal::Language)
+        } else if required.features.has_gpu() && !self.features.has_gpu() {
+            Some(Refusal::NoGpu)
+        } else if !self.features.contains(required.features) {
+            Some(Refusal::Features)
+        } else {
+            (self.memory_mb < required.memory_mb).then_some(Refusal::Memory)
+        }
     }
 
     /// Whether a worker that has reported nothing might miss these requirements.
@@ -34,7 +47,7 @@ impl Resources {
         self.in_any_language() != Self::default()
     }
 
-    pub(crate) fn in_any_language(self) -> Self {
+    fn in_any_language(self) -> Self {
         Self {
             language: Language::default(),
             ..self

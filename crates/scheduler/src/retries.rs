@@ -60,47 +60,11 @@ impl<W: Clone + Ord> Retries<W> {
         self.len
     }
 
-    /// Takes up to `count` due shards from the groups that `may_run` accepts. Shards that nobody has tried come last.
-    pub(crate) fn take(
-        &mut self,
-        count: usize,
-        may_run: impl Fn(&[W]) -> bool,
-        is_due: impl Fn(u64) -> bool,
-    ) -> Vec<u64> {
-        let mut taken = Vec::new();
-        if self.len == 0 || count == 0 {
-            return taken;
-        }
-        let mut has_emptied = false;
-        for (tried, group) in self.groups.iter_mut().rev() {
-            if taken.len() == count {
-                break;
-            }
-            if may_run(tried) {
-                let due = group.iter().copied().filter(|shard| is_due(*shard));
-                let chosen: Vec<u64> = due.take(count - taken.len()).collect();
-                for shard in &chosen {
-                    group.remove(shard);
-                }
-                taken.extend(chosen);
-                has_emptied |= group.is_empty();
-            }
-        }
-        if has_emptied {
-            self.groups.retain(|_, group| !group.is_empty());
-        }
-        self.len -= taken.len();
-        taken
-    }
-
-    /// Whether [`Retries::take`] would return any shard.
-    pub(crate) fn has_any(
-        &self,
-        may_run: impl Fn(&[W]) -> bool,
-        is_due: impl Fn(u64) -> bool,
-    ) -> bool {
-        let mut groups = self.groups.iter().filter(|(tried, _)| may_run(tried));
-        groups.any(|(_, group)| group.iter().any(|shard| is_due(*shard)))
+    /// Returns the shards of the groups that `may_run` accepts. Shards that nobody has tried come last.
+    pub(crate) fn shards(&self, may_run: impl Fn(&[W]) -> bool) -> impl Iterator<Item = u64> {
+        let groups = self.groups.iter().rev();
+        let accepted = groups.filter(move |(tried, _)| may_run(tried));
+        accepted.flat_map(|(_, group)| group.iter().copied())
     }
 }
 
@@ -127,11 +91,8 @@ mod tests {
         retries.insert(2, &ann);
         retries.insert(3, &bob);
         let not_ann = |tried: &[WorkerId]| tried != ann;
-        assert_eq!(retries.take(2, not_ann, |_| true), [3, 1]);
-        assert!(!retries.has_any(not_ann, |_| true));
-        assert!(!retries.has_any(|_| true, |shard| shard != 2));
-        assert_eq!(retries.take(2, |_| true, |_| true), [2]);
-        assert!(retries.is_empty() && retries.groups.is_empty());
+        assert_eq!(Vec::from_iter(retries.shards(not_ann)), [3, 1]);
+        assert_eq!(Vec::from_iter(retries.shards(|_| true)), [3, 2, 1]);
     }
 
     #[test]

@@ -3,12 +3,14 @@
 //! This module has the state, the order of work within a step, and the read-only views. The event handlers
 //! are in the submodules.
 
+mod assignment;
 mod balance;
 mod changes;
 mod checkpoints;
 mod commits;
 mod copies;
 mod dispatch;
+mod eligibility;
 mod filling;
 mod forecast;
 mod handover;
@@ -252,7 +254,7 @@ impl Scheduler {
                 .filter(|it| it.environment != environment);
             !session.is_draining
                 && session.held() == 0
-                && !others.any(|job| job.has_work() && !job.excludes(session))
+                && !others.any(|job| job.has_work() && self.is_eligible(session, job))
         })
     }
 

@@ -281,9 +281,19 @@ impl Session {
             && self.status.limits().data_left == Some(0)
     }
 
+    /// Returns the number of the job's attempts that it holds.
+    pub(crate) fn held_of(&self, job: JobId) -> u32 {
+        self.jobs.get(&job).map_or(0, |state| state.held)
+    }
+
+    /// Returns the mean slot time of the job's shards on this worker; `None` before its first result.
+    pub(crate) fn shard_us(&self, job: JobId) -> Option<u64> {
+        self.jobs.get(&job)?.speed.shard_us()
+    }
+
     /// Whether it holds an attempt of the job.
     pub(crate) fn holds(&self, job: JobId) -> bool {
-        self.jobs.get(&job).is_some_and(|state| state.held > 0)
+        self.held_of(job) > 0
     }
 
     pub(crate) fn uses_gpu(&self) -> bool {

@@ -41,6 +41,6 @@ impl Job {
         if is_sampled && left > 0 {
             return u32::MAX;
         }
-        left.saturating_sub(session.jobs.get(&self.id).map_or(0, |it| it.held))
+        left.saturating_sub(session.held_of(self.id))
     }
 }

@@ -5,7 +5,6 @@ use std::ops::Range;
 
 use range_set_blaze::RangeSetBlaze;
 
-use super::tracked::Tracked;
 use super::{Holder, PendingShards};
 
 /// The state of a shard when a worker returns with an attempt of it.
@@ -46,16 +45,6 @@ impl PendingShards {
 
     pub(crate) fn stop_withholding(&mut self) {
         self.is_withholding = false;
-    }
-
-    /// Takes a shard that may have been assigned before the restart, once the reclaim period is over.
-    pub(super) fn pop_withheld(&mut self) -> Option<u64> {
-        if self.is_withholding {
-            return None;
-        }
-        let shard = self.withheld.pop_first()?;
-        self.tracked.insert(shard, Tracked::default());
-        Some(shard)
     }
 
     /// Looks up the shard for a worker that returns with its attempt number `attempt`.

@@ -1,11 +1,9 @@
 //! Failed shards that wait for a [second opinion](crate::browsers) from another browser.
 
-use shared::ids::WorkerId;
-
 use super::PendingShards;
 use super::tracked::{KeptFailure, MemoryRecord};
 use crate::browsers::prefers_later;
-use crate::candidates::{Candidates, Opinions};
+use crate::candidates::Opinions;
 use crate::event::DeviceIdentity;
 
 impl PendingShards {
@@ -77,21 +75,5 @@ impl PendingShards {
         {
             entry.witnesses.push(device);
         }
-    }
-
-    /// Unqueues up to `most` shards on which the worker's opinion is wanted.
-    pub(super) fn take_for_opinion(
-        &mut self,
-        most: usize,
-        worker: (&WorkerId, DeviceIdentity),
-        candidates: Candidates<'_>,
-    ) -> Vec<u64> {
-        let queued = self.awaiting_opinions.iter().copied();
-        let wanted = queued.filter(|shard| self.tracked[shard].is_for(worker, candidates));
-        let taken: Vec<u64> = wanted.take(most).collect();
-        for shard in &taken {
-            self.awaiting_opinions.remove(shard);
-        }
-        taken
     }
 }

@@ -5,9 +5,8 @@ use shared::ids::WorkerId;
 use shared::time::Millis;
 
 use super::tracked::{Lost, Tracked};
-use super::{Holder, Issued, PendingShards};
+use super::{Holder, PendingShards};
 use crate::candidates::Candidates;
-use crate::event::DeviceIdentity;
 
 impl PendingShards {
     /// Whether any suspect shard waits to be run alone.
@@ -20,47 +19,12 @@ impl PendingShards {
         self.tracked.get(&shard).is_some_and(Tracked::is_suspect)
     }
 
-    /// Assigns a suspect shard to `worker`; `None` if it may run none of them.
-    pub(crate) fn issue_suspect(
-        &mut self,
-        (worker, device): (&WorkerId, DeviceIdentity),
-        candidates: Candidates<'_>,
-        now: Millis,
-        holder: Holder,
-    ) -> Option<Issued> {
-        let tracked = &self.tracked;
-        let shard = self
-            .suspects
-            .take(
-                1,
-                |_| true,
-                |shard| tracked[&shard].may_be_tried_by((worker, device), candidates, now),
-            )
-            .pop()?;
-        self.in_flight += 1;
-        self.entry(shard).note_given(worker);
-        Some(self.issue_tracked(shard, holder))
-    }
-
-    /// Whether [`PendingShards::issue_suspect`] would give `worker` a shard.
-    pub(crate) fn has_suspect_for(
-        &self,
-        worker: (&WorkerId, DeviceIdentity),
-        candidates: Candidates<'_>,
-        now: Millis,
-    ) -> bool {
-        self.suspects.has_any(
-            |_| true,
-            |shard| self.tracked[&shard].may_be_tried_by(worker, candidates, now),
-        )
-    }
-
     /// Whether every candidate was lost while running each remaining shard.
     pub(crate) fn is_lost_on_all(&self, candidates: Candidates<'_>) -> bool {
         let is_for_others = |tried: &[WorkerId]| candidates.for_checks().has_other(tried);
         !self.has_work()
             && !self.backoffs.is_empty()
-            && !self.suspects.has_any(is_for_others, |_| true)
+            && self.suspects.shards(is_for_others).next().is_none()
     }
 
     /// Records that a worker was lost while running the shard. Returns whether this has happened so often

@@ -15,15 +15,10 @@ impl PendingShards {
 
     /// Whether no candidate may vote on any shard that still needs confirmation.
     pub(crate) fn lacks_devices(&self, candidates: Candidates<'_>) -> bool {
+        let has_voter = |others: &[DeviceIdentity]| candidates.has_other_device(others);
         !self.awaiting_votes.is_empty()
-            && self.is_exhausted_but_for_limits()
-            && !self
-                .awaiting_votes
-                .has_any(|others| candidates.has_other_device(others), |_| true)
-    }
-
-    fn is_exhausted_but_for_limits(&self) -> bool {
-        self.is_exhausted() || self.awaiting_votes.len() >= MAX_AWAITING_VOTES
+            && (self.is_exhausted() || self.awaiting_votes.len() >= MAX_AWAITING_VOTES)
+            && self.awaiting_votes.shards(has_voter).next().is_none()
     }
 
     /// Records that `worker` is slow to confirm a result, so a less independent device may vote instead.
@@ -103,8 +98,9 @@ impl PendingShards {
         most: usize,
         goes: impl Fn(&[DeviceIdentity]) -> bool,
     ) -> Vec<u64> {
-        let shards = self.awaiting_votes.take(most, goes, |_| true);
+        let shards: Vec<u64> = self.awaiting_votes.shards(goes).take(most).collect();
         for shard in &shards {
+            self.unqueue(*shard);
             self.tracked.remove(shard);
             self.time_slices.remove(shard);
         }

@@ -6,12 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use shared::ids::WorkerSessionId;
-use shared::limits::{BATCH_TARGET_MS, MAX_ATTEMPTS_PER_LEAF, MAX_BATCHED_SHARD_MS};
+use shared::limits::{BATCH_TARGET_MS, MAX_BATCHED_SHARD_MS};
 
 use super::Scheduler;
-use super::filling::{Filling, capacity};
 use super::forecast::{FreeSlots, MARGIN, MARGIN_MS, Outlook, Phase, rested_at, review_ms};
-use crate::assignment_batch::{AssignmentBatch, attempt};
 use crate::job::Job;
 use crate::pending_shards::{Holder, Takeover};
 use crate::timers::Timer;
@@ -38,6 +36,8 @@ struct Taker {
 #[derive(Debug, Clone, Copy)]
 struct Offer {
     taker: usize,
+    /// The number of shards that it may take in all.
+    most: u32,
     ready_ms: f64,
     run_ms: f64,
     /// When its next shard would finish, with a margin if it has no result of the job yet.
@@ -160,8 +160,9 @@ impl Scheduler {
                 ),
             };
             let ready_ms = delay_ms + job.start_ms_on(session);
-            self.may_run_now(session, job).then_some(Offer {
+            Some(Offer {
                 taker: index,
+                most: self.capacity_now(session, job)?.free,
                 ready_ms,
                 run_ms,
                 rank_ms: ready_ms + run_ms * (1.0 + MARGIN * f64::from(!is_proven)),
@@ -227,7 +228,8 @@ impl Scheduler {
                 break;
             }
             let finish_ms = taker.free.finish_ms(ready_ms, run_ms);
-            if finish_ms >= limit_ms || !self.has_capacity(taker, job, takeover, finish_ms) {
+            let is_full = taker.shards.len() >= offer.most as usize;
+            if finish_ms >= limit_ms || is_full || !self.has_slot(taker, job, takeover, finish_ms) {
                 scan.offers.remove(position);
             } else if self.may_take(taker, job, (holder, outlook.run.slot.shard), takeover) {
                 taker.free.occupy_until(finish_ms);
@@ -276,19 +278,15 @@ impl Scheduler {
     }
 
     /// Whether a taker has an idle slot left. Short shards may also queue, up to one batch.
-    fn has_capacity(&self, taker: &Taker, job: &Job, takeover: Takeover, finish_ms: f64) -> bool {
+    fn has_slot(&self, taker: &Taker, job: &Job, takeover: Takeover, finish_ms: f64) -> bool {
         let session = &self.sessions[&taker.id];
         let taken = taker.shards.len() as u32;
-        let held = session.jobs.get(&job.id).map_or(0, |it| it.held);
         let may_queue = takeover == Takeover::Move && finish_ms <= BATCH_TARGET_MS as f64;
         let is_compatible = |(_, first, _): &(Holder, Outlook, Takeover)| {
             first.run.job == job.id && !job.pending_shards.is_suspect(first.run.slot.shard)
         };
         taker.shards.first().is_none_or(is_compatible)
             && (may_queue || session.held() + taken < session.slots)
-            && held + taken < capacity(session, job, &self.trust)
-            && taken < session.remaining_credit().min(MAX_ATTEMPTS_PER_LEAF as u32)
-            && taken < job.allowance(session, &self.trust)
     }
 
     /// Whether a taker may run a shard that another worker holds. Workers that have not tried it go first.
@@ -329,28 +327,16 @@ impl Scheduler {
         let Some(id) = taker.shards.first().map(|(_, it, _)| it.run.job) else {
             return;
         };
-        let (nonce, serial) = self.nonces.peek();
-        let mut shards = taker.shards;
+        let (mut draft, mut shards) = (self.draft(taker.id), taker.shards);
         shards.sort_by_key(|(_, it, _)| it.run.slot.shard);
-        let issued = shards
-            .into_iter()
-            .zip(0..)
-            .map(|((from, outlook, takeover), index)| {
-                let (session, attempt) = (taker.id, attempt(nonce, index));
-                self.add_attempt(from, Holder { session, attempt }, outlook, takeover)
-            });
-        let issued: Vec<_> = issued.collect();
-        let (session, job) = (&self.sessions[&taker.id], &self.jobs[&id]);
-        let is_alone = job.pending_shards.is_suspect(issued[0].shard);
-        let batch = AssignmentBatch::new(serial, self.now, session.held() == 0);
-        let mut filling = Filling::new(batch, session.fill());
-        filling.add(id, capacity(session, job, &self.trust), &issued, self.now);
-        self.note_assigned(taker.id, id);
-        self.send(taker.id, filling);
-        if let Some(session) = self.sessions.settle(taker.id) {
-            session.is_alone = is_alone;
-            self.queues.reposition_session(taker.id, session, true);
+        let mut issued = Vec::new();
+        for ((from, outlook, takeover), to) in shards.into_iter().zip(draft.holders()) {
+            issued.push(self.add_attempt(from, to, outlook, takeover));
         }
+        let depth = self.queue_depth(&self.sessions[&taker.id], &self.jobs[&id]);
+        self.add_issued(&mut draft, id, &issued, depth);
+        self.send(draft);
+        self.mark_served(taker.id);
         self.reposition_changed();
     }
 }

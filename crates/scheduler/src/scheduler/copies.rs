@@ -140,7 +140,7 @@ impl Scheduler {
             .filter(|it| it.owner != job.owner)
             .flat_map(|it| it.pending_shards.copies())
             .filter(|(_, first, copy)| {
-                !self.is_silent(*first) && !job.excludes(&self.sessions[&copy.session])
+                !self.is_silent(*first) && self.is_eligible(&self.sessions[&copy.session], job)
             })
             .map(|(_, _, copy)| copy)
             .take(usize::try_from(job.pending_shards.remaining()).unwrap_or(usize::MAX))

@@ -9,6 +9,7 @@ use shared::time::Millis;
 use shared::wire::FULL_PROGRESS;
 
 use super::Scheduler;
+use super::eligibility::{Capacity, Placement};
 use crate::event::JobKind;
 use crate::job::{Horizon, Job};
 use crate::session::{Run, Session};
@@ -83,13 +84,11 @@ impl Scheduler {
         self.model.run_ms(job.environment, &session.pace)
     }
 
-    /// Whether a worker would be given the job's shards if it had a slot for them.
-    pub(super) fn may_run_now(&self, session: &Session, job: &Job) -> bool {
-        let is_deferred = self
-            .queues
-            .affinity
-            .defers(&session.status, job.environment);
-        !(is_deferred || job.excludes(session) || (job.needs_gpu() && session.uses_gpu()))
+    /// Returns a worker's capacity for a job, if it would be given the job's shards once it has a slot for them.
+    pub(super) fn capacity_now(&self, session: &Session, job: &Job) -> Option<Capacity> {
+        let affinity = &self.queues.affinity;
+        let capacity = self.eligibility(session, job, Placement::Now).ok();
+        capacity.filter(|_| !affinity.defers(&session.status, job.environment))
     }
 
     /// Forecasts each attempt that a worker holds, in their order of starting.
@@ -245,7 +244,7 @@ impl Scheduler {
 
     fn find_horizon(&self, job: &Job, backlog: u64) -> Horizon {
         let is_available =
-            |session: &&Session| session.offers_all_slots() && self.may_run_now(session, job);
+            |it: &&Session| it.offers_all_slots() && self.capacity_now(it, job).is_some();
         let sample = self.sessions.values().filter(is_available).take(MAX_SAMPLE);
         let mut cost = 0;
         let workers: Vec<(FreeSlots, f64, f64)> = sample

@@ -41,7 +41,8 @@ impl Scheduler {
     fn spare_for(&self, job: &Job) -> Option<SpareSlots> {
         let workload = Some(self.model.workload(job.environment)).filter(|it| it.has_history)?;
         let idle = self.queues.idle.iter().map(|(_, id)| &self.sessions[id]);
-        let idle = idle.take(MAX_SAMPLE).filter(|it| self.may_run_now(it, job));
+        let idle = idle.take(MAX_SAMPLE);
+        let idle = idle.filter(|it| self.capacity_now(it, job).is_some());
         let offers = Vec::from_iter(idle.map(|it| {
             let ready_ms = it.latency.delay_ms() + job.start_ms_on(it);
             let finish_ms = self

@@ -15,8 +15,7 @@ use shared::limits::REVOKED_GRACE_MS;
 use shared::time::Millis;
 
 use super::Scheduler;
-use super::filling::{Filling, capacity};
-use crate::assignment_batch::{AssignmentBatch, attempt};
+use super::eligibility::Placement;
 use crate::event::{BlockedReason, Owner};
 use crate::fair_shares::{NEVER, RunningAttempt, Transfer, plan};
 use crate::job::Job;
@@ -182,29 +181,9 @@ impl Scheduler {
     ) -> bool {
         let session_id = running.holder.session;
         let (session, job) = (&self.sessions[&session_id], &self.jobs[&id]);
-        let lacks_gpu = job.needs_gpu() && session.uses_gpu() && !session.holds(id);
-        if job.excludes(session) || (lacks_gpu && !self.jobs[&running.job].needs_gpu()) {
-            return false;
-        }
-        let candidates = job.candidates(&self.queues.active);
-        let has_shard = || {
-            self.room_for(session, job) > 0
-                && job
-                    .pending_shards
-                    .has_shard_for(session.identity(), candidates)
-        };
-        queued.contains_key(&(session_id, id)) || has_shard() || self.may_clear_for(session_id, job)
-    }
-
-    /// Returns how many shards of a job a worker may get in place of others.
-    fn room_for(&self, session: &Session, job: &Job) -> u32 {
-        let has_credit = session.busy_slots() + session.unproved.attempts <= session.limit;
-        if !has_credit {
-            return 0;
-        }
-        let held = session.jobs.get(&job.id).map_or(0, |it| it.held);
-        let room = capacity(session, job, &self.trust).saturating_sub(held);
-        room.min(job.allowance(session, &self.trust))
+        (queued.contains_key(&(session_id, id)) && self.is_eligible(session, job))
+            || self.has_shard(session, job, Placement::Replacing(&[*running]))
+            || self.may_clear_for(session_id, job)
     }
 
     /// Whether a job has only suspect shards left, for which this worker could be cleared.
@@ -250,11 +229,11 @@ impl Scheduler {
     }
 
     fn carry_out(&mut self, transfers: &[Transfer], counts: &SlotCounts) {
-        let mut due: BTreeMap<WorkerSessionId, BTreeMap<JobId, Vec<Holder>>> = BTreeMap::new();
+        let mut due: BTreeMap<WorkerSessionId, BTreeMap<JobId, Vec<_>>> = BTreeMap::new();
         for transfer in transfers.iter().filter(|it| it.wait_ms == 0) {
-            let holder = transfer.from.holder;
-            let of_session = due.entry(holder.session).or_default();
-            of_session.entry(transfer.job).or_default().push(holder);
+            let of_session = due.entry(transfer.from.holder.session).or_default();
+            let of_job = of_session.entry(transfer.job).or_default();
+            of_job.push(transfer.from);
         }
         for (id, takers) in due {
             // A worker starts its attempts in order, so any other that waits there would get the slot.
@@ -270,12 +249,16 @@ impl Scheduler {
                 });
             }
             for (job, attempts) in takers {
-                let queued = counts.queued.get(&(id, job)).copied().unwrap_or(0) as usize;
-                let filled =
-                    queued + self.assign_now(id, job, attempts.len().saturating_sub(queued));
+                let queued = counts.queued.get(&(id, job)).copied().unwrap_or(0);
+                let missing = (attempts.len() as u32).saturating_sub(queued);
+                let assigned = self.assign_now(id, job, Placement::Replacing(&attempts), missing);
+                if let Some(job) = self.jobs.get_mut_unmarked(job).filter(|_| assigned > 0) {
+                    job.wait_for_keys = None;
+                }
+                let filled = (queued + assigned) as usize;
                 let is_cleared = filled == 0 && self.may_clear_for(id, &self.jobs[&job]);
-                for holder in attempts.into_iter().take(filled.max(is_cleared.into())) {
-                    self.preempt(holder);
+                for running in attempts.iter().take(filled.max(is_cleared.into())) {
+                    self.preempt(running.holder);
                 }
                 if is_cleared && self.sessions[&id].is_free() {
                     self.assign_suspect(id, job);
@@ -285,32 +268,6 @@ impl Scheduler {
             }
         }
         self.reposition_changed();
-    }
-
-    /// Gives a busy worker up to `most` shards of a job, whatever the queues say. Returns their number.
-    fn assign_now(&mut self, id: WorkerSessionId, job_id: JobId, most: usize) -> usize {
-        let (nonce, serial) = self.nonces.peek();
-        let session = &self.sessions[&id];
-        let count = self.room_for(session, &self.jobs[&job_id]);
-        let count = count.min(u32::try_from(most).unwrap_or(u32::MAX));
-        let job = self.jobs.change(job_id).expect("planned in this step");
-        let holder = |index: u32| Holder {
-            session: id,
-            attempt: attempt(nonce, index),
-        };
-        let issued = job.issue(0..count, session.identity(), &self.queues.active, holder);
-        if issued.is_empty() {
-            return 0;
-        }
-        job.wait_for_keys = None;
-        self.queues.reposition_job(job, true);
-        let batch = AssignmentBatch::new(serial, self.now, false);
-        let mut filling = Filling::new(batch, session.fill());
-        let capacity = capacity(session, job, &self.trust);
-        filling.add(job_id, capacity, &issued, self.now);
-        self.note_assigned(id, job_id);
-        self.send(id, filling);
-        issued.len()
     }
 
     /// Stops a running attempt.

@@ -142,7 +142,7 @@ impl IncomingResults<'_> {
         rows: impl Iterator<Item = ResultRow>,
     ) {
         let held_before = batch.held();
-        let of_job = self.session.jobs.get(&job_id).map_or(0, |it| it.held);
+        let of_job = self.session.held_of(job_id);
         let mut stats = JobResults::default();
         let mut job = self.jobs.change(job_id);
         let mut rows = rows.peekable();

@@ -7,9 +7,7 @@
 use shared::ids::{JobId, WorkerSessionId};
 
 use super::Scheduler;
-use super::filling::{Filling, capacity};
-use crate::assignment_batch::{AssignmentBatch, attempt};
-use crate::pending_shards::Holder;
+use super::eligibility::Placement;
 
 /// Divisor of `config.looks` for suspect shards, because each job is tested against each worker.
 const LOOKS_PART: usize = 8;
@@ -79,12 +77,7 @@ impl Scheduler {
         let (Some(session), Some(job)) = (self.sessions.get(&id), self.jobs.get(&job)) else {
             return false;
         };
-        let candidates = job.candidates(&self.queues.active);
-        session.held() > 0
-            && !job.excludes(session)
-            && job
-                .pending_shards
-                .has_suspect_for(session.identity(), candidates, self.now)
+        session.held() > 0 && self.has_shard(session, job, Placement::Alone)
     }
 
     pub(super) fn set_clearing(&mut self, id: WorkerSessionId, is_clearing: bool) {
@@ -94,36 +87,10 @@ impl Scheduler {
         }
     }
 
-    pub(super) fn assign_suspect(&mut self, id: WorkerSessionId, job_id: JobId) {
-        let (nonce, serial) = self.nonces.peek();
-        let (Some(session), Some(job)) = (self.sessions.get(&id), self.jobs.change(job_id)) else {
-            return;
-        };
-        if session.remaining_credit() == 0 || job.excludes(session) {
-            return;
-        }
-        let holder = Holder {
-            session: id,
-            attempt: attempt(nonce, 0),
-        };
-        let (worker, active) = (session.identity(), &self.queues.active);
-        let Some(issued) = job.issue_suspect(worker, active, self.now, holder) else {
-            return;
-        };
-        let mut filling =
-            Filling::new(AssignmentBatch::new(serial, self.now, true), session.fill());
-        filling.add(
-            job_id,
-            capacity(session, job, &self.trust),
-            &[issued],
-            self.now,
-        );
-        self.note_assigned(id, job_id);
-        self.send(id, filling);
-        if let Some(session) = self.sessions.settle(id) {
-            session.is_clearing = false;
-            session.is_alone = true;
-            self.queues.reposition_session(id, session, true);
+    /// Gives a free worker a suspect shard of the job, if it may run one.
+    pub(super) fn assign_suspect(&mut self, id: WorkerSessionId, job: JobId) {
+        if self.assign_now(id, job, Placement::Alone, 1) > 0 {
+            self.mark_served(id);
         }
     }
 }

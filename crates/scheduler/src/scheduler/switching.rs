@@ -25,86 +25,67 @@ const MAX_SPEED_RATIO: u64 = 4;
 impl Scheduler {
     /// Fills a batch from `jobs`, which are in the fair queue's order. While the worker is ready for a costly job, cold
     /// jobs are skipped, unless a switch is due or slots would stay idle.
-    pub(super) fn fill(&mut self, id: WorkerSessionId, jobs: &[JobId], filling: &mut Filling) {
+    pub(super) fn fill(&mut self, jobs: &[JobId], filling: &mut Filling) {
+        let id = filling.draft.session;
         let ready_environments = self.choose_primary(id, jobs);
         let has_primary = !ready_environments.is_empty();
         let is_pinned =
             |(environment, until)| self.now < until && ready_environments.contains(&environment);
         if has_primary && !self.sessions[&id].pinned.is_some_and(is_pinned) {
-            self.switch_if_due(id, jobs, ready_environments.len() > 1, filling);
+            self.switch_if_due(jobs, ready_environments.len() > 1, filling);
         }
         let mut skipped = Vec::new();
         for job in jobs {
-            if has_primary && self.session_and_job_satisfy(id, *job, is_cold) {
+            if has_primary && is_cold(&self.sessions[&id], &self.jobs[job]) {
                 skipped.push(*job);
             } else {
-                self.fill_unless_starting(id, *job, filling);
+                self.fill_unless_starting(*job, filling);
             }
         }
         for job in skipped {
-            let added = filling.batch.len();
-            if self.session_and_job_satisfy(id, job, |session, _| {
-                session.held() + added < session.slots
-            }) {
-                self.fill_unless_starting(id, job, filling);
+            if filling.idle_slots(&self.sessions[&id]) > 0 {
+                self.fill_unless_starting(job, filling);
             }
         }
-    }
-
-    /// Whether the session and the job both exist and pass `test`.
-    fn session_and_job_satisfy(
-        &self,
-        id: WorkerSessionId,
-        job: JobId,
-        test: impl FnOnce(&Session, &Job) -> bool,
-    ) -> bool {
-        let found = self.sessions.get(&id).zip(self.jobs.get(&job));
-        found.is_some_and(|(session, job)| test(session, job))
     }
 
     /// Returns the environments of the costly `jobs` that are not cold on this worker, and makes one of them its
     /// primary, preferably the current one. Empty for a worker that has not reported its status.
     fn choose_primary(&mut self, id: WorkerSessionId, jobs: &[JobId]) -> Vec<Environment> {
-        let mut ready_environments = Vec::new();
-        let Some(session) = self
-            .sessions
-            .get_mut_unmarked(id)
-            .filter(|it| it.status.is_reported())
-        else {
-            return ready_environments;
-        };
+        let session = &self.sessions[&id];
+        let (mut ready_environments, mut primary) = (Vec::new(), None);
         let current = session.primary.map(|primary| primary.environment);
-        for job in jobs.iter().filter_map(|job| self.jobs.get(job)) {
-            let is_ready =
-                job.start.is_costly() && !is_cold(session, job) && !job.excludes(session);
+        for job in jobs.iter().map(|job| &self.jobs[job]) {
+            let is_ready = session.status.is_reported()
+                && job.start.is_costly()
+                && !is_cold(session, job)
+                && self.is_eligible(session, job);
             if !is_ready || ready_environments.contains(&job.environment) {
                 continue;
             }
             if ready_environments.is_empty() || Some(job.environment) == current {
-                session.primary = Some(job.usage_key());
-                session.primary_start_ms = job.start.ms();
+                primary = Some(job);
             }
             ready_environments.push(job.environment);
+        }
+        if let Some((job, session)) = primary.zip(self.sessions.get_mut_unmarked(id)) {
+            session.primary = Some(job.usage_key());
+            session.primary_start_ms = job.start.ms();
         }
         ready_environments
     }
 
     /// Gives the worker shards of the cold job that lags most among those due for a switch, and pins the worker to its
     /// environment. `is_mixed` means that the worker is ready for several costly environments already.
-    fn switch_if_due(
-        &mut self,
-        id: WorkerSessionId,
-        jobs: &[JobId],
-        is_mixed: bool,
-        filling: &mut Filling,
-    ) {
+    fn switch_if_due(&mut self, jobs: &[JobId], is_mixed: bool, filling: &mut Filling) {
+        let id = filling.draft.session;
         let due = jobs
             .iter()
             .filter_map(|job| Some((*job, self.evaluate_switch(id, *job, is_mixed)?)));
         let mut due: Vec<_> = due.collect();
         due.sort_by_key(|(_, (lag, _))| Reverse(*lag));
         for (job, (_, start_ms)) in due {
-            if self.fill_unless_starting(id, job, filling)
+            if self.fill_unless_starting(job, filling)
                 && let Some(session) = self.sessions.get_mut_unmarked(id)
             {
                 // Assigning the shards has made the job's environment the primary.
@@ -125,7 +106,7 @@ impl Scheduler {
     ) -> Option<(i128, u64)> {
         let (session, job) = (self.sessions.get(&id)?, self.jobs.get(&job)?);
         let from = session.primary?;
-        if !is_cold(session, job) || job.excludes(session) {
+        if !is_cold(session, job) || !self.is_eligible(session, job) {
             return None;
         }
         let usage = &mut self.queues.usage;
@@ -169,21 +150,15 @@ impl Scheduler {
     /// Adds shards of a job to the batch, and returns whether there were any. A costly job is skipped if the worker is
     /// still loading it while other workers are warm, or if all its slots are about to start other costly environments,
     /// which might evict the job's executors.
-    fn fill_unless_starting(
-        &mut self,
-        id: WorkerSessionId,
-        job: JobId,
-        filling: &mut Filling,
-    ) -> bool {
-        let is_blocked = self.session_and_job_satisfy(id, job, |session, job| {
-            job.start.is_costly()
-                && (self
-                    .queues
-                    .affinity
-                    .defers(&session.status, job.environment)
-                    || self.attempts_awaiting_other_starts(session, job, filling) >= session.slots)
-        });
-        !is_blocked && self.fill_from(id, job, filling)
+    fn fill_unless_starting(&mut self, id: JobId, filling: &mut Filling) -> bool {
+        let (session, job) = (&self.sessions[&filling.draft.session], &self.jobs[&id]);
+        let is_blocked = job.start.is_costly()
+            && (self
+                .queues
+                .affinity
+                .defers(&session.status, job.environment)
+                || self.attempts_awaiting_other_starts(session, job, filling) >= session.slots);
+        !is_blocked && self.fill_from(id, filling)
     }
 
     /// Counts the attempts, held or in the batch, that wait for the start of an environment other than the job's.
@@ -193,7 +168,7 @@ impl Scheduler {
         job: &Job,
         filling: &Filling,
     ) -> u32 {
-        let added = filling.jobs.iter().filter_map(|it| {
+        let added = filling.draft.jobs.iter().filter_map(|it| {
             let environment = self.jobs.get(&it.job)?.costly_environment()?;
             let is_starting = session.status.lacks(environment);
             is_starting.then_some((environment, it.shards.len() as u32))

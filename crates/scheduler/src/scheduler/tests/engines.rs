@@ -156,7 +156,8 @@ fn an_outvoted_device_takes_part_only_while_the_job_needs_it() {
     };
     let is_excluded = |fleet: &Fleet| {
         let scheduler = &fleet.bench.scheduler;
-        scheduler.jobs[&fleet.bench.job.unwrap()].excludes(&scheduler.sessions[&session(2)])
+        let job = &scheduler.jobs[&fleet.bench.job.unwrap()];
+        !scheduler.is_eligible(&scheduler.sessions[&session(2)], job)
     };
     fleet.run(20_000, digit);
     assert!(is_excluded(&fleet));

@@ -2,10 +2,11 @@ use shared::job::OnShardError;
 use shared::wire::{Rejected, RejectionReason};
 
 use super::*;
-use crate::candidates::Limits;
+use crate::candidates::{Active, Limits};
 use crate::config::MAX_REFUSERS;
 use crate::job::Job;
 use crate::pending_shards::MAX_WAITING;
+use crate::refusal::Refusal;
 
 #[test]
 fn a_failed_shard_is_tried_on_three_workers_and_then_folded_as_failed() {
@@ -316,9 +317,11 @@ fn refusers_beyond_the_limit_are_not_excluded() {
     for number in 0..=MAX_REFUSERS {
         job.refused_by(&name(number));
     }
-    assert!(
-        job.exclusions
-            .excludes(&name(MAX_REFUSERS - 1), Limits::NONE)
-    );
-    assert!(!job.exclusions.excludes(&name(MAX_REFUSERS), Limits::NONE));
+    let active = Active::default();
+    let refusal = |number| {
+        job.candidates(&active)
+            .refusal(&name(number), Limits::NONE.resources)
+    };
+    assert_eq!(refusal(MAX_REFUSERS - 1), Some(Refusal::Declined));
+    assert_eq!(refusal(MAX_REFUSERS), None);
 }
