@@ -2,7 +2,7 @@
 //!
 //! A schedule is a random cluster history in virtual time. Devices join, disconnect, return, freeze, reload,
 //! refuse, lie, report arbitrary executors and limits, and leave; commits are slow, fail, are rejected or have
-//! an unknown outcome; the server restarts. Invariants I1, I2, I3, I7 and I9 of `ARCHITECTURE.md` are checked after
+//! an unknown outcome; the server restarts. Invariants I1, I2, I3, I7, I9 and I11 of `ARCHITECTURE.md` are checked after
 //! each step. Then the faults stop and every job must end (I5), also beside other owners' endless shards (I10).
 //!
 //! A schedule is determined by its seed. Add a failing seed as a line of `tests/seeds.txt`, which is always

@@ -144,12 +144,16 @@ impl Scheduler {
             is_leftover: false,
             too_slow_until: None,
         };
+        #[cfg(test)]
+        let selected = self.selected_jobs(&jobs, &filling);
         self.fill_followed_first(&jobs, &mut filling);
         if filling.draft.jobs.is_empty() && filling.has_met_ceiling && self.sessions[&id].is_idle()
         {
             filling.is_leftover = true;
             self.fill_followed_first(&jobs, &mut filling);
         }
+        #[cfg(test)]
+        self.check_offer(&selected, &filling);
         if !filling.draft.jobs.is_empty() {
             self.send(filling.draft);
             return true;

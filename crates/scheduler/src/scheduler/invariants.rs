@@ -1,5 +1,7 @@
 //! Invariants of the scheduler's state, which tests check after every step.
 
+mod offers;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use shared::ids::{JobId, WorkerSessionId};
@@ -30,6 +32,7 @@ impl Scheduler {
         assert_eq!(self.workers.len(), self.sessions.len());
         self.check_queues();
         self.check_affinity();
+        self.check_selections();
         let (held, taken) = self.attempts_by_job();
         for (id, job) in self.jobs.iter() {
             let none = BTreeMap::new();
