@@ -10,7 +10,7 @@ use std::ops::Bound;
 use shared::ids::{JobId, WorkerSessionId};
 
 use super::Scheduler;
-use super::filling::Filling;
+use super::filling::{Ceilings, Filling};
 use super::forecast::rested_at;
 use super::queues::Queues;
 use crate::resources::Resources;
@@ -140,16 +140,15 @@ impl Scheduler {
             draft: self.draft(id),
             backlog: remaining.fold(0, u64::saturating_add),
             is_refill,
-            has_met_ceiling: false,
-            is_leftover: false,
+            ceilings: self.ceilings_on(&self.sessions[&id], &jobs),
             too_slow_until: None,
         };
         #[cfg(test)]
         let selected = self.selected_jobs(&jobs, &filling);
         self.fill_followed_first(&jobs, &mut filling);
-        if filling.draft.jobs.is_empty() && filling.has_met_ceiling && self.sessions[&id].is_idle()
-        {
-            filling.is_leftover = true;
+        let stays_idle = filling.draft.jobs.is_empty() && self.sessions[&id].is_idle();
+        if stays_idle && filling.ceilings == Ceilings::Enforced {
+            filling.ceilings = Ceilings::IdleSlots;
             self.fill_followed_first(&jobs, &mut filling);
         }
         #[cfg(test)]

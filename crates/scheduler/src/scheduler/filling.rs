@@ -14,6 +14,16 @@ use crate::speed;
 /// Even near the end of a job, each slot gets its next shard ahead if the round trip is more than this share of one.
 const MIN_HIDDEN_SHARE: f64 = 0.02;
 
+/// The effect of the owners' ceilings (see `preemption`) on a batch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Ceilings {
+    /// No other owner wants the worker.
+    Off,
+    Enforced,
+    /// A job may exceed its ceiling on slots that would otherwise stay idle.
+    IdleSlots,
+}
+
 /// A batch that is being filled from the fair queue.
 pub(super) struct Filling {
     pub(super) draft: Draft,
@@ -21,10 +31,7 @@ pub(super) struct Filling {
     pub(super) backlog: u64,
     /// The worker has no idle slot, so those that have one were served before it.
     pub(super) is_refill: bool,
-    /// A job was passed over because its owner has reached its ceiling (see `preemption`).
-    pub(super) has_met_ceiling: bool,
-    /// Ceilings do not apply, because the slots would otherwise stay idle.
-    pub(super) is_leftover: bool,
+    pub(super) ceilings: Ceilings,
     /// Set if the worker was too slow for a job, to the time for another look.
     pub(super) too_slow_until: Option<Millis>,
 }
@@ -54,12 +61,12 @@ impl Scheduler {
             true => streamed(session, job, capacity.depth, filling),
             false => (self.wanted(job, capacity.depth, filling), capacity.depth),
         };
-        let mut count = wanted.min(capacity.allowed);
-        if let Some(room) = self.room_below_ceiling(job) {
-            filling.has_met_ceiling |= room == 0;
-            let idle = filling.idle_slots(session);
-            count = count.min(if filling.is_leftover { idle } else { room });
-        }
+        let below_ceiling = match (self.room_below_ceiling(job), filling.ceilings) {
+            (None, _) | (_, Ceilings::Off) => u32::MAX,
+            (Some(room), Ceilings::Enforced) => room,
+            (Some(_), Ceilings::IdleSlots) => filling.idle_slots(session),
+        };
+        let count = wanted.min(capacity.allowed).min(below_ceiling);
         if count == 0 || filling.draft.jobs.len() == MAX_JOBS_PER_LEAF {
             return false;
         }

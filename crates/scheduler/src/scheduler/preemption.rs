@@ -3,7 +3,7 @@
 //! The fair queue shares out the slots that become free, which is enough while shards are short. So while several
 //! owners have jobs, a periodic review counts their slots (`slot_counts`), plans transfers (`crate::fair_shares`), and
 //! carries out those that are due. It also sets each owner's *ceiling*: the number of shards of its
-//! [long jobs](Job::is_long) that workers may hold, unless a slot would otherwise stay idle. Without a ceiling, a
+//! [long jobs](Job::is_long) that workers may hold where another owner wants them too. Without a ceiling, a
 //! preempted owner would take back each slot as soon as the other owner's shard has finished.
 
 mod slot_counts;
@@ -16,6 +16,7 @@ use shared::time::Millis;
 
 use super::Scheduler;
 use super::eligibility::Placement;
+use super::filling::Ceilings;
 use crate::event::{BlockedReason, Owner};
 use crate::fair_shares::{NEVER, RunningAttempt, Transfer, plan};
 use crate::job::Job;
@@ -78,10 +79,23 @@ impl Scheduler {
         Some(u32::try_from(room).unwrap_or(u32::MAX))
     }
 
+    /// Enforces ceilings on a worker only if several owners run jobs there, or have shards for it among `offered`.
+    pub(super) fn ceilings_on(&self, session: &Session, offered: &[JobId]) -> Ceilings {
+        let offered = offered.iter().map(|id| &self.jobs[id]);
+        let has_ceiling = |job| self.room_below_ceiling(job).is_some();
+        let held = session.jobs.keys().filter(|id| session.holds(**id));
+        let held = held.map(|id| &self.jobs[id]).filter(|job| job.is_open());
+        let wanting = offered
+            .clone()
+            .filter(|job| self.has_shard(session, job, Placement::Now));
+        match offered.clone().any(has_ceiling) && have_several_owners(held.chain(wanting)) {
+            true => Ceilings::Enforced,
+            false => Ceilings::Off,
+        }
+    }
+
     pub(super) fn review_shares(&mut self) {
-        let mut owners = self.jobs.values().map(|job| job.owner);
-        let first = owners.next();
-        let is_shared = owners.any(|owner| Some(owner) != first);
+        let is_shared = have_several_owners(self.jobs.values());
         let is_enforced = is_shared && self.config.preempt_after_ms > 0;
         self.mark_long_jobs(is_enforced);
         self.reposition_changed();
@@ -318,6 +332,11 @@ impl Scheduler {
             job.pending_shards.refund_attempt(slot.shard);
         }
     }
+}
+
+fn have_several_owners<'a>(mut jobs: impl Iterator<Item = &'a Job>) -> bool {
+    let first = jobs.next().map(|job| job.owner);
+    jobs.any(|job| Some(job.owner) != first)
 }
 
 /// Converts a waiting time to seconds, in steps that are large enough for clients to print each change.

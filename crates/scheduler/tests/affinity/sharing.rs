@@ -1,6 +1,6 @@
 //! Keys that share a fleet although some of their shards are long or endless.
 
-use super::simulation::{DeviceSpec, JobSpec, Outcome};
+use super::simulation::{DeviceSpec, Dynamics, JobSpec, Outcome, STATIC, Scenario, simulate_with};
 use super::{clusters, device, of, run};
 
 /// The default of `PREEMPT_AFTER_SEC`.
@@ -162,4 +162,34 @@ fn twenty_quick_jobs_end_within_minutes_beside_more_loops_than_slots() {
         outcome.ended_at[..20].iter().all(Option::is_some),
         "{outcome:?}"
     );
+}
+
+#[test]
+fn priorities_divide_the_share_of_a_key_whatever_another_key_does() {
+    let one_loop = JobSpec {
+        shards: 1,
+        ..looping(1)
+    };
+    for other in [one_loop, looping(1), JobSpec { run: 5.0, ..of(1) }] {
+        let ordinary = JobSpec { run: 1.0, ..of(0) };
+        let urgent = JobSpec {
+            priority: 9,
+            run: 60.0,
+            ..of(0)
+        };
+        let jobs = [ordinary, urgent, other].map(|it| JobSpec { start: 0.0, ..it });
+        let scenario = Scenario {
+            devices: vec![device(4, 4); 10],
+            jobs: jobs.to_vec(),
+            round_trip: 0.01,
+            transfer: 0.0,
+            limit: 1_200.0,
+        };
+        // Most devices join when the urgent job is known to be long.
+        let joins_at = &|device| if device == 0 { 0.0 } else { 200.0 };
+        let outcome = simulate_with(&scenario, Dynamics { joins_at, ..STATIC });
+        let [ordinary, urgent] = [0, 1].map(|it| outcome.completed[it] as f64 * jobs[it].run);
+        println!("{urgent} s for the urgent job, and {ordinary} s for the ordinary one");
+        assert!(urgent > 9.0 * ordinary, "{outcome:?} beside {other:?}");
+    }
 }

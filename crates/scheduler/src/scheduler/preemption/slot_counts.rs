@@ -25,22 +25,20 @@ pub(super) struct SlotCounts {
     pub(super) queued: Queued,
     /// The jobs that need a slot and have none.
     pub(super) without_slot: BTreeSet<JobId>,
-    /// The slots that each owner uses for jobs that are not long.
-    short_slots: BTreeMap<Owner, u64>,
     /// The number of jobs, workers and attempts that were examined.
     pub(super) examined: usize,
 }
 
 impl SlotCounts {
-    /// Returns the owners' ceilings, once a plan has been applied to `owners`. Every owner with a share may have one
-    /// shard queued, or owners with short shards could keep all slots for ever.
+    /// Returns the owners' ceilings, once a plan has been applied to `owners`. A ceiling is the owner's whole share,
+    /// which the fair queue divides among its jobs. Every owner with a share may have one shard queued, or owners with
+    /// short shards could keep all slots for ever.
     pub(super) fn ceilings(&self) -> BTreeMap<Owner, u64> {
         let mut ceilings = BTreeMap::new();
         for usage in &self.owners {
             let ceiling = ceilings.entry(usage.owner).or_default();
             if usage.weight > 0 {
-                let short = self.short_slots.get(&usage.owner).copied().unwrap_or(0);
-                *ceiling = usage.slots.saturating_sub(short).max(1);
+                *ceiling = usage.slots.max(1);
             }
         }
         ceilings
@@ -81,9 +79,6 @@ impl Scheduler {
             counts.examined += begun.len() + session.jobs.len();
             for it in begun {
                 let has_share = self.preemption.has_share(it.job);
-                if has_share && !it.job.is_long {
-                    *counts.short_slots.entry(it.job.owner).or_default() += 1;
-                }
                 with_slot.insert(it.job.id);
                 let of_owner = running.entry((it.job.owner, has_share));
                 of_owner.or_default().push(it);

@@ -360,3 +360,36 @@ fn loading_for_another_key_does_not_count_for_the_attempts_that_run_on() {
     let times: Vec<_> = uses.map(|it| (it.loading_us, it.run_us)).collect();
     assert_eq!(times, [(0, 65_000_000); 4]);
 }
+
+/// Returns the slots of a key's urgent job, whose shards are long, after 100 slots have joined. The key also has a job of
+/// short shards, and `other` describes the job of another key.
+fn slots_of_urgent_job(other: impl FnOnce(&mut JobOutline)) -> usize {
+    let mut bench = Bench::new();
+    let first = bench.join(1, 2);
+    let urgent = bench.submit_with(1, 10_000, |job| {
+        job.policy.priority = Priority::new(9).unwrap();
+    });
+    bench.keep_running(60_000);
+    bench.run_us = 60_000_000;
+    bench.work(first, &bench.held(first)[..1]);
+    bench.submit(2, 10_000);
+    bench.submit_with(3, 10_000, |job| {
+        job.owner = Owner(2);
+        other(job);
+    });
+    bench.keep_running(1_000);
+    for name in 2..102 {
+        bench.join_with_credit(name, 1, 1);
+    }
+    bench.slots_of(urgent)
+}
+
+#[test]
+fn a_key_that_wants_no_slots_leaves_the_priorities_of_another_intact() {
+    let paused = slots_of_urgent_job(|job| job.is_paused = true);
+    let without_devices = slots_of_urgent_job(|job| job.group = Some(Group::named("office")));
+    assert!(
+        paused >= 90 && without_devices >= 90,
+        "{paused}, {without_devices}"
+    );
+}
