@@ -22,41 +22,37 @@ const SCALE: u64 = 1 << 16;
 /// An owner leaves the plan once this many of its jobs have found no slot, so that it cannot use up the budget.
 const MAX_MISSES: u32 = 8;
 
-/// The rule for when an attempt may be stopped.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Protection {
-    /// The time until its time slice begins, in milliseconds, or [`NEVER`] if it cannot be stopped.
-    pub(crate) delay_ms: u64,
-    pub(crate) slice: TimeSlice,
-    /// The part of the slice that has passed, in milliseconds.
-    pub(crate) run_ms: u64,
-}
-
-impl Protection {
-    /// Returns a protection that lasts for `ms`, whoever needs the slot.
-    pub(crate) fn of(ms: u64) -> Self {
-        Self {
-            delay_ms: ms,
-            ..Self::default()
-        }
-    }
-
-    /// Returns the time until the attempt may be stopped for `request`, in milliseconds.
-    const fn against(self, request: Request) -> u64 {
-        let slice_ms = self.slice.length_against(request.slice);
-        self.delay_ms
-            .saturating_add(slice_ms.saturating_sub(self.run_ms))
-    }
-}
-
-/// A running attempt.
+/// A running attempt. Times are in milliseconds.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RunningAttempt {
     pub(crate) holder: Holder,
     pub(crate) job: JobId,
-    /// The work that is lost if it is stopped, in milliseconds.
+    pub(crate) shard: u64,
+    /// The time since it got its slot.
+    pub(crate) age_ms: u64,
+    /// The part of that time in which it did not load or upload.
+    pub(crate) run_ms: u64,
+    /// The work that is lost if it is stopped.
     pub(crate) loss_ms: u64,
-    pub(crate) protection: Protection,
+    /// The run time before which it is not stopped for anybody, or [`NEVER`].
+    pub(crate) min_run_ms: u64,
+    /// The time slice that follows. Only an owner's longest-running attempt has one.
+    pub(crate) slice: Option<TimeSlice>,
+}
+
+impl RunningAttempt {
+    /// Returns the time until the attempt may be stopped for the first request of `taker`, who must have waited for
+    /// `patience_ms` by then.
+    fn wait_ms(&self, taker: &OwnerSlots, patience_ms: u64) -> u64 {
+        if self.min_run_ms == NEVER || patience_ms == NEVER {
+            return NEVER;
+        }
+        let slice_ms = self
+            .slice
+            .map_or(0, |it| it.length_against(taker.requests[0].slice));
+        let protected_ms = (self.min_run_ms + slice_ms).saturating_sub(self.run_ms);
+        protected_ms.max(patience_ms.saturating_sub(taker.waited_ms))
+    }
 }
 
 /// A job's need for more slots.
@@ -132,12 +128,13 @@ pub(crate) fn plan(
         && let Some(taker) = neediest(owners)
     {
         *budget = budget.saturating_sub(owners.len());
-        let request = owners[taker].requests[0];
+        let job = owners[taker].requests[0].job;
         let is_suitable = |running: &RunningAttempt| {
             *budget = budget.saturating_sub(1);
-            may_replace(request.job, running)
+            may_replace(job, running)
         };
-        let Some((giver, position)) = choose(owners, taker, request, is_suitable) else {
+        let Some((giver, position, wait_ms)) = choose(owners, taker, patience_ms, is_suitable)
+        else {
             give_up_request(&mut owners[taker]);
             continue;
         };
@@ -147,15 +144,11 @@ pub(crate) fn plan(
         giver.has_given = true;
 
         let taker = &mut owners[taker];
-        let due_ms = match patience_ms {
-            NEVER => NEVER,
-            _ => patience_ms.saturating_sub(taker.waited_ms),
-        };
         let transfer = Transfer {
             from,
             owner: taker.owner,
-            job: request.job,
-            wait_ms: due_ms.max(from.protection.against(request)),
+            job,
+            wait_ms,
         };
         receive(taker, transfer);
         transfers.push(transfer);
@@ -171,25 +164,25 @@ fn neediest(owners: &[OwnerSlots]) -> Option<usize> {
     ranks.min().map(|(.., index)| index)
 }
 
-/// Returns the owner that gives a slot for `request`, and the position of its attempt.
+/// Returns the owner that gives `taker` a slot, the position of its attempt, and the time until that is due.
 fn choose(
     owners: &[OwnerSlots],
     taker: usize,
-    request: Request,
+    patience_ms: u64,
     mut is_suitable: impl FnMut(&RunningAttempt) -> bool,
-) -> Option<(usize, usize)> {
+) -> Option<(usize, usize, u64)> {
     let taker = &owners[taker];
     let givers = owners.iter().enumerate();
     let givers = givers.filter(|(_, giver)| taker.may_take_from(giver));
     let offers = givers.filter_map(|(index, giver)| {
         let position = giver.attempts.iter().position(&mut is_suitable)?;
         let running = giver.attempts[position];
-        let wait_ms = running.protection.against(request);
+        let wait_ms = running.wait_ms(taker, patience_ms);
         // An owner without any slot takes the first that it can get. Others wait for the owner that has the most.
         let is_urgent = taker.has_none() || wait_ms == NEVER;
         let urgent_ms = if is_urgent { wait_ms } else { 0 };
         let rank = (urgent_ms, Reverse(giver.level()), wait_ms, running.loss_ms);
-        Some((rank, (index, position)))
+        Some((rank, (index, position, wait_ms)))
     });
     offers.min().map(|(_, choice)| choice)
 }
@@ -212,11 +205,9 @@ fn receive(usage: &mut OwnerSlots, transfer: Transfer) {
     // Later owners may have to wait for this slot in turn, which tells them for how long.
     if usage.slots == 0 {
         usage.attempts.push_back(RunningAttempt {
-            protection: Protection {
-                delay_ms: transfer.wait_ms,
-                slice: request.slice,
-                run_ms: 0,
-            },
+            run_ms: 0,
+            min_run_ms: transfer.wait_ms,
+            slice: Some(request.slice),
             ..transfer.from
         });
     }

@@ -272,7 +272,7 @@ impl Scheduler {
                 let filled = (queued + assigned) as usize;
                 let is_cleared = filled == 0 && self.may_clear_for(id, &self.jobs[&job]);
                 for running in attempts.iter().take(filled.max(is_cleared.into())) {
-                    self.preempt(running.holder);
+                    self.preempt(running);
                 }
                 if is_cleared && self.sessions[&id].is_free() {
                     self.assign_suspect(id, job);
@@ -285,13 +285,13 @@ impl Scheduler {
     }
 
     /// Stops a running attempt.
-    fn preempt(&mut self, holder: Holder) {
-        let mut runs = self.timed_runs(&self.sessions[&holder.session]).into_iter();
-        let Some(run) = runs.find(|it| it.attempt == holder.attempt) else {
+    fn preempt(&mut self, running: &RunningAttempt) {
+        let holder = running.holder;
+        let Some((_, slot)) = self.find(holder).filter(|(_, slot)| slot.is_held()) else {
             return;
         };
-        let least_ms = self.min_slice_ms(&self.jobs[&run.job]);
-        let start_ms = self.jobs[&run.job].start.ms();
+        let least_ms = self.min_slice_ms(&self.jobs[&running.job]);
+        let start_ms = self.jobs[&running.job].start.ms();
         if let Some(session) = self.sessions.change(holder.session) {
             session.note_preempted(holder.attempt);
             // The time until now says nothing about the speed of the job that gets the slot.
@@ -299,16 +299,16 @@ impl Scheduler {
             session.block_slot(self.now.plus(REVOKED_GRACE_MS + start_ms));
         }
         // The shard must still be held when it stops being a suspect, since that decides which queue it enters.
-        if let Some(job) = self.jobs.change(run.job)
-            && job.pending_shards.holders(run.slot.shard).len() <= 1
+        if let Some(job) = self.jobs.change(running.job)
+            && job.pending_shards.holders(slot.shard).len() <= 1
         {
-            let (shards, slot) = (&mut job.pending_shards, run.slot);
+            let shards = &mut job.pending_shards;
             shards.track(slot.shard, slot.is_tracked, holder);
-            shards.note_preempted(slot.shard, run.run_ms, least_ms);
+            shards.note_preempted(slot.shard, running.run_ms, least_ms);
             job.is_long = true;
         }
         self.revoke_without_penalty(holder);
-        if let Some(job) = self.jobs.change(run.job) {
+        if let Some(job) = self.jobs.change(running.job) {
             // The job may first have to enter the queue. Then its owner goes behind those that have not had a turn.
             self.queues.reposition_job(job, false);
             self.queues.reposition_job(job, true);

@@ -8,9 +8,9 @@ use shared::limits::LEASE_MS;
 
 use super::Scheduler;
 use crate::event::Owner;
-use crate::fair_shares::{NEVER, OwnerSlots, Protection, Request, RunningAttempt};
+use crate::fair_shares::{NEVER, OwnerSlots, Request, RunningAttempt};
 use crate::job::Job;
-use crate::pending_shards::{Holder, TimeSlice};
+use crate::pending_shards::Holder;
 use crate::session::{Run, Session};
 
 /// The time that a worker gets to begin an attempt for which it has a slot, in milliseconds.
@@ -45,22 +45,11 @@ impl SlotCounts {
     }
 }
 
-/// An attempt that runs.
-#[derive(Debug, Clone, Copy)]
-struct Running<'a> {
-    id: WorkerSessionId,
-    session: &'a Session,
-    job: &'a Job,
-    run: Run,
-    /// Unlike `run.run_ms`, this leaves out loading and uploading.
-    timed_ms: u64,
-}
-
 impl Scheduler {
     pub(super) fn count_slots(&self) -> SlotCounts {
         let mut counts = SlotCounts::default();
         // Keyed by owner, and by whether the attempts have a share.
-        let mut running: BTreeMap<(Owner, bool), Vec<Running<'_>>> = BTreeMap::new();
+        let mut owners: BTreeMap<(Owner, bool), OwnerSlots> = BTreeMap::new();
         let mut with_slot: BTreeSet<JobId> = BTreeSet::new();
         let mut queued_of: BTreeMap<JobId, u64> = BTreeMap::new();
         for id in &self.queues.busy {
@@ -70,28 +59,26 @@ impl Scheduler {
             }
             let begun = self.running_on(*id, session);
             for (job, state) in &session.jobs {
-                let own = begun.iter().filter(|it| it.job.id == *job).count() as u32;
+                let own = begun.iter().filter(|it| it.job == *job).count() as u32;
                 if state.held > own {
                     counts.queued.insert((*id, *job), state.held - own);
                     *queued_of.entry(*job).or_default() += u64::from(state.held - own);
                 }
             }
             counts.examined += begun.len() + session.jobs.len();
-            for it in begun {
-                let has_share = self.preemption.has_share(it.job);
-                with_slot.insert(it.job.id);
-                let of_owner = running.entry((it.job.owner, has_share));
-                of_owner.or_default().push(it);
+            for attempt in begun {
+                let job = &self.jobs[&attempt.job];
+                with_slot.insert(job.id);
+                let usage = owners.entry((job.owner, self.preemption.has_share(job)));
+                let usage = usage.or_insert_with(|| OwnerSlots::new(job.owner));
+                usage.slots += 1;
+                usage.attempts.push_back(attempt);
             }
         }
-
-        let mut owners: BTreeMap<(Owner, bool), OwnerSlots> = BTreeMap::new();
-        for ((owner, has_share), attempts) in running {
-            let mut usage = OwnerSlots::new(owner);
-            usage.slots = attempts.len() as u64;
-            usage.attempts = self.attempts(&attempts, has_share).into();
-            owners.insert((owner, has_share), usage);
+        for ((_, has_share), usage) in &mut owners {
+            self.order_for_stopping(usage.attempts.make_contiguous(), *has_share);
         }
+
         let mut jobs: Vec<&Job> = self.jobs.values().collect();
         jobs.sort_by_key(|it| (self.unfollowed.contains(&it.id), it.queue_entry.position));
         counts.examined += jobs.len() + self.sessions.len();
@@ -117,20 +104,59 @@ impl Scheduler {
         counts
     }
 
-    fn running_on<'a>(&'a self, id: WorkerSessionId, session: &'a Session) -> Vec<Running<'a>> {
+    fn running_on(&self, id: WorkerSessionId, session: &Session) -> Vec<RunningAttempt> {
         let runs = session.runs(self.now).into_iter();
         let runs = runs.zip(self.timed_runs(session));
         let begun = runs.filter(|(run, _)| !self.is_held_up(session, *run));
         let running = begun.filter_map(|(run, timed)| {
-            Some(Running {
-                id,
-                session,
-                job: self.jobs.get(&run.job)?,
-                run,
-                timed_ms: timed.run_ms,
+            let job = self.jobs.get(&run.job)?;
+            let holder = Holder {
+                session: id,
+                attempt: run.attempt,
+            };
+            let first = job.pending_shards.holders(run.slot.shard).first();
+            let is_copy = first.is_some_and(|it| *it != holder);
+            let reported = session.updates.get(&run.attempt);
+            let checkpoint_at = reported.and_then(|it| it.checkpoint_at);
+            let unsaved_ms = checkpoint_at.map_or(run.run_ms, |at| self.now.since(at));
+            Some(RunningAttempt {
+                holder,
+                job: job.id,
+                shard: run.slot.shard,
+                age_ms: run.run_ms,
+                run_ms: timed.run_ms,
+                loss_ms: if is_copy { 0 } else { unsaved_ms },
+                min_run_ms: self.min_run_ms(session, job),
+                slice: None,
             })
         });
         running.collect()
+    }
+
+    fn min_run_ms(&self, session: &Session, job: &Job) -> u64 {
+        let is_webkit = session.device.browser.map(|it| it.engine) == Some(Engine::Safari);
+        let patience_ms = self.config.preempt_after_ms;
+        if is_webkit && job.exclusions.required.language.needs_runtime() {
+            NEVER
+        } else if job.shard_ms().is_some_and(|ms| ms < patience_ms) {
+            // A short shard frees its slot by itself, and its executor need not be restarted.
+            patience_ms
+        } else {
+            0
+        }
+    }
+
+    /// Sorts one owner's attempts into the order in which they should be stopped. If it has a share, the longest-running
+    /// one gets a time slice, and goes last.
+    fn order_for_stopping(&self, attempts: &mut [RunningAttempt], has_share: bool) {
+        let longest = attempts.iter_mut().max_by_key(|it| it.age_ms);
+        if let Some(it) = longest.filter(|it| has_share && it.min_run_ms != NEVER) {
+            let job = &self.jobs[&it.job];
+            let min_ms = self.min_slice_ms(job);
+            it.slice = Some(job.pending_shards.time_slice(Some(it.shard), min_ms));
+            it.min_run_ms = 0;
+        }
+        attempts.sort_by_key(|it| (it.min_run_ms == NEVER, it.slice.is_some(), it.loss_ms));
     }
 
     /// Whether a heartbeat has listed an attempt as queued although it should have had a slot by then. That happens on
@@ -141,61 +167,6 @@ impl Scheduler {
         run.slot.running_since().is_none()
             && run.run_ms > since_beat_ms + BEGIN_MS
             && !self.jobs.get(&run.job).is_some_and(is_loading)
-    }
-
-    /// Describes the attempts of one owner, in the order in which they should be stopped.
-    fn attempts(&self, attempts: &[Running<'_>], has_share: bool) -> Vec<RunningAttempt> {
-        let longest = attempts.iter().enumerate();
-        let longest = longest.max_by_key(|(_, it)| it.run.run_ms).map(|it| it.0);
-        let attempts = attempts.iter().enumerate().map(|(index, it)| {
-            let has_slice = has_share && Some(index) == longest;
-            let running = RunningAttempt {
-                holder: it.holder(),
-                job: it.job.id,
-                loss_ms: self.loss_ms(it),
-                protection: self.protection(it, has_slice),
-            };
-            let is_unstoppable = running.protection.delay_ms == NEVER;
-            ((is_unstoppable, has_slice, running.loss_ms), running)
-        });
-        let mut attempts: Vec<_> = attempts.collect();
-        attempts.sort_by_key(|(rank, _)| *rank);
-        attempts.into_iter().map(|(_, it)| it).collect()
-    }
-
-    fn loss_ms(&self, it: &Running<'_>) -> u64 {
-        let holders = it.job.pending_shards.holders(it.run.slot.shard);
-        if holders.first().is_some_and(|first| *first != it.holder()) {
-            return 0;
-        }
-        let reported = it.session.updates.get(&it.run.attempt);
-        let checkpoint_at = reported.and_then(|it| it.checkpoint_at);
-        checkpoint_at.map_or(it.run.run_ms, |at| self.now.since(at))
-    }
-
-    fn protection(&self, it: &Running<'_>, has_slice: bool) -> Protection {
-        let is_webkit = it.session.device.browser.map(|it| it.engine) == Some(Engine::Safari);
-        let runs_wasm = it.job.exclusions.required.language.needs_runtime();
-        if is_webkit && runs_wasm {
-            return Protection::of(NEVER);
-        }
-        if has_slice {
-            return Protection {
-                delay_ms: 0,
-                slice: self.time_slice(it.job, Some(it.run.slot.shard)),
-                run_ms: it.timed_ms,
-            };
-        }
-        // A short shard frees its slot by itself, and its executor need not be restarted.
-        let patience_ms = self.config.preempt_after_ms;
-        match it.job.shard_ms().is_some_and(|ms| ms < patience_ms) {
-            true => Protection::of(patience_ms.saturating_sub(it.timed_ms)),
-            false => Protection::of(0),
-        }
-    }
-
-    fn time_slice(&self, job: &Job, shard: Option<u64>) -> TimeSlice {
-        job.pending_shards.time_slice(shard, self.min_slice_ms(job))
     }
 
     /// Returns what a job needs, if anything. `queued` of its attempts wait on workers, and its owner holds `slots`.
@@ -209,16 +180,7 @@ impl Scheduler {
         (unassigned + queued > 0 && has_devices()).then(|| Request {
             job: job.id,
             slots: unassigned + queued,
-            slice: self.time_slice(job, None),
+            slice: job.pending_shards.time_slice(None, self.min_slice_ms(job)),
         })
-    }
-}
-
-impl Running<'_> {
-    const fn holder(&self) -> Holder {
-        Holder {
-            session: self.id,
-            attempt: self.run.attempt,
-        }
     }
 }
