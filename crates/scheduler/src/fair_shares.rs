@@ -38,6 +38,8 @@ pub(crate) struct RunningAttempt {
     pub(crate) min_run_ms: u64,
     /// The time slice that follows. Only an owner's longest-running attempt has one.
     pub(crate) slice: Option<TimeSlice>,
+    /// Others need not wait for this slot if it is above its owner's share, because its job may be an endless loop.
+    pub(crate) is_unproductive: bool,
 }
 
 impl RunningAttempt {
@@ -114,7 +116,8 @@ pub(crate) struct Transfer {
 }
 
 /// Plans transfers, and changes `owners` as if they had happened. An owner must wait for `patience_ms` before any is
-/// due. `may_replace` says whether a job could run in an attempt's slot.
+/// due, except for the excess slots of unproductive jobs.
+/// `may_replace` says whether a job could run in an attempt's slot.
 ///
 /// Each owner and attempt that is examined uses up one unit of `budget`. The plan is incomplete if none is left.
 pub(crate) fn plan(
@@ -172,12 +175,18 @@ fn choose(
     mut is_suitable: impl FnMut(&RunningAttempt) -> bool,
 ) -> Option<(usize, usize, u64)> {
     let taker = &owners[taker];
+    let busy = owners
+        .iter()
+        .filter(|it| it.slots > 0 || !it.requests.is_empty());
+    let (slots, weights) = busy.fold((0, 0), |sum, it| (sum.0 + it.slots, sum.1 + it.weight));
     let givers = owners.iter().enumerate();
     let givers = givers.filter(|(_, giver)| taker.may_take_from(giver));
     let offers = givers.filter_map(|(index, giver)| {
         let position = giver.attempts.iter().position(&mut is_suitable)?;
         let running = giver.attempts[position];
-        let wait_ms = running.wait_ms(taker, patience_ms);
+        let is_above_share = giver.slots * weights > slots * giver.weight;
+        let is_free = running.is_unproductive && is_above_share;
+        let wait_ms = running.wait_ms(taker, if is_free { 0 } else { patience_ms });
         // An owner without any slot takes the first that it can get. Others wait for the owner that has the most.
         let is_urgent = taker.has_none() || wait_ms == NEVER;
         let urgent_ms = if is_urgent { wait_ms } else { 0 };

@@ -96,6 +96,7 @@ pub(crate) struct Job {
     pub(crate) wait_for_keys: Option<BlockedReason>,
     /// The time of its last result, checkpoint or rise in progress, or else of its arrival.
     pub(crate) advanced_at: Millis,
+    has_advanced: bool,
     /// Scan cursor for workers that are free for a suspect shard.
     pub(crate) free_round: Round<(u64, WorkerSessionId)>,
     pub(crate) horizon: Option<Horizon>,
@@ -193,6 +194,7 @@ impl Job {
             counted_shards: 0,
             wait_for_keys: None,
             advanced_at: now,
+            has_advanced: completed_count > 0,
             free_round: Round::default(),
             horizon: None,
             exclusions: Exclusions::new(
@@ -457,6 +459,17 @@ impl Job {
     /// Returns the mean run time of a shard in milliseconds; `None` before the first result.
     pub(crate) fn shard_ms(&self) -> Option<u64> {
         self.run_speed.shard_us().map(|us| us / 1000)
+    }
+
+    /// Records a result, a checkpoint or a rise in progress.
+    pub(crate) const fn note_advance(&mut self, now: Millis) {
+        self.advanced_at = now;
+        self.has_advanced = true;
+    }
+
+    /// Whether the job has been preempted, and has never had a result, a checkpoint or progress.
+    pub(crate) fn is_unproductive(&self) -> bool {
+        !self.has_advanced && self.pending_shards.has_preempted_shards()
     }
 
     /// Returns the number of its shards that count towards its owner's ceiling.

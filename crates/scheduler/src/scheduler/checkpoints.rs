@@ -42,13 +42,13 @@ impl Scheduler {
             && let Some(job) = self.jobs.get_mut_unmarked(job)
         {
             reported.progress = progress.map(|it| (it, self.now));
-            job.advanced_at = self.now;
+            job.note_advance(self.now);
         }
         if update.has_checkpoint
             && let Some(job) = self.jobs.change(job)
         {
             reported.checkpoint_at = Some(self.now);
-            job.advanced_at = self.now;
+            job.note_advance(self.now);
             job.pending_shards.note_checkpoint(slot.shard);
         }
         let (range, stage) = (AttemptRange::one(update.attempt), Stage::Running);

@@ -34,7 +34,7 @@ impl Scheduler {
         };
         let (has_servers, is_paused) = (elsewhere.has_servers, elsewhere.is_paused);
         if elsewhere.completed > job.completed_elsewhere() {
-            job.advanced_at = self.now;
+            job.note_advance(self.now);
         }
         if job.note_elsewhere(elsewhere, seen) {
             self.outbox.job_switched(id, is_paused);

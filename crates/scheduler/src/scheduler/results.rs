@@ -312,7 +312,7 @@ impl IncomingResults<'_> {
                 job.speed.note(shard_us, stats.rows);
                 let possible_us = (self.now.since(self.first_sent) + 1) * 1000;
                 job.run_speed.note(by_run.min(possible_us), stats.rows);
-                job.advanced_at = self.now;
+                job.note_advance(self.now);
             }
             if let Some(state) = self.session.jobs.get_mut(id) {
                 state.results += stats.rows;

@@ -193,3 +193,31 @@ fn priorities_divide_the_share_of_a_key_whatever_another_key_does() {
         assert!(urgent > 9.0 * ordinary, "{outcome:?} beside {other:?}");
     }
 }
+
+#[test]
+fn silent_long_shards_end_although_quick_jobs_keep_arriving() {
+    for devices in clusters() {
+        let long = JobSpec {
+            shards: slots(&devices) as u64,
+            run: 200.0,
+            ..of(0)
+        };
+        let mut jobs = vec![long];
+        jobs.extend((1..250).map(|it| quick(it % 30 + 1, 12.0 * it as f64)));
+        let outcome = run(&devices, &jobs, 3_000.0);
+        assert!(outcome.ended_at[0].is_some(), "{devices:?}");
+    }
+}
+
+#[test]
+fn a_class_waits_only_once_behind_a_loop() {
+    for devices in fleets().into_iter().filter(|it| slots(it) > 1) {
+        let mut jobs = vec![looping(0)];
+        jobs.extend((1..10).map(|it| quick(it, 40.0 * it as f64)));
+        let outcome = run(&devices, &jobs, 400.0);
+        for (index, job) in jobs.iter().enumerate().skip(2) {
+            let delay = delay(&outcome, index, *job);
+            assert!(delay < SLACK, "{delay} s for {job:?} on {devices:?}");
+        }
+    }
+}

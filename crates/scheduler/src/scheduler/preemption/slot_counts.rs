@@ -128,6 +128,7 @@ impl Scheduler {
                 loss_ms: if is_copy { 0 } else { unsaved_ms },
                 min_run_ms: self.min_run_ms(session, job),
                 slice: None,
+                is_unproductive: job.is_unproductive(),
             })
         });
         running.collect()
@@ -156,7 +157,10 @@ impl Scheduler {
             it.slice = Some(job.pending_shards.time_slice(Some(it.shard), min_ms));
             it.min_run_ms = 0;
         }
-        attempts.sort_by_key(|it| (it.min_run_ms == NEVER, it.slice.is_some(), it.loss_ms));
+        attempts.sort_by_key(|it| {
+            let is_spared = (it.min_run_ms == NEVER, it.slice.is_some());
+            (is_spared, !it.is_unproductive, it.loss_ms)
+        });
     }
 
     /// Whether a heartbeat has listed an attempt as queued although it should have had a slot by then. That happens on

@@ -1,7 +1,7 @@
 //! Preemption: which attempts are stopped for whom, and what that costs their shards.
 
 use shared::job::{CheckRule, Priority};
-use shared::wire::ShardUpdate;
+use shared::wire::{FULL_PROGRESS, ShardUpdate};
 
 use super::*;
 use crate::{Group, Owner};
@@ -24,6 +24,29 @@ impl Bench {
                 self.beat(view.session, queued, Stage::Queued);
             }
         }
+    }
+
+    /// Reports that this part of an attempt is done.
+    fn report_progress(&mut self, session: WorkerSessionId, given: Given, done: f64) {
+        let update = ShardUpdate {
+            attempt: attempt(given.nonce, given.index),
+            progress: Some((done * f64::from(FULL_PROGRESS)) as u16),
+            has_checkpoint: false,
+            printed: 0,
+            lines: Vec::new(),
+        };
+        self.step(Event::Update { session, update });
+    }
+
+    /// Submits a job of another key, and finishes its shard as soon as that has a slot. Returns the seconds until then.
+    fn wait_of_quick_job(&mut self, worker: WorkerSessionId, name: u8) -> u64 {
+        let (began, job) = (self.now, self.submit_as(name.into(), name, 1));
+        while self.slots_of(job) == 0 {
+            self.keep_running(1_000);
+        }
+        self.work(worker, &[*self.held(worker).last().unwrap()]);
+        assert_eq!(self.scheduler.job(job), None);
+        (self.now - began) / 1_000
     }
 
     fn running_shards(&self, job: JobId) -> Vec<u64> {
@@ -392,4 +415,47 @@ fn a_key_that_wants_no_slots_leaves_the_priorities_of_another_intact() {
         paused >= 90 && without_devices >= 90,
         "{paused}, {without_devices}"
     );
+}
+
+#[test]
+fn only_the_first_job_waits_behind_an_endless_loop() {
+    for is_removed in [false, true] {
+        let (mut bench, worker, endless) = occupied();
+        if is_removed {
+            bench.step(Event::Keys((2..6).map(Owner).collect()));
+        }
+        let waits = [2, 3, 4, 5].map(|name| {
+            bench.keep_running(5_000);
+            assert_eq!(bench.slots_of(endless), 4);
+            bench.wait_of_quick_job(worker, name)
+        });
+        assert_eq!(waits, [30, 0, 0, 0]);
+    }
+}
+
+#[test]
+fn an_endless_loop_keeps_its_share() {
+    let (mut bench, worker, endless) = occupied();
+    bench.wait_of_quick_job(worker, 2);
+    let job = bench.submit_as(3, 3, 100);
+    for ms in [1_000, 10 * PATIENCE_MS] {
+        bench.keep_running(ms);
+        assert_eq!((bench.slots_of(job), bench.slots_of(endless)), (2, 2));
+    }
+}
+
+#[test]
+fn a_preempted_job_with_a_result_or_progress_is_not_taken_for_a_loop() {
+    for has_result in [false, true] {
+        let (mut bench, worker, _) = occupied();
+        bench.wait_of_quick_job(worker, 2);
+        let oldest = bench.held(worker)[0];
+        bench.run_us = 90_000_000;
+        match has_result {
+            true => drop(bench.work(worker, &[oldest])),
+            false => bench.report_progress(worker, oldest, 0.01),
+        }
+        bench.keep_running(5_000);
+        assert_eq!(bench.wait_of_quick_job(worker, 3), 30);
+    }
 }
