@@ -22,6 +22,9 @@ const SCALE: u64 = 1 << 16;
 /// An owner leaves the plan once this many of its jobs have found no slot, so that it cannot use up the budget.
 const MAX_MISSES: u32 = 8;
 
+/// The longest delay of a preemption for an attempt that is about to finish, in milliseconds. Job code can lie about that.
+const GRACE_MS: u64 = 15_000;
+
 /// A running attempt. Times are in milliseconds.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct RunningAttempt {
@@ -40,6 +43,8 @@ pub(crate) struct RunningAttempt {
     pub(crate) slice: Option<TimeSlice>,
     /// Others need not wait for this slot if it is above its owner's share, because its job may be an endless loop.
     pub(crate) is_unproductive: bool,
+    /// Its progress says that it is about to finish.
+    pub(crate) is_finishing: bool,
 }
 
 impl RunningAttempt {
@@ -52,8 +57,13 @@ impl RunningAttempt {
         let slice_ms = self
             .slice
             .map_or(0, |it| it.length_against(taker.requests[0].slice));
-        let protected_ms = (self.min_run_ms + slice_ms).saturating_sub(self.run_ms);
-        protected_ms.max(patience_ms.saturating_sub(taker.waited_ms))
+        let wait_ms = |extra_ms: u64| {
+            let protected_ms = (self.min_run_ms + slice_ms + extra_ms).saturating_sub(self.run_ms);
+            protected_ms.max((patience_ms + extra_ms).saturating_sub(taker.waited_ms))
+        };
+        let grace_ms = if self.is_finishing { GRACE_MS } else { 0 };
+        // The grace is not announced in advance, since an honest attempt will have ended by then.
+        wait_ms(0).max(wait_ms(grace_ms).min(1))
     }
 }
 
@@ -116,8 +126,8 @@ pub(crate) struct Transfer {
 }
 
 /// Plans transfers, and changes `owners` as if they had happened. An owner must wait for `patience_ms` before any is
-/// due, except for the excess slots of unproductive jobs.
-/// `may_replace` says whether a job could run in an attempt's slot.
+/// due, except for the excess slots of unproductive jobs. `may_replace` says whether a job could run in an attempt's
+/// slot.
 ///
 /// Each owner and attempt that is examined uses up one unit of `budget`. The plan is incomplete if none is left.
 pub(crate) fn plan(

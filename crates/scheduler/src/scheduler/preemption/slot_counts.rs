@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use shared::browser::Engine;
 use shared::ids::{JobId, WorkerSessionId};
 use shared::limits::LEASE_MS;
+use shared::wire::FULL_PROGRESS;
 
 use super::Scheduler;
 use crate::event::Owner;
@@ -15,6 +16,9 @@ use crate::session::{Run, Session};
 
 /// The time that a worker gets to begin an attempt for which it has a slot, in milliseconds.
 const BEGIN_MS: u64 = 5_000;
+
+/// An attempt is about to finish if its progress puts its end within this many milliseconds.
+const FINISHING_MS: u64 = 10_000;
 
 /// For each worker and job, the number of attempts that are assigned but do not run.
 pub(super) type Queued = BTreeMap<(WorkerSessionId, JobId), u32>;
@@ -119,19 +123,32 @@ impl Scheduler {
             let reported = session.updates.get(&run.attempt);
             let checkpoint_at = reported.and_then(|it| it.checkpoint_at);
             let unsaved_ms = checkpoint_at.map_or(run.run_ms, |at| self.now.since(at));
+            let loss_ms = if is_copy { 0 } else { unsaved_ms };
             Some(RunningAttempt {
                 holder,
                 job: job.id,
                 shard: run.slot.shard,
                 age_ms: run.run_ms,
                 run_ms: timed.run_ms,
-                loss_ms: if is_copy { 0 } else { unsaved_ms },
+                loss_ms,
                 min_run_ms: self.min_run_ms(session, job),
                 slice: None,
                 is_unproductive: job.is_unproductive(),
+                // Waiting for its end must cost less than stopping it.
+                is_finishing: self.ends_within(session, timed, FINISHING_MS.min(loss_ms)),
             })
         });
         running.collect()
+    }
+
+    /// Whether the progress of an attempt, at its rate so far, is complete at most `ms` before or after now.
+    fn ends_within(&self, session: &Session, run: Run, ms: u64) -> bool {
+        let Some((done @ 1.., at)) = session.progress(run.attempt) else {
+            return false;
+        };
+        let taken_ms = run.run_ms.saturating_sub(self.now.since(at));
+        let total_ms = taken_ms * u64::from(FULL_PROGRESS) / u64::from(done);
+        total_ms.abs_diff(run.run_ms) < ms
     }
 
     fn min_run_ms(&self, session: &Session, job: &Job) -> u64 {
@@ -158,7 +175,7 @@ impl Scheduler {
             it.min_run_ms = 0;
         }
         attempts.sort_by_key(|it| {
-            let is_spared = (it.min_run_ms == NEVER, it.slice.is_some());
+            let is_spared = (it.min_run_ms == NEVER, it.slice.is_some(), it.is_finishing);
             (is_spared, !it.is_unproductive, it.loss_ms)
         });
     }

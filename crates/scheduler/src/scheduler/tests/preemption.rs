@@ -459,3 +459,53 @@ fn a_preempted_job_with_a_result_or_progress_is_not_taken_for_a_loop() {
         assert_eq!(bench.wait_of_quick_job(worker, 3), 30);
     }
 }
+
+/// Returns the seconds after which a job that arrives at 60 s gets a slot, while the attempts in its way never end.
+/// `progress` gives their reports at each second.
+fn wait_behind_progress(slots: u16, progress: impl Fn(f64) -> Option<f64>) -> u64 {
+    let mut bench = Bench::new();
+    let worker = bench.join(1, slots);
+    bench.submit_as(1, 1, slots.into());
+    let attempts = bench.held(worker);
+    let mut job = None;
+    for second in 1..200 {
+        bench.keep_running(1_000);
+        if job.is_some_and(|it| bench.slots_of(it) > 0) {
+            return second - 60;
+        }
+        for (given, done) in attempts
+            .iter()
+            .filter_map(|it| Some((*it, progress(second as f64)?)))
+        {
+            bench.report_progress(worker, given, done);
+        }
+        if second == 60 {
+            job = Some(bench.submit_as(2, 2, 1));
+        }
+    }
+    panic!("the job never got a slot");
+}
+
+#[test]
+fn an_attempt_that_is_about_to_finish_is_spared_until_after_its_end() {
+    for slots in [1, 4] {
+        let steady = |second: f64| Some(second / 98.0);
+        let coarse = |second: f64| Some((second / 9.8).floor() / 10.0);
+        assert!(wait_behind_progress(slots, steady) > 38);
+        assert!(wait_behind_progress(slots, coarse) > 38);
+        assert_eq!(
+            wait_behind_progress(slots, |second| Some(second / 120.0)),
+            30
+        );
+    }
+}
+
+#[test]
+fn false_progress_delays_a_preemption_by_at_most_fifteen_seconds() {
+    for slots in [1, 4] {
+        let always_nearly_done = |second: f64| Some(0.96 + second / 5_000.0);
+        assert_eq!(wait_behind_progress(slots, always_nearly_done), 45);
+        let stuck = |second: f64| (second == 5.0).then_some(0.99);
+        assert_eq!(wait_behind_progress(slots, stuck), 30);
+    }
+}
