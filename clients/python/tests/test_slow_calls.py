@@ -134,3 +134,8 @@ def test_joblib_returns_the_fastest_first(real_pool):
         assert sorted(next(results) for _ in range(9)) == [0, *range(2, 10)]
         with pytest.warns(UserWarning, match="cancelled"):
             results.close()
+
+
+def test_backend_can_be_the_default_of_joblib(state, monkeypatch):
+    monkeypatch.setattr("joblib.parallel.DEFAULT_BACKEND", "cluster")
+    assert joblib.Parallel(2)(map(joblib.delayed(abs), [-1, -2])) == [1, 2] and state.jobs

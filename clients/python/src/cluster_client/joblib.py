@@ -8,6 +8,7 @@ with joblib.parallel_config(backend="cluster"):
 
 from __future__ import annotations
 
+import contextvars
 import copy
 import difflib
 import functools
@@ -52,6 +53,8 @@ _RESTRICTIONS = ("group", "verify_on", "private", "results", "result_types", "pu
 _HYBRID_OPTIONS = ("hybrid", "local_workers", "compare")
 _LONG_RUN_OPTIONS = ("resume", "retry_seconds")
 
+_is_finding_backend = contextvars.ContextVar("is_finding_backend", default=False)
+
 
 @functools.cache
 def _cached_executor(_key: object, **options: Any) -> ClusterExecutor:
@@ -71,6 +74,17 @@ def _shared_executor(**options: Any) -> ClusterExecutor:
     return _cached_executor((server, os.getpid(), current_restrictions()), **options)
 
 
+def _enclosing_restrictions() -> dict[str, Any]:
+    """Returns those of the active backend. Outside a block, joblib creates its default one, which may be ours."""
+    if _is_finding_backend.get():
+        return {}
+    token = _is_finding_backend.set(True)
+    try:
+        return getattr(get_active_backend()[0], "_restrictions", {})
+    finally:
+        _is_finding_backend.reset(token)
+
+
 class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
     """Runs joblib's tasks on `executor`, such as a `LocalCluster`, or on the server that `ClusterExecutor()` finds."""
 
@@ -88,7 +102,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         self._long_run = {name: options[name] for name in _LONG_RUN_OPTIONS if name in options}
         self._executor = executor or _shared_executor(**hybrid, **self._long_run)
         # Naming the backend again inside a `parallel_config` does not lift that block's restrictions.
-        outer = {} if executor else getattr(get_active_backend()[0], "_restrictions", {})
+        outer = {} if executor else _enclosing_restrictions()
         inherited = restrictions_of(executor._options.fields) if executor else outer | {"results": None}
         self._restrictions = _restrictions(inherited) | _restrictions(options)
         #: The `initializer` and `initargs` of the current `Parallel`.
