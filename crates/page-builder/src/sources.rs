@@ -31,7 +31,7 @@ const RUNTIME_PARTS: [&str; 2] = ["file-cache.js", "transfers.js"];
 /// The sources of the iframe in which job code runs.
 const SANDBOX_DIR: &str = "worker-wasm/sandbox";
 /// The scripts that run before job code. They are concatenated into one function, so each may use the earlier ones.
-const TRAMPOLINE: [&str; 45] = [
+const TRAMPOLINE: [&str; 46] = [
     "primordials",
     "polyfills",
     "text",
@@ -60,6 +60,7 @@ const TRAMPOLINE: [&str; 45] = [
     "web",
     "recovery",
     "import-guard",
+    "recompile",
     "compile",
     "derived",
     "languages",

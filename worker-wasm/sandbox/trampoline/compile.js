@@ -165,10 +165,32 @@ function endOf(code) {
 // No comment can be read in two ways, or a long row of them would take for ever.
 const VALUE = /^(?:\s|\/\/.*(?:\n|$)|\/\*[^*]*\*+(?:[^*\/][^*]*\*+)*\/)*(?:[(\d]|async\b|function\b|[\w$]+\s*=>)/;
 
+// For a body, which runs as a whole in each shard: the function that compiles it, and the policy that says when.
+let compileBody = null;
+let recompilePolicy = null;
+
+function useBody(code, before, after) {
+  let compilations = 0;
+  // Engines return their earlier compilation, with its inline caches, for a text that they have seen.
+  const compileNext = () => compile(PARAMETERS, code, before, after + '//' + (compilations += 1) + '\n');
+  body = compileNext();
+  compileBody = compileNext;
+  recompilePolicy = createRecompilePolicy(match(DEFINES_CLASSES, code) !== null);
+}
+
+function bodyForShard() {
+  try {
+    if (recompilePolicy.isDue()) body = compileBody();
+  } catch {
+    // Job code has broken a built-in that the import guard uses. The earlier compilation still works.
+  }
+  return body;
+}
+
 async function compileJob() {
   const code = job.isProgram ? withLocalImports(job.code) : job.code;
   try {
-    body = compile(PARAMETERS, code);
+    useBody(code, '', '');
   } catch (error) {
     try {
       body = compileModule(code, error);
@@ -180,7 +202,7 @@ async function compileJob() {
   }
   if (match(VALUE, code) === null) return;
   try {
-    body = compile(PARAMETERS, sliceText(code, 0, endOf(code)), 'return (', ')\n');
+    useBody(sliceText(code, 0, endOf(code)), 'return (', ')\n');
     isExpression = true;
   } catch {
     // There are statements behind it.

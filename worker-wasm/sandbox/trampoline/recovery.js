@@ -100,8 +100,9 @@ function isSpent(message) {
 /**
  * Adds notes on what may have gone wrong in a program without an error. A success shows that it has recovered.
  * @param {{ value: string, message: string | null, note: string | null }} result
+ * @param {string | null} advice
  */
-function addWarnings(result) {
+function addWarnings(result, advice) {
   const addNote = (/** @type {string} */ note) => (result.note = result.note === null ? note : result.note + '; ' + note);
   const missing = reportMissingFiles();
   // This note comes first, because the command line recognises notes by their start.
@@ -110,4 +111,5 @@ function addWarnings(result) {
   if (trapMessage !== null && indexOf(result.message ?? '', trapMessage) < 0) addNote('The program caught a WebAssembly failure: ' + trapMessage);
   if (hasPostedInVain && result.value === '' && result.message === null) addNote('postMessage() in a program has no receiver; return the value instead');
   hasPostedInVain = false;
+  if (advice !== null) addNote(advice);
 }

@@ -51,7 +51,7 @@ async function load(message, hasItems) {
   // For the shell, which is not here.
   if (indexOf(job.code, '#!') === 0) job.code = '//' + sliceText(job.code, 2);
   mayStray = job.parentJobId === null && (indexOf(job.code, 'async') >= 0 || indexOf(job.code, 'Promise') >= 0);
-  body = main = null;
+  body = main = recompilePolicy = null;
   isModule = isExpression = false;
   await awaitable(job.reportsReady ? loadProgram() : compileJob());
   if (job.reportsReady) post(port, 'ready');
@@ -137,7 +137,7 @@ async function openModule(table, row, item) {
 }
 
 async function callExpression(table, row, item) {
-  const value = await awaitable(body(argsOfJob(), freshConsole()));
+  const value = await awaitable(bodyForShard()(argsOfJob(), freshConsole()));
   return typeof value === 'function' ? call(value, table, row, item) : value;
 }
 
@@ -159,5 +159,5 @@ function start(table, row, json) {
   isPending = true;
   if (isModule) return awaitable(openModule(table, row, item));
   if (isExpression) return awaitable(callExpression(table, row, item));
-  return awaitable(body(argsOfJob(), freshConsole()));
+  return awaitable(bodyForShard()(argsOfJob(), freshConsole()));
 }

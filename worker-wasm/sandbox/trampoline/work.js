@@ -58,11 +58,12 @@ async function work() {
       } catch (thrown) {
         result = failed(describe(thrown), stackOf(thrown));
       }
-      addWarnings(result);
+      addWarnings(result, recompilePolicy?.takeAdvice() ?? null);
       setLiveRow(-1);
       resumeFrom(null);
       clearTimers();
       const ended = now();
+      recompilePolicy?.record(ended - started);
       // What is thrown where nobody awaits it is told after this task.
       if (mayStray) await awaitable(straysTold());
       const hasBuffers = bufferCount > 0;
