@@ -5,7 +5,7 @@ import fs from 'node:fs';
 import { test } from 'node:test';
 import vm from 'node:vm';
 
-const SOURCE = fs.readFileSync(new URL('trampoline/time-zone.js', import.meta.url), 'utf8');
+const SOURCE = ['date-constructor', 'zone-rules', 'time-zone', 'locale', 'region'].map((name) => fs.readFileSync(new URL(`trampoline/${name}.js`, import.meta.url), 'utf8')).join('');
 const IN_JSC = process.env.ENGINE === 'jsc';
 const skip = IN_JSC && spawnSync('jsc', ['-e', '0']).status !== 0 && 'JavaScriptCore is missing: install `jsc`';
 
@@ -35,7 +35,7 @@ function observe() {
 
 function run(deviceZone, list, code) {
   process.env.TZ = deviceZone;
-  const setup = `'use strict';${SOURCE};installTimeZone(${JSON.stringify(list)});`;
+  const setup = `'use strict';${SOURCE};installRegion(regionOf(${JSON.stringify(list)}).timeZone, null, null);`;
   if (!IN_JSC) return vm.runInNewContext(setup + code);
   const script = `${setup}try { print(JSON.stringify({ value: ${code} })) } catch ({ message }) { print(JSON.stringify({ message })) }`;
   const { value, message } = JSON.parse(execFileSync('jsc', ['-e', script], { encoding: 'utf8' }));

@@ -31,7 +31,7 @@ const RUNTIME_PARTS: [&str; 2] = ["file-cache.js", "transfers.js"];
 /// The sources of the iframe in which job code runs.
 const SANDBOX_DIR: &str = "worker-wasm/sandbox";
 /// The scripts that run before job code. They are concatenated into one function, so each may use the earlier ones.
-const TRAMPOLINE: [&str; 46] = [
+const TRAMPOLINE: [&str; 49] = [
     "primordials",
     "polyfills",
     "text",
@@ -40,8 +40,11 @@ const TRAMPOLINE: [&str; 46] = [
     "console",
     "random",
     "clock",
+    "date-constructor",
+    "zone-rules",
     "time-zone",
     "locale",
+    "region",
     "math",
     "gpu",
     "guards",

@@ -4,16 +4,10 @@
 const BEGIN = 1e12;
 let reads = 0;
 
-// Before any job code runs, which may do with them what it likes.
+const readClock = () => (reads += 1);
+
+// Before any job code runs, which may do with them what it likes. Returns the clock for `Date`.
 function hideTime() {
-  const { construct } = Reflect;
-  const read = () => (reads += 1);
-  const NativeDate = Date;
-  NativeDate.now = () => BEGIN + read();
-  performance.now = read;
-  G.Date = NativeDate.prototype.constructor = new Proxy(NativeDate, {
-    __proto__: null,
-    apply: () => textOf(new NativeDate(BEGIN + read())),
-    construct: (native, given, as) => construct(native, given.length > 0 ? given : [BEGIN + read()], as),
-  });
+  performance.now = readClock;
+  return () => BEGIN + readClock();
 }

@@ -28,7 +28,7 @@ async function startRuntime(shared, mayCache) {
   const host = {
     console: freshConsole(),
     hold: tellFrame,
-    timeZone: jobTimeZone,
+    timeZone: region.timeZone,
     hasUnsafeWasmGc,
     hidesTime: job.hidesTime,
     restartClock() {

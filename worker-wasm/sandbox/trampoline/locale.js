@@ -1,67 +1,59 @@
 // @ts-check
-// The job's locale. A page cannot change its engine's default, so every function that would use that is given the job's.
+// The job's locale. A page cannot change its engine's default, so on a device with another locale every function that
+// would use that is given the job's.
 
-const LOCALE_LINE = /^locale (\S+)$/m;
 const DEFAULT_LOCALE = 'en-US';
 const MAX_CACHED_LOCALES = 100;
 
-/** The same for all jobs of an executor, because it is part of their environment. */
-let jobLocale = DEFAULT_LOCALE;
-
 /**
- * Applies the locale that a file list names (`shared/src/spec/program.rs`). Must be called before any job code runs, and
- * after `installTimeZone`. It loads no locale data, which would slow down the start of programs that use none.
- * @param {string} fileList
+ * Must be called before any job code runs, and after `installTimeZone`.
+ * @param {string} jobLocale
  */
-function installLocale(fileList) {
-  jobLocale = LOCALE_LINE.exec(fileList)?.[1] ?? DEFAULT_LOCALE;
+function installLocale(jobLocale) {
   /** @type {Record<string, any>} */
   const services = Intl;
   /** @type {Record<string, (locales: any) => string>} */
   const choosers = {};
   for (const name of Object.getOwnPropertyNames(Intl)) {
     if (services[name].supportedLocalesOf === undefined) continue;
-    choosers[name] = localeChooser(services[name]);
-    services[name] = services[name].prototype.constructor = withLocale(services[name], 0, choosers[name]);
+    choosers[name] = localeChooser(services[name], jobLocale);
+    services[name] = services[name].prototype.constructor = localisedService(services[name], choosers[name]);
   }
 
-  /** @type {(owner: any, name: string, position: number, choose: (locales: any) => string) => void} */
-  const localise = (owner, name, position, choose) => {
-    owner[name] = withLocale(owner[name], position, choose);
-  };
-  for (const { prototype } of [Number, BigInt]) localise(prototype, 'toLocaleString', 0, choosers.NumberFormat);
-  for (const name of ['toLocaleString', 'toLocaleDateString', 'toLocaleTimeString']) localise(Date.prototype, name, 0, choosers.DateTimeFormat);
+  for (const { prototype } of [Number, BigInt]) localiseMethod(prototype, 'toLocaleString', choosers.NumberFormat);
+  for (const name of ['toLocaleString', 'toLocaleDateString', 'toLocaleTimeString']) localiseMethod(NativeDate.prototype, name, choosers.DateTimeFormat);
   // Case mapping takes the first locale, even one that the engine has no data for.
   const { getCanonicalLocales } = Intl;
-  for (const name of ['toLocaleLowerCase', 'toLocaleUpperCase']) localise(String.prototype, name, 0, (locales) => getCanonicalLocales(locales)[0] ?? jobLocale);
-  localise(String.prototype, 'localeCompare', 1, choosers.Collator);
+  const firstLocale = (/** @type {any} */ locales) => (locales === undefined ? jobLocale : getCanonicalLocales(locales)[0] ?? jobLocale);
+  for (const name of ['toLocaleLowerCase', 'toLocaleUpperCase']) localiseMethod(String.prototype, name, firstLocale);
   const temporal = Reflect.get(globalThis, 'Temporal') ?? {};
   for (const name of Object.getOwnPropertyNames(temporal)) {
-    if (temporal[name].prototype !== undefined) localise(temporal[name].prototype, 'toLocaleString', 0, choosers.DateTimeFormat);
+    if (temporal[name].prototype !== undefined) localiseMethod(temporal[name].prototype, 'toLocaleString', choosers.DateTimeFormat);
   }
-  speedUpComparisons();
-  localiseDateText();
+  localiseComparison(choosers.Collator);
+}
+
+/** @param {string} locale */
+function isKnownLocale(locale) {
+  try {
+    return NativeDateTimeFormat.supportedLocalesOf(locale).length > 0;
+  } catch {
+    // The server checks only the rough form of a tag.
+    return false;
+  }
 }
 
 /**
  * Returns the function from the `locales` argument of a call to the one locale that `service` is to use. The engine
  * would fall back to its own for an argument that is missing, empty or unknown to it, such as `'default'`.
  * @param {{ supportedLocalesOf: (locales: any) => string[] }} service A constructor of `Intl`.
+ * @param {string} jobLocale
  * @returns {(locales: any) => string}
  */
-function localeChooser(service) {
-  const { DateTimeFormat } = Intl;
-  const isKnown = () => {
-    try {
-      return DateTimeFormat.supportedLocalesOf(jobLocale).length > 0;
-    } catch {
-      // The server checks only the rough form of a tag.
-      return false;
-    }
-  };
+function localeChooser(service, jobLocale) {
   const fallback = () => {
     // Another locale would silently give other results than on the devices that know this one.
-    if (!isKnown()) {
+    if (!isKnownLocale(jobLocale)) {
       throw new RangeError(`this device does not know the locale ${jobLocale}; set --locale (locale) to one like en-US`);
     }
     // A service has no data for a language without rules of its own.
@@ -72,58 +64,77 @@ function localeChooser(service) {
   const chosen = new Map();
   return (locales) => {
     if (locales !== undefined && typeof locales !== 'string') return choose(locales);
-    if (chosen.size > MAX_CACHED_LOCALES) chosen.clear();
-    if (!chosen.has(locales)) chosen.set(locales, choose(locales));
-    return String(chosen.get(locales));
+    let locale = chosen.get(locales);
+    if (locale === undefined) {
+      if (chosen.size >= MAX_CACHED_LOCALES) chosen.clear();
+      chosen.set(locales, (locale = choose(locales)));
+    }
+    return locale;
   };
 }
 
 /**
- * Wraps a function or constructor whose argument at `position` names locales.
- * @type {(native: Function, position: number, choose: (locales: any) => string) => any}
+ * Wraps a constructor of `Intl`. The cost of the proxy is small beside that of the constructor.
+ * @type {(service: Function, choose: (locales: any) => string) => any}
  */
-function withLocale(native, position, choose) {
+function localisedService(service, choose) {
   const localised = (/** @type {any[]} */ given) => {
-    given[position] = choose(given[position]);
+    given[0] = choose(given[0]);
     return given;
   };
-  return new Proxy(native, {
+  return new Proxy(service, {
     apply: (target, receiver, given) => Reflect.apply(target, receiver, localised(given)),
     construct: (target, given, as) => Reflect.construct(target, localised(given), as),
   });
 }
 
-/** Sorting calls `localeCompare` very often, and JavaScriptCore makes a collator for each call that names a locale. */
-function speedUpComparisons() {
+/** @type {(owner: any, name: string, choose: (locales: any) => string) => void} */
+function localiseMethod(owner, name, choose) {
+  const method = Function.prototype.call.bind(owner[name]);
+  replaceMethods(owner, {
+    [name](/** @type {unknown} */ locales, /** @type {unknown} */ options) {
+      return method(this, choose(locales), options);
+    },
+  });
+}
+
+/**
+ * Sorting calls `localeCompare` very often, and JavaScriptCore makes a collator for each call that names a locale.
+ * @param {(locales: any) => string} choose
+ */
+function localiseComparison(choose) {
   const { Collator } = Intl;
-  const general = String.prototype.localeCompare;
+  const native = String.prototype.localeCompare;
   /** @type {((a: string, b: string) => number) | undefined} */
   let compare;
-  String.prototype.localeCompare = {
-    /** @this {string} @param {string} other */
-    localeCompare(other, locales = undefined, options = undefined) {
-      if (typeof this !== 'string' || locales !== undefined || options !== undefined) return general.call(this, other, locales, options);
+  replaceMethods(String.prototype, {
+    /** @this {string} @param {string} other @param {unknown} locales @param {Intl.CollatorOptions} [options] */
+    localeCompare(other, locales, options) {
+      if (typeof this !== 'string' || locales !== undefined || options !== undefined) return native.call(this, other, choose(locales), options);
       compare ??= new Collator().compare;
       return compare(this, other);
     },
-  }.localeCompare;
+  });
 }
 
-/** The text of a date ends with the name of its time zone, which engines give in their own language and form. */
-function localiseDateText() {
-  const Native = Date;
-  const { DateTimeFormat } = Intl;
-  /** @type {Intl.DateTimeFormat | undefined} */
-  let format;
+/**
+ * The text of a date ends with the name of its time zone, which engines give in their own language and form. So this is
+ * needed on every device. Must be called after `installTimeZone`.
+ * @param {string | undefined} timeZone
+ * @param {string} jobLocale
+ */
+function localiseDateText(timeZone, jobLocale) {
+  const nameAt = zoneNames(timeZone, () => localeChooser(NativeDateTimeFormat, jobLocale)(undefined));
   for (const name of /** @type {const} */ (['toString', 'toTimeString'])) {
-    Native.prototype[name] = new Proxy(Native.prototype[name], {
-      apply(native, date) {
-        const [text] = native.call(date).split(' (');
-        if (text === 'Invalid Date') return text;
-        format ??= new DateTimeFormat(undefined, { timeZoneName: 'long' });
-        return `${text} (${format.formatToParts(date).find(({ type }) => type === 'timeZoneName')?.value})`;
+    const textOfDate = NativeDate.prototype[name];
+    replaceMethods(NativeDate.prototype, {
+      [name]() {
+        const text = textOfDate.call(this);
+        const time = timeOfDate(this);
+        if (Number.isNaN(time)) return text;
+        const end = text.indexOf(' (');
+        return `${end < 0 ? text : text.slice(0, end)} (${nameAt(time)})`;
       },
     });
   }
-  globalThis.Date = Native.prototype.constructor = new Proxy(Native, { apply: () => String(new Native()) });
 }

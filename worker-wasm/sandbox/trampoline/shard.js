@@ -3,6 +3,7 @@
 // What is the same for all shards that this executor runs.
 let job = null;
 let files = null;
+let region = null;
 // What a module exports, once it has run.
 let main = null;
 // Whether it runs as a whole and may have promises that nobody awaits.
@@ -30,11 +31,11 @@ async function load(message, hasItems) {
   keepsLines = true;
   if (isFirst) {
     const fileList = job.fileList ?? '';
-    installTimeZone(fileList);
-    if (!isForeign) installLocale(fileList);
+    region = regionOf(fileList);
+    // A job with a hidden clock shares its executor with no other.
+    installRegion(region.timeZone, isForeign ? null : region.locale, job.hidesTime ? hideTime() : null);
     installMath(fileList);
   }
-  if (job.hidesTime) hideTime();
   if (isForeign) {
     await awaitable(loadForeign(hasItems, isFirst));
     return;

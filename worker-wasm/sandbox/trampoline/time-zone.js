@@ -1,40 +1,60 @@
 // @ts-check
-// Local time in the job's time zone. A page cannot change its engine's zone, so `Date` is rebuilt on `Intl`.
+// Local time in the job's time zone. A page cannot change its engine's zone, so on a device in another zone the methods
+// of `Date` are rebuilt on `Intl`.
 
-const ZONE_LINE = /^zone (\S+)$/m;
-const DAY_MS = 864e5;
-const WEEK_MS = 7 * DAY_MS;
-const WEEKDAYS_FROM_EPOCH = ['Thu', 'Fri', 'Sat', 'Sun', 'Mon', 'Tue', 'Wed'];
-const MAX_TIME_MS = 864e13;
-const MAX_CACHED_DAYS = 100_000;
 const DATE_FIELDS = ['FullYear', 'Month', 'Date', 'Day', 'Hours', 'Minutes', 'Seconds', 'Milliseconds'];
 // An ISO date is in UTC unless a time follows.
 const ISO_DATE = /^(?:[+-]\d\d)?\d{4}(?:-\d\d){0,2}(T[\d:.]+)?$/i;
+// The commonest local time, which every engine reads as UTC once it ends in `Z`.
+const ISO_LOCAL_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d(?::\d\d(?:\.\d+)?)?$/;
 const NAMED_ZONE = /(?:^|[^a-z])(?:UTC?|GMT|Z|[ECMP][SD]T)(?![a-z])|:[\d.]+\s*(?:[ap]m\s*)?[+-]\d/i;
+const MAX_CACHED_FORMATS = 100;
 
-/** The same for all jobs of an executor, because it is part of their environment. @type {string | undefined} */
-let jobTimeZone;
+/** @type {Intl.DateTimeFormatOptions} */
+const DATE_PARTS = { year: 'numeric', month: 'numeric', day: 'numeric' };
+/** @type {Intl.DateTimeFormatOptions} */
+const TIME_PARTS = { hour: 'numeric', minute: 'numeric', second: 'numeric' };
+/** The parts that each method shows if it is given no options. */
+const DEFAULT_PARTS = { toLocaleString: { ...DATE_PARTS, ...TIME_PARTS }, toLocaleDateString: DATE_PARTS, toLocaleTimeString: TIME_PARTS };
 
 /**
- * Applies the zone that a file list names (`shared/src/spec/program.rs`). Must be called before any job code runs.
- * @param {string} fileList
+ * Must be called before any job code runs.
+ * @param {string} timeZone
+ * @param {string} deviceZone
+ * @returns {LocalTime | null} `null` if the engine's own local time is the job's
  */
-function installTimeZone(fileList) {
-  const timeZone = (jobTimeZone = ZONE_LINE.exec(fileList)?.[1]);
-  if (timeZone === undefined || timeZone === Intl.DateTimeFormat().resolvedOptions().timeZone) return;
-  replaceDate(zoneOffsets(timeZone));
-
-  /** @type {(given: any[]) => unknown[]} */
-  const zoned = ([locales, options]) => [locales, { __proto__: options, timeZone: options?.timeZone ?? timeZone }];
+function installTimeZone(timeZone, deviceZone) {
+  if (timeZone === deviceZone) return null;
+  /** @type {(options: any) => Intl.DateTimeFormatOptions} */
+  const zoned = (options) => /** @type {{}} */ ({ __proto__: options, timeZone: options?.timeZone ?? timeZone });
   /** @type {ProxyHandler<any>} */
   const withZone = {
-    apply: (native, self, given) => Reflect.apply(native, self, zoned(given)),
-    construct: (native, given, as) => Reflect.construct(native, zoned(given), as),
+    apply: (native, self, [locales, options]) => Reflect.apply(native, self, [locales, zoned(options)]),
+    construct: (native, [locales, options], as) => Reflect.construct(native, [locales, zoned(options)], as),
   };
-  Intl.DateTimeFormat = new Proxy(Intl.DateTimeFormat, withZone);
-  for (const name of /** @type {const} */ (['toLocaleString', 'toLocaleDateString', 'toLocaleTimeString'])) {
-    Date.prototype[name] = new Proxy(Date.prototype[name], withZone);
+  replaceTemporalZone(timeZone, withZone);
+  if (canonicalZone(timeZone) === deviceZone) return null;
+
+  Intl.DateTimeFormat = new Proxy(NativeDateTimeFormat, withZone);
+  for (const [name, parts] of Object.entries(DEFAULT_PARTS)) replaceLocaleMethod(name, { ...parts, timeZone }, zoned);
+  const offsetAt = zoneOffsets(timeZone);
+  const localTime = localTimeOf(offsetAt);
+  replaceMethods(NativeDate, { parse: (/** @type {unknown} */ text) => localTime.parse(`${text}`) });
+  replaceLocalMethods(offsetAt, localTime.instantOf);
+  return localTime;
+}
+
+/** Engines call some zones by other names than systems do, such as Asia/Calcutta for Asia/Kolkata. @param {string} timeZone */
+function canonicalZone(timeZone) {
+  try {
+    return new NativeDateTimeFormat(undefined, { timeZone }).resolvedOptions().timeZone;
+  } catch {
+    return null;
   }
+}
+
+/** @type {(timeZone: string, withZone: ProxyHandler<any>) => void} */
+function replaceTemporalZone(timeZone, withZone) {
   const { Now, Instant } = Reflect.get(globalThis, 'Temporal') ?? {};
   if (Now === undefined) return;
   Instant.prototype.toLocaleString = new Proxy(Instant.prototype.toLocaleString, withZone);
@@ -46,106 +66,114 @@ function installTimeZone(fileList) {
 }
 
 /**
- * An unknown zone fails only the programs that use local time.
- * @type {(timeZone: string, options: Intl.DateTimeFormatOptions) => (time: number) => string}
+ * Engines keep the formatter of a call without options, but build a new one for each call that names a zone, which
+ * takes 40 times as long. So the replacement keeps those formatters itself.
+ * @type {(name: string, defaults: Intl.DateTimeFormatOptions, zoned: (options: unknown) => Intl.DateTimeFormatOptions) => void}
  */
-function zoneFormat(timeZone, options) {
-  const { DateTimeFormat } = Intl;
-  /** @type {Intl.DateTimeFormat | undefined} */
-  let format;
-  return (time) => {
-    try {
-      format ??= new DateTimeFormat('en-US', { timeZone, ...options });
-    } catch {
-      throw new RangeError(`this device does not know the time zone ${timeZone}; set --time-zone (timeZone) to one like Europe/Berlin`);
-    }
-    return format.format(Math.max(-MAX_TIME_MS, Math.min(time, MAX_TIME_MS)));
-  };
+function replaceLocaleMethod(name, defaults, zoned) {
+  const native = Reflect.get(NativeDate.prototype, name);
+  /** @type {Map<string | undefined, (time: number) => string>} */
+  const formats = new Map();
+  replaceMethods(NativeDate.prototype, {
+    [name](/** @type {unknown} */ locales, /** @type {unknown} */ options) {
+      const time = timeOfDate(this);
+      const isCached = options === undefined && (locales === undefined || typeof locales === 'string');
+      if (!isCached || Number.isNaN(time)) return native.call(this, locales, zoned(options));
+      let format = formats.get(locales);
+      if (format === undefined) {
+        if (formats.size >= MAX_CACHED_FORMATS) formats.clear();
+        formats.set(locales, (format = new NativeDateTimeFormat(locales, defaults).format));
+      }
+      return format(time);
+    },
+  });
 }
 
-/**
- * Returns the function from an instant to the milliseconds by which local time is ahead of UTC.
- * The oldest browsers cannot format an offset, so this compares the times of the week, which no calendar affects.
- * @type {(timeZone: string) => (time: number) => number}
- */
-function zoneOffsets(timeZone) {
-  const clockAt = zoneFormat(timeZone, { weekday: 'short', hour: 'numeric', minute: 'numeric', second: 'numeric', hourCycle: 'h23' });
-  const read = (/** @type {number} */ time) => {
-    const utc = Math.floor(Math.max(-MAX_TIME_MS, Math.min(time, MAX_TIME_MS)) / 1000) * 1000;
-    const [weekday, hours, minutes, seconds] = clockAt(utc).split(/\W+/);
-    const ahead = WEEKDAYS_FROM_EPOCH.indexOf(weekday) * DAY_MS + 1000 * (3600 * +hours + 60 * +minutes + +seconds) - (utc % WEEK_MS);
-    return ahead - Math.round(ahead / WEEK_MS) * WEEK_MS;
-  };
-  /** @type {Map<number, number>} */
-  const byDay = new Map();
-  const atStartOf = (/** @type {number} */ day) => {
-    if (byDay.size > MAX_CACHED_DAYS) byDay.clear();
-    if (!byDay.has(day)) byDay.set(day, read(day * DAY_MS));
-    return Number(byDay.get(day));
-  };
-  return (time) => {
-    if (Number.isNaN(time)) return NaN;
-    const day = Math.floor(time / DAY_MS);
-    const offset = atStartOf(day);
-    return offset === atStartOf(day + 1) ? offset : read(time);
-  };
+/** @type {(offsetAt: (time: number) => number) => LocalTime} */
+function localTimeOf(offsetAt) {
+  const { parse: nativeParse, prototype: { getTimezoneOffset } } = NativeDate;
+
+  /** A local time that is skipped or repeated has the offset from before the transition. @param {number} local */
+  function instantOf(local) {
+    const before = offsetAt(local - DAY_MS);
+    const after = offsetAt(local + DAY_MS);
+    const isAfter = before !== after && offsetAt(local - before) !== before && offsetAt(local - after) === after;
+    return local - (isAfter ? after : before);
+  }
+
+  /** @param {string} text */
+  function parse(text) {
+    if (ISO_LOCAL_TIME.test(text)) return instantOf(nativeParse(`${text}Z`));
+    const time = nativeParse(text);
+    const iso = ISO_DATE.exec(text);
+    if (Number.isNaN(time) || (iso !== null && iso[1] === undefined)) return time;
+    const bare = text.replace(/\(.*?(\)|$)/g, ' ');
+    if (iso === null && NAMED_ZONE.test(bare)) return time;
+    let local = iso === null ? nativeParse(`${bare} UTC`) : NaN;
+    // JavaScriptCore reads `2024-01-15 10:00` with its ISO parser, which accepts no suffix but `Z`.
+    if (Number.isNaN(local)) local = nativeParse(`${text}Z`);
+    // The device's own reading is the last resort, because it is wrong for a time that the device's zone skips.
+    if (Number.isNaN(local)) local = time - 60_000 * getTimezoneOffset.call(new NativeDate(time));
+    return instantOf(local);
+  }
+
+  return { instantOf, parse };
 }
 
-/** @type {(offsetAt: (time: number) => number) => void} */
-function replaceDate(offsetAt) {
-  const Native = Date;
+/** @type {(offsetAt: (time: number) => number, instantOf: (local: number) => number) => void} */
+function replaceLocalMethods(offsetAt, instantOf) {
   /** @type {Record<string, (this: any, ...given: any[]) => any>} */
-  const methods = /** @type {any} */ (Native.prototype);
-  const { getTime, getTimezoneOffset, setTime } = methods;
-  const nativeParse = Native.parse;
-  /** A date whose UTC fields are the local ones. @type {(date: Date) => any} */
-  const shifted = (date) => new Native(getTime.call(date) + offsetAt(getTime.call(date)));
-  // A local time that is skipped or repeated has the offset from before the transition.
-  const instantOf = (/** @type {number} */ local) => {
-    const [before, after] = [offsetAt(local - DAY_MS), offsetAt(local + DAY_MS)];
-    return local - (offsetAt(local - before) !== before && offsetAt(local - after) === after ? after : before);
+  const methods = /** @type {any} */ (NativeDate.prototype);
+  const { setTime, toUTCString } = methods;
+
+  let shiftedTime = NaN;
+  let shifted = new NativeDate(NaN);
+  /** Returns a date whose UTC fields are the local ones at `time`. Programs often read several fields in a row. @param {number} time */
+  const shiftedAt = (time) => {
+    if (time !== shiftedTime) {
+      shifted = new NativeDate(time + offsetAt(time));
+      shiftedTime = time;
+    }
+    return shifted;
   };
 
   for (const field of DATE_FIELDS) {
     const [get, set] = [methods[`getUTC${field}`], methods[`setUTC${field}`]];
-    methods[`get${field}`] = function () { return get.call(shifted(this)); };
+    replaceMethods(methods, { [`get${field}`]() { return get.call(shiftedAt(timeOfDate(this))); } });
     if (field === 'Day') continue;
-    methods[`set${field}`] = function (...given) { return setTime.call(this, instantOf(set.apply(shifted(this), given))); };
+    replaceMethods(methods, {
+      [`set${field}`](/** @type {unknown[]} */ ...given) {
+        const time = timeOfDate(this);
+        return setTime.call(this, instantOf(set.apply(new NativeDate(time + offsetAt(time)), given)));
+      },
+    });
   }
-  methods.getYear = function () { return this.getFullYear() - 1900; };
-  methods.setYear = function (year) { return this.setFullYear(new Native(Native.UTC(year)).getUTCFullYear()); };
-  methods.getTimezoneOffset = function () { return 0 - Math.trunc(offsetAt(getTime.call(this)) / 60_000); };
 
-  /** @type {(from: number, to: number) => (this: Date) => string} */
-  const words = (from, to) => function () {
-    const time = getTime.call(this);
-    if (Number.isNaN(time)) return 'Invalid Date';
-    const [weekday, day, month, year, clock] = shifted(this).toUTCString().split(/,? /);
-    const offset = new Native(Math.abs(offsetAt(time))).toISOString().slice(11, 16).replace(':', '');
-    // `locale.js` adds the zone's name.
-    const zone = `GMT${offsetAt(time) < 0 ? '-' : '+'}${offset}`;
-    return [weekday, month, day, year, clock, zone].slice(from, to).join(' ');
+  /** The date as in `Thu Jan 01 1970`, and the time as in `01:00:00 GMT+0100`. `locale.js` adds the zone's name. */
+  const textsAt = (/** @type {number} */ time) => {
+    // As in `Thu, 01 Jan 1970 00:00:00 GMT`, where the year may be longer.
+    const utc = toUTCString.call(shiftedAt(time));
+    const offset = offsetAt(time);
+    const minutes = Math.floor(Math.abs(offset) / 60_000);
+    const digits = `${100 * Math.floor(minutes / 60) + (minutes % 60)}`.padStart(4, '0');
+    return {
+      date: `${utc.slice(0, 3)} ${utc.slice(8, 12)}${utc.slice(5, 8)}${utc.slice(12, -13)}`,
+      time: `${utc.slice(-12)}${offset < 0 ? '-' : '+'}${digits}`,
+    };
   };
-  Object.assign(methods, { toString: words(0, 6), toDateString: words(0, 4), toTimeString: words(4, 6) });
+  /** @type {(date: unknown, join: (texts: { date: string, time: string }) => string) => string} */
+  const textOfDate = (date, join) => {
+    const time = timeOfDate(date);
+    return Number.isNaN(time) ? 'Invalid Date' : join(textsAt(time));
+  };
 
-  const parseZoned = (Native.parse = (given) => {
-    const text = `${given}`;
-    const [time, iso] = [nativeParse(text), ISO_DATE.exec(text)];
-    const bare = text.replace(/\(.*?(\)|$)/g, ' ');
-    if (Number.isNaN(time) || (iso ? iso[1] === undefined : NAMED_ZONE.test(bare))) return time;
-    // JavaScriptCore reads `2024-01-15 10:00` with its ISO parser, which accepts no suffix but `Z`. The device's own
-    // reading is the last resort, because it is wrong for a time that the device's zone skips.
-    const readings = [iso ? NaN : nativeParse(`${bare} UTC`), nativeParse(`${text}Z`)];
-    return instantOf(readings.find(Number.isFinite) ?? time - 60_000 * getTimezoneOffset.call(new Native(time)));
-  });
-  globalThis.Date = Native.prototype.constructor = new Proxy(Native, {
-    apply: () => String(new Native()),
-    construct(native, given, as) {
-      const [first] = given;
-      if (given.length > 1) return Reflect.construct(native, [instantOf(Reflect.apply(Native.UTC, null, given))], as);
-      const isObject = Object(first) === first && !(first instanceof Native);
-      const isText = typeof first === 'string' || (isObject && typeof (first + 0) === 'string');
-      return Reflect.construct(native, isText ? [parseZoned(first + '')] : given, as);
-    },
+  const { getFullYear, setFullYear } = methods;
+  replaceMethods(methods, {
+    getYear() { return getFullYear.call(this) - 1900; },
+    setYear(/** @type {number} */ year) { return setFullYear.call(this, new NativeDate(NativeDate.UTC(year)).getUTCFullYear()); },
+    getTimezoneOffset() { return 0 - Math.trunc(offsetAt(timeOfDate(this)) / 60_000); },
+    toString() { return textOfDate(this, ({ date, time }) => `${date} ${time}`); },
+    toDateString() { return textOfDate(this, ({ date }) => date); },
+    toTimeString() { return textOfDate(this, ({ time }) => time); },
   });
 }

@@ -88,7 +88,7 @@ function defineWebGlobals() {
     defineProperty(WorkerLocation.prototype, name, { ...getOwnPropertyDescriptor(URL.prototype, name), set() {} });
   }
   class WorkerNavigator {}
-  jobNavigator = freeze(Object.assign(new WorkerNavigator(), NAVIGATOR, { language: jobLocale, languages: freeze([jobLocale]) }, jobNavigator));
+  jobNavigator = freeze(Object.assign(new WorkerNavigator(), NAVIGATOR, { language: region.locale, languages: freeze([region.locale]) }, jobNavigator));
   const common = { ...DATA_CLASSES, ...connectionGlobals(), WorkerLocation, createImageBitmap: decodeImage };
   for (const [name, value] of Object.entries(common)) define(G, name, value, true);
   URL.createObjectURL = /** @type {any} */ (createObjectUrl);
