@@ -96,9 +96,13 @@ function prepare(table, row, item) {
   }
 }
 
-// With a constructor of its own, `await` asks nothing that job code could have replaced.
+// `await` calls nothing of job code's if the promise's constructor is the native one. The promise must be awaited at once.
+// It gets a constructor of its own only if job code has replaced the inherited one, because V8 then leaves its fast path
+// for all promises, and every `await` of the job takes twice as long.
 function awaitable(promise) {
-  defineProperty(promise, 'constructor', { __proto__: null, value: NativePromise });
+  const inherited = getOwnPropertyDescriptor(PromisePrototype, 'constructor');
+  const isIntact = inherited !== undefined && hasOwn(inherited, 'value') && inherited.value === NativePromise;
+  if (!isIntact) defineProperty(promise, 'constructor', { __proto__: null, value: NativePromise });
   return promise;
 }
 
