@@ -47,6 +47,21 @@ for (const [locale, line] of [['en-US', ''], ['sv-SE', 'locale sv-SE\n'], ['tr-T
   });
 }
 
+test('a device with the zone and the locale of the job keeps the functions of its engine', () => {
+  const functions = `[Date.now, Date.parse, Date.prototype.getDay, Date.prototype.toLocaleDateString, ''.localeCompare, (1).toLocaleString, Intl.Collator]`;
+  const natives = `${functions}.filter((it) => /^function \\w+\\(\\) { \\[native/.test(Function.prototype.toString.call(it))).length`;
+  assert.equal(run('de-DE', 'Europe/Berlin', 'zone Europe/Berlin\nlocale de-DE\n', natives), 7);
+  assert.equal(run('de-DE', 'Asia/Calcutta', 'zone Asia/Kolkata\nlocale de-DE\n', natives), 7);
+  const expected = run('de-DE', 'Europe/Berlin', null, `(${observe})()`);
+  assert.deepEqual(run('de-DE', 'Europe/Berlin', 'zone Europe/Berlin\nlocale de-DE\n', `(${observe})()`), expected);
+});
+
+test('every device rejects an invalid locale after the first one of a case mapping', () => {
+  for (const device of ['de-DE', 'en-US']) {
+    assert.throws(() => run(device, 'UTC', 'locale de-DE\n', '"i".toLocaleUpperCase(["en", "not a tag"])'), /RangeError/);
+  }
+});
+
 test('an unknown locale fails only the programs that use it', () => {
   assert.equal(run('de-DE', 'UTC', 'locale tlh\n', '(1234.5).toLocaleString("en")'), '1,234.5');
   assert.throws(() => run('de-DE', 'UTC', 'locale tlh\n', '(1).toLocaleString()'), /does not know the locale tlh; set --locale/);

@@ -52,6 +52,21 @@ for (const zone of ['Europe/Berlin', 'America/New_York', 'Asia/Kathmandu', 'Aust
   });
 }
 
+test('formatting dates in another zone builds a few formatters, not one for each date', { skip: IN_JSC }, () => {
+  process.env.TZ = 'Asia/Tokyo';
+  const counted = vm.runInNewContext(`'use strict';
+    let built = 0;
+    const counting = { construct: (...given) => (built += 1, Reflect.construct(...given)), apply: (...given) => (built += 1, Reflect.apply(...given)) };
+    Intl.DateTimeFormat = new Proxy(Intl.DateTimeFormat, counting);
+    Date.prototype.toLocaleDateString = new Proxy(Date.prototype.toLocaleDateString, counting);
+    ${SOURCE};
+    installRegion('Europe/Berlin', 'de-DE', null);
+    for (let day = 0; day < 1000; day += 1) [new Date(2020, 0, day).toLocaleDateString(), String(new Date(2020, 0, day))];
+    built`);
+  // Those of the device's settings, the zone's canonical name, its offsets, its long names, and the dates.
+  assert.equal(counted, 5);
+});
+
 test('an unknown zone fails only local time', { skip }, () => {
   assert.equal(run('UTC', 'zone Mars\n', 'new Date(5).getTime()'), 5);
   assert.throws(() => run('UTC', 'zone Mars\n', 'new Date(5).getHours()'), /time zone Mars; set --time-zone/);

@@ -22,15 +22,22 @@ function installLocale(jobLocale) {
 
   for (const { prototype } of [Number, BigInt]) localiseMethod(prototype, 'toLocaleString', choosers.NumberFormat);
   for (const name of ['toLocaleString', 'toLocaleDateString', 'toLocaleTimeString']) localiseMethod(NativeDate.prototype, name, choosers.DateTimeFormat);
-  // Case mapping takes the first locale, even one that the engine has no data for.
-  const { getCanonicalLocales } = Intl;
-  const firstLocale = (/** @type {any} */ locales) => (locales === undefined ? jobLocale : getCanonicalLocales(locales)[0] ?? jobLocale);
-  for (const name of ['toLocaleLowerCase', 'toLocaleUpperCase']) localiseMethod(String.prototype, name, firstLocale);
   const temporal = Reflect.get(globalThis, 'Temporal') ?? {};
   for (const name of Object.getOwnPropertyNames(temporal)) {
     if (temporal[name].prototype !== undefined) localiseMethod(temporal[name].prototype, 'toLocaleString', choosers.DateTimeFormat);
   }
   localiseComparison(choosers.Collator);
+}
+
+/**
+ * Case mapping takes the first locale, even one that the engine has no data for. V8 alone ignores invalid further ones,
+ * so this is needed on every device.
+ * @param {string | undefined} fallback The job's locale, unless the device has it.
+ */
+function localiseCaseMapping(fallback) {
+  const { getCanonicalLocales } = Intl;
+  const firstLocale = (/** @type {any} */ locales) => (locales === undefined ? fallback : getCanonicalLocales(locales)[0] ?? fallback);
+  for (const name of ['toLocaleLowerCase', 'toLocaleUpperCase']) localiseMethod(String.prototype, name, firstLocale);
 }
 
 /** @param {string} locale */
@@ -88,7 +95,7 @@ function localisedService(service, choose) {
   });
 }
 
-/** @type {(owner: any, name: string, choose: (locales: any) => string) => void} */
+/** @type {(owner: any, name: string, choose: (locales: any) => string | undefined) => void} */
 function localiseMethod(owner, name, choose) {
   const method = Function.prototype.call.bind(owner[name]);
   replaceMethods(owner, {

@@ -21,8 +21,12 @@ const regionOf = (fileList) => ({
 function installRegion(timeZone, locale, clock) {
   const device = new NativeDateTimeFormat().resolvedOptions();
   const localTime = timeZone === undefined ? null : installTimeZone(timeZone, device.timeZone);
-  if (locale !== null && locale !== device.locale) installLocale(locale);
-  if (locale !== null) localiseDateText(timeZone, locale);
+  if (locale !== null) {
+    const isDeviceLocale = locale === device.locale;
+    if (!isDeviceLocale) installLocale(locale);
+    localiseCaseMapping(isDeviceLocale ? undefined : locale);
+    localiseDateText(timeZone, locale);
+  }
   if (clock !== null) replaceMethods(NativeDate, { now: () => clock() });
   replaceDateConstructor(localTime, clock);
 }
