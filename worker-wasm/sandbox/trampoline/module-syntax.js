@@ -131,9 +131,25 @@ function declaredNames(code, top, first) {
   for (let i = first + 1; i < top.length && !/^(?:;|const|export|let|var)$/.test(top[i].text); i += 1) {
     if (i > first + 1 && top[i - 1].text !== ',') continue;
     if (IDENTIFIER.test(top[i].text)) names.push(top[i].text);
-    else names.push(...textBetween(code, top[i], top[i + 1]).replace(/=[^,}\]]*|[\w$]+\s*:/g, '').match(/[\w$]+/g) ?? []);
+    else if (i + 1 < top.length) names.push(...textBetween(code, top[i], top[i + 1]).replace(/=[^,}\]]*|[\w$]+\s*:/g, '').match(/[\w$]+/g) ?? []);
   }
   return names;
+}
+
+/**
+ * Returns the top-level variables of a module that keep their first value.
+ * @type {(code: string, top: Token[], assigned: Set<string>) => Set<string>}
+ */
+function constantNames(code, top, assigned) {
+  const namesAfter = (/** @type {RegExp} */ keyword) => top.flatMap(({ text }, i) => (keyword.test(text) ? declaredNames(code, top, i) : []));
+  const constants = new Set(['$default', ...namesAfter(/^const$/)]);
+  top.forEach(({ text }, i) => {
+    const name = top[top[i + 1]?.text === '*' ? i + 2 : i + 1]?.text;
+    if ((text === 'function' || text === 'class') && !assigned.has(name)) constants.add(name);
+  });
+  // A function expression may have the name of a variable, and a declaration without a semicolon seems to go on.
+  for (const name of namesAfter(/^(?:let|var)$/)) constants.delete(name);
+  return constants;
 }
 
 /**
@@ -148,7 +164,7 @@ function declaredNames(code, top, first) {
  * @param {(offset: number) => string} importerAt The variable that stands for the `import` at this offset.
  */
 function parseModule(code, importerAt) {
-  const { top, imports } = scanSource(code);
+  const { top, imports, assigned } = scanSource(code);
   const edits = importEdits(imports, importerAt);
   /** @type {ModuleRequest[]} */
   const requests = [];
@@ -197,5 +213,5 @@ function parseModule(code, importerAt) {
       edits.push([at, endOfToken(word(j + 1) === 'with' && word(j + 2) === '{' ? j + 3 : j), ';']);
     }
   });
-  return { body: applyEdits(code, edits), requests, exported };
+  return { body: applyEdits(code, edits), requests, exported, constants: constantNames(code, top, assigned) };
 }

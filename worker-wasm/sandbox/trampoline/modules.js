@@ -5,10 +5,14 @@
  * @typedef {object} ModuleRecord
  * @property {string} url
  * @property {any} namespace
- * @property {object} imported Getters of the names that the module imports.
+ * @property {object} imported Getters of the imported names whose values may change.
+ * @property {Map<string, boolean>} isConstant For each of the module's own exports, whether it keeps its first value.
+ * @property {boolean} isCyclic Whether it was linked with a cycle of imports, in which a module can run before its imports.
  * @property {Map<string, () => unknown>} locals Getters of the module's own exports.
  * @property {(ModuleRequest & { url: string })[]} requests
  * @property {ModuleRecord[]} prerequisites The modules that run first: its imports, but for those that close a cycle.
+ * @property {(constants: Map<string, () => unknown>) => void} instantiate Compiles the module with these imports as
+ *   local variables, and runs it up to its first statement, so that its functions exist.
  * @property {() => Promise<unknown>} run
  * @property {Promise<unknown>} [ready]
  */
@@ -34,15 +38,19 @@ function importerOf(realm, url) {
   return importer;
 }
 
-/** Compiles a module, and runs it up to its first statement, so that its functions exist. @type {(realm: Realm, url: string, resource: Resource) => ModuleRecord} */
-function instantiateModule(realm, url, { content, type }) {
+/** @type {(realm: Realm, url: string, resource: Resource) => ModuleRecord} */
+function readModule(realm, url, { content, type }) {
   const source = textIn(content, 0);
   const namespace = Object.create(null, { [Symbol.toStringTag]: { value: 'Module' } });
   /** @type {ModuleRecord} */
-  const record = { url, namespace, imported: Object.create(null), locals: new Map(), requests: [], prerequisites: [], run: async () => {} };
+  const record = {
+    url, namespace, imported: Object.create(null), isConstant: new Map(), isCyclic: false, locals: new Map(), requests: [], prerequisites: [],
+    instantiate() {}, run: async () => {},
+  };
   if (type.startsWith('application/json')) {
     const value = parse(source);
     record.locals.set('default', () => value);
+    record.isConstant.set('default', true);
     return record;
   }
   const positions = url.startsWith(JOB_URL + '.cluster/') ? findFile(url + '.positions') : undefined;
@@ -51,7 +59,7 @@ function instantiateModule(realm, url, { content, type }) {
   const own = importerOf(realm, url);
   // Each source of a bundle keeps its own address.
   const importerByName = new Map([[IMPORTER, own]]);
-  const { body, requests, exported } = parseModule(source, (offset) => {
+  const { body, requests, exported, constants } = parseModule(source, (offset) => {
     const before = origins ? source.slice(0, offset).split('\n') : [];
     const position = origins && positionAt(origins, before.length - 1, before[before.length - 1].length);
     if (!origins || !position) return IMPORTER;
@@ -60,21 +68,47 @@ function instantiateModule(realm, url, { content, type }) {
     return name;
   });
   record.requests = requests.map((request) => ({ ...request, url: own.meta.resolve(request.specifier) }));
-  for (const { names, isExport } of requests) if (!isExport) for (const [, alias] of names) define(record.imported, alias, undefined, true);
+  for (const [variable, name] of exported) record.isConstant.set(name, constants.has(variable));
 
-  // `with` keeps imported names live. It slows down the use of globals, so it is there only if needed.
-  const head = 'async function($link,' + [...importerByName.keys()] + '){"use strict";let $default;await $link(['
-    + exported.map(([variable]) => '()=>' + variable) + ']);';
-  const compiled = compileFile(realm, { url, origins }, requests.length > 0 ? record.imported : null, head, body);
-  const finished = compiled((/** @type {(() => unknown)[]} */ getters) => new NativePromise((resume) => {
-    exported.forEach(([, name], i) => record.locals.set(name, getters[i]));
-    record.run = () => {
-      resume(undefined);
-      return finished;
-    };
-  }), ...importerByName.values());
+  record.instantiate = (copied) => {
+    const aliases = requests.flatMap(({ names, isExport }) => (isExport ? [] : names.map(([, alias]) => alias)));
+    const live = aliases.filter((alias) => !copied.has(alias));
+    for (const alias of live) define(record.imported, alias, undefined, true);
+    const head = 'async function($link,' + [...importerByName.keys()] + '){"use strict";let $default;const [' + [...copied.keys()] + ']=await $link(['
+      + exported.map(([variable]) => '()=>' + variable) + ']);';
+    // `with` keeps imported names live. It makes their use 30 times slower, and that of globals too, so it is there only if needed.
+    const compiled = compileFile(realm, { url, origins }, live.length > 0 ? record.imported : null, head, body);
+    const finished = compiled((/** @type {(() => unknown)[]} */ getters) => new NativePromise((resume) => {
+      exported.forEach(([, name], i) => record.locals.set(name, getters[i]));
+      record.run = () => {
+        resume(Array.from(copied.values(), (get) => get()));
+        return finished;
+      };
+    }), ...importerByName.values());
+  };
   return record;
 }
+
+/**
+ * Whether an export has its last value once its module has run. The name `*` stands for the namespace.
+ * @type {(record: ModuleRecord, name: string, recordAt: (url: string) => ModuleRecord) => boolean}
+ */
+function isConstantExport(record, name, recordAt) {
+  if (name === '*') return true;
+  if (record.isCyclic) return false;
+  if (record.isConstant.has(name)) return record.isConstant.get(name) === true;
+  const reexports = reexportsOf(record, recordAt);
+  const named = reexports.find(({ alias }) => alias === name);
+  if (named !== undefined) return isConstantExport(named.other, named.name, recordAt);
+  return reexports.some(({ other, alias }) => alias === '*' && isConstantExport(other, name, recordAt));
+}
+
+/** @type {(record: ModuleRecord, recordAt: (url: string) => ModuleRecord) => { other: ModuleRecord, name: string, alias: string }[]} */
+const reexportsOf = ({ requests }, recordAt) =>
+  requests.flatMap(({ url, names, isExport }) => (isExport ? names.map(([name, alias]) => ({ other: recordAt(url), name, alias })) : []));
+
+/** @type {(record: ModuleRecord, name: string) => () => unknown} */
+const getterOfExport = ({ namespace }, name) => (name === '*' ? () => namespace : () => namespace[name]);
 
 /**
  * Returns the getters of a module's exports. Its own names win over those of `export *`.
@@ -83,11 +117,11 @@ function instantiateModule(realm, url, { content, type }) {
 function exportsOf(record, recordAt, visited = new Set()) {
   const getters = new Map(record.locals);
   visited.add(record);
-  const reexports = record.requests.filter(({ isExport }) => isExport).flatMap(({ url, names }) => names.map((pair) => ({ other: recordAt(url), pair })));
-  for (const { other, pair: [name, alias] } of reexports) {
-    if (alias !== '*') getters.set(alias, name === '*' ? () => other.namespace : () => other.namespace[name]);
+  const reexports = reexportsOf(record, recordAt);
+  for (const { other, name, alias } of reexports) {
+    if (alias !== '*') getters.set(alias, getterOfExport(other, name));
   }
-  for (const { other, pair: [, alias] } of reexports) {
+  for (const { other, alias } of reexports) {
     if (alias !== '*' || visited.has(other)) continue;
     for (const [name, get] of exportsOf(other, recordAt, visited)) if (name !== 'default' && !getters.has(name)) getters.set(name, get);
   }
@@ -102,21 +136,33 @@ function linkModule(realm, url, resource) {
   // All missing files are collected, so that one discovery run finds them.
   /** @type {Set<string>} */
   const missing = new Set();
+  let hasCycle = false;
   /** @type {(address: string, importers: string[], given?: Resource) => void} */
   const visit = (address, importers, given) => {
     if (recordAt(address)) return;
     const found = given ?? findFile(address);
     if (found === undefined) return void missing.add(shortAddress(address));
-    const record = instantiateModule(realm, address, found);
+    const record = readModule(realm, address, found);
     added.set(address, record);
     const path = [...importers, address];
     for (const request of record.requests) {
       visit(request.url, path);
-      if (!path.includes(request.url)) record.prerequisites.push(recordAt(request.url));
+      if (path.includes(request.url)) hasCycle = true;
+      else record.prerequisites.push(recordAt(request.url));
     }
   };
   visit(url, [], resource);
   if (missing.size > 0) throw new NativeTypeError('Cannot load ' + [...missing].join(', '));
+
+  for (const record of added.values()) record.isCyclic = hasCycle;
+  for (const record of added.values()) {
+    const copied = new Map();
+    for (const { url: from, names, isExport } of record.requests) {
+      if (isExport || hasCycle) continue;
+      for (const [name, alias] of names) if (isConstantExport(recordAt(from), name, recordAt)) copied.set(alias, getterOfExport(recordAt(from), name));
+    }
+    record.instantiate(copied);
+  }
 
   /** @type {(owner: object, name: string, get: (() => unknown) | undefined) => boolean} */
   const bind = (owner, name, get) => defineProperty(owner, name, { get, enumerable: true });
@@ -126,10 +172,10 @@ function linkModule(realm, url, resource) {
   }
   for (const record of added.values()) {
     for (const request of record.requests) {
-      const other = recordAt(request.url).namespace;
+      const other = recordAt(request.url);
       for (const [name, alias] of request.names) {
-        if (name !== '*' && !(name in other)) throw new NativeSyntaxError(shortAddress(request.url) + ' has no export named ' + name);
-        if (!request.isExport) bind(record.imported, alias, name === '*' ? () => other : () => other[name]);
+        if (name !== '*' && !(name in other.namespace)) throw new NativeSyntaxError(shortAddress(request.url) + ' has no export named ' + name);
+        if (!request.isExport && alias in record.imported) bind(record.imported, alias, getterOfExport(other, name));
       }
     }
   }
