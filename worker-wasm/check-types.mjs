@@ -1,8 +1,8 @@
 // @ts-check
 // Type check of the files in worker-wasm/ and dev/ that have `// @ts-check`.
 //
-// The scripts of a directory are concatenated into one scope, so each directory is a program of its own. It also has
-// the `.d.ts` files of its parent, for names that several runtimes are given.
+// The scripts of a language are concatenated into one scope, so each directory is a program of its own. It also has
+// the `.d.ts` files of its parent, for names that several runtimes are given. The trampoline's modules are one program.
 import { dirname, join } from 'node:path';
 import ts from 'typescript';
 
@@ -41,8 +41,9 @@ function errorsIn(files, lib, types) {
 }
 
 const sources = ts.sys.readDirectory(root, ['.js', '.mjs', '.d.ts'], ['**/node_modules'], ['worker-wasm', 'dev', 'crates/cli', 'clients/python/src']);
-const errors = [...new Set(sources.map(dirname))].flatMap((directory) => {
-  const own = sources.filter((file) => dirname(file) === directory);
+const programOf = (/** @type {string} */ file) => dirname(file).replace(/(\/sandbox\/trampoline)\/.*/, '$1');
+const errors = [...new Set(sources.map(programOf))].flatMap((directory) => {
+  const own = sources.filter((file) => programOf(file) === directory);
   const inherited = sources.filter((file) => file.endsWith('.d.ts') && dirname(file) === dirname(directory));
   const scripts = own.filter((file) => !file.endsWith('.mjs'));
   const modules = own.filter((file) => file.endsWith('.mjs'));

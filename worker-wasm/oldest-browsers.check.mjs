@@ -27,14 +27,14 @@ function find(...patterns) {
 
 const HASH = '?'.repeat(16);
 const PAGE_SCRIPTS = find('worker-wasm/pages/*.js', 'worker-wasm/sandbox/broker.js', `dist/worker-${HASH}.js`, `dist/unpacker-${HASH}.js`);
-const EXECUTOR_SCRIPTS = find('worker-wasm/sandbox/trampoline/*.js', 'worker-wasm/languages/wasm/*.js', 'crates/cli/src/job/project/*.js');
+const EXECUTOR_SCRIPTS = find('worker-wasm/sandbox/trampoline/**/*.js', 'worker-wasm/languages/wasm/*.js', 'crates/cli/src/job/project/*.js');
 
 /** Built-ins that the scripts use only after testing for them. */
 const OPTIONAL = [
   'wakeLock', 'locks', 'request', 'release', 'released', 'storage', 'estimate', 'getDirectory', 'OffscreenCanvas', 'getContext',
   'randomUUID', 'reason', 'dispose',
 ];
-/** Built-ins of `sandbox/trampoline/polyfills.js`. */
+/** Built-ins of `sandbox/trampoline/boundary/polyfills.js`. */
 const POLYFILLED = ['at', 'findLast', 'findLastIndex', 'hasOwn', 'throwIfAborted', 'structuredClone'];
 /** Styles without which the page only looks plainer. */
 const DECORATIVE = ['css-focus-visible'];

@@ -1,10 +1,10 @@
 // The browsers in which language runtimes are told to avoid WebAssembly GC.
 import assert from 'node:assert/strict';
-import fs from 'node:fs';
 import { test } from 'node:test';
 import vm from 'node:vm';
+import { sourceOf } from './module-source.mjs';
 
-const SOURCE = fs.readFileSync(new URL('trampoline/languages.js', import.meta.url), 'utf8');
+const SOURCE = sourceOf('shards/languages');
 const IPHONE = 'Mozilla/5.0 (iPhone; CPU iPhone OS 18_6 like Mac OS X) AppleWebKit/605.1.15 (KHTML, like Gecko)';
 const IPAD = 'Mozilla/5.0 (Macintosh; Intel Mac OS X 10_15_7) AppleWebKit/605.1.15 (KHTML, like Gecko)';
 
@@ -17,6 +17,6 @@ for (const [browser, userAgent, expected] of [
   ['Firefox', 'Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0', false],
 ]) {
   test(`WebAssembly GC is ${expected ? 'avoided' : 'used'} in ${browser}`, () => {
-    assert.equal(vm.runInNewContext(`${SOURCE};hasUnsafeWasmGc`, { G: { navigator: { userAgent } } }), expected);
+    assert.equal(vm.runInNewContext(`${SOURCE};hasUnsafeWasmGc`, { userAgent }), expected);
   });
 }

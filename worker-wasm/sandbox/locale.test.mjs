@@ -1,10 +1,8 @@
 // The emulated locale against an engine that really has it.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import fs from 'node:fs';
 import { test } from 'node:test';
-
-const SOURCE = ['date-constructor', 'zone-rules', 'time-zone', 'locale', 'region'].map((name) => fs.readFileSync(new URL(`trampoline/${name}.js`, import.meta.url), 'utf8')).join('');
+import { REGION_SOURCE } from './module-source.mjs';
 
 function observe() {
   const date = new Date(1720000000000);
@@ -32,7 +30,7 @@ function observe() {
 }
 
 function run(deviceLocale, deviceZone, list, code) {
-  const setup = list === null ? '' : `${SOURCE};const { timeZone, locale } = regionOf(${JSON.stringify(list)});installRegion(timeZone, locale, null);`;
+  const setup = list === null ? '' : `${REGION_SOURCE};const { timeZone, locale } = regionOf(${JSON.stringify(list)});installRegion(timeZone, locale, null);`;
   const input = `'use strict';${setup};console.log(JSON.stringify(${code}))`;
   const env = { ...process.env, LC_ALL: `${deviceLocale.replace('-', '_')}.UTF-8`, TZ: deviceZone };
   return JSON.parse(execFileSync(process.execPath, [], { input, env, encoding: 'utf8', stdio: 'pipe' }));

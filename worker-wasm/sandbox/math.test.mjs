@@ -3,11 +3,12 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { test } from 'node:test';
 import vm from 'node:vm';
+import { sourceOf } from './module-source.mjs';
 
 /** Returns the installed `Math`, and a copy of what it was before. */
 function install() {
   const module = fs.readFileSync(new URL('../libm/libm.wasm', import.meta.url), 'base64');
-  const source = fs.readFileSync(new URL('trampoline/math.js', import.meta.url), 'utf8').replace('{{libm}}', module);
+  const source = sourceOf('environment/math').replace('{{libm}}', module);
   const primordials = { Bytes: Uint8Array, base64ToText: atob, charCodeAt: (text, at) => text.charCodeAt(at) };
   return vm.runInNewContext(`'use strict';${source};
     const before = Object.getOwnPropertyDescriptors(Math);

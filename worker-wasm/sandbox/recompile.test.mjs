@@ -1,10 +1,10 @@
 // The policy that decides when a function body is compiled again, with simulated shards.
 import assert from 'node:assert/strict';
-import fs from 'node:fs';
 import { test } from 'node:test';
 import vm from 'node:vm';
+import { sourceOf } from './module-source.mjs';
 
-const SOURCE = fs.readFileSync(new URL('trampoline/recompile.js', import.meta.url), 'utf8');
+const SOURCE = sourceOf('shards/recompile');
 const { createRecompilePolicy, DEFINES_CLASSES } = vm.runInNewContext(`${SOURCE};({ createRecompilePolicy, DEFINES_CLASSES })`);
 
 /** `durationOf` gets the number of earlier runs of the shard's compilation, and the shard's index. */

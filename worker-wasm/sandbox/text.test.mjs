@@ -1,10 +1,10 @@
 // The trampoline's text decoders, in an engine with the limit of Safari 16 to 18.
 import assert from 'node:assert/strict';
-import fs from 'node:fs';
 import { test } from 'node:test';
 import vm from 'node:vm';
+import { sourceOf } from './module-source.mjs';
 
-const SOURCE = fs.readFileSync(new URL('trampoline/text.js', import.meta.url), 'utf8');
+const SOURCE = sourceOf('values/text');
 
 test('a decoder is replaced before it has decoded 2 GB', () => {
   const totals = new Map();

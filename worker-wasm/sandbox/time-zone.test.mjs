@@ -1,11 +1,10 @@
 // The emulated time zone against an engine that really is in it. The engine is Node's, or with `ENGINE=jsc` Safari's.
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import fs from 'node:fs';
 import { test } from 'node:test';
 import vm from 'node:vm';
+import { REGION_SOURCE } from './module-source.mjs';
 
-const SOURCE = ['date-constructor', 'zone-rules', 'time-zone', 'locale', 'region'].map((name) => fs.readFileSync(new URL(`trampoline/${name}.js`, import.meta.url), 'utf8')).join('');
 const IN_JSC = process.env.ENGINE === 'jsc';
 const skip = IN_JSC && spawnSync('jsc', ['-e', '0']).status !== 0 && 'JavaScriptCore is missing: install `jsc`';
 
@@ -35,7 +34,7 @@ function observe() {
 
 function run(deviceZone, list, code) {
   process.env.TZ = deviceZone;
-  const setup = `'use strict';${SOURCE};installRegion(regionOf(${JSON.stringify(list)}).timeZone, null, null);`;
+  const setup = `'use strict';${REGION_SOURCE};installRegion(regionOf(${JSON.stringify(list)}).timeZone, null, null);`;
   if (!IN_JSC) return vm.runInNewContext(setup + code);
   const script = `${setup}try { print(JSON.stringify({ value: ${code} })) } catch ({ message }) { print(JSON.stringify({ message })) }`;
   const { value, message } = JSON.parse(execFileSync('jsc', ['-e', script], { encoding: 'utf8' }));
@@ -59,7 +58,7 @@ test('formatting dates in another zone builds a few formatters, not one for each
     const counting = { construct: (...given) => (built += 1, Reflect.construct(...given)), apply: (...given) => (built += 1, Reflect.apply(...given)) };
     Intl.DateTimeFormat = new Proxy(Intl.DateTimeFormat, counting);
     Date.prototype.toLocaleDateString = new Proxy(Date.prototype.toLocaleDateString, counting);
-    ${SOURCE};
+    ${REGION_SOURCE};
     installRegion('Europe/Berlin', 'de-DE', null);
     for (let day = 0; day < 1000; day += 1) [new Date(2020, 0, day).toLocaleDateString(), String(new Date(2020, 0, day))];
     built`);

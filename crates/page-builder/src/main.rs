@@ -20,6 +20,7 @@ mod gallery;
 mod licences;
 mod numpy_loops;
 mod sources;
+mod trampoline;
 
 use std::path::Path;
 

@@ -14,6 +14,7 @@ use crate::assets::{Assets, Page};
 use crate::compact::{Syntax, compact};
 use crate::gallery;
 use crate::licences;
+use crate::trampoline;
 
 const PAGE_DIRS: [&str; 3] = [
     "worker-wasm/pages",
@@ -30,58 +31,6 @@ const RUNTIME_SCRIPT: &str = "worker-runtime.js";
 const RUNTIME_PARTS: [&str; 2] = ["file-cache.js", "transfers.js"];
 /// The sources of the iframe in which job code runs.
 const SANDBOX_DIR: &str = "worker-wasm/sandbox";
-/// The scripts that run before job code. They are concatenated into one function, so each may use the earlier ones.
-const TRAMPOLINE: [&str; 49] = [
-    "primordials",
-    "polyfills",
-    "text",
-    "values",
-    "look",
-    "console",
-    "random",
-    "clock",
-    "date-constructor",
-    "zone-rules",
-    "time-zone",
-    "locale",
-    "region",
-    "math",
-    "gpu",
-    "guards",
-    "module-syntax",
-    "source-positions",
-    "job-files",
-    "scripts",
-    "modules",
-    "events",
-    "fetch",
-    "xhr",
-    "connections",
-    "workers",
-    "worker-errors",
-    "traps",
-    "web",
-    "recovery",
-    "import-guard",
-    "recompile",
-    "compile",
-    "derived",
-    "languages",
-    "shard",
-    "errors",
-    "outcomes",
-    "binary",
-    "loading",
-    "rows",
-    "idle",
-    "replies",
-    "live",
-    "checkpoint-format",
-    "checkpoints",
-    "work",
-    "self-test",
-    "start",
-];
 
 /// Lists all source files of `dist/` other than the compiled modules, in a stable order.
 pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
@@ -89,7 +38,8 @@ pub(crate) fn files(root: &Path) -> Result<Vec<PathBuf>> {
     for directory in PAGE_DIRS.iter().chain([&SANDBOX_DIR]) {
         files.extend(files_in(&root.join(directory))?);
     }
-    files.extend(files_in(&root.join(SANDBOX_DIR).join("trampoline"))?);
+    let modules = root.join(SANDBOX_DIR).join("trampoline");
+    files.extend(trampoline::files(&modules)?);
     files.extend(gallery::files(root)?);
     files.push(root.join(EDITOR_FILE));
     Ok(files)
@@ -158,12 +108,7 @@ pub(crate) fn pages(
 }
 
 fn sandbox(directory: &Path, assets: &mut Assets, math: &[u8]) -> Result<Page> {
-    let mut trampoline = String::from("(() => {\n'use strict';\n");
-    for name in TRAMPOLINE {
-        trampoline += &read_compact(&directory.join(format!("trampoline/{name}.js")))?;
-    }
-    // Without a name, each frame of a stack trace would repeat the script's `data:` URL, which is its whole text.
-    trampoline += "})();\n//# sourceURL=sandbox";
+    let trampoline = trampoline::script(&directory.join("trampoline"))?;
     let trampoline = substitute(&trampoline, "{{libm}}", &BASE64.encode(math))?;
     // The trampoline is embedded as text, which compresses well. The broker passes it to `btoa`, so it must be ASCII.
     ensure!(trampoline.is_ascii(), "the trampoline is not all ASCII");
@@ -241,16 +186,16 @@ mod tests {
         let write = |name: &str, text: &str| fs::write(directory.path().join(name), text).unwrap();
         write("sandbox.html", "<script>{{broker}}</script>");
         write("broker.js", "const T = {{trampoline}}, U = {{}};");
-        fs::create_dir(directory.path().join("trampoline")).unwrap();
-        for name in TRAMPOLINE {
-            write(&format!("trampoline/{name}.js"), "// what it does\n");
-        }
-        write("trampoline/math.js", "'{{libm}}'\n");
-        write("trampoline/start.js", "\"it's\"\n");
+        fs::create_dir_all(directory.path().join("trampoline/boundary")).unwrap();
+        write(
+            "trampoline/boundary/start.js",
+            "// It starts.\n'{{libm}}'\n",
+        );
+        write("trampoline/main.js", "\"it's\"\n");
         let page = sandbox(directory.path(), &mut Assets::default(), b"\0asm").unwrap();
         assert_eq!(
             page.html,
-            "<script>const T = \"(() => {\\n'use strict';\\n'AGFzbQ=='\\n\\\"it's\\\"\\n})();\\n//# sourceURL=sandbox\", U = {{}};</script>"
+            "<script>const T = \"(() => {\\n'use strict';\\n'AGFzbQ=='\\nstartExecutor((function () {\\n\\\"it's\\\"\\n}));\\n})();\\n//# sourceURL=sandbox\", U = {{}};</script>"
         );
     }
 
@@ -260,11 +205,8 @@ mod tests {
         let write = |name: &str, text: &str| fs::write(directory.path().join(name), text).unwrap();
         write("sandbox.html", "<script>{{broker}}</script>");
         write("broker.js", "btoa({{trampoline}})");
-        fs::create_dir(directory.path().join("trampoline")).unwrap();
-        for name in TRAMPOLINE {
-            write(&format!("trampoline/{name}.js"), "");
-        }
-        write("trampoline/math.js", "'{{libm}}'");
+        fs::create_dir_all(directory.path().join("trampoline/boundary")).unwrap();
+        write("trampoline/boundary/start.js", "'{{libm}}'");
         for (script, is_fine) in [
             ("1", true),
             ("'</script>'", false),
@@ -272,7 +214,7 @@ mod tests {
             ("'\u{e9}'", false),
             ("`// text`", true),
         ] {
-            write("trampoline/text.js", script);
+            write("trampoline/main.js", script);
             let page = sandbox(directory.path(), &mut Assets::default(), &[]);
             assert_eq!(page.is_ok(), is_fine, "{script}");
         }

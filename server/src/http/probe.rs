@@ -1,4 +1,4 @@
-//! The targets of the sandbox's self-test (`worker-wasm/sandbox/trampoline/self-test.js`).
+//! The targets of the sandbox's self-test (`worker-wasm/sandbox/trampoline/boundary/self-test.js`).
 //!
 //! They accept every origin and carry no data, so a probe succeeds unless the browser blocks it.
 

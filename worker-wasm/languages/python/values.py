@@ -19,7 +19,7 @@ class NotPlainJson(Exception):
 # Stands for a buffer in encoded text, until the whole value is known to be valid.
 BUFFER = '\0buffer 6f1c9e52d7a4\0'
 buffers = []
-# Smaller buffers stay in the JSON, as in `trampoline/binary.js`.
+# Smaller buffers stay in the JSON, as in `trampoline/values/binary.js`.
 MIN_BINARY_BYTES = 4096
 # Gives the JSON text for a buffer; set by `jobs`.
 bytes_json: collections.abc.Callable[[memoryview], str]

@@ -1,6 +1,6 @@
 //! The functions of `Math` that engines may round differently, as a WebAssembly module without imports.
 //!
-//! `worker-wasm/sandbox/trampoline/math.js` installs them, and `worker-wasm/sandbox/math.test.mjs` has their tests.
+//! `worker-wasm/sandbox/trampoline/environment/math.js` installs them, and `worker-wasm/sandbox/math.test.mjs` has their tests.
 
 // The standard library would import WASI's functions, to print panics.
 #![cfg_attr(target_os = "wasi", no_std)]

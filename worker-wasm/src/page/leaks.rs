@@ -85,7 +85,7 @@ mod tests {
     #[test]
     fn every_sandbox_probe_has_a_leak_category() {
         let broker = include_str!("../../sandbox/broker.js");
-        let trampoline = include_str!("../../sandbox/trampoline/self-test.js");
+        let trampoline = include_str!("../../sandbox/trampoline/boundary/self-test.js");
         let tables = trampoline.split("_PROBES = {").skip(1);
         let probes = tables.flat_map(|it| it.lines().take_while(|line| *line != "};"));
         let leaks = broker.split("const doors = {").nth(1);

@@ -1,4 +1,4 @@
-//! The parser for executor messages (`sandbox/trampoline/replies.js`), which are untrusted input.
+//! The parser for executor messages (`sandbox/trampoline/shards/replies.js`), which are untrusted input.
 //!
 //! It checks format and bounds. `pool` checks that a reported row is pending.
 
@@ -152,7 +152,7 @@ pub(crate) fn parse(text: &str, max_value_bytes: usize) -> Result<Report, Malfor
     report.ok_or(Malformed)
 }
 
-/// Parses a live report: a row id, a letter with a number, then any log lines (`sandbox/trampoline/live.js`).
+/// Parses a live report: a row id, a letter with a number, then any log lines (`sandbox/trampoline/values/live.js`).
 fn parse_live(fields: &str) -> Option<Report> {
     let mut fields = fields.split('\t');
     let row = fields.next()?.parse().ok()?;

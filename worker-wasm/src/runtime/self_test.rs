@@ -1,7 +1,7 @@
 //! The sandbox self-test, which must pass before this device takes work.
 //!
 //! The probes are in the sandbox's scripts: for the frame (`broker.js`), for an executor before it is hardened
-//! (`trampoline/self-test.js`), and for job code (`self-check.js`, which returns the number of probes and the names of
+//! (`trampoline/boundary/self-test.js`), and for job code (`self-check.js`, which returns the number of probes and the names of
 //! those that got through).
 
 use std::rc::Rc;
@@ -33,7 +33,7 @@ pub(crate) enum ExecutorKind {
     /// It runs the self-test, which decides the kind of all later executors.
     Probe,
     Plain,
-    /// It has the guard of `sandbox/trampoline/import-guard.js`.
+    /// It has the guard of `sandbox/trampoline/boundary/import-guard.js`.
     ImportGuarded,
 }
 

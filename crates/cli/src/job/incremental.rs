@@ -30,7 +30,7 @@ use names::Names;
 
 /// The most items that the server returns at once.
 const PAGE_ITEMS: u64 = 10_000;
-/// A job file that maps an item's index to the number of equal items before it (`sandbox/trampoline/loading.js`).
+/// A job file that maps an item's index to the number of equal items before it (`sandbox/trampoline/shards/packs.js`).
 const REPEATS_FILE: &str = ".cluster/repeats.json";
 
 #[derive(Debug)]

@@ -25,7 +25,7 @@ pub(crate) use download::{Missing, cache_directory, store};
 pub(crate) use library_files::{LibraryFiles, is_model};
 pub(crate) use lock::Lock;
 
-/// The directory of the job files that are generated for a program. `sandbox/trampoline/web.js` has the same name.
+/// The directory of the job files that are generated for a program. `sandbox/trampoline/environment/web/web.js` has the same name.
 pub(crate) const GENERATED: &str = ".cluster";
 
 /// Code that may load a file at run time.

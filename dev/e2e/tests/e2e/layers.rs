@@ -69,10 +69,7 @@ const NO_KEY_GUARD: Variant = Variant {
 };
 
 const NO_PRIMORDIALS: Variant = Variant {
-    trampoline: &[(
-        "message: eventData(event), next: null",
-        "message: event.data, next: null",
-    )],
+    trampoline: &[("receive(eventData(event))", "receive(event.data)")],
     ..SHIPPED
 };
 

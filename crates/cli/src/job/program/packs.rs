@@ -2,7 +2,7 @@
 //!
 //! A request lists at most 1,000 files, and each costs an upload, a database row, and a download on every device. A pack
 //! has the length of its index as eight digits, the index as JSON (`[[NAME, BYTES, SHA-256], …]`), and the contents in
-//! that order. The sandbox shows programs the files in it (`worker-wasm/sandbox/trampoline/loading.js`).
+//! that order. The sandbox shows programs the files in it (`worker-wasm/sandbox/trampoline/shards/packs.js`).
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;

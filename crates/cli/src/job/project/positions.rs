@@ -1,4 +1,4 @@
-//! A bundle's source map, reduced to the table that `sandbox/trampoline/modules.js` reads.
+//! A bundle's source map, reduced to the table that `sandbox/trampoline/environment/web/modules.js` reads.
 //!
 //! Every device downloads the table, so code of packages keeps only the name of its file.
 

@@ -1,0 +1,37 @@
+// @ts-check
+// The job's time zone and locale. Only what differs from the device's is replaced, since replacements are slower.
+
+import { NativeDate, replaceDateConstructor, replaceMethods } from './date-constructor.js';
+import { DEFAULT_LOCALE, installLocale, localiseCaseMapping, localiseDateText } from './locale.js';
+import { installTimeZone } from './time-zone.js';
+import { NativeDateTimeFormat } from './zone-rules.js';
+
+/**
+ * The settings that a file list names (`shared/src/spec/program.rs`). They are the same for all jobs of an executor,
+ * because they are part of their environment. Without a zone, the device's applies.
+ * @param {string} fileList
+ * @returns {{ timeZone: string | undefined, locale: string }}
+ */
+export const regionOf = (fileList) => ({
+  timeZone: /^zone (\S+)$/m.exec(fileList)?.[1],
+  locale: /^locale (\S+)$/m.exec(fileList)?.[1] ?? DEFAULT_LOCALE,
+});
+
+/**
+ * Must be called once, before any job code runs.
+ * @param {string | undefined} timeZone
+ * @param {string | null} locale `null` for a language that has no use for JavaScript's
+ * @param {(() => number) | null} clock The time for `Date`; `null` for the real one.
+ */
+export function installRegion(timeZone, locale, clock) {
+  const device = new NativeDateTimeFormat().resolvedOptions();
+  const localTime = timeZone === undefined ? null : installTimeZone(timeZone, device.timeZone);
+  if (locale !== null) {
+    const isDeviceLocale = locale === device.locale;
+    if (!isDeviceLocale) installLocale(locale);
+    localiseCaseMapping(isDeviceLocale ? undefined : locale);
+    localiseDateText(timeZone, locale);
+  }
+  if (clock !== null) replaceMethods(NativeDate, { now: () => clock() });
+  replaceDateConstructor(localTime, clock);
+}

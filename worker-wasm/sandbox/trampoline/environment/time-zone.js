@@ -1,0 +1,183 @@
+// @ts-check
+// Local time in the job's time zone. A page cannot change its engine's zone, so on a device in another zone the methods
+// of `Date` are rebuilt on `Intl`.
+
+import { NativeDate, replaceMethods, timeOfDate } from './date-constructor.js';
+import { DAY_MS, NativeDateTimeFormat, zoneOffsets } from './zone-rules.js';
+/** @import { LocalTime } from './date-constructor.js' */
+
+const DATE_FIELDS = ['FullYear', 'Month', 'Date', 'Day', 'Hours', 'Minutes', 'Seconds', 'Milliseconds'];
+// An ISO date is in UTC unless a time follows.
+const ISO_DATE = /^(?:[+-]\d\d)?\d{4}(?:-\d\d){0,2}(T[\d:.]+)?$/i;
+// The commonest local time, which every engine reads as UTC once it ends in `Z`.
+const ISO_LOCAL_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d(?::\d\d(?:\.\d+)?)?$/;
+const NAMED_ZONE = /(?:^|[^a-z])(?:UTC?|GMT|Z|[ECMP][SD]T)(?![a-z])|:[\d.]+\s*(?:[ap]m\s*)?[+-]\d/i;
+const MAX_CACHED_FORMATS = 100;
+
+/** @type {Intl.DateTimeFormatOptions} */
+const DATE_PARTS = { year: 'numeric', month: 'numeric', day: 'numeric' };
+/** @type {Intl.DateTimeFormatOptions} */
+const TIME_PARTS = { hour: 'numeric', minute: 'numeric', second: 'numeric' };
+/** The parts that each method shows if it is given no options. */
+const DEFAULT_PARTS = { toLocaleString: { ...DATE_PARTS, ...TIME_PARTS }, toLocaleDateString: DATE_PARTS, toLocaleTimeString: TIME_PARTS };
+
+/**
+ * Must be called before any job code runs.
+ * @param {string} timeZone
+ * @param {string} deviceZone
+ * @returns {LocalTime | null} `null` if the engine's own local time is the job's
+ */
+export function installTimeZone(timeZone, deviceZone) {
+  if (timeZone === deviceZone) return null;
+  /** @type {(options: any) => Intl.DateTimeFormatOptions} */
+  const zoned = (options) => /** @type {{}} */ ({ __proto__: options, timeZone: options?.timeZone ?? timeZone });
+  /** @type {ProxyHandler<any>} */
+  const withZone = {
+    apply: (native, self, [locales, options]) => Reflect.apply(native, self, [locales, zoned(options)]),
+    construct: (native, [locales, options], as) => Reflect.construct(native, [locales, zoned(options)], as),
+  };
+  replaceTemporalZone(timeZone, withZone);
+  if (canonicalZone(timeZone) === deviceZone) return null;
+
+  Intl.DateTimeFormat = new Proxy(NativeDateTimeFormat, withZone);
+  for (const [name, parts] of Object.entries(DEFAULT_PARTS)) replaceLocaleMethod(name, { ...parts, timeZone }, zoned);
+  const offsetAt = zoneOffsets(timeZone);
+  const localTime = localTimeOf(offsetAt);
+  replaceMethods(NativeDate, { parse: (/** @type {unknown} */ text) => localTime.parse(`${text}`) });
+  replaceLocalMethods(offsetAt, localTime.instantOf);
+  return localTime;
+}
+
+/** Engines call some zones by other names than systems do, such as Asia/Calcutta for Asia/Kolkata. @param {string} timeZone */
+function canonicalZone(timeZone) {
+  try {
+    return new NativeDateTimeFormat(undefined, { timeZone }).resolvedOptions().timeZone;
+  } catch {
+    return null;
+  }
+}
+
+/** @type {(timeZone: string, withZone: ProxyHandler<any>) => void} */
+function replaceTemporalZone(timeZone, withZone) {
+  const { Now, Instant } = Reflect.get(globalThis, 'Temporal') ?? {};
+  if (Now === undefined) return;
+  Instant.prototype.toLocaleString = new Proxy(Instant.prototype.toLocaleString, withZone);
+  Now.timeZoneId = () => timeZone;
+  for (const name of ['zonedDateTimeISO', 'plainDateTimeISO', 'plainDateISO', 'plainTimeISO']) {
+    const native = Now[name];
+    Now[name] = (zone = timeZone) => native(zone);
+  }
+}
+
+/**
+ * Engines keep the formatter of a call without options, but build a new one for each call that names a zone, which
+ * takes 40 times as long. So the replacement keeps those formatters itself.
+ * @type {(name: string, defaults: Intl.DateTimeFormatOptions, zoned: (options: unknown) => Intl.DateTimeFormatOptions) => void}
+ */
+function replaceLocaleMethod(name, defaults, zoned) {
+  const native = Reflect.get(NativeDate.prototype, name);
+  /** @type {Map<string | undefined, (time: number) => string>} */
+  const formats = new Map();
+  replaceMethods(NativeDate.prototype, {
+    [name](/** @type {unknown} */ locales, /** @type {unknown} */ options) {
+      const time = timeOfDate(this);
+      const isCached = options === undefined && (locales === undefined || typeof locales === 'string');
+      if (!isCached || Number.isNaN(time)) return native.call(this, locales, zoned(options));
+      let format = formats.get(locales);
+      if (format === undefined) {
+        if (formats.size >= MAX_CACHED_FORMATS) formats.clear();
+        formats.set(locales, (format = new NativeDateTimeFormat(locales, defaults).format));
+      }
+      return format(time);
+    },
+  });
+}
+
+/** @type {(offsetAt: (time: number) => number) => LocalTime} */
+function localTimeOf(offsetAt) {
+  const { parse: nativeParse, prototype: { getTimezoneOffset } } = NativeDate;
+
+  /** A local time that is skipped or repeated has the offset from before the transition. @param {number} local */
+  function instantOf(local) {
+    const before = offsetAt(local - DAY_MS);
+    const after = offsetAt(local + DAY_MS);
+    const isAfter = before !== after && offsetAt(local - before) !== before && offsetAt(local - after) === after;
+    return local - (isAfter ? after : before);
+  }
+
+  /** @param {string} text */
+  function parse(text) {
+    if (ISO_LOCAL_TIME.test(text)) return instantOf(nativeParse(`${text}Z`));
+    const time = nativeParse(text);
+    const iso = ISO_DATE.exec(text);
+    if (Number.isNaN(time) || (iso !== null && iso[1] === undefined)) return time;
+    const bare = text.replace(/\(.*?(\)|$)/g, ' ');
+    if (iso === null && NAMED_ZONE.test(bare)) return time;
+    let local = iso === null ? nativeParse(`${bare} UTC`) : NaN;
+    // JavaScriptCore reads `2024-01-15 10:00` with its ISO parser, which accepts no suffix but `Z`.
+    if (Number.isNaN(local)) local = nativeParse(`${text}Z`);
+    // The device's own reading is the last resort, because it is wrong for a time that the device's zone skips.
+    if (Number.isNaN(local)) local = time - 60_000 * getTimezoneOffset.call(new NativeDate(time));
+    return instantOf(local);
+  }
+
+  return { instantOf, parse };
+}
+
+/** @type {(offsetAt: (time: number) => number, instantOf: (local: number) => number) => void} */
+function replaceLocalMethods(offsetAt, instantOf) {
+  /** @type {Record<string, (this: any, ...given: any[]) => any>} */
+  const methods = /** @type {any} */ (NativeDate.prototype);
+  const { setTime, toUTCString } = methods;
+
+  let shiftedTime = NaN;
+  let shifted = new NativeDate(NaN);
+  /** Returns a date whose UTC fields are the local ones at `time`. Programs often read several fields in a row. @param {number} time */
+  const shiftedAt = (time) => {
+    if (time !== shiftedTime) {
+      shifted = new NativeDate(time + offsetAt(time));
+      shiftedTime = time;
+    }
+    return shifted;
+  };
+
+  for (const field of DATE_FIELDS) {
+    const [get, set] = [methods[`getUTC${field}`], methods[`setUTC${field}`]];
+    replaceMethods(methods, { [`get${field}`]() { return get.call(shiftedAt(timeOfDate(this))); } });
+    if (field === 'Day') continue;
+    replaceMethods(methods, {
+      [`set${field}`](/** @type {unknown[]} */ ...given) {
+        const time = timeOfDate(this);
+        return setTime.call(this, instantOf(set.apply(new NativeDate(time + offsetAt(time)), given)));
+      },
+    });
+  }
+
+  /** The date as in `Thu Jan 01 1970`, and the time as in `01:00:00 GMT+0100`. `locale.js` adds the zone's name. */
+  const textsAt = (/** @type {number} */ time) => {
+    // As in `Thu, 01 Jan 1970 00:00:00 GMT`, where the year may be longer.
+    const utc = toUTCString.call(shiftedAt(time));
+    const offset = offsetAt(time);
+    const minutes = Math.floor(Math.abs(offset) / 60_000);
+    const digits = `${100 * Math.floor(minutes / 60) + (minutes % 60)}`.padStart(4, '0');
+    return {
+      date: `${utc.slice(0, 3)} ${utc.slice(8, 12)}${utc.slice(5, 8)}${utc.slice(12, -13)}`,
+      time: `${utc.slice(-12)}${offset < 0 ? '-' : '+'}${digits}`,
+    };
+  };
+  /** @type {(date: unknown, join: (texts: { date: string, time: string }) => string) => string} */
+  const textOfDate = (date, join) => {
+    const time = timeOfDate(date);
+    return Number.isNaN(time) ? 'Invalid Date' : join(textsAt(time));
+  };
+
+  const { getFullYear, setFullYear } = methods;
+  replaceMethods(methods, {
+    getYear() { return getFullYear.call(this) - 1900; },
+    setYear(/** @type {number} */ year) { return setFullYear.call(this, new NativeDate(NativeDate.UTC(year)).getUTCFullYear()); },
+    getTimezoneOffset() { return 0 - Math.trunc(offsetAt(timeOfDate(this)) / 60_000); },
+    toString() { return textOfDate(this, ({ date, time }) => `${date} ${time}`); },
+    toDateString() { return textOfDate(this, ({ date }) => date); },
+    toTimeString() { return textOfDate(this, ({ time }) => time); },
+  });
+}
