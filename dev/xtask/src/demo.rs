@@ -12,7 +12,7 @@ use devenv::artifacts::executable;
 use crate::{build, tools};
 
 const USUAL_PORT: u16 = 8080;
-const PI: &str = "run examples/pi-sharded.js --units 2000000000 --units-per-shard 10000000 --reducer sum:hits,samples";
+const PI: &str = "run examples/pi-sharded.js --units 2000000000 --units-per-shard 50000000 --reducer sum:hits,samples";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
