@@ -3,8 +3,6 @@
 //   cluster run examples/hashes.js --units 4000000 --units-per-shard 100000 --reducer top:zeros,5
 //
 // A unit is one text, made of a word and a number. Each shard returns its best text.
-const word = args?.word ?? 'cluster';
-const { offset, units } = globalThis.__BRAIN__;
 
 // FIPS 180-4. Its constants are the first bits of the fractions of roots of the first primes.
 const primes = [];
@@ -37,11 +35,14 @@ const sha256 = (text) => {
   return [a, b, c, d, e, f, g, h].map((part, i) => (part + START[i]) >>> 0);
 };
 
-let best = { zeros: -1 };
-for (let number = offset; number < offset + units; number++) {
-  const text = `${word} ${number}`;
-  const hash = sha256(text);
-  const zeros = Math.clz32(hash[0]) + (hash[0] === 0 ? Math.clz32(hash[1]) : 0);
-  if (zeros > best.zeros) best = { zeros, text, hash };
-}
-return { ...best, hash: best.hash.map((part) => part.toString(16).padStart(8, '0')).join('') };
+export default (item, { args, offset, units }) => {
+  const word = args?.word ?? 'cluster';
+  let best = { zeros: -1 };
+  for (let number = offset; number < offset + units; number++) {
+    const text = `${word} ${number}`;
+    const hash = sha256(text);
+    const zeros = Math.clz32(hash[0]) + (hash[0] === 0 ? Math.clz32(hash[1]) : 0);
+    if (zeros > best.zeros) best = { zeros, text, hash };
+  }
+  return { ...best, hash: best.hash.map((part) => part.toString(16).padStart(8, '0')).join('') };
+};

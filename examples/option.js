@@ -5,10 +5,6 @@
 //
 // A unit is one randomly simulated year (geometric Brownian motion). No exact formula is known for this kind of option,
 // so banks simulate it too.
-const { start, strike, rate, volatility, days } = args;
-const { units } = globalThis.__BRAIN__;
-const drift = (rate - volatility ** 2 / 2) / days;
-const spread = volatility / Math.sqrt(days);
 
 // Two independent samples of the normal distribution (Box and Muller, 1958).
 const normals = () => {
@@ -17,15 +13,21 @@ const normals = () => {
   return [radius * Math.cos(angle), radius * Math.sin(angle)];
 };
 
-let sum = 0;
-for (let year = 0; year < units; year++) {
-  let [price, total] = [start, 0];
-  for (let day = 0; day < days; day += 2) {
-    for (const shock of normals()) {
-      price *= Math.exp(drift + spread * shock);
-      total += price;
+export default (item, { args, units }) => {
+  const { start, strike, rate, volatility, days } = args;
+  const drift = (rate - volatility ** 2 / 2) / days;
+  const spread = volatility / Math.sqrt(days);
+
+  let sum = 0;
+  for (let year = 0; year < units; year++) {
+    let [price, total] = [start, 0];
+    for (let day = 0; day < days; day += 2) {
+      for (const shock of normals()) {
+        price *= Math.exp(drift + spread * shock);
+        total += price;
+      }
     }
+    sum += Math.max(0, total / days - strike);
   }
-  sum += Math.max(0, total / days - strike);
-}
-return { price: (Math.exp(-rate) * sum) / units };
+  return { price: (Math.exp(-rate) * sum) / units };
+};

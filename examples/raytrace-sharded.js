@@ -5,12 +5,6 @@
 //     --args-json '{"width": 640, "height": 400}'
 //
 // args: width and height of the picture in pixels (height = total units), and samples along each side of a pixel.
-const shard = globalThis.__BRAIN__;
-const width = args?.width ?? 640;
-const height = args?.height ?? shard?.totalUnits ?? args?.units ?? 400;
-const grain = args?.samples ?? 2;
-const top = shard?.offset ?? 0;
-const rows = Math.min(shard?.units ?? height, height - top);
 
 const add = (a, b, k = 1) => [a[0] + k * b[0], a[1] + k * b[1], a[2] + k * b[2]];
 const dot = (a, b) => a[0] * b[0] + a[1] * b[1] + a[2] * b[2];
@@ -62,7 +56,7 @@ const trace = (from, ray, depth) => {
   return add(scale(own, 1 - mirror), bounced, mirror);
 };
 
-const pixel = (column, row) => {
+const pixel = (column, row, width, height, grain) => {
   let sum = [0, 0, 0];
   for (let i = 0; i < grain * grain; i++) {
     const x = column + ((i % grain) + 0.5) / grain;
@@ -86,13 +80,24 @@ const base64 = (bytes) => {
   return parts.join('');
 };
 
-const rgba = new Uint8ClampedArray(4 * width * rows).fill(255);
-for (let row = 0; row < rows; row++) {
-  for (let column = 0; column < width; column++) {
-    rgba.set(pixel(column, top + row), 4 * (row * width + column));
-  }
-}
+// A program has `args` as a global. `run-js` passes them as the first argument instead.
+export default (given) => {
+  const options = globalThis.args ?? given;
+  const shard = globalThis.__BRAIN__;
+  const width = options?.width ?? 640;
+  const height = options?.height ?? shard?.totalUnits ?? options?.units ?? 400;
+  const grain = options?.samples ?? 2;
+  const top = shard?.offset ?? 0;
+  const rows = Math.min(shard?.units ?? height, height - top);
 
-return {
-  x: 0, y: top, width, height: rows, imageWidth: width, imageHeight: height, rgba: base64(rgba),
+  const rgba = new Uint8ClampedArray(4 * width * rows).fill(255);
+  for (let row = 0; row < rows; row++) {
+    for (let column = 0; column < width; column++) {
+      rgba.set(pixel(column, top + row, width, height, grain), 4 * (row * width + column));
+    }
+  }
+
+  return {
+    x: 0, y: top, width, height: rows, imageWidth: width, imageHeight: height, rgba: base64(rgba),
+  };
 };

@@ -73,8 +73,10 @@ async fn image_viewer_paints_tiles_live_and_after_reload() -> Result<()> {
     let render = fs::read_to_string(artifacts::root().join("examples/raytrace-sharded.js"))?;
     let wait =
         "if (__BRAIN__.shardId === 7) for (const end = Date.now() + 4000; Date.now() < end;);";
+    let start = "export default (given) => {";
+    assert!(render.contains(start));
     let job = cluster.api().run_js(&json!({
-        "code": format!("{wait}\n{render}"), "args": {"width": 40, "height": 32, "samples": 1},
+        "code": render.replace(start, &format!("{start} {wait}")), "args": {"width": 40, "height": 32, "samples": 1},
         "executionModel": "sharded", "allowDowngrade": false,
         "shardConfig": {"totalUnits": 32, "unitsPerShard": 4}, "reducer": {"type": "collect"},
     }))?;
