@@ -98,6 +98,8 @@ async fn programs(kind: BrowserKind) -> Result<()> {
         assert_eq!(outcomes.len(), expected.len(), "{code}");
     }
     files(&mut tab).await?;
+    compilations(&mut tab).await?;
+    imports(&mut tab).await?;
     browser.close().await
 }
 
@@ -124,6 +126,69 @@ async fn files(tab: &mut Tab<'_>) -> Result<()> {
         bail!("a refusal was expected");
     };
     assert_eq!(refused[0].reason, RejectionReason::ContentUnavailable);
+    Ok(())
+}
+
+/// Checks that each long shard of a body runs on a compilation of its own, with its lines where they were.
+async fn compilations(tab: &mut Tab<'_>) -> Result<()> {
+    // A tagged template gives the same object for as long as its code is not compiled again.
+    let code = "const seen = (globalThis.compilations ??= new Set()), template = ((it) => it)``;\n\
+                const wasSeen = seen.has(template); seen.add(template);\n\
+                for (const end = performance.now() + 120; performance.now() < end;);\n\
+                if (item === 7) throw new RangeError('seen: ' + wasSeen);\n\
+                return [wasSeen, seen.size];";
+    let items = ["0", "1", "2", "3", "4", "5", "6", "7"];
+    let mut outcomes = outcomes(tab, code, &items, "").await?;
+    let error = outcomes.pop().unwrap_or_default();
+    assert!(error.starts_with("RangeError 4:"), "{error}");
+    assert!(error.ends_with("seen: false"), "{error}");
+    assert!(
+        outcomes.iter().all(|it| it.starts_with("[false,")),
+        "{outcomes:?}"
+    );
+    // Some shards have shared an executor.
+    assert!(outcomes.iter().any(|it| it != "[false,1]"), "{outcomes:?}");
+    Ok(())
+}
+
+/// Checks that imports which may change stay live, beside the constant ones that are copied.
+async fn imports(tab: &mut Tab<'_>) -> Result<()> {
+    let mut list = String::new();
+    for (name, source) in [
+        (
+            "counter.js",
+            "export const step = 2, unit = 1\nexport let count = 0; export var late;\n\
+             export function add() { count += step; late = 'set'; swapped = () => 'new'; }\n\
+             export function swapped() { return 'old'; } export default class Box {}",
+        ),
+        (
+            "all.js",
+            "export * from './counter.js'; export { default as Box } from './counter.js';",
+        ),
+        (
+            "main.js",
+            "import { add, Box, count, late, step, swapped, unit } from './all.js'; import { even } from './even.js';\n\
+             export const run = () => { const before = count; add(); \
+             return [count - before, step, unit, late, swapped(), Box.name, even(4)]; };",
+        ),
+        ("even.js", "export const even = (n) => n % 2 === 0;"),
+        (
+            "hen.js",
+            "import { egg } from './egg.js'; export function hen() { return 'hen'; } export const both = egg;",
+        ),
+        (
+            "egg.js",
+            "import { hen } from './hen.js'; export const egg = hen() + ' and egg';",
+        ),
+    ] {
+        let hash = tab.store(source.as_bytes());
+        list += &format!("{hash} {} {name}\n", source.len());
+    }
+    let code = "return [(await import('./main.js')).run(), (await import('./hen.js')).both]";
+    assert_eq!(
+        outcomes(tab, code, &["0"], &list).await?,
+        [r#"[[2,2,1,"set","new","Box",true],"hen and egg"]"#]
+    );
     Ok(())
 }
 
