@@ -12,6 +12,8 @@ const REGEXP_REST = /(?:[^\\/[\n]|\\.|\[(?:[^\\\]\n]|\\.)*\])+\//y;
 const TEMPLATE_REST = /[^\\\x60$]*(?:(?:\\[^]|\$(?!\{))[^\\\x60$]*)*(\x60|\$\{|\\?$)/y;
 // A slash after one of these tokens starts a regular expression, and otherwise divides.
 const BEFORE_REGEXP = /^(?:|[-+*/%&|^!~<>=?:;,([{}]|\.\.\.|await|case|delete|do|else|in|instanceof|of|return|throw|typeof|void|yield)$/;
+// A brace after one of these tokens starts an object literal.
+const BEFORE_OBJECT = /^(?:[(,=:?[&|]|\.\.\.|await|default|return|yield)$/;
 const BEFORE_CONDITION = /^(?:catch|for|if|switch|while|with)$/;
 const IDENTIFIER = /^[a-zA-Z_$\u0080-\uffff]/;
 
@@ -32,9 +34,13 @@ export function scanSource(code) {
   const outer = new Set();
   /** @type {Set<string>} */
   const assigned = new Set();
-  // For each open bracket: the token before it, the bracket, and the offset of that token.
-  /** @type {[string, string, number][]} */
+  // For each open bracket: the token before it, the bracket, the offset of that token, and whether it has members rather
+  // than statements.
+  /** @type {[string, string, number, boolean?][]} */
   const brackets = [];
+  // The numbers of brackets around each `class` whose body has not begun.
+  /** @type {Set<number>} */
+  const classDepths = new Set();
   let previous = '';
   let previousAt = 0;
   let closedCall = -1;
@@ -45,12 +51,13 @@ export function scanSource(code) {
     let text = match(TOKEN, code)?.[1] ?? '';
     end = TOKEN.lastIndex;
     const at = end - text.length;
-    // `import() {` and `eval() {` define a method.
-    if (text === '{' && closedCall >= 0 && !code.slice(previousAt, at).includes('\n')) {
+    // `import() {` and `eval() {` define a method. Among statements, a brace on the next line starts a block instead.
+    if (text === '{' && closedCall >= 0 && (brackets.at(-1)?.[3] || !code.slice(previousAt, at).includes('\n'))) {
       imports.delete(closedCall);
       evals.delete(closedCall);
     }
     closedCall = -1;
+    if (previous === 'class' && (text === '{' || IDENTIFIER.test(text))) classDepths.add(brackets.length);
     if (previous === 'import' && (text === '(' || text === '.')) imports.add(previousAt);
     if (previous === 'eval' && text === '(') evals.add(previousAt);
     // `(eval)(code)` is a direct call too.
@@ -68,7 +75,8 @@ export function scanSource(code) {
       if (isOpen) brackets.push(['', '${', at]);
       text = isOpen ? '(' : '""';
     } else if (text === '(' || text === '[' || text === '{') {
-      brackets.push([previous, text, previousAt]);
+      const hasMembers = text === '{' && (classDepths.delete(brackets.length) || BEFORE_OBJECT.test(previous));
+      brackets.push([previous, text, previousAt, hasMembers]);
     } else if (text === ')' && closed !== undefined) {
       if (closed[0] === 'import' || closed[0] === 'eval') closedCall = closed[2];
       if (BEFORE_CONDITION.test(closed[0])) text = ';';
