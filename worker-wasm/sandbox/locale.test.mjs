@@ -60,6 +60,17 @@ test('every device rejects an invalid locale after the first one of a case mappi
   }
 });
 
+test('a date has a text in a locale that the device lacks', () => {
+  for (const locale of ['tlh', 'de-DE-DE']) {
+    const texts = run('de-DE', 'Asia/Tokyo', `zone UTC\nlocale ${locale}\n`, '[String(new Date(0)), new Date(0).toTimeString(), Date()]');
+    for (const text of texts) assert.match(text, /GMT\+0000 \(Coordinated Universal Time\)$/);
+  }
+});
+
+test('the undetermined locale is the default one', () => {
+  for (const locale of ['und', 'und-US']) assert.equal(run('de-DE', 'UTC', `locale ${locale}\n`, '(1234.5).toLocaleString()'), '1,234.5');
+});
+
 test('an unknown locale fails only the programs that use it', () => {
   assert.equal(run('de-DE', 'UTC', 'locale tlh\n', '(1234.5).toLocaleString("en")'), '1,234.5');
   assert.throws(() => run('de-DE', 'UTC', 'locale tlh\n', '(1).toLocaleString()'), /does not know the locale tlh; set --locale/);

@@ -21,6 +21,15 @@ export type Files = Readonly<Record<string, FileContent>>;
 const MAX_INLINE_BYTES = 16 << 10;
 const MAX_NAME_LENGTH = 120;
 
+/** The time zone and locale of this process. Node reports placeholders if `TZ` or `LANG` is empty, and devices know none of them. */
+function ownRegion(): { timeZone: string; locale: string } {
+  const { timeZone = 'UTC', locale } = Intl.DateTimeFormat().resolvedOptions() as Partial<Intl.ResolvedDateTimeFormatOptions>;
+  return {
+    timeZone: timeZone === 'Etc/Unknown' ? 'UTC' : timeZone,
+    locale: locale === undefined || /^und\b/.test(locale) ? 'en-US' : locale,
+  };
+}
+
 /** A builder for a submission, which uploads its files. */
 export class Draft {
   readonly #http: Http;
@@ -33,7 +42,7 @@ export class Draft {
     this.#http = http;
     this.#signal = signal;
     http.secrets.allow(Object.values(fields.env ?? {}));
-    const { timeZone, locale } = Intl.DateTimeFormat().resolvedOptions();
+    const { timeZone, locale } = ownRegion();
     this.#fields = { ...fields, timeZone: fields.timeZone ?? timeZone, locale: fields.locale ?? locale };
   }
 

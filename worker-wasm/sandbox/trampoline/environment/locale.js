@@ -134,7 +134,8 @@ function localiseComparison(choose) {
  * @param {string} jobLocale
  */
 export function localiseDateText(timeZone, jobLocale) {
-  const nameAt = zoneNames(timeZone, () => localeChooser(NativeDateTimeFormat, jobLocale)(undefined));
+  // Programs print dates without asking for any locale, so an unknown one must not fail them.
+  const nameAt = zoneNames(timeZone, () => (isKnownLocale(jobLocale) ? jobLocale : DEFAULT_LOCALE));
   for (const name of /** @type {const} */ (['toString', 'toTimeString'])) {
     const textOfDate = NativeDate.prototype[name];
     replaceMethods(NativeDate.prototype, {

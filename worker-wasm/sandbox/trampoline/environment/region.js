@@ -8,13 +8,14 @@ import { NativeDateTimeFormat } from './zone-rules.js';
 
 /**
  * The settings that a file list names (`shared/src/spec/program.rs`). They are the same for all jobs of an executor,
- * because they are part of their environment. Without a zone, the device's applies.
+ * because they are part of their environment. Without a zone, the device's applies. The locale `und` is undetermined:
+ * released JavaScript clients send it if `LANG` is empty.
  * @param {string} fileList
  * @returns {{ timeZone: string | undefined, locale: string }}
  */
 export const regionOf = (fileList) => ({
   timeZone: /^zone (\S+)$/m.exec(fileList)?.[1],
-  locale: /^locale (\S+)$/m.exec(fileList)?.[1] ?? DEFAULT_LOCALE,
+  locale: /^locale (?!und\b)(\S+)$/m.exec(fileList)?.[1] ?? DEFAULT_LOCALE,
 });
 
 /**
