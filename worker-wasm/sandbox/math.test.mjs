@@ -34,6 +34,21 @@ test('each function that engines may round is replaced, and has the special valu
   }
 });
 
+test('each function agrees with the engine at all magnitudes, inside its domain and outside', () => {
+  const { portable } = install();
+  const sizes = [6540, 49152, 1 - 2 ** -53, 1 + 2 ** -52];
+  for (let exponent = -1074; exponent < 1024; exponent += Math.abs(exponent) < 70 ? 0.125 : 7) sizes.push(2 ** exponent, Math.ceil(2 ** exponent));
+  for (const name of ROUNDED) {
+    for (const x of sizes.flatMap((size) => [size, -size])) {
+      for (const given of Math[name].length === 1 ? [[x]] : [[x, 0.5], [x, -3], [-2, x], [0.75, x]]) {
+        const [found, expected] = [portable[name](...given), Math[name](...given)];
+        const isClose = Math.abs(found - expected) <= 1e-13 * Math.abs(expected) + Number.MIN_VALUE && Number.isFinite(expected);
+        if (!Object.is(found, expected) && !isClose) assert.fail(`${name}(${given}) is ${found}, not ${expected}`);
+      }
+    }
+  }
+});
+
 test('results that have an exact value get it', () => {
   const { cbrt, hypot, log10, log2, pow } = install().portable;
   assert.deepEqual([cbrt(27), hypot(3, 4), hypot(2, 3, 6), log10(1000), log2(2 ** 29), pow(10, 22), pow(-2, 53)], [3, 5, 7, 3, 29, 1e22, -(2 ** 53)]);

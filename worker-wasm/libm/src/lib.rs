@@ -35,7 +35,7 @@ macro_rules! export {
 
 export! {
     acos(x) = libm::acos;
-    acosh(x) = libm::acosh;
+    acosh(x) = javascript_acosh;
     asin(x) = libm::asin;
     asinh(x) = libm::asinh;
     atan(x) = libm::atan;
@@ -56,6 +56,11 @@ export! {
     sinh(x) = libm::sinh;
     tan(x) = libm::tan;
     tanh(x) = libm::tanh;
+}
+
+/// The library does not check the domain, and returns numbers for many large negative arguments.
+fn javascript_acosh(x: f64) -> f64 {
+    if x < 1.0 { f64::NAN } else { libm::acosh(x) }
 }
 
 /// JavaScript has NaN where C has 1: for a base of ±1 and an exponent that is not finite.
