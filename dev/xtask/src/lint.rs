@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use crate::{clients, deny, editor, tidy, tools};
+use crate::{clients, deny, editor, math, tidy, tools};
 
 /// Crates that are also compiled for browsers.
 const PAGE_CRATES: [&str; 3] = [
@@ -17,6 +17,7 @@ pub(crate) fn run() -> Result<()> {
     let others = || {
         tools::step("script linters", clients::lint)?;
         tools::step("dependencies", deny::check_with_snapshot)?;
+        tools::step("portable Math", math::check)?;
         tools::step("dashboard editor", editor::check)
     };
     tools::beside(others, || {
