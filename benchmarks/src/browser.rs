@@ -5,6 +5,7 @@
 
 mod efficiency;
 mod errors;
+mod javascript;
 mod math;
 mod page;
 mod politeness;
@@ -171,6 +172,13 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     figures.push(errors::run(setting, &cluster).await?);
     figures.extend(page::run(setting, &cluster).await?);
     figures.extend(politeness::run(setting, &cluster).await?);
+    cluster.close().await?;
+    Ok(figures)
+}
+
+pub(crate) async fn run_javascript(setting: &Setting) -> Result<Vec<Figure>> {
+    let cluster = Cluster::start_with(setting, BrowserKind::Chromium, 1, None).await?;
+    let figures = javascript::run(setting, &cluster).await?;
     cluster.close().await?;
     Ok(figures)
 }

@@ -109,6 +109,8 @@ enum Part {
     Restart,
     /// Real tabs: rates, efficiency, verification, and what a volunteer feels.
     Browser,
+    /// A dozen JavaScript programs as a body and as a module, against a plain Web Worker.
+    Javascript,
     /// The efficiency of the oldest supported Chromium.
     Oldest,
     /// The `Math` of checked jobs, against the engine's own.
@@ -148,6 +150,7 @@ impl Part {
             Self::Nodes => nodes::run(setting).await,
             Self::Restart => restart::run(setting).await,
             Self::Browser => browser::run(setting).await,
+            Self::Javascript => browser::run_javascript(setting).await,
             Self::Oldest => browser::run_oldest(setting).await,
             Self::Math => browser::run_math(setting).await,
             Self::Timeline => timeline::run(setting).await,
