@@ -58,7 +58,7 @@ class JobJournal(Protocol):
     """Records the unfinished server jobs, so that the program can find them again after it was killed and restarted."""
 
     def accepted(self, job: str, server: str, readers: Sequence[Any]) -> None:
-        """`readers` has the `ResultReader` of each item, or None for an item that is no longer wanted."""
+        """`readers` has the `ResultReader` of each item, or None for an item that a later run cannot use."""
 
     def retired(self, job: str) -> None: ...
 

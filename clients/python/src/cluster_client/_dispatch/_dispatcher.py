@@ -424,7 +424,8 @@ class Dispatcher:
             if self._is_watched:
                 self._watcher.start()
         if job.batch_options.journal:
-            readers = [None if attempt.done() else attempt.reader for attempt in batch.attempts]
+            # A later run must not take over a tentative result, which nothing has checked.
+            readers = [None if it.done() or it.is_tentative else it.reader for it in batch.attempts]
             job.batch_options.journal.accepted(job.id, self._api.http.url, readers)
         self.show_note(line.get("note"))
 
