@@ -247,9 +247,8 @@ impl Client {
     }
 
     /// Runs a job's failed shards or items again.
-    pub fn retry_job(&self, job: &str) -> Result<(), CallError> {
+    pub fn retry_job(&self, job: &str) -> Result<CreatedView, CallError> {
         self.post(&format!("/api/jobs/{job}/retry"), &json!({}))
-            .map(|IgnoredAny| ())
     }
 
     /// Deletes an ended job with its results.

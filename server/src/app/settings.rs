@@ -30,8 +30,8 @@ settings! {
     CALLS_ABANDONED_SEC = "86400", int_as(1, 30 * 24 * 3600, |it| Some(Duration::from_secs(it))) => calls_abandoned: Duration;
     /// Maximum total size of the results that a job with the reducer collect may store, in bytes.
     JOB_MAX_COLLECT_BYTES = "1gb", size(MIB, MIB * MIB) => max_collect_bytes: u64;
-    /// Result verification for jobs that do not request it, on a cluster that anyone can join: off, recommend (adds a
-    /// note once workers connect over the internet) or require (uses adaptive redundancy if the job is reproducible).
+    /// Result verification for jobs outside groups that do not request it: off, recommend (adds a note once anyone can
+    /// join over the internet) or require (uses adaptive redundancy, and adds a note to a job that cannot be checked).
     JOB_REDUNDANCY = "recommend", choice(&["off", "recommend", "require"], checking) => checking: Checking;
     /// Shortest recommended timeout, in milliseconds; only reported to clients, not enforced.
     CUSTOM_JOB_MIN_TIMEOUT_MS = "0", int(0, MAX_SAFE_INTEGER) => min_timeout_ms: u64;
@@ -47,7 +47,7 @@ settings! {
     SHARD_ABSOLUTE_MAX = "9007199254740991", int(100, MAX_SAFE_INTEGER) => max_shards: u64;
 }
 
-/// Verification policy for jobs that do not request it, on a cluster that anyone can join.
+/// Verification policy for jobs outside groups that do not request it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Checking {
     Off,

@@ -252,7 +252,7 @@ impl Invites {
     }
 
     /// Whether anyone may join: a newest invite without a group has no use limit.
-    pub(crate) fn are_unlimited(&self) -> bool {
+    fn are_unlimited(&self) -> bool {
         let newest = self.newest();
         newest_of(&newest, &None).any(|it| it.max_uses.is_none())
     }

@@ -194,6 +194,11 @@ async fn required_redundancy_accepts_uncheckable_jobs_with_a_note() {
         .post("/api/invites/worker", &json!({"maxUses": 3}))
         .await;
     assert_eq!(limited.status, 201);
+    let of_group = json!({"group": "lab"});
+    assert_eq!(
+        client.post("/api/invites/worker", &of_group).await.status,
+        201
+    );
     let note = async |path: &str, body: Value| {
         let response = client.post(path, &body).await;
         assert_eq!(response.status, 201, "{}", response.text);
@@ -203,9 +208,8 @@ async fn required_redundancy_accepts_uncheckable_jobs_with_a_note() {
         (note, state["checks"].is_object())
     };
     let program = json!({"code": "return 1"});
-    let among_friends = note("/api/jobs/run", program.clone()).await;
-    assert_eq!(among_friends, (String::new(), false));
-    client.invite().await;
+    let grouped = json!({"code": "return 1", "requires": {"group": "lab"}});
+    assert_eq!(note("/api/jobs/run", grouped).await, (String::new(), false));
 
     let (message, is_checked) = note("/api/jobs/run", program.clone()).await;
     assert!(

@@ -6,7 +6,9 @@ use crate::terminal::output;
 
 pub(super) fn run(args: &JobArgs) -> Result<(), Failure> {
     let (client, job) = args.resolve(Namesakes::Newest)?;
-    client.retry_job(&job)?;
+    if let Some(note) = client.retry_job(&job)?.note {
+        output::err(&format!("Note: {}", output::one_line(&note)));
+    }
     output::err(&format!(
         "Job {job} is retrying its failed items; `cluster results {job}` fetches its results"
     ));

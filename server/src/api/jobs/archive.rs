@@ -93,7 +93,7 @@ pub(crate) async fn retry(
             status,
             control_state: ControlState::Running,
             execution_model: plan.into(),
-            note: None,
+            note: super::checking::of_unchanged(&app, &stored.spec).map(str::to_owned),
         }))
     })
     .await

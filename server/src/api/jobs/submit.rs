@@ -38,7 +38,7 @@ pub(crate) async fn submit_run_js(
     let seed = u64::from_le_bytes(random::bytes());
     let mut spec = parse_run_js(&body, &limits, seed)?;
     groups::check_not_ignored(&app, &body).await?;
-    let unchecked = checking::of_script(&app, spec.access()).map(str::to_owned);
+    let unchecked = checking::of_unchanged(&app, &spec).map(str::to_owned);
     let notes = [
         adjust(&app, &mut spec).await?,
         misspelt::note(&body),
