@@ -128,6 +128,9 @@ struct ErrorResponse {
 struct IsProblem;
 
 impl ApiError {
+    /// The refusal to pause or resume a single run.
+    pub(crate) const NOT_SHARDED: Self = Self::Control("not_sharded");
+
     /// Converts the error to a problem document.
     pub(crate) fn problem(self) -> Problem {
         let (status, kind, title, text) = match self {
@@ -444,6 +447,8 @@ impl IntoResponse for ApiError {
         };
         let hint = if let Self::MistypedKey(slip) = &self {
             Some(format!("Invalid key: {slip}"))
+        } else if self == Self::NOT_SHARDED {
+            Some("A single run cannot be paused. Let it finish, or cancel it and submit it again later.".into())
         } else {
             None
         };

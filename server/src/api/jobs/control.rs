@@ -84,7 +84,7 @@ async fn switch(
 ) -> Result<Json<Controlled>, ApiError> {
     let state = known(app, client, job).await?;
     if !state.is_sharded() {
-        return Err(ApiError::Control("not_sharded"));
+        return Err(ApiError::NOT_SHARDED);
     }
     send_command(app, &state, command, goal).await
 }

@@ -206,13 +206,13 @@ fn all_stopped() -> Vec<Row> {
             "6",
             "a single job is not paused",
             post_empty("/api/jobs/{one}/pause"),
-            Expect::error(400, "not_sharded"),
+            Expect::error(400, "not_sharded").hint("<text>"),
         ),
         row(
             "6",
             "nor resumed",
             post_empty("/api/jobs/{one}/resume"),
-            Expect::error(400, "not_sharded"),
+            Expect::error(400, "not_sharded").hint("<text>"),
         ),
         held("two", "<one of queued running>"),
         row(
