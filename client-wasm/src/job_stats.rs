@@ -1,6 +1,6 @@
 //! Progress, rate and timing figures of a job.
 
-use shared::api::{JobStatus, ShardCounts};
+use shared::api::{JobCondition, ShardCounts};
 use shared::time::UnixMillis;
 
 use crate::format;
@@ -9,6 +9,8 @@ use crate::state::FollowedJob;
 const UNKNOWN: &str = "–";
 const TOOK: &str = "Took";
 const LEFT: &str = "Time left";
+/// Every job waits for a moment, which is not worth a mention.
+const MIN_SHOWN_WAIT_MS: u64 = 1_000;
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct JobStats {
@@ -26,17 +28,16 @@ pub struct JobStats {
 impl JobStats {
     pub fn of(job: &FollowedJob, now: UnixMillis) -> Self {
         let shards = job.shards();
-        let elapsed = job.elapsed_ms(now);
+        let times = job.worked_and_waited_ms(now);
         let (rate, time_label, time) = match (shards, job.is_over()) {
             (Some(_), false) => (rate_so_far(job, now), LEFT, left(job)),
-            (Some(shards), true) => (average(shards, elapsed), TOOK, took(elapsed)),
+            (Some(shards), true) => (average(shards, times.map(|it| it.0)), TOOK, took(times)),
             (None, false) if job.progress().is_some() => (String::new(), LEFT, left(job)),
-            (None, false) => (
-                String::new(),
-                elapsed_label(job),
-                elapsed.map_or_else(unknown, format::clock),
-            ),
-            (None, true) => (String::new(), TOOK, took(elapsed)),
+            (None, false) => {
+                let (label, ms) = timer(job.condition(), times);
+                (String::new(), label, ms.map_or_else(unknown, format::clock))
+            }
+            (None, true) => (String::new(), TOOK, took(times)),
         };
         let counted = shards.map(|it| it.completed as f64 / it.total.max(1) as f64);
         Self {
@@ -54,13 +55,15 @@ impl JobStats {
     }
 }
 
-/// Returns the label for the elapsed time of an unfinished job without shards.
-fn elapsed_label(job: &FollowedJob) -> &'static str {
-    let state = job.state.as_ref();
-    match state.map(|state| (state.status, state.waiting.is_some())) {
-        Some((_, true)) => "Waiting for a device",
-        Some((JobStatus::Running, false)) => "Running for",
-        None | Some((JobStatus::Queued | JobStatus::Done | JobStatus::Failed, false)) => "Waiting",
+/// Returns the label and the time for an unfinished job without shards: how long it has worked, or else waited.
+fn timer(condition: JobCondition, times: Option<(u64, u64)>) -> (&'static str, Option<u64>) {
+    let (worked, waited) = times.unzip();
+    if condition.working {
+        ("Running for", worked)
+    } else if condition.lacks_device() {
+        ("Waiting for a device", waited)
+    } else {
+        ("Waiting", waited)
     }
 }
 
@@ -86,15 +89,22 @@ fn left(job: &FollowedJob) -> String {
     }
 }
 
-fn average(shards: ShardCounts, elapsed_ms: Option<u64>) -> String {
-    let elapsed_ms = elapsed_ms.filter(|&ms| ms > 0 && shards.completed > 0);
-    elapsed_ms.map_or_else(unknown, |ms| {
+fn average(shards: ShardCounts, worked_ms: Option<u64>) -> String {
+    let worked_ms = worked_ms.filter(|&ms| ms > 0 && shards.completed > 0);
+    worked_ms.map_or_else(unknown, |ms| {
         format::rate(shards.completed as f64 * 1000.0 / ms as f64)
     })
 }
 
-fn took(elapsed_ms: Option<u64>) -> String {
-    elapsed_ms.map_or_else(unknown, format::duration)
+fn took(times: Option<(u64, u64)>) -> String {
+    match times {
+        None => unknown(),
+        Some((worked, waited @ MIN_SHOWN_WAIT_MS..)) => {
+            let [worked, waited] = [worked, waited].map(format::duration);
+            format!("{worked}, plus {waited} of waiting")
+        }
+        Some((worked, waited)) => format::duration(worked + waited),
+    }
 }
 
 #[cfg(test)]
@@ -185,6 +195,32 @@ mod tests {
         );
         let found_again = Event::JobReopened(ID.parse().unwrap());
         check(at(99_000, found_again, &seen[1..]), "–", "Took", "–");
+    }
+
+    #[test]
+    fn waiting_does_not_count_as_computing() {
+        let after_a_wait = |body: Value| {
+            let mut state = State::default();
+            state.apply(submitted());
+            let measured = JobEvent::Measured {
+                worked_ms: 5_000,
+                waited_ms: 50_000,
+            };
+            for event in [measured, JobEvent::Snapshot(Members::of(&body))] {
+                let (id, at) = (ID.parse().unwrap(), UnixMillis(60_000));
+                state.apply(Event::Job { id, at, event });
+            }
+            let figures = JobStats::of(state.job.as_ref().unwrap(), UnixMillis(60_000));
+            (figures.rate, figures.time_label, figures.time)
+        };
+        check(after_a_wait(single("running")), "", "Running for", "0:10");
+        check(after_a_wait(single("queued")), "", "Waiting", "0:55");
+        check(
+            after_a_wait(sharded(600, "done")),
+            "60.0/s",
+            "Took",
+            "10.0 s, plus 50.0 s of waiting",
+        );
     }
 
     #[test]

@@ -4,14 +4,15 @@
 mod tests;
 
 use shared::api::{
-    ControlState, JobList, JobState, JobStatus, ReducerView, RunJsTask, ScriptReport, SessionList,
-    SessionStatus, TaskView,
+    ControlState, JobCondition, JobList, JobOutcome, JobState, ReducerView, RunJsTask,
+    ScriptReport, SessionList, SessionStatus, TaskView, WaitReason,
 };
 use shared::reduce::Parameter;
 use shared::time::UnixMillis;
 
 use crate::format::{self, counted, grouped, joined, undirected};
 use crate::route::Route;
+use crate::status_text;
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Row {
@@ -26,7 +27,7 @@ pub struct Row {
     pub owner: Option<String>,
     /// The reducer and the restrictions.
     pub details: String,
-    /// The blocked reason or the time left; empty if there is neither.
+    /// The warnings, and the reason for waiting or the time left.
     pub outlook: String,
     /// The finished part of unfinished work, from 0 to 1.
     pub progress: Option<f64>,
@@ -161,15 +162,7 @@ fn job_row(job: &JobState, now: UnixMillis) -> Row {
         job.status.is_final(),
         job.control_state == ControlState::Paused,
     );
-    let state = match job.status {
-        JobStatus::Done if failed > 0 && failed < completed => "partly failed",
-        JobStatus::Done if failed > 0 || job.failures > 0 => "failed",
-        JobStatus::Done if job.found.is_some() => shared::api::found_words(job.found),
-        _ if !is_over && !is_paused && job.waiting.is_some() => "waiting",
-        JobStatus::Queued | JobStatus::Running | JobStatus::Done | JobStatus::Failed => {
-            job.status.word(job.control_state)
-        }
-    };
+    let (condition, state) = (job.condition(), job.word());
     let counts = shards.map(|it| {
         let all = counted(it.total, if has_items { "item" } else { "shard" });
         format!(
@@ -178,11 +171,6 @@ fn job_row(job: &JobState, now: UnixMillis) -> Row {
             further_count(failed, "failed")
         )
     });
-    let outlook = match job.waiting.as_deref().filter(|_| state == "waiting") {
-        Some("no worker") => "Waiting for a device: none is connected".into(),
-        Some(reason) => format!("Waiting for {}", reason.replace('`', "\"")),
-        None => job.time_left_ms.map(format::left).unwrap_or_default(),
-    };
     let applies = |action: &Action| match action {
         Action::Pause => !is_over && !is_paused && job.is_sharded(),
         Action::Resume => !is_over && is_paused,
@@ -201,9 +189,9 @@ fn job_row(job: &JobState, now: UnixMillis) -> Row {
         copy: (task.is_some() && job.session_id.is_none()).then_some(Route::CloneJob(id)),
         name: name.unwrap_or_else(|| format!("Job {:.8}", id.to_string())),
         state,
-        owner: job.key.clone(),
+        owner: owner(job.key.as_deref(), condition),
         details: joined(&[&undirected(&reducer), &task.map(access).unwrap_or_default()]),
-        outlook,
+        outlook: outlook(condition, job.waiting.as_deref(), job.time_left_ms),
         progress: job
             .progress
             .or(shards.map(|it| completed as f64 / it.total.max(1) as f64))
@@ -211,7 +199,7 @@ fn job_row(job: &JobState, now: UnixMillis) -> Row {
         counts: counts
             .or((job.failures > 0).then(|| "1 run failed".into()))
             .unwrap_or_default(),
-        has_failures: failed > 0 || state == "failed",
+        has_failures: failed > 0 || condition.outcome == Some(JobOutcome::Error),
         shards_at_stake: if has_items { 0 } else { completed },
         devices: job.workers,
         actions: Action::ALL.into_iter().filter(applies).collect(),
@@ -221,27 +209,27 @@ fn job_row(job: &JobState, now: UnixMillis) -> Row {
 
 fn script_row(script: &ScriptReport, now: UnixMillis) -> Row {
     let (calls, is_running) = (script.calls, script.status == SessionStatus::Running);
-    let unless_raised = |word| match (calls.raised, calls.done) {
-        (0, _) => word,
-        (_, 0) => "failed",
-        _ => "partly failed",
-    };
-    let (state, actions) = match script.status {
+    let (plain, actions) = match script.status {
         SessionStatus::Running => ("running", vec![Action::Cancel]),
-        SessionStatus::Idle => (unless_raised("idle"), vec![Action::Cancel, Action::Delete]),
+        SessionStatus::Idle => ("idle", vec![Action::Cancel, Action::Delete]),
         SessionStatus::Lost => ("lost", vec![Action::Cancel, Action::Delete]),
-        SessionStatus::Done => (unless_raised("done"), vec![Action::Delete]),
+        SessionStatus::Done => ("done", vec![Action::Delete]),
         SessionStatus::Cancelled => ("cancelled", vec![Action::Delete]),
+    };
+    // An idle script may never make another call, so its failures are shown as if it had ended.
+    let state = match script.status == SessionStatus::Idle && calls.raised > 0 {
+        true => JobOutcome::of_counts(calls.done, calls.raised).word(),
+        false => script.condition.word(),
     };
     let others = further_count(calls.running, "running") + &further_count(calls.raised, "raised");
     Row {
         path: format!("api/sessions/{}", script.id),
         route: Route::Script(script.id),
         name: undirected(&script.name),
-        state,
-        owner: script.key.clone(),
+        state: state.unwrap_or(plain),
+        owner: owner(script.key.as_deref(), script.condition),
         details: "script".into(),
-        outlook: script.time_left_ms.map(format::left).unwrap_or_default(),
+        outlook: outlook(script.condition, None, script.time_left_ms),
         progress: is_running.then(|| {
             calls.done.saturating_add(calls.raised) as f64 / calls.submitted.max(1) as f64
         }),
@@ -255,6 +243,23 @@ fn script_row(script: &ScriptReport, now: UnixMillis) -> Row {
         actions,
         ..timed(script.created_at.0, script.updated_at.0, is_running, now)
     }
+}
+
+fn owner(key: Option<&str>, condition: JobCondition) -> Option<String> {
+    key.map(|name| status_text::key(name, condition))
+}
+
+fn outlook(condition: JobCondition, waiting: Option<&str>, time_left_ms: Option<u64>) -> String {
+    let reason = condition.waits_for.filter(|it| *it != WaitReason::Resume);
+    let reason = reason.map(|it| status_text::waiting(it, waiting));
+    // The key's cell says that it was removed.
+    let warnings = JobCondition {
+        key_removed: false,
+        ..condition
+    };
+    let mut parts = warnings.warnings();
+    parts.extend(reason.or(time_left_ms.map(format::left)));
+    parts.join(" · ")
 }
 
 fn timed(created: UnixMillis, updated: UnixMillis, is_running: bool, now: UnixMillis) -> Row {

@@ -1,12 +1,13 @@
 //! Messages for the status and errors of a job.
 
 use shared::api::{
-    CallCounts, Checked, ControlState, JobState, JobStatus, RunEnvelope, SessionStatus, ShardCounts,
+    CallCounts, Checked, ControlState, JobCondition, JobOutcome, JobStatus, RunEnvelope,
+    SessionStatus, ShardCounts, WaitReason,
 };
 use shared::ids::{Digest32, WorkerId};
 
 use crate::format;
-use crate::state::{Awaited, FollowedJob, Link, Outcome, State};
+use crate::state::{Awaited, FollowedJob, Link, State};
 
 /// Returns the tab's title: the progress of a running job, or else the view's name.
 pub fn title(state: &State) -> String {
@@ -36,44 +37,50 @@ pub fn status(job: &FollowedJob) -> String {
     let Some(state) = &job.state else {
         return "Submitted.".to_owned();
     };
+    let condition = state.condition();
+    let unit = if job.has_items() { "item" } else { "shard" };
     match state.status {
-        JobStatus::Queued | JobStatus::Running => unfinished_status(state, job.shards()),
+        JobStatus::Queued | JobStatus::Running => {
+            let running = match job.shards().is_some_and(|it| it.completed == 0) {
+                true => format!("Running; no {unit} has finished yet."),
+                false => "Running.".to_owned(),
+            };
+            unfinished(condition, state.waiting.as_deref(), &running)
+        }
         JobStatus::Failed if state.control_state == ControlState::Cancelled => {
             "Cancelled.".to_owned()
         }
         JobStatus::Failed => "Failed.".to_owned(),
-        JobStatus::Done if job.has_only_failures() => {
-            let unit = if job.has_items() { "item" } else { "shard" };
-            format!("Failed: no {unit} succeeded.")
-        }
+        JobStatus::Done if condition.outcome == Some(JobOutcome::Error) => match job.shards() {
+            Some(_) => format!("Failed: no {unit} succeeded."),
+            None => "The script failed.".to_owned(),
+        },
         JobStatus::Done if job.failures() > 0 => {
-            let unit = if job.has_items() { "item" } else { "shard" };
-            format!(
-                "Finished, but {} failed.",
-                format::counted(job.failures(), unit)
-            )
+            let failed = format::counted(job.failures(), unit);
+            match condition.outcome {
+                Some(JobOutcome::Hit) => format!("Found a hit, but {failed} before it failed."),
+                _ => format!("Finished, but {failed} failed."),
+            }
+        }
+        JobStatus::Done if condition.outcome == Some(JobOutcome::Hit) => {
+            "Done. The search found a hit.".to_owned()
+        }
+        JobStatus::Done if condition.outcome == Some(JobOutcome::NoHit) => {
+            "Done. The search found nothing.".to_owned()
         }
         JobStatus::Done if job.is_calls() => {
             "Ended. Its results and exceptions went to the script that made these calls.".to_owned()
         }
-        JobStatus::Done => match job.outcome.as_deref() {
-            None => "Done. The result is on its way.".to_owned(),
-            Some(Outcome::Run(run)) if !run.ok => "The script failed.".to_owned(),
-            Some(
-                Outcome::Run(_)
-                | Outcome::Sum(_)
-                | Outcome::Reduced(_)
-                | Outcome::Collected(_)
-                | Outcome::Items,
-            ) => "Done.".to_owned(),
-        },
+        JobStatus::Done if job.outcome.is_none() => "Done. The result is on its way.".to_owned(),
+        JobStatus::Done => "Done.".to_owned(),
     }
 }
 
 /// Describes a script's status, and the calls that gave no result.
-pub fn script(status: SessionStatus, calls: CallCounts) -> String {
+pub fn script(status: SessionStatus, condition: JobCondition, calls: CallCounts) -> String {
+    let running = unfinished(condition, None, "Running.");
     let mut text = String::from(match status {
-        SessionStatus::Running => "Running.",
+        SessionStatus::Running => running.as_str(),
         SessionStatus::Idle => "Waiting for the script's next call.",
         SessionStatus::Done if calls.done == calls.submitted => "Done.",
         SessionStatus::Done => "Ended.",
@@ -91,21 +98,51 @@ pub fn script(status: SessionStatus, calls: CallCounts) -> String {
     text
 }
 
-fn unfinished_status(state: &JobState, shards: Option<ShardCounts>) -> String {
-    if let Some(why) = &state.waiting {
-        return waiting(why);
+/// `details` is the server's wording of the reason for waiting, and `running` the text for work that devices compute.
+fn unfinished(condition: JobCondition, details: Option<&str>, running: &str) -> String {
+    let mut sentences = Vec::new();
+    if condition.stalled {
+        sentences.push(
+            "No result or progress for minutes: the program may be in an endless loop.".to_owned(),
+        );
     }
-    if state.control_state == ControlState::Paused {
-        return "Paused: no new shards are assigned.".to_owned();
-    }
-    if state.status == JobStatus::Queued {
-        return "Waiting for a free slot.".to_owned();
-    }
-    match shards {
-        Some(shards) if shards.completed == 0 => {
-            "Running; the first shards are on their way.".to_owned()
+    match (condition.waits_for, condition.held_up_by()) {
+        (Some(WaitReason::Resume), _) => {
+            sentences.insert(0, "Paused: no new shards are assigned.".into())
         }
-        Some(_) | None => "Running.".to_owned(),
+        (_, Some(WaitReason::Device)) => {
+            sentences.push(waiting(WaitReason::Device, None) + ". Add one to start the job.");
+        }
+        (_, Some(reason)) => sentences.push(waiting(reason, details) + "."),
+        (Some(reason), None) => {
+            sentences.push(format!(
+                "Running, but cannot finish yet. {}.",
+                waiting(reason, details)
+            ));
+        }
+        (None, None) if condition.stalled => {}
+        (None, None) => sentences.push(running.to_owned()),
+    }
+    if condition.preempted > 0 {
+        let attempts = format::counted(condition.preempted, "attempt");
+        sentences.push(format!("{attempts} had to stop for other keys so far."));
+    }
+    sentences.join(" ")
+}
+
+/// Words a reason for waiting, with the server's `details` unless those are meant for programs.
+pub fn waiting(reason: WaitReason, details: Option<&str>) -> String {
+    let details =
+        details.filter(|_| !matches!(reason, WaitReason::Device | WaitReason::Reconnection));
+    let object = details.unwrap_or(reason.object());
+    format!("Waiting for {}", object.replace('`', "\""))
+}
+
+/// Returns the name of a key, marked if it was removed: a new key may have the same name.
+pub fn key(name: &str, condition: JobCondition) -> String {
+    match condition.key_removed {
+        true => format!("{name} (removed)"),
+        false => name.to_owned(),
     }
 }
 
@@ -121,20 +158,6 @@ pub fn packages(names: &[String]) -> Option<String> {
 /// Puts each of the server's notes on a line of its own.
 pub fn notes(notes: &[String]) -> Option<String> {
     (!notes.is_empty()).then(|| format!("Note: {}", notes.join("\nNote: ")))
-}
-
-/// Turns the `waiting` field of a job's state into a sentence.
-fn waiting(why: &str) -> String {
-    match why {
-        "no worker" => "Waiting for a device: none is connected. Add one to start the job.".into(),
-        "no secure context" => {
-            "Waiting for a device that opened its page over HTTPS, which this job needs.".into()
-        }
-        "devices to bring back their work" => {
-            "Waiting for devices to reconnect with their shards after a server restart.".into()
-        }
-        other => format!("Waiting for {}.", other.replace('`', "\"")),
-    }
 }
 
 /// Returns the heading for the partial aggregate.
@@ -176,10 +199,7 @@ pub fn nothing_returned(run: &RunEnvelope) -> Option<&'static str> {
 pub fn checks(checked: &Checked) -> String {
     let number = format::grouped;
     if checked.is_unrepeatable {
-        let difference = checked.difference.as_deref().unwrap_or_default();
-        return format!(
-            "The program gives another result each time, so its results are no longer verified: {difference}"
-        );
+        return "The results are no longer verified.".to_owned();
     }
     let mut text = format!(
         "{} confirmed by other devices",
@@ -257,9 +277,9 @@ pub fn holder(state: &State) -> String {
 }
 
 /// Names the key that submitted a job, unless nothing suggests that the server has more than the operator's.
-pub fn submitter(state: &State, key: Option<&str>) -> Option<String> {
-    (key.is_some() || state.has_named_key())
-        .then(|| format!("by {}", key.unwrap_or("the operator")))
+pub fn submitter(state: &State, name: Option<&str>, condition: JobCondition) -> Option<String> {
+    (name.is_some() || state.has_named_key())
+        .then(|| format!("by {}", key(name.unwrap_or("the operator"), condition)))
 }
 
 /// Describes a run's exit code.
@@ -341,17 +361,29 @@ mod tests {
 
     #[test]
     fn waiting_job_status_gives_the_reason() {
-        assert!(status_of(json!({"waiting": "no worker"})).contains("none is connected"));
-        assert!(status_of(json!({"waiting": "no secure context"})).contains("HTTPS"));
+        let waiting = |reason: &str, working: bool, details: Option<&str>| {
+            status_of(
+                json!({"condition": {"waitsFor": reason, "working": working}, "waiting": details}),
+            )
+        };
+        assert!(waiting("device", false, Some("no worker")).contains("none is connected"));
+        assert_eq!(waiting("slot", false, None), "Waiting for a free slot.");
         assert_eq!(
-            status_of(json!({"waiting": "another device"})),
-            "Waiting for another device."
+            waiting("agreement", false, Some("a third")),
+            "Waiting for a third."
         );
-        assert_eq!(
-            status_of(json!({"status": "queued"})),
-            "Waiting for a free slot."
-        );
-        assert!(status_of(json!({"controlState": "paused"})).starts_with("Paused"));
+        assert!(waiting("agreement", true, Some("a third")).starts_with("Running, but"));
+        assert!(waiting("resume", false, Some("no worker")).starts_with("Paused"));
+    }
+
+    #[test]
+    fn status_names_an_endless_loop_and_each_outcome() {
+        let endless = status_of(json!({"condition": {"working": true, "stalled": true}}));
+        assert!(endless.ends_with("endless loop.") && !endless.contains("Running"));
+        let done =
+            |outcome| status_of(json!({"status": "done", "condition": {"outcome": outcome}}));
+        assert_eq!(done("error"), "The script failed.");
+        assert_eq!(done("no-hit"), "Done. The search found nothing.");
     }
 
     #[test]

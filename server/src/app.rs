@@ -70,7 +70,7 @@ pub(crate) struct AppParts {
     /// Default lifetime of an invite, in seconds.
     pub invite_ttl_sec: u64,
     pub clock: Clock,
-    pub client_keys: ClientKeys,
+    pub client_keys: Arc<ClientKeys>,
     /// Idempotency keys of the requests in progress.
     pub requests_in_progress: Mutex<HashSet<IdempotencyKey>>,
     /// Held while the output of shards is being stored.

@@ -8,6 +8,7 @@ mod calls;
 mod checked;
 mod choice;
 mod command;
+mod condition;
 mod datasets;
 mod device;
 mod envelope;
@@ -46,6 +47,7 @@ pub use calls::{CALLS_CONTENT_TYPE, CallsProgress, CallsRequest};
 pub use checked::{Checked, WrongResults};
 pub use choice::UnknownChoice;
 pub use command::{CommandFields, Stdin};
+pub use condition::{JobCondition, JobOutcome, WaitReason};
 pub use datasets::{
     Column, ColumnType, DataFormat, DatasetItems, DatasetList, DatasetSummary, DatasetView,
     FilePieces, PIECES_CONTENT_TYPE,
@@ -60,7 +62,7 @@ pub use invite::{
 };
 pub use job::{
     AddCreated, ControlState, Controlled, JobCreated, JobList, JobState, JobStatus, RunJsTask,
-    ShardConfig, ShardCounts, Stopped, TaskView, found_words,
+    ShardConfig, ShardCounts, Stopped, TaskView,
 };
 pub use keys::{KeyCreated, KeyList, KeyRequest, KeyRole, KeyRow, KeySlots, KeyStorage};
 pub use live::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};

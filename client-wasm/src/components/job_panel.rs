@@ -1,7 +1,7 @@
 //! The answer and the progress of the current job. Its tables and charts follow in sections of their own.
 
 use leptos::prelude::*;
-use shared::api::{JobStatus, ShardCounts};
+use shared::api::{JobOutcome, JobStatus, ShardCounts};
 use shared::group::GroupName;
 use shared::time::UnixMillis;
 
@@ -30,7 +30,8 @@ pub(crate) fn JobPanel() -> impl IntoView {
         Some(name.map_or("Job".into(), |it| format::undirected(it)))
     });
     let submitter = store.select(|state| {
-        status_text::submitter(state, state.job.as_ref()?.state.as_ref()?.key.as_deref())
+        let job = state.job.as_ref()?.state.as_ref()?;
+        status_text::submitter(state, job.key.as_deref(), job.condition())
     });
     let status = store.select(|state| Some(status_name(state.job.as_ref()).to_owned()));
     view! {
@@ -87,7 +88,8 @@ fn ActiveJob() -> impl IntoView {
         );
     let tone = store.select(|state| {
         let job = state.job.as_ref()?;
-        let has_failed = job.is_over() && job.failures() > 0;
+        let has_thrown = job.condition().outcome == Some(JobOutcome::Error);
+        let has_failed = has_thrown || (job.is_over() && job.failures() > 0);
         has_failed.then(|| "error".to_owned())
     });
     let standing = el("div#job-standing")

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use leptos::prelude::*;
+use shared::api::JobOutcome;
 
 use crate::components::elements::el;
 use crate::components::envelope::{Position, collected_view, run_view};
@@ -28,7 +29,8 @@ fn outcome(state: &State) -> Option<Same> {
 }
 
 fn has_only_failures(state: &State) -> bool {
-    state.job.iter().any(FollowedJob::has_only_failures)
+    let outcome = state.job.as_ref().and_then(|it| it.condition().outcome);
+    outcome == Some(JobOutcome::Error)
 }
 
 /// Renders a result that is a single value or an aggregate.

@@ -7,7 +7,9 @@ use shared::ids::ClientSessionId;
 use super::*;
 
 fn job(created: u64, failures: u64, shards: Value) -> Value {
+    let completed = shards["completed"].as_u64().unwrap_or(1);
     json!({
+        "condition": {"outcome": JobOutcome::of_counts(completed - failures, failures)},
         "jobId": format!("0b1e0000-0000-4000-8000-{created:012}"), "status": "done", "controlState": "running",
         "executionModel": "single", "createdAt": IsoTime(UnixMillis(created)), "failures": failures,
         "task": {
@@ -46,6 +48,32 @@ fn done_job_shows_its_failures() {
         let row = page(&[job], &[], 1).rows.remove(0);
         assert_eq!([row.state, &row.counts], expected);
     }
+}
+
+#[test]
+fn rows_mark_an_endless_loop_and_a_removed_key() {
+    let condition = json!({"working": true, "stalled": true, "keyRemoved": true});
+    let mut endless = job(1, 0, Value::Null);
+    (endless["status"], endless["key"]) = ("running".into(), "ada".into());
+    endless["condition"] = condition.clone();
+    let time = IsoTime(UnixMillis(2));
+    let script = json!({
+        "id": ClientSessionId::of("", "a").to_string(), "name": "a.py", "status": "running", "calls": {},
+        "key": "ada", "condition": condition, "createdAt": time, "updatedAt": time,
+    });
+    let rows = page(&[endless], &[script], 2).rows;
+    let shown = Vec::from_iter(
+        rows.iter()
+            .map(|it| (it.state, &*it.outlook, it.owner.as_deref())),
+    );
+    assert_eq!(
+        shown,
+        [(
+            "no progress",
+            "may be in an endless loop",
+            Some("ada (removed)")
+        ); 2]
+    );
 }
 
 #[test]

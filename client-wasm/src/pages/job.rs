@@ -58,6 +58,16 @@ fn details(store: Store, id: JobId) -> AnyView {
             job_error: store.select(|state| state.job.as_ref()?.state.as_ref()?.error.clone()),
         });
     Effect::new(move |_| {
+        if let Some(timeline) = timeline.get() {
+            let event = JobEvent::Measured {
+                worked_ms: timeline.duration_ms.saturating_sub(timeline.waited_ms),
+                waited_ms: timeline.waited_ms,
+            };
+            let at = browser::now();
+            store.apply(Event::Job { id, at, event });
+        }
+    });
+    Effect::new(move |_| {
         // The job list shows the stored duration. A timeline may be shorter or missing.
         let stored = |it: &JobShards| Some(it.ended_at?.0.since(it.created_at.0));
         timed(

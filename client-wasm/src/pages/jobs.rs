@@ -25,7 +25,7 @@ const HEADS: [&str; 7] = [
     "Progress",
     "Devices",
     "Submitted",
-    "Took",
+    "Elapsed",
 ];
 const FILTERS: [(&str, &str); 6] = [
     ("", "All"),
@@ -244,7 +244,7 @@ impl Jobs {
                 .child(hint(|it| it.outlook.clone())),
             cell("Devices").live_text(row.text(|it| it.devices.map_or("–".into(), grouped))),
             cell("Submitted").live_text(row.text(|it| ago(it.age_ms))),
-            cell("Took").live_text(row.text(|it| duration(it.took_ms))),
+            cell("Elapsed").live_text(row.text(|it| duration(it.took_ms))),
         ]);
         expandable_row(cells, row.text(|it| it.name.clone()))
     }

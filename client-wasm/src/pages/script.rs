@@ -4,7 +4,7 @@ use leptos::prelude::*;
 use leptos::task::spawn_local;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use shared::api::{CallCounts, CallException, FunctionCalls, SessionStatus};
+use shared::api::{CallCounts, CallException, FunctionCalls, JobCondition, SessionStatus};
 use shared::ids::ClientSessionId;
 
 use crate::api;
@@ -25,6 +25,8 @@ const COLUMNS: [&str; 5] = ["Function", "Submitted", "Running", "Done", "Raised"
 struct Script {
     name: String,
     status: SessionStatus,
+    #[serde(default)]
+    condition: JobCondition,
     calls: CallCounts,
     time_left_ms: Option<u64>,
     key: Option<String>,
@@ -82,7 +84,7 @@ fn panel(id: ClientSessionId, script: Polled<Script>) -> Element {
     let status = text(move || {
         script
             .get()
-            .map(|it| status_text::script(it.status, it.calls))
+            .map(|it| status_text::script(it.status, it.condition, it.calls))
     });
     let tone = text(move || {
         script
@@ -105,7 +107,7 @@ fn panel(id: ClientSessionId, script: Polled<Script>) -> Element {
         .child(el("p#script-id.hint.below").live_text(text(move || {
             let script = script.get();
             let by = script.and_then(|it| {
-                store.peek(|state| status_text::submitter(state, it.key.as_deref()))
+                store.peek(|state| status_text::submitter(state, it.key.as_deref(), it.condition))
             });
             Some(format::joined(&[
                 &format!("Script {id}"),

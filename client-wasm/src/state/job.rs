@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use shared::api::{
-    ControlState, JobState, JobStatus, Members, ReducedResult, ResultLine, RunJsTask, ShardCounts,
-    TaskView,
+    ControlState, JobCondition, JobState, JobStatus, Members, ReducedResult, ResultLine, RunJsTask,
+    ShardCounts, TaskView, WaitReason,
 };
 use shared::ids::JobId;
 use shared::throughput::{Estimate, PARTS, Throughput};
@@ -36,6 +36,9 @@ pub struct FollowedJob {
     ended_at: Option<UnixMillis>,
     /// The server's measure of a finished job, which replaces the page's own.
     took_ms: Option<u64>,
+    /// The time with and without a device that worked on the job, according to its latest timeline.
+    worked_ms: u64,
+    waited_ms: u64,
 }
 
 /// The state of the connection that delivers a job's updates.
@@ -81,6 +84,8 @@ pub enum JobEvent {
     Linked(Link),
     /// The server reported the time from submission until now, or until the end.
     Timed { elapsed_ms: u64 },
+    /// The timeline says for how long devices have worked on the job, and for how long none has.
+    Measured { worked_ms: u64, waited_ms: u64 },
     /// The result was fetched.
     Ended(Arc<Outcome>),
     /// Updates have ended with this error.
@@ -113,6 +118,8 @@ impl FollowedJob {
             is_end_seen: false,
             ended_at: None,
             took_ms: None,
+            worked_ms: 0,
+            waited_ms: 0,
         }
     }
 
@@ -140,6 +147,10 @@ impl FollowedJob {
                     .get_or_insert(UnixMillis(at.0.saturating_sub(elapsed_ms)));
                 self.took_ms = self.is_over().then_some(elapsed_ms);
             }
+            JobEvent::Measured {
+                worked_ms,
+                waited_ms,
+            } => (self.worked_ms, self.waited_ms) = (worked_ms, waited_ms),
             JobEvent::Ended(outcome) => self.outcome = Some(outcome),
             JobEvent::Lost(why) => self.lost = Some(why),
         }
@@ -208,16 +219,11 @@ impl FollowedJob {
         self.shards().map_or(0, |it| it.failed)
     }
 
-    /// Whether the job is done although none of its items or shards succeeded.
-    pub fn has_only_failures(&self) -> bool {
-        let is_done = self
-            .state
+    pub fn condition(&self) -> JobCondition {
+        self.state
             .as_ref()
-            .is_some_and(|it| it.status == JobStatus::Done);
-        is_done
-            && self
-                .shards()
-                .is_some_and(|it| it.failed > 0 && it.failed == it.total)
+            .map(JobState::condition)
+            .unwrap_or_default()
     }
 
     /// Returns the Python packages that devices load for the job.
@@ -274,6 +280,17 @@ impl FollowedJob {
         }
         let until = if self.is_over() { self.ended_at? } else { now };
         Some(until.since(self.submitted_at?))
+    }
+
+    /// Divides [`Self::elapsed_ms`] into the time in which devices worked on the job, and the time in which it waited.
+    pub fn worked_and_waited_ms(&self, now: UnixMillis) -> Option<(u64, u64)> {
+        let elapsed = self.elapsed_ms(now)?;
+        // The time since the timeline was read goes to what the job does now.
+        let worked = match self.is_over() || self.condition().working {
+            true => elapsed.saturating_sub(self.waited_ms).max(self.worked_ms),
+            false => self.worked_ms,
+        };
+        Some((worked.min(elapsed), elapsed.saturating_sub(worked)))
     }
 
     /// Whether the job's JSON is offered for download: the job is over, fully fetched, and has no per-item results.
@@ -403,9 +420,10 @@ pub fn state_of(fields: &Members) -> Option<JobState> {
     serde_json::from_str(&serde_json::to_string(fields).ok()?).ok()
 }
 
-/// Whether the job is paused or waiting, so that the time must not count towards its rate.
+/// Whether the time must not count towards the job's rate. Taking turns with other jobs does count.
 fn is_paused_or_waiting(state: &JobState) -> bool {
-    state.waiting.is_some() || state.control_state == ControlState::Paused
+    let reason = state.condition().held_up_by();
+    reason.is_some_and(|it| it != WaitReason::Slot)
 }
 
 #[cfg(test)]

@@ -47,6 +47,7 @@ pub(crate) fn table(scripts: &[ScriptReport], keys: KeyColumn) -> Vec<String> {
         cells.extend(count_cells(it.calls));
         cells.extend(keys.cell(it.key.as_deref()));
         cells.push(time_left_cell(it.time_left_ms));
+        cells.push(it.condition.remarks().join("; "));
         cells
     });
     aligned(&header.into_iter().chain(rows).collect::<Vec<_>>())

@@ -9,8 +9,8 @@ use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 use shared::api::{
-    BannedWorker, ControlState, DeviceContribution, ExecutionModel, IsoTime, JobStatus,
-    NetworkLinks, RunStats, ScriptError, ShardCounts, WorkerActivity, WorkerCondition,
+    BannedWorker, ControlState, DeviceContribution, ExecutionModel, IsoTime, JobCondition,
+    JobStatus, NetworkLinks, RunStats, ScriptError, ShardCounts, WorkerActivity, WorkerCondition,
 };
 use shared::group::GroupName;
 use shared::ids::WorkerId;
@@ -53,6 +53,7 @@ pub struct JobView {
     pub error: Option<String>,
     #[serde(default)]
     pub notes: Vec<String>,
+    condition: Option<JobCondition>,
     pub waiting: Option<String>,
     pub loading: Option<u64>,
     pub progress: Option<f64>,
@@ -61,7 +62,21 @@ pub struct JobView {
     pub created_at: Option<IsoTime>,
     #[serde(default)]
     pub failures: u64,
-    pub found: Option<bool>,
+}
+
+impl JobView {
+    pub fn condition(&self) -> JobCondition {
+        self.condition.unwrap_or_else(|| {
+            let (waiting, is_loading) = (self.waiting.as_deref(), self.loading.is_some());
+            JobCondition::of_earlier_server((self.status, self.control_state), waiting, is_loading)
+        })
+    }
+
+    /// Returns the state that lists show, such as `waiting` or `nothing found`.
+    pub fn word(&self) -> &'static str {
+        let plain = self.status.word(self.control_state);
+        self.condition().word().unwrap_or(plain)
+    }
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]
@@ -140,6 +155,8 @@ pub struct JobMetricsView {
     pub job_id: String,
     pub status: JobStatus,
     pub control_state: ControlState,
+    #[serde(default)]
+    pub condition: JobCondition,
     pub created_at: IsoTime,
     pub updated_at: Option<IsoTime>,
     pub total_shards: Option<u64>,

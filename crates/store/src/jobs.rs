@@ -133,6 +133,12 @@ impl StoredJob {
             .hit(self.progress.reducer_state.as_ref()?)
     }
 
+    /// Returns whether a search has a hit; `None` for any other job.
+    pub fn has_hit(&self) -> Option<bool> {
+        let is_search = self.spec.reducer()?.is_search();
+        is_search.then(|| self.hit().is_some())
+    }
+
     /// Returns the progress that clients see. For a finished search, it leaves out the shards after the hit, because
     /// chance decides which of them ran.
     pub fn shown_progress(&self) -> Progress {
@@ -223,6 +229,8 @@ pub struct EndedJob {
     pub completed: u64,
     /// The number of completed shards that failed.
     pub failed_shards: u64,
+    /// Whether a search has a hit; `None` for any other job.
+    pub has_hit: Option<bool>,
     pub ending: Ending,
 }
 

@@ -1,11 +1,14 @@
 //! A script as clients see it: the sum of the last reports of its session's clients.
 
+use std::collections::HashSet;
+
 use shared::api::{
-    CallCounts, CallException, IsoTime, MAX_EXCEPTION_JOBS, MAX_SESSION_ENTRIES, ScriptReport,
-    SessionReport, SessionStatus, SessionView,
+    CallCounts, CallException, IsoTime, JobCondition, JobOutcome, MAX_EXCEPTION_JOBS,
+    MAX_SESSION_ENTRIES, ScriptReport, SessionReport, SessionStatus, SessionView,
 };
 use store::{SCRIPT_IDLE_MS, StoredReport, StoredSession, key_name};
 
+use crate::app::App;
 use crate::http::problem::ApiError;
 
 /// Clients report every 10 s while they have open calls. In milliseconds.
@@ -24,12 +27,29 @@ pub(super) async fn view(session: StoredSession) -> Result<SessionView, ApiError
     view.await.map_err(|_| ApiError::Internal)
 }
 
+/// Gives each running script the condition of its unfinished jobs, which only the scheduler knows.
+pub(super) async fn add_conditions(app: &App, rows: &mut [ScriptReport]) -> Result<(), ApiError> {
+    let running = rows.iter().filter(|it| it.status == SessionStatus::Running);
+    let scripts: HashSet<_> = running.map(|it| it.id.script()).collect();
+    if scripts.is_empty() {
+        return Ok(());
+    }
+    let conditions = app.dispatch.script_conditions(scripts).await?;
+    for row in rows {
+        if let Some(condition) = conditions.get(&row.id.script()) {
+            row.condition = *condition;
+        }
+    }
+    Ok(())
+}
+
 fn sum(session: &StoredSession) -> SessionView {
     let mut view = SessionView {
         row: ScriptReport {
             id: session.id,
             name: String::new(),
             status: SessionStatus::Done,
+            condition: JobCondition::default(),
             calls: CallCounts::default(),
             time_left_ms: None,
             key: key_name(&session.owner),
@@ -59,6 +79,12 @@ fn sum(session: &StoredSession) -> SessionView {
     if session.has_unfinished_job {
         view.row.status = SessionStatus::Running;
     }
+    let calls = view.row.calls;
+    view.row.condition.outcome = match view.row.status {
+        SessionStatus::Done => Some(JobOutcome::of_counts(calls.done, calls.raised)),
+        SessionStatus::Cancelled => Some(JobOutcome::Cancelled),
+        SessionStatus::Running | SessionStatus::Idle | SessionStatus::Lost => None,
+    };
     view
 }
 

@@ -16,7 +16,7 @@ use store::{ListScope, NewReport, ReportDetail, StoredSession};
 
 use super::extract::{ApiClient, Submitter};
 use super::paging::{batch_sizes, page_size};
-use super::session_view::{row, view};
+use super::session_view::{add_conditions, row, view};
 use super::{body, jobs, run_to_completion};
 use crate::app::App;
 use crate::http::problem::ApiError;
@@ -96,7 +96,8 @@ pub(crate) async fn list(
                 break 'batches;
             }
             after = Some((stored.created_at, stored.id));
-            let row = row(stored);
+            let mut row = row(stored);
+            row.condition.key_removed = app.client_keys.is_removed(&stored.owner);
             let has_text = |name: &str| name.to_lowercase().contains(&text);
             if has_status(&row)
                 && (has_text(&row.name)
@@ -111,6 +112,7 @@ pub(crate) async fn list(
             break;
         }
     }
+    add_conditions(&app, &mut sessions).await?;
     let next = after.map(|(at, id)| format!("{}-{id}", at.0));
     Ok(Json(SessionList { sessions, next }))
 }
@@ -153,7 +155,11 @@ pub(crate) async fn show(
         .store
         .session(client.viewer(), id_of(id)?, ReportDetail::Whole);
     let session = session.await?.ok_or(ApiError::UnknownSession)?;
-    Ok(Json(view(session).await?))
+    let is_key_removed = app.client_keys.is_removed(&session.owner);
+    let mut view = view(session).await?;
+    view.row.condition.key_removed = is_key_removed;
+    add_conditions(&app, std::slice::from_mut(&mut view.row)).await?;
+    Ok(Json(view))
 }
 
 /// `POST /api/sessions/<id>/cancel`

@@ -70,6 +70,12 @@ impl ClientKeys {
         }
     }
 
+    /// Whether `owner` belongs to a named key that no longer exists.
+    pub(crate) fn is_removed(&self, owner: &str) -> bool {
+        let named = self.named.read().unwrap_or_else(PoisonError::into_inner);
+        !owner.is_empty() && named.iter().all(|it| it.stored.owner != owner)
+    }
+
     /// Returns a token that is cancelled when the named key is removed; never for the unnamed key.
     pub(crate) fn removal_of(&self, owner: &str) -> CancellationToken {
         let named = self.named.read().unwrap_or_else(PoisonError::into_inner);

@@ -110,6 +110,7 @@ impl Dispatcher {
         let effects = self.scheduler.step(now, event);
         self.recorder
             .record(&self.scheduler, &effects, &*self.devices, now);
+        self.effects.count_preempted(self.scheduler.slot_uses());
         for effect in effects {
             if let Effect::Drained { session } = &effect {
                 drained.push(*session);
@@ -303,10 +304,14 @@ impl Dispatcher {
 
     pub(super) fn live_job(&self, job: JobId) -> Option<LiveJob> {
         let (spec, owner) = self.effects.submitted(job)?;
+        let view = self.scheduler.job(job)?;
         Some(LiveJob {
             spec,
             owner,
-            view: self.scheduler.job(job)?,
+            condition: self
+                .effects
+                .condition(job, &view.progress, &self.scheduler)?,
+            view,
             has_workers: self.effects.has_workers(),
             workers: self.effects.contributors(job, &self.scheduler),
             done_shards: self.effects.done_shards(job),

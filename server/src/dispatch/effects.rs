@@ -36,6 +36,7 @@ use super::signer::{Assignment, Signer};
 use super::stats::Stats;
 use super::worker::session_ended;
 use crate::auth::admin_actions::AdminActions;
+use crate::auth::client_keys::ClientKeys;
 use crate::devices::Devices;
 use crate::telemetry::metrics::Metrics;
 
@@ -51,6 +52,7 @@ pub(crate) struct DispatchParts {
     /// Bans, drains and revocations.
     pub admin_actions: Arc<AdminActions>,
     pub devices: Arc<Devices>,
+    pub keys: Arc<ClientKeys>,
     /// Limits of the event log.
     pub events: EventSettings,
     /// Retention of finished jobs; `None` keeps them forever.
@@ -162,7 +164,7 @@ impl EffectRunner {
                 jobs,
             } => self.assign(session, nonce, jobs).await,
             Effect::Persist(delta) => {
-                self.note_end(&delta);
+                self.note_delta(&delta);
                 self.attach_items(&delta);
                 self.persist(delta);
             }

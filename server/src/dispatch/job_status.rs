@@ -1,9 +1,17 @@
-//! Status and control state of a job, as the API and the metrics show them.
+//! The status and the [`JobCondition`] of a job. Every view gets them from here.
+//!
+//! `waiting_text` puts the reason for waiting into words.
 
-use scheduler::{BlockedReason, Ending, JobProgress, JobView};
-use shared::api::{Checked, ControlState, JobStatus, Language};
-use shared::job::Access;
+#[cfg(test)]
+mod tests;
+mod waiting_text;
+
+use scheduler::{BlockedReason, Ending, JobProgress};
+use shared::api::{ControlState, JobCondition, JobOutcome, JobStatus, WaitReason};
 use shared::plan::Plan;
+use store::StoredJob;
+
+pub(crate) use waiting_text::waiting_for;
 
 /// Returns the status of an unfinished job. It counts as running while its result awaits a commit, as long as there is
 /// a worker.
@@ -15,217 +23,6 @@ pub(crate) const fn of_running(
     let is_abandoned = progress.in_flight == 0 && !has_workers;
     let status = JobStatus::unfinished(plan, progress.started && !is_abandoned);
     (status, control_state(progress.is_paused))
-}
-
-/// Blocked reason of a job whose writes all fail.
-const STUCK: &str = "the server's database, which rejects all writes for this job";
-
-/// Blocked reason of a job whose results exceed the storage quota.
-const FULL: &str = "storage space for more results; delete jobs, files or datasets that you do not need, or ask the operator to raise STORAGE_MAX_BYTES";
-
-/// Blocked reasons of a job that no connected device will run, each with its remedy.
-const REFUSED: &str = "a worker that does not refuse the job; connect another device, or cancel the job and check whether it runs out of memory";
-const LOST: &str = "another worker: those connected were lost while running it; connect another device, or cancel the job and check whether it runs out of memory";
-const BROWSER: &str = "a device with another browser: the program has failed on those that are free; connect one with a current browser, or cancel the job";
-const ATTEMPT: &str = "a device that has not answered yet: it is trying a shard that has failed on others; disconnect it if it is stuck, or cancel the job";
-const UNAVAILABLE: &str = "an available worker: those connected have paused, or are leaving; resume one, or connect another device";
-
-/// The reason why an unfinished job is blocked, as shown to clients. Its `view` adds the results or the error.
-pub(crate) fn waiting_for(
-    progress: &JobProgress,
-    view: Option<&JobView>,
-    access: &Access,
-    has_workers: bool,
-) -> Option<String> {
-    let Some(group) = access.needed_group() else {
-        return general_reason(progress, view, has_workers);
-    };
-    let remedy = format!("resume one, or add one with `cluster invite --group {group}`");
-    match progress.blocked_reason {
-        Some(BlockedReason::Group) => Some(format!(
-            "a device of the group '{group}': none is connected and available; {remedy}"
-        )),
-        Some(BlockedReason::Verifiers) => Some(format!(
-            "a device of the group '{group}' to check results: none is connected and accepts the job; {remedy}"
-        )),
-        None | Some(BlockedReason::Store | BlockedReason::StorageQuota) => {
-            general_reason(progress, view, has_workers)
-        }
-        Some(_) => general_reason(progress, view, has_workers)
-            .map(|reason| format!("{reason} (in the group '{group}')")),
-    }
-}
-
-fn general_reason(
-    progress: &JobProgress,
-    view: Option<&JobView>,
-    has_workers: bool,
-) -> Option<String> {
-    let checked = view.and_then(|it| it.checked.as_deref());
-    if progress.blocked_reason == Some(BlockedReason::Disagreement) {
-        return Some(disagreement("another device", checked));
-    }
-    if let Some(BlockedReason::OtherKeys { seconds }) = progress.blocked_reason {
-        return Some(other_keys(seconds));
-    }
-    if let Some(BlockedReason::Devices(missing)) = progress.blocked_reason {
-        let devices = match missing {
-            1 => "another device".to_owned(),
-            missing => format!("{missing} other devices"),
-        };
-        let has_example = |it: &Checked| it.difference.is_some() || it.browser_difference.is_some();
-        return Some(match checked.is_some_and(has_example) {
-            true => disagreement(&devices, checked),
-            false => {
-                format!("{devices} to confirm results: tabs of one browser count as one device")
-            }
-        });
-    }
-    if let Some(BlockedReason::Unfit {
-        devices,
-        data_limit,
-        language: (language, unable),
-        gpu,
-        features,
-        memory,
-        refused,
-    }) = progress.blocked_reason
-    {
-        return Some(unfit(
-            devices,
-            language,
-            [unable, data_limit, gpu, features, memory, refused],
-        ));
-    }
-    match loading(progress, has_workers) {
-        Some(count) => Some(format!(
-            "{} to load the runtime, packages and files",
-            devices(count)
-        )),
-        None => blocked_reason(progress, has_workers).map(|reason| {
-            let view = view.filter(|_| [BROWSER, ATTEMPT].contains(&reason));
-            let open_error = view.and_then(|it| it.open_error.as_ref());
-            match (open_error, view.and_then(|it| it.incompatible.first())) {
-                (Some(error), _) => format!("{reason}. The error is: {error}"),
-                (None, Some(incompatible)) => format!("{reason}. {incompatible}"),
-                (None, None) => reason.to_owned(),
-            }
-        }),
-    }
-}
-
-fn other_keys(seconds: Option<u64>) -> String {
-    let when = match seconds {
-        Some(seconds @ ..=60) => format!("in about {seconds} seconds"),
-        Some(seconds) => format!("in about {} minutes", seconds / 60),
-        None => "when one of their shards ends".to_owned(),
-    };
-    format!("a slot: jobs of other API keys hold them, and this key gets one {when}")
-}
-
-/// The reason of a job that needs more `devices` because results differ.
-fn disagreement(devices: &str, checked: Option<&Checked>) -> String {
-    const CLOCK: &str = "a program that reads the time needs the option `deterministic`";
-    let reason = format!("{devices} to decide between results that differ");
-    match checked.map(|it| (&it.browser_difference, &it.difference)) {
-        Some((Some(example), _)) => format!(
-            "{reason}, such as {example}. The devices have different browser engines or settings: {}. Also, {CLOCK}",
-            Checked::REMEDY
-        ),
-        Some((None, Some(example))) => format!("{reason}, such as {example}; {CLOCK}"),
-        Some((None, None)) | None => reason,
-    }
-}
-
-/// Whether a job can make progress now: it is not paused, nothing such as a lack of workers blocks it, and it is not
-/// waiting for workers to load its code.
-pub(super) fn is_working(progress: &JobProgress, has_workers: bool) -> bool {
-    !is_blocked(progress, has_workers) && progress.loading == 0
-}
-
-fn is_blocked(progress: &JobProgress, has_workers: bool) -> bool {
-    progress.is_paused
-        || progress.blocked_reason.is_some()
-        || blocked_reason(progress, has_workers).is_some()
-}
-
-/// Returns the number of devices that are loading a job, if that is all it waits for.
-pub(crate) fn loading(progress: &JobProgress, has_workers: bool) -> Option<usize> {
-    Some(progress.loading).filter(|count| *count > 0 && !is_blocked(progress, has_workers))
-}
-
-fn devices(count: usize) -> String {
-    format!("{count} device{}", if count == 1 { "" } else { "s" })
-}
-
-/// For example "a suitable device (3 devices: 2 have reached their daily data limit, 1 has too little memory); …".
-fn unfit(all: usize, language: Language, counts: [usize; 6]) -> String {
-    let [unable, data_limit, gpu, features, memory, refused] = counts;
-    let cannot_run = format!("cannot run {} without a newer browser", language.title());
-    let causes = [
-        (unable, &*cannot_run, &*cannot_run),
-        (
-            data_limit,
-            "has reached its daily data limit",
-            "have reached their daily data limit",
-        ),
-        (gpu, "does not offer a GPU", "do not offer a GPU"),
-        (
-            features,
-            "lacks a required WebAssembly feature",
-            "lack a required WebAssembly feature",
-        ),
-        (memory, "has too little memory", "have too little memory"),
-        (refused, "refuses the job", "refuse the job"),
-        (
-            all.saturating_sub(counts.iter().sum()),
-            "is paused or leaving",
-            "are paused or leaving",
-        ),
-    ];
-    let causes = causes.into_iter().filter(|(count, ..)| *count > 0);
-    let causes: Vec<_> = causes
-        .map(|(count, one, many)| format!("{count} {}", if count == 1 { one } else { many }))
-        .collect();
-    format!(
-        "a suitable device ({}: {}); connect one, or cancel the job",
-        devices(all),
-        causes.join(", ")
-    )
-}
-
-fn blocked_reason(progress: &JobProgress, has_workers: bool) -> Option<&'static str> {
-    if progress.blocked_reason == Some(BlockedReason::Store) {
-        return Some(STUCK);
-    }
-    if progress.blocked_reason == Some(BlockedReason::StorageQuota) {
-        return Some(FULL);
-    }
-    let is_withheld = progress.withheld > 0 && progress.withheld == progress.waiting;
-    if !has_workers {
-        return Some("no worker");
-    }
-    if is_withheld && progress.in_flight == 0 && !progress.is_paused {
-        return Some("devices to bring back their work");
-    }
-    match progress.blocked_reason {
-        Some(BlockedReason::Store) => Some(STUCK),
-        Some(BlockedReason::StorageQuota) => Some(FULL),
-        Some(BlockedReason::NoWorkers) => Some(UNAVAILABLE),
-        Some(BlockedReason::Rejections) => Some(REFUSED),
-        Some(BlockedReason::Browser) => Some(BROWSER),
-        Some(BlockedReason::Attempt) => Some(ATTEMPT),
-        Some(BlockedReason::Losses) => Some(LOST),
-        Some(
-            BlockedReason::Devices(_)
-            | BlockedReason::Disagreement
-            | BlockedReason::OtherKeys { .. }
-            | BlockedReason::Unfit { .. }
-            | BlockedReason::Group
-            | BlockedReason::Verifiers,
-        )
-        | None => None,
-    }
 }
 
 pub(crate) const fn of_ended(ending: Ending) -> (JobStatus, ControlState) {
@@ -241,5 +38,167 @@ pub(crate) const fn control_state(is_paused: bool) -> ControlState {
         ControlState::Paused
     } else {
         ControlState::Running
+    }
+}
+
+/// The facts about an unfinished job that its [`JobProgress`] lacks.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Circumstances {
+    /// At least one worker is connected, to any node.
+    pub(super) has_workers: bool,
+    /// One of its shards runs, as opposed to waiting on a worker behind other jobs.
+    pub(super) has_slot: bool,
+    /// A result has just arrived, so a lack of slots is only the gap between two shards.
+    pub(super) has_fresh_result: bool,
+    pub(super) is_stalled: bool,
+    pub(super) preempted: u64,
+    pub(super) is_key_removed: bool,
+}
+
+pub(super) fn condition(progress: &JobProgress, facts: Circumstances) -> JobCondition {
+    let blocker = Blocker::of(progress, facts.has_workers);
+    let awaits_commit = progress.in_flight + progress.waiting == 0;
+    let working = match blocker {
+        Some(Blocker::Loading(_)) => true,
+        Some(Blocker::NoDevice | Blocker::Scheduler(BlockedReason::OtherKeys { .. })) => false,
+        Some(Blocker::Withheld | Blocker::Scheduler(_)) => facts.has_slot,
+        None if progress.is_paused => facts.has_slot,
+        None => facts.has_slot || facts.has_fresh_result || awaits_commit,
+    };
+    let waits_for = match blocker {
+        _ if progress.is_paused => Some(WaitReason::Resume),
+        Some(blocker) => Some(blocker.reason()),
+        None => (!working).then_some(WaitReason::Slot),
+    };
+    JobCondition {
+        working,
+        waits_for,
+        preempted: facts.preempted,
+        stalled: facts.is_stalled,
+        key_removed: facts.is_key_removed,
+        outcome: None,
+    }
+}
+
+/// Returns the condition of a job that is not in the scheduler: it has ended, or this node has not loaded it yet.
+pub(crate) fn condition_of_stored(stored: &StoredJob, is_key_removed: bool) -> JobCondition {
+    let outcome = outcome_of_stored(stored);
+    let reason = match stored.progress.is_paused {
+        true => WaitReason::Resume,
+        false => WaitReason::Slot,
+    };
+    JobCondition {
+        waits_for: outcome.is_none().then_some(reason),
+        key_removed: is_key_removed,
+        outcome,
+        ..JobCondition::default()
+    }
+}
+
+/// Returns `None` for an unfinished job.
+pub(crate) fn outcome_of_stored(stored: &StoredJob) -> Option<JobOutcome> {
+    let ending = stored.outcome.as_ref()?.ending();
+    let counts = (stored.progress.completed, stored.progress.failed_shards);
+    Some(outcome(ending, counts, stored.has_hit()))
+}
+
+/// `completed` includes the `failed` shards. `has_hit` is `None` unless the job is a search.
+pub(super) fn outcome(
+    ending: Ending,
+    (completed, failed): (u64, u64),
+    has_hit: Option<bool>,
+) -> JobOutcome {
+    match (ending, has_hit) {
+        (Ending::Cancelled, _) => JobOutcome::Cancelled,
+        (Ending::Failed, _) => JobOutcome::Error,
+        (Ending::Done, Some(true)) => JobOutcome::Hit,
+        (Ending::Done, Some(false)) if failed == 0 => JobOutcome::NoHit,
+        (Ending::Done, _) => JobOutcome::of_counts(completed.saturating_sub(failed), failed),
+    }
+}
+
+/// Combines the conditions of a script's unfinished jobs. While one of them runs, the others merely queue behind it.
+pub(super) fn combined(one: JobCondition, other: JobCondition) -> JobCondition {
+    let rank = |it: &JobCondition| {
+        let is_computed = it.working && it.held_up_by().is_none();
+        let is_telling = !matches!(
+            it.waits_for,
+            None | Some(WaitReason::Slot | WaitReason::Resume)
+        );
+        (is_computed, it.working, is_telling)
+    };
+    JobCondition {
+        stalled: one.stalled || other.stalled,
+        preempted: one.preempted + other.preempted,
+        ..std::cmp::max_by_key(one, other, rank)
+    }
+}
+
+/// Whether the time counts towards a job's speed: it is not paused, blocked or being loaded. Time in which it shares the
+/// slots with other jobs does count, since they go on slowing it down.
+pub(super) fn can_advance(progress: &JobProgress, has_workers: bool) -> bool {
+    !progress.is_paused && Blocker::of(progress, has_workers).is_none()
+}
+
+/// Returns the number of devices that are loading a job, if that is all it waits for.
+pub(super) fn loading(progress: &JobProgress, has_workers: bool) -> Option<usize> {
+    let is_loading = matches!(
+        Blocker::of(progress, has_workers),
+        Some(Blocker::Loading(_))
+    );
+    is_loading.then_some(progress.loading)
+}
+
+/// The one cause that is reported for a job, of all that may hold it up.
+#[derive(Debug, Clone, Copy)]
+enum Blocker {
+    NoDevice,
+    /// Its remaining shards are reserved for the workers from before a restart.
+    Withheld,
+    /// This many devices load it.
+    Loading(usize),
+    Scheduler(BlockedReason),
+}
+
+impl Blocker {
+    fn of(progress: &JobProgress, has_workers: bool) -> Option<Self> {
+        use BlockedReason::{Attempt, Browser, Losses, NoWorkers, Rejections};
+        // These describe the connected workers, so the lack of workers or a restart explains more.
+        let is_secondary = |it| matches!(it, NoWorkers | Rejections | Browser | Attempt | Losses);
+        let is_withheld = progress.withheld > 0 && progress.withheld == progress.waiting;
+        match progress.blocked_reason {
+            Some(reason) if !is_secondary(reason) => Some(Self::Scheduler(reason)),
+            _ if !has_workers => Some(Self::NoDevice),
+            _ if is_withheld && progress.in_flight == 0 && !progress.is_paused => {
+                Some(Self::Withheld)
+            }
+            Some(reason) => Some(Self::Scheduler(reason)),
+            None if progress.loading > 0 && !progress.is_paused => {
+                Some(Self::Loading(progress.loading))
+            }
+            None => None,
+        }
+    }
+
+    const fn reason(self) -> WaitReason {
+        match self {
+            Self::NoDevice => WaitReason::Device,
+            Self::Withheld => WaitReason::Reconnection,
+            Self::Loading(_) => WaitReason::Loading,
+            Self::Scheduler(reason) => match reason {
+                BlockedReason::NoWorkers => WaitReason::AvailableDevice,
+                BlockedReason::Group => WaitReason::Group,
+                BlockedReason::Verifiers => WaitReason::Verifiers,
+                BlockedReason::Rejections | BlockedReason::Losses => WaitReason::OtherDevice,
+                BlockedReason::Unfit { .. } => WaitReason::SuitableDevice,
+                BlockedReason::Browser => WaitReason::OtherBrowser,
+                BlockedReason::Attempt => WaitReason::Retry,
+                BlockedReason::Store => WaitReason::Database,
+                BlockedReason::StorageQuota => WaitReason::Storage,
+                BlockedReason::Devices(_) => WaitReason::Confirmation,
+                BlockedReason::Disagreement => WaitReason::Agreement,
+                BlockedReason::OtherKeys { .. } => WaitReason::OtherKeys,
+            },
+        }
     }
 }

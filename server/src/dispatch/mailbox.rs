@@ -80,6 +80,7 @@ pub(crate) struct LiveJob {
     /// The name of the key that submitted the job.
     pub owner: Arc<str>,
     pub view: JobView,
+    pub condition: shared::api::JobCondition,
     /// At least one worker is connected, to any node.
     pub has_workers: bool,
     /// Number of contributing workers; `None` if not counted.
@@ -100,7 +101,13 @@ impl LiveJob {
     /// Returns the job's estimated remaining time in milliseconds, or `None` while the job is paused or cannot run.
     pub(crate) fn time_left_ms(&self) -> Option<u64> {
         self.time_left_ms
-            .filter(|_| job_status::is_working(&self.view.progress, self.has_workers))
+            .filter(|_| job_status::can_advance(&self.view.progress, self.has_workers))
+    }
+
+    /// Returns the reason why the job is blocked, in words.
+    pub(crate) fn waiting(&self) -> Option<String> {
+        let (view, access) = (&self.view, self.spec.access());
+        job_status::waiting_for(&view.progress, Some(view), access, self.has_workers)
     }
 
     /// Returns the number of devices that are loading the job, if that is all it waits for.

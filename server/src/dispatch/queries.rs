@@ -1,15 +1,15 @@
 //! Requests to the dispatcher task that do not change the scheduler's state. Each is a closure that is sent through the
 //! task's message queue, and run there.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use scheduler::{CheckpointAccess, Reputation};
-use shared::api::CallCounts;
+use shared::api::{CallCounts, JobCondition};
 use shared::browser::Browser;
 use shared::group::GroupName;
-use shared::ids::{ClientSessionId, Digest32, JobId, WorkerId, WorkerSessionId};
+use shared::ids::{ClientSessionId, Digest32, JobId, ScriptId, WorkerId, WorkerSessionId};
 use shared::job::{Capacity, SharedText};
 use store::{ListedCheckpoint, NewLines, TimelineKey};
 
@@ -36,6 +36,19 @@ impl Dispatch {
     /// Returns an unfinished job, or `None` for any other.
     pub(crate) async fn job(&self, job: JobId) -> Result<Option<LiveJob>, Overloaded> {
         self.query(move |dispatcher| dispatcher.live_job(job)).await
+    }
+
+    /// Returns the combined condition of the unfinished jobs of each of these scripts, if it has any.
+    pub(crate) async fn script_conditions(
+        &self,
+        scripts: HashSet<ScriptId>,
+    ) -> Result<HashMap<ScriptId, JobCondition>, Overloaded> {
+        self.query(move |dispatcher| {
+            dispatcher
+                .effects
+                .script_conditions(&scripts, &dispatcher.scheduler)
+        })
+        .await
     }
 
     /// Subscribes to the changes of an unfinished job; `None` for any other.

@@ -6,14 +6,15 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use scheduler::{Environment, JobAssignment, JobOutline, JobProgress};
-use shared::api::TaskBrief;
+use scheduler::{Environment, JobAssignment, JobOutline, JobProgress, Scheduler};
+use shared::api::{JobCondition, TaskBrief};
 use shared::envelope::{LeafJob, Task};
 use shared::ids::{ClientSessionId, Digest32, JobId, WorkerId};
 use shared::job::{
     Access, JobSpec, Runtimes, SharedText, TaskContext, environment_id, file_list_id,
 };
 use shared::plan::Plan;
+use shared::reduce::ReducerState;
 use shared::time::{Millis, UnixMillis};
 use store::blobs::items::Items;
 use store::blobs::slices::Slice;
@@ -21,11 +22,27 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use super::contents::Contents;
 use super::event_log::EventNumbers;
+use super::job_status::{self, Circumstances};
 use super::long_shards::ReportedProgress;
 use super::ready::ReadyJob;
 use super::time_left::TimeLeft;
 use super::watchers::{Watch, Watchers};
+use crate::auth::client_keys::ClientKeys;
 use crate::dispatch::shard_stats::ShardStats;
+
+/// A job counts as running for this many milliseconds after a result, so that its condition does not flicker while it
+/// takes turns with other jobs.
+const FRESH_RESULT_MS: u64 = 2_000;
+
+/// The state outside a job that its condition depends on.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Surroundings<'a> {
+    pub(super) scheduler: &'a Scheduler,
+    pub(super) keys: &'a ClientKeys,
+    /// At least one worker is connected, to any node.
+    pub(super) has_workers: bool,
+    pub(super) now: Millis,
+}
 
 #[derive(Debug, Default)]
 pub(super) struct RunningJobs {
@@ -50,6 +67,14 @@ pub(super) struct RunningJob {
     updated_at: UnixMillis,
     /// The worker whose result was stored last.
     pub(super) last_worker: Option<WorkerId>,
+    /// The time at which a result was stored last.
+    result_at: Option<Millis>,
+    /// Attempts that were stopped for other keys.
+    pub(super) preempted: u64,
+    /// Whether a search is known to have a hit; `None` for any other job.
+    pub(super) has_hit: Option<bool>,
+    /// The condition of which its watchers were last told.
+    announced: JobCondition,
     /// `None` for a job that is not sharded, and so has no events.
     pub(super) events: Option<EventNumbers>,
     /// Shard statistics; `None` if the job is not sharded, or too many jobs have statistics.
@@ -92,7 +117,7 @@ impl RunningJobs {
         let completed = &job.outline.completed;
         let shard_stats =
             ShardStats::of(job.outline.plan, completed, job.created_at, self.jobs.len());
-        let running = RunningJob {
+        let mut running = RunningJob {
             spec: Arc::new(job.spec),
             owner: job.owner.into(),
             task,
@@ -100,6 +125,10 @@ impl RunningJobs {
             created_at: job.created_at,
             updated_at: job.updated_at,
             last_worker: None,
+            result_at: None,
+            preempted: 0,
+            has_hit: None,
+            announced: JobCondition::default(),
             events: EventNumbers::of(&job.outline),
             shard_stats: shard_stats.map(Box::new),
             progress: ReportedProgress::default(),
@@ -110,6 +139,7 @@ impl RunningJobs {
             followed_at: Instant::now(),
             _permit: job.permit,
         };
+        running.note_state(&job.outline.reducer_state);
         self.jobs.insert(job.outline.job, running);
         job.outline
     }
@@ -247,9 +277,54 @@ impl RunningJob {
         self.watchers.changed();
     }
 
+    pub(super) fn condition(
+        &self,
+        id: JobId,
+        progress: &JobProgress,
+        around: Surroundings<'_>,
+    ) -> JobCondition {
+        let Surroundings { scheduler, now, .. } = around;
+        // Shards in flight that no worker of this node holds belong to other nodes.
+        let has_slot = progress.in_flight > 0
+            && (scheduler.holder_count(id, 1) == 0
+                || scheduler.open_slot_uses(id, now).next().is_some());
+        let facts = Circumstances {
+            has_workers: around.has_workers,
+            has_slot,
+            has_fresh_result: self
+                .result_at
+                .is_some_and(|at| now.since(at) < FRESH_RESULT_MS),
+            is_stalled: scheduler.looks_endless(id),
+            preempted: self.preempted,
+            is_key_removed: around.keys.is_removed(&self.owner),
+        };
+        job_status::condition(progress, facts)
+    }
+
+    /// Wakes the job's watchers if its condition has changed, which the mere passing of time can do.
+    pub(super) fn announce_condition(
+        &mut self,
+        id: JobId,
+        progress: &JobProgress,
+        around: Surroundings<'_>,
+    ) {
+        if self.watchers.has_any() {
+            let condition = self.condition(id, progress, around);
+            if std::mem::replace(&mut self.announced, condition) != condition {
+                self.watchers.changed();
+            }
+        }
+    }
+
+    /// Notes whether a new state of a search has a hit.
+    pub(super) fn note_state(&mut self, state: &ReducerState) {
+        let search = self.spec.reducer().filter(|it| it.is_search());
+        self.has_hit = search.map(|it| self.has_hit == Some(true) || it.hit(state).is_some());
+    }
+
     /// Updates the estimate of the job's remaining time. Clients that watch the job are not notified of changes below
     /// 2 %.
-    pub(super) fn observe(&mut self, now: Millis, progress: &JobProgress, is_working: bool) {
+    pub(super) fn observe(&mut self, now: Millis, progress: &JobProgress, can_advance: bool) {
         let done = self
             .progress
             .done
@@ -257,8 +332,8 @@ impl RunningJob {
             .max(progress.completed as f64);
         let left_ms = self
             .estimate
-            .observe(now, done, progress.total as f64, is_working);
-        self.is_waiting = !is_working;
+            .observe(now, done, progress.total as f64, can_advance);
+        self.is_waiting = !can_advance;
         let has_changed = match (self.time_left_ms, left_ms) {
             (Some(old), Some(new)) => old.abs_diff(new) > old / 50,
             (old, new) => old != new,
@@ -270,7 +345,8 @@ impl RunningJob {
     }
 
     /// Records the worker whose result was stored last.
-    pub(super) fn contributed(&mut self, worker: &WorkerId) {
+    pub(super) fn contributed(&mut self, worker: &WorkerId, now: Millis) {
+        self.result_at = Some(now);
         if self.last_worker.as_ref() != Some(worker) {
             self.last_worker = Some(worker.clone());
         }

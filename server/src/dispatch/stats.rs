@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use scheduler::{HeldShard, Scheduler, WorkerView};
+use scheduler::{HeldShard, WorkerView};
 use shared::api::{ActiveShard, ClusterMetrics, IsoTime, RuntimeMetrics, ShardContext};
 use shared::ids::{JobId, WorkerId};
 use shared::plan::Plan;
@@ -20,7 +20,7 @@ use shared::time::{Millis, UnixMillis};
 use store::{EndedJobs, SessionAction, Viewer};
 
 use super::moment::Moment;
-use super::running::RunningJobs;
+use super::running::{RunningJobs, Surroundings};
 use super::sessions::Sessions;
 use crate::auth::admin_actions::AdminActions;
 use crate::dispatch::shard_name::shard_name;
@@ -66,12 +66,10 @@ impl ClusterSnapshot {
 /// The live state from which a snapshot is taken.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Live<'a> {
-    pub(super) scheduler: &'a Scheduler,
+    pub(super) around: Surroundings<'a>,
     pub(super) jobs: &'a RunningJobs,
     pub(super) sessions: &'a Sessions,
     pub(super) admin_actions: &'a AdminActions,
-    /// At least one worker is connected, to any node.
-    pub(super) has_workers: bool,
 }
 
 #[derive(Debug)]
@@ -103,7 +101,7 @@ impl Stats {
             return Arc::clone(snapshot);
         }
         self.forget_removed(at.running);
-        let views = live.scheduler.workers();
+        let views = live.around.scheduler.workers();
         let last_seen = |view: &WorkerView| live.sessions.last_seen(view.session);
         let condition = |view: &WorkerView| {
             let action = live.admin_actions.about(view.session);
@@ -118,7 +116,7 @@ impl Stats {
                 runtime: self.runtime(live, &views, now),
                 activity: self.activity.view(at.mono),
             },
-            uncommitted_bytes: live.scheduler.uncommitted_bytes() as u64,
+            uncommitted_bytes: live.around.scheduler.uncommitted_bytes() as u64,
             private: live.jobs.private().chain(self.jobs.private()).collect(),
         });
         self.snapshot = Some((at.mono, Arc::clone(&snapshot)));
@@ -126,11 +124,20 @@ impl Stats {
     }
 
     fn runtime(&self, live: Live<'_>, views: &[WorkerView], now: IsoTime) -> RuntimeMetrics {
-        let progress = live.scheduler.progress();
+        let progress = live.around.scheduler.progress();
         let running =
             progress.filter_map(|(id, progress)| Some((id, live.jobs.get(id)?.brief(), progress)));
-        let holder = |job| live.scheduler.holder(job);
-        let report = self.jobs.report(running, live.has_workers, holder);
+        let holder = |job| live.around.scheduler.holder(job);
+        let condition =
+            |id, progress: &_| Some(live.jobs.get(id)?.condition(id, progress, live.around));
+        let is_removed = |owner: &str| live.around.keys.is_removed(owner);
+        let report = self.jobs.report(
+            running,
+            live.around.has_workers,
+            holder,
+            condition,
+            is_removed,
+        );
         RuntimeMetrics {
             now,
             queue_depth: report.queue_depth,
@@ -155,7 +162,10 @@ impl Live<'_> {
     fn active_shards(self, views: &[WorkerView]) -> BTreeMap<WorkerId, Vec<ActiveShard>> {
         let busy = views.iter().filter(|view| view.in_flight > 0);
         busy.filter_map(|view| {
-            let held = self.scheduler.held_shards(view.session, SHARDS_PER_WORKER);
+            let held = self
+                .around
+                .scheduler
+                .held_shards(view.session, SHARDS_PER_WORKER);
             let shards: Vec<_> = held.iter().filter_map(|it| self.active_shard(it)).collect();
             (!shards.is_empty()).then(|| (view.worker.clone(), shards))
         })

@@ -218,6 +218,11 @@ async fn fixture() -> Fixture {
         signer: Signer::start(Arc::new(key.unwrap()), Arc::default()),
         admin_actions: Arc::clone(&admin_actions),
         devices: Arc::new(crate::devices::Devices::new(Arc::clone(&store), 30)),
+        keys: Arc::new(crate::auth::client_keys::ClientKeys::new(
+            "",
+            Vec::new(),
+            Vec::new(),
+        )),
         events: EventSettings {
             max_count: 100,
             max_bytes: 1 << 20,

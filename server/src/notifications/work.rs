@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 
 use anyhow::Result;
-use scheduler::BlockedReason;
-use shared::api::{ScriptReport, SessionStatus};
+use shared::api::{JobOutcome, ScriptReport, SessionStatus};
 use shared::caption::Caption;
 use shared::ids::{ClientSessionId, JobId};
 use shared::time::UnixMillis;
-use store::{ListScope, ReportDetail, StoredJob, Viewer};
+use store::{ListScope, ReportDetail, StoredJob, StoredSession, Viewer, key_name};
 
 use crate::api::session_view;
 use crate::app::App;
@@ -29,7 +28,7 @@ pub(super) enum Work {
 /// All that a notification may reveal. It has no result, and no error message, which may quote data.
 #[derive(Debug)]
 pub(super) struct Summary {
-    /// For example `Job "hunt"`.
+    /// For example `Job "hunt" by ada`.
     pub title: String,
     /// For example `is done`; `None` while the work is unfinished.
     pub ending: Option<&'static str>,
@@ -73,63 +72,44 @@ pub(super) async fn unfinished(app: &App) -> Result<BTreeMap<Work, Option<JobId>
 
 /// Whether a job should be running, but no device can take it.
 pub(super) async fn lacks_device(app: &App, job: JobId) -> Result<bool> {
-    Ok(app.dispatch.job(job).await?.is_some_and(|live| {
-        let progress = &live.view.progress;
-        let is_about_devices = |it| {
-            !matches!(
-                it,
-                BlockedReason::Store
-                    | BlockedReason::StorageQuota
-                    | BlockedReason::OtherKeys { .. }
-            )
-        };
-        let fits_none =
-            progress.in_flight == 0 && progress.blocked_reason.is_some_and(is_about_devices);
-        !progress.is_paused && (!live.has_workers || fits_none)
-    }))
+    let live = app.dispatch.job(job).await?;
+    Ok(live.is_some_and(|it| it.condition.lacks_device()))
 }
 
 /// Returns `None` if the work has been deleted.
 pub(super) async fn summary(app: &App, work: Work) -> Result<Option<Summary>> {
     Ok(match work {
-        Work::Job(job) => app.store.job(job).await?.as_ref().map(of_job),
+        Work::Job(job) => app.store.job(job).await?.map(|it| of_job(app, &it)),
         Work::Script(id) => {
             let session = app.store.session(Viewer::Admin, id, ReportDetail::Summary);
             let session = session.await?;
-            session.map(|it| of_script(&session_view::row(&it), it.is_private))
+            session.map(|it| of_script(app, &it))
         }
     })
 }
 
-fn of_job(job: &StoredJob) -> Summary {
+fn of_job(app: &App, job: &StoredJob) -> Summary {
     let name = job.spec.program().map(|it| it.name.as_str());
     let name = name.filter(|_| !job.spec.access().is_private);
     let progress = job.shown_progress();
     let total = job.spec.plan().total_shards();
-    let ending = job.outcome.as_ref().map(|outcome| {
-        let (status, control) = job_status::of_ended(outcome.ending());
-        match status.word(control) {
-            "done" if job.hit().is_some() => "has found a hit",
-            "done" => "is done",
-            "cancelled" => "was cancelled",
-            _ => "has failed",
-        }
-    });
+    let outcome = job_status::outcome_of_stored(job);
     let (completed, failed) = (progress.completed, progress.failed_shards);
     Summary {
-        title: title("Job", name, &job.job.to_string()),
-        ending,
+        title: title("Job", name, &job.job.to_string()) + &submitter(app, &job.owner),
+        ending: outcome.map(ending),
         counts: format!("{completed} of {total} shards completed, {failed} failed"),
         created_at: job.created_at,
         updated_at: job.updated_at,
     }
 }
 
-fn of_script(script: &ScriptReport, is_private: bool) -> Summary {
-    let name = (!is_private).then_some(script.name.as_str());
+fn of_script(app: &App, session: &StoredSession) -> Summary {
+    let script = &session_view::row(session);
+    let name = (!session.is_private).then_some(script.name.as_str());
     let calls = script.calls;
     Summary {
-        title: title("Script", name, &script.id.to_string()),
+        title: title("Script", name, &script.id.to_string()) + &submitter(app, &session.owner),
         ending: script_ending(script),
         counts: format!(
             "{} of {} calls done, {} raised",
@@ -140,12 +120,34 @@ fn of_script(script: &ScriptReport, is_private: bool) -> Summary {
     }
 }
 
-const fn script_ending(script: &ScriptReport) -> Option<&'static str> {
+fn script_ending(script: &ScriptReport) -> Option<&'static str> {
     match script.status {
-        SessionStatus::Running | SessionStatus::Idle => None,
-        SessionStatus::Done => Some("is done"),
-        SessionStatus::Cancelled => Some("was cancelled"),
         SessionStatus::Lost => Some("has stopped reporting"),
+        SessionStatus::Running
+        | SessionStatus::Idle
+        | SessionStatus::Done
+        | SessionStatus::Cancelled => script.condition.outcome.map(ending),
+    }
+}
+
+const fn ending(outcome: JobOutcome) -> &'static str {
+    match outcome {
+        JobOutcome::Result => "is done",
+        JobOutcome::Hit => "has found a hit",
+        JobOutcome::NoHit => "has found nothing",
+        JobOutcome::PartlyFailed => "has partly failed",
+        JobOutcome::Error => "has failed",
+        JobOutcome::Cancelled => "was cancelled",
+        JobOutcome::Unknown => "has ended",
+    }
+}
+
+/// Names the key of `owner`, unless that is `CLIENT_API_KEY`.
+fn submitter(app: &App, owner: &str) -> String {
+    match key_name(owner) {
+        Some(name) if app.client_keys.is_removed(owner) => format!(" by the removed key {name}"),
+        Some(name) => format!(" by {name}"),
+        None => String::new(),
     }
 }
 

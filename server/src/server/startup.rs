@@ -143,6 +143,11 @@ impl Server {
             Arc::clone(&store),
             config.invites.absence_days,
         ));
+        let client_keys = Arc::new(ClientKeys::new(
+            &secrets.client_api_key,
+            config.secrets.previous_client_keys.clone(),
+            store.keys().await?,
+        ));
         let struck = Arc::<Notify>::default();
         let pages = Pages::new(config.pages.clone(), config.edge.base_path.clone());
         let (dispatch, dispatch_task) = Dispatch::start(
@@ -155,6 +160,7 @@ impl Server {
                 signer: signer.clone(),
                 admin_actions: Arc::clone(&admin_actions),
                 devices: Arc::clone(&devices),
+                keys: Arc::clone(&client_keys),
                 events: config.events,
                 retention: config.store.retention,
                 metrics: Arc::clone(&metrics),
@@ -236,11 +242,7 @@ impl Server {
             },
             invite_ttl_sec: config.invites.ttl_sec,
             clock,
-            client_keys: ClientKeys::new(
-                &secrets.client_api_key,
-                config.secrets.previous_client_keys,
-                store.keys().await?,
-            ),
+            client_keys,
             log_writes: Default::default(),
             unsaved_timelines: Default::default(),
             checkpoint_memory: Arc::new(Semaphore::new(CHECKPOINT_MEMORY_BYTES)),

@@ -113,6 +113,69 @@ fn preempted_attempts_are_stored_shown_and_charged_to_other_jobs() {
     assert_eq!(timeline.verdict.losses[0].cause, LossCause::OtherJobs);
 }
 
+/// Returns a job on four slots, with one attempt after another of this kind, length in seconds, and number of shards left.
+fn in_sequence(peak_shards: u64, attempts: &[(Option<SpanKind>, u64, u64)]) -> Part {
+    let mut part = Part::new(UnixMillis(0), false);
+    part.intern("f");
+    let mut at_us = 0;
+    for &(kind, seconds, shards) in attempts {
+        let mut load = Load {
+            jobs: 1,
+            peak_shards,
+            ..Load::default()
+        };
+        (load.demand.slots, load.demand.shards) = (4, shards);
+        let run_us = seconds * 1_000_000;
+        at_us += run_us;
+        part.extend(at_us, &load);
+        let used = kind.map(|kind| SlotUse {
+            job: JobId::from_random([0; 16]),
+            worker: "worker-a".parse().unwrap(),
+            slots: 4,
+            first_shard: 0,
+            attempts: 1,
+            kind,
+            is_preempted: kind == SpanKind::Overtaken,
+            elapsed_us: run_us,
+            loading_us: 0,
+            run_us,
+        });
+        used.iter().for_each(|it| part.add(it, 0, None, MAX_BARS));
+    }
+    part
+}
+
+#[test]
+fn search_that_stopped_at_its_hit_does_not_lack_shards() {
+    let part = in_sequence(1_000, &[(Some(SpanKind::Computing), 8, 1)]);
+    let verdict = view(&part, false, Some(Present::Hit)).verdict;
+    assert!(
+        verdict.text.contains("the end of the search"),
+        "{verdict:?}"
+    );
+    assert!(
+        verdict
+            .losses
+            .iter()
+            .all(|it| it.cause != LossCause::TooFewCalls)
+    );
+}
+
+#[test]
+fn delay_by_preemption_is_not_blamed_on_too_few_shards() {
+    let attempts = [
+        (Some(SpanKind::Overtaken), 30, 1),
+        (None, 5, 1),
+        (Some(SpanKind::Computing), 35, 1),
+    ];
+    let timeline = view(&in_sequence(1, &attempts), false, None);
+    assert!(
+        timeline.verdict.text.contains("were preempted"),
+        "{timeline:?}"
+    );
+    assert_eq!(timeline.waited_ms, 5_000);
+}
+
 #[test]
 fn stored_format_is_unchanged() {
     use base64::prelude::{BASE64_STANDARD, Engine};

@@ -1,6 +1,6 @@
 //! The verdict: divides the fleet's slot time into use and losses, and words the largest loss with its remedy.
 
-use shared::api::{JobState, Loss, LossCause, SpanKind, Verdict, device_label};
+use shared::api::{JobCondition, Loss, LossCause, SpanKind, Verdict, device_label};
 use shared::ids::WorkerId;
 
 use super::part::{Attempt, Part};
@@ -20,23 +20,27 @@ struct Straggler<'p> {
     usual_us: u64,
 }
 
-/// The state of an unfinished job, if it explains more than the past does.
+/// The state of a job, if it explains more than the past does.
 #[derive(Debug, Clone)]
 pub(crate) enum Present {
     /// The job waits for this.
     Waiting(String),
     Stalled,
     WithoutResult,
+    /// The job is a search that has a hit, and so has dropped its later shards.
+    Hit,
 }
 
 pub(super) fn verdict(part: &Part, present: Option<Present>) -> Verdict {
-    let straggler = straggler(part);
-    let times = loss_times(
-        part,
-        straggler
-            .as_ref()
-            .map_or(LossCause::TooFewCalls, |it| it.cause),
-    );
+    let has_hit = matches!(present, Some(Present::Hit));
+    let straggler = straggler(part, has_hit);
+    let tail_cause = match &straggler {
+        Some(straggler) => straggler.cause,
+        // Released clients know no cause for this, and the slots did wait for the last shards before the hit.
+        None if has_hit => LossCause::LongCall,
+        None => LossCause::TooFewCalls,
+    };
+    let times = loss_times(part, tail_cause);
     let whole = (part.times.useful() + times.iter().map(|(_, us)| us).sum::<u64>()).max(1) as f64;
     let losses: Vec<_> = times
         .into_iter()
@@ -60,10 +64,10 @@ pub(super) fn verdict(part: &Part, present: Option<Present>) -> Verdict {
             "No device has worked on this yet. Check `cluster workers`, or add some with `cluster invite`.".into()
         }
         (Some(Present::Waiting(reason)), _) => format!("{usage} The job waits for {reason}."),
-        (Some(Present::Stalled), _) => format!("{usage} However, {}.", JobState::STALLED),
+        (Some(Present::Stalled), _) => format!("{usage} However, {}.", JobCondition::STALLED),
         (Some(Present::WithoutResult), None) => format!("{usage} No shard has finished yet."),
-        (None, None) => format!("{usage} Little was lost, so only more devices or faster code would help."),
-        (None | Some(Present::WithoutResult), Some(loss)) => {
+        (None | Some(Present::Hit), None) => format!("{usage} Little was lost, so only more devices or faster code would help."),
+        (None | Some(Present::WithoutResult | Present::Hit), Some(loss)) => {
             let (reason, remedy) = explanation(part, loss.cause, straggler.as_ref());
             format!("{usage} The largest loss, {:.0} %, was {reason}: {remedy}.", 100.0 * loss.share)
         }
@@ -93,6 +97,12 @@ fn loss_times(part: &Part, tail_cause: LossCause) -> Vec<(LossCause, u64)> {
     // Overtaken attempts count as idle: only a slot without other work runs a copy.
     let busy = times.useful() + losses.iter().map(|(_, us)| us).sum::<u64>();
     let mut idle = fleet.capacity.saturating_sub(busy);
+    // Preemption prolongs a job by up to the lost run time, in which the slots that it cannot fill stay idle too.
+    let mut delay = (times.preempted.min(part.duration_us) as f64 * fleet.mean_slots()) as u64;
+    let mut add = |cause, us| match losses.iter_mut().find(|(it, _)| *it == cause) {
+        Some((_, sum)) => *sum += us,
+        None => losses.push((cause, us)),
+    };
     for (cause, at_most) in [
         (LossCause::Caller, fleet.caller),
         (LossCause::TooFewCalls, fleet.surplus),
@@ -106,12 +116,15 @@ fn loss_times(part: &Part, tail_cause: LossCause) -> Vec<(LossCause, u64)> {
         (LossCause::OtherJobs, fleet.other_jobs),
         (LossCause::Unassigned, u64::MAX),
     ] {
-        let us = at_most.min(idle);
+        let mut us = at_most.min(idle);
         idle -= us;
-        match losses.iter_mut().find(|(it, _)| *it == cause) {
-            Some((_, sum)) => *sum += us,
-            None => losses.push((cause, us)),
+        if cause == LossCause::TooFewCalls {
+            let delayed = us.min(delay);
+            add(LossCause::OtherJobs, delayed);
+            delay -= delayed;
+            us -= delayed;
         }
+        add(cause, us);
     }
     losses.push((
         LossCause::NoDevices,
@@ -122,7 +135,7 @@ fn loss_times(part: &Part, tail_cause: LossCause) -> Vec<(LossCause, u64)> {
     losses
 }
 
-fn straggler(part: &Part) -> Option<Straggler<'_>> {
+fn straggler(part: &Part, has_hit: bool) -> Option<Straggler<'_>> {
     let (worker, device) = part
         .devices
         .iter()
@@ -139,6 +152,8 @@ fn straggler(part: &Part) -> Option<Straggler<'_>> {
     let (cause, usual_us) = match attempt.kind {
         SpanKind::Lost => (LossCause::LostDevices, 0),
         SpanKind::Failed => (LossCause::Failures, 0),
+        // The attempt may have been stopped for a hit or for another key, which says nothing about its device.
+        SpanKind::Overtaken if has_hit || device.times.preempted > 0 => return None,
         SpanKind::Overtaken => {
             is_slow(attempt.run_us).then_some((LossCause::SlowDevice, elsewhere_us?))?
         }
@@ -203,6 +218,10 @@ fn explanation(
             "transferring inputs and results".into(),
             format!("send and return less data, or give each {unit} more to compute"),
         ),
+        LossCause::LongCall if straggler.is_none() => fixed(
+            "the end of the search, which drops the shards after its hit and waits for those before it",
+            "shorter shards would end it sooner",
+        ),
         LossCause::LongCall => {
             let which = straggler.map_or_else(String::new, |it| {
                 match part.names.get(usize::from(it.attempt.name)) {
@@ -243,6 +262,10 @@ fn explanation(
         LossCause::Failures => (
             format!("attempts that failed{}", such_as("the longest on")),
             "fix the errors, or raise the timeout".into(),
+        ),
+        LossCause::OtherJobs if part.times.preempted > 0 => (
+            format!("sharing the devices with other keys, for which {unit}s were preempted"),
+            format!("use shorter {unit}s, save checkpoints, or add devices"),
         ),
         LossCause::OtherJobs => fixed(
             "sharing the devices with other jobs",

@@ -38,11 +38,25 @@ pub(crate) fn view(part: &Part, has_spans: bool, present: Option<Present>) -> Ti
     Timeline {
         started_at: IsoTime(part.started_at()),
         duration_ms: part.duration_us / 1000,
+        waited_ms: waited_us(part) / 1000,
         verdict: verdict(part, present),
         note: note(part),
         names: part.names.clone(),
         devices,
     }
+}
+
+/// Returns the time that no bar covers.
+fn waited_us(part: &Part) -> u64 {
+    let lanes = part.devices.values().flat_map(|it| &it.lanes);
+    let mut bars: Vec<_> = lanes.flatten().map(|it| (it.start, it.end())).collect();
+    bars.sort_unstable();
+    let (mut waited, mut covered_until) = (0, 0);
+    for (start, end) in bars {
+        waited += start.saturating_sub(covered_until);
+        covered_until = end.max(covered_until);
+    }
+    waited + part.duration_us.saturating_sub(covered_until)
 }
 
 fn note(part: &Part) -> Option<String> {

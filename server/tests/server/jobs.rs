@@ -67,6 +67,7 @@ async fn an_add_job_is_queued_then_done() {
         state,
         json!({
             "jobId": id, "status": "done", "controlState": "running", "executionModel": "single",
+            "condition": {"working": false, "outcome": "result"},
             "task": {"op": "add", "a": 2, "b": 40}, "result": 42, "error": null,
         })
     );

@@ -34,7 +34,7 @@ async fn checkpoint(server: &TestServer, worker: &Worker, job: &str, data: &[u8]
         .await
 }
 
-async fn eventually(holds: impl AsyncFn() -> bool) {
+pub(crate) async fn eventually(holds: impl AsyncFn() -> bool) {
     let wait = async {
         while !holds().await {
             tokio::time::sleep(Duration::from_millis(50)).await;

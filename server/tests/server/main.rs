@@ -9,6 +9,7 @@ mod bad_input;
 mod calls;
 mod checks;
 mod clocks;
+mod conditions;
 mod control;
 mod crashes;
 mod datasets;

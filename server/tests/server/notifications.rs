@@ -7,6 +7,8 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
+use crate::conditions::thrown;
+use crate::keys::holder;
 use crate::scripts::report;
 use crate::support::{TestServer, returned};
 
@@ -85,6 +87,29 @@ async fn work_without_a_device_and_its_end_are_announced_once_without_secrets() 
 }
 
 #[tokio::test]
+async fn the_end_of_a_job_is_announced_with_its_outcome_and_its_key() {
+    let mut notified = Notified::start(StatusCode::OK).await;
+    let ada = holder(&notified.server, "ada", "submit").await;
+    let mut worker = notified.server.worker().await;
+    let single = json!({"code": "return 1", "name": "a"});
+    let search = json!({"code": "return 1", "name": "a", "units": 1, "reducer": {"type": "first"}});
+    for (job, result, ending) in [
+        (single, thrown(), "has failed"),
+        (search, returned("null"), "has found nothing"),
+    ] {
+        ada.submit("/api/jobs/run", &job).await;
+        let assigned = worker.assigned().await;
+        tokio::time::sleep(Duration::from_millis(1500)).await;
+        worker.finish(&assigned, |_| result.clone()).await;
+        let line = notified.next().await;
+        assert!(
+            line.starts_with(&format!("Job \"a\" by ada {ending} after ")),
+            "{line}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn a_script_that_ends_just_before_the_server_is_announced_unless_it_was_short() {
     let mut notified = Notified::start(StatusCode::OK).await;
     let client = &notified.server.client;
@@ -99,7 +124,7 @@ async fn a_script_that_ends_just_before_the_server_is_announced_unless_it_was_sh
     notified.server.stop().await;
     let line = notified.lines.try_recv().unwrap();
     let (start, end) = (
-        "Script \"fit.py\" is done after ",
+        "Script \"fit.py\" has partly failed after ",
         " s: 8 of 9 calls done, 1 raised.",
     );
     assert!(line.starts_with(start) && line.ends_with(end), "{line}");

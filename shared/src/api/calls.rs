@@ -31,7 +31,10 @@ pub struct CallsProgress {
     /// Items that are finished or assigned to a device.
     pub started: u64,
     pub completed: u64,
-    /// The reason why the job is blocked.
+    /// What the job is doing.
+    #[serde(default)]
+    pub condition: super::JobCondition,
+    /// The reason why the job is blocked, in words for people.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<String>,
     /// Devices that are loading the job, while none runs it.

@@ -62,6 +62,14 @@ impl Checked {
     /// The advice for a [`Self::browser_difference`].
     pub const REMEDY: &str = "for the last digits of numbers, use Math.pow instead of **, or set or raise `tolerance` (as in --tolerance 1e-9); for numbers and dates that were formatted as text, return the plain values; for local times, set `timeZone`; or use devices with the same browser";
 
+    /// Returns the note of a job whose checks have stopped, because its program is not reproducible.
+    pub fn stop_note(&self) -> Option<String> {
+        let difference = self.difference.as_deref().unwrap_or_default();
+        self.is_unrepeatable.then(|| format!(
+            "the program returns a different result each time, such as {difference}; its results were not checked any further"
+        ))
+    }
+
     /// Adds the statistics of other checks of the same job.
     pub fn merge(&mut self, other: Self) {
         self.checked += other.checked;

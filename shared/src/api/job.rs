@@ -8,7 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::submit::ExecutionModel;
-use super::{Checked, IsoTime, ReducedResult, ReducerView, RunEnvelope};
+use super::{Checked, IsoTime, JobCondition, ReducedResult, ReducerView, RunEnvelope};
 use crate::caption::JobPurpose;
 use crate::group::GroupName;
 use crate::ids::JobId;
@@ -43,7 +43,7 @@ impl JobStatus {
         }
     }
 
-    /// Returns the one-word status that job lists show, such as `paused`.
+    /// Returns the status and the control state as one word, such as `paused`.
     pub const fn word(self, control_state: ControlState) -> &'static str {
         match (self, control_state) {
             (_, ControlState::Cancelled) => "cancelled",
@@ -160,7 +160,10 @@ pub struct JobState {
     /// `collect`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub partial: Option<ReducedResult>,
-    /// The reason why the job is blocked.
+    /// What the job is doing, or how it ended. Only earlier releases omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub condition: Option<JobCondition>,
+    /// The reason why the job is blocked, in words for people.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<String>,
     /// Devices that are loading the job, while none runs it.
@@ -202,16 +205,7 @@ pub struct JobState {
     pub found: Option<bool>,
 }
 
-/// Returns the words that job lists show for [`JobState::found`]; empty for `None`.
-pub const fn found_words(found: Option<bool>) -> &'static str {
-    match found {
-        Some(true) => "found",
-        Some(false) => "nothing found",
-        None => "",
-    }
-}
-
-const fn is_zero(count: &u64) -> bool {
+pub(super) const fn is_zero(count: &u64) -> bool {
     *count == 0
 }
 
@@ -226,8 +220,18 @@ pub struct JobList {
 }
 
 impl JobState {
-    /// The note of a job whose shards have run for minutes without a result or progress. Clients show it at once.
-    pub const STALLED: &str = "the program has run for minutes without a result or progress; if it may be in an endless loop, cancel the job, and give the next one a time limit with --timeout-ms";
+    pub fn condition(&self) -> JobCondition {
+        self.condition.unwrap_or_else(|| {
+            let (waiting, is_loading) = (self.waiting.as_deref(), self.loading.is_some());
+            JobCondition::of_earlier_server((self.status, self.control_state), waiting, is_loading)
+        })
+    }
+
+    /// Returns the state that lists show, such as `waiting` or `nothing found`.
+    pub fn word(&self) -> &'static str {
+        let plain = self.status.word(self.control_state);
+        self.condition().word().unwrap_or(plain)
+    }
 
     pub fn is_sharded(&self) -> bool {
         self.execution_model == ExecutionModel::Sharded
@@ -527,6 +531,7 @@ mod tests {
             result: None,
             error: None,
             partial: None,
+            condition: None,
             waiting: None,
             loading: None,
             progress: None,

@@ -295,7 +295,10 @@ pub struct JobMetrics {
     pub created_at: IsoTime,
     /// Time of the last change.
     pub updated_at: IsoTime,
-    /// The reason why the job is blocked; omitted if it is not.
+    /// What the job is doing, or how it ended. Only earlier releases omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub condition: Option<super::JobCondition>,
+    /// The reason why the job is blocked, in words for people; omitted if it is not.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<String>,
     /// The estimated time until the job is done, in milliseconds; omitted while that is unknown.
@@ -432,6 +435,7 @@ mod tests {
             assigned_worker_id: None,
             created_at: NOW,
             updated_at: NOW,
+            condition: None,
             waiting: None,
             time_left_ms: None,
             threw: false,

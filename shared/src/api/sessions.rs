@@ -177,6 +177,9 @@ pub struct ScriptReport {
     pub name: String,
     /// Whether the script still runs, or how it ended.
     pub status: SessionStatus,
+    /// What its unfinished jobs are doing, or how it ended.
+    #[serde(default)]
+    pub condition: super::JobCondition,
     /// The calls of all its functions.
     pub calls: CallCounts,
     /// The estimated time until the submitted calls have ended, in milliseconds; omitted while that is unknown.

@@ -195,6 +195,9 @@ pub struct Timeline {
     pub started_at: IsoTime,
     /// Milliseconds until the last job ended, or until now.
     pub duration_ms: u64,
+    /// The part of the duration in which no device loaded or ran anything of it, in milliseconds.
+    #[serde(default)]
+    pub waited_ms: u64,
     /// The fleet's slot time, divided into use and losses.
     pub verdict: Verdict,
     /// Says what is summarised or left out; null if nothing is.

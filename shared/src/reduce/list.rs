@@ -121,17 +121,19 @@ impl Reducer {
 
     /// Returns the shard of a search's lowest hit so far. No later shard can change the aggregate.
     pub fn hit(&self, state: &ReducerState) -> Option<u64> {
-        let lowest = state
-            .selected()
-            .first()
-            .filter(|_| matches!(self, Self::First(_)));
+        let lowest = state.selected().first().filter(|_| self.is_search());
         lowest.map(Kept::shard)
+    }
+
+    /// Whether the reducer stops at its first hit.
+    pub const fn is_search(&self) -> bool {
+        matches!(self, Self::First(_))
     }
 
     /// Returns whether this result would be a hit of a search.
     pub fn is_hit(&self, result: &ShardResult) -> bool {
         let mut state = self.initial();
-        matches!(self, Self::First(_))
+        self.is_search()
             && (self.fold(&mut state, 0, result).is_err() || self.hit(&state).is_some())
     }
 

@@ -1,11 +1,10 @@
 //! `cluster jobs`, `watch`, `pause`, `resume`, `cancel`, `delete` and `stop-all`: lists and controls jobs.
 
-use std::collections::HashMap;
 use std::io::IsTerminal;
 
 use sdk::views::{JobMetricsView, JobView};
-use sdk::{CallError, Client, JobAction};
-use shared::api::{IsoTime, JobStatus, ScriptReport, SessionStatus, found_words};
+use sdk::{CallError, JobAction};
+use shared::api::{IsoTime, JobCondition, JobOutcome, ScriptReport, SessionStatus};
 
 use crate::connection::job_names::{JobArgs, Namesakes};
 use crate::connection::settings::ServerArgs;
@@ -74,15 +73,8 @@ pub(super) fn list(args: &JobsArgs) -> Result<(), Failure> {
         let (mut metrics, scripts) = (client.job_metrics()?, list_scripts()?);
         let jobs = &mut metrics.parsed.runtime.jobs;
         jobs.retain(|it| !is_folded(&scripts, &it.job_id));
-        let may_be_search =
-            |it: &JobMetricsView| it.status == JobStatus::Done && it.total_shards.is_some();
-        let found = match !args.list.is_json() && jobs.iter().any(may_be_search) {
-            true => searches(&client),
-            false => HashMap::new(),
-        };
         let keys = KeyColumn::of(jobs.iter().map(|it| &it.key), &scripts);
-        let columns =
-            |job: &JobMetricsView| metrics_columns(job, found.get(&job.job_id).copied(), keys);
+        let columns = |job: &JobMetricsView| metrics_columns(job, keys);
         listing::show(&args.list, noun(&scripts), &metrics.json, jobs, columns);
         (scripts, keys)
     } else {
@@ -101,13 +93,6 @@ pub(super) fn list(args: &JobsArgs) -> Result<(), Failure> {
         output::out(&format!("\n{}", scripts::table(&scripts, keys).join("\n")));
     }
     Ok(())
-}
-
-/// Returns whether each of the newest searches has a hit, which the metrics do not say. Empty if that is not known.
-fn searches(client: &Client) -> HashMap<String, bool> {
-    let done = client.jobs(&[("status", "done"), ("session", "none"), ("limit", "500")]);
-    let jobs = done.into_iter().flat_map(|it| it.parsed.jobs);
-    jobs.filter_map(|it| Some((it.job_id, it.found?))).collect()
 }
 
 pub(super) fn watch(args: &WatchArgs) -> Result<(), Failure> {
@@ -138,11 +123,11 @@ fn list_columns(job: &JobView, keys: KeyColumn) -> Vec<String> {
         keys.labelled_cell(job.key.as_deref()),
         listing::time_left_cell(job.time_left_ms),
         failures_cell(job.task.shards.map(|it| it.failed), job.failures > 0),
-        found_words(job.found).into(),
+        condition_cell(job.condition()),
     ]
 }
 
-fn metrics_columns(job: &JobMetricsView, found: Option<bool>, keys: KeyColumn) -> Vec<String> {
+fn metrics_columns(job: &JobMetricsView, keys: KeyColumn) -> Vec<String> {
     vec![
         job.job_id.clone(),
         job.status.word(job.control_state).to_owned(),
@@ -151,7 +136,7 @@ fn metrics_columns(job: &JobMetricsView, found: Option<bool>, keys: KeyColumn) -
         listing::time_left_cell(job.time_left_ms),
         job.name.clone().unwrap_or_default(),
         failures_cell(job.failed_shards, job.threw),
-        found_words(found).into(),
+        condition_cell(job.condition),
         keys.labelled_cell(job.key.as_deref()),
     ]
 }
@@ -170,6 +155,15 @@ fn failures_cell(shards: Option<u64>, threw: bool) -> String {
         None if threw => "failed with an error".into(),
         Some(0) | None => String::new(),
     }
+}
+
+/// Returns what the other cells leave out. Programs read the list, so its second column keeps the words of the API.
+fn condition_cell(condition: JobCondition) -> String {
+    let of_search = condition
+        .outcome
+        .filter(|it| matches!(it, JobOutcome::Hit | JobOutcome::NoHit));
+    let found = of_search.and_then(JobOutcome::word).map(str::to_owned);
+    Vec::from_iter(found.into_iter().chain(condition.remarks())).join("; ")
 }
 
 fn since_cell(created_at: Option<IsoTime>) -> String {
@@ -209,7 +203,10 @@ fn explained(error: CallError, job: &str) -> Failure {
         CallError::Rejected { text, .. } => match text.as_str() {
             "terminal" => "the job has ended already".to_owned(),
             "job_not_found" => format!("the server knows no job {job}"),
-            "not_sharded" => "only a sharded job can be paused; `cluster cancel` ends any".into(),
+            "not_sharded" => format!(
+                "a single run cannot be paused. Let it finish, or end it with `cluster cancel {job}` and submit it \
+                 again later. Jobs with --units, and those of `cluster map`, can be paused"
+            ),
             _ => return error.into(),
         },
         CallError::InvalidResponse { .. } | CallError::Unreachable(_) => return error.into(),

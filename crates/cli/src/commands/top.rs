@@ -5,7 +5,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use sdk::views::JobView;
-use shared::api::{ClusterMetrics, ControlState, ScriptReport, WorkerMetrics};
+use shared::api::{ClusterMetrics, ScriptReport, WaitReason, WorkerMetrics};
 
 use crate::connection::outage::Outage;
 use crate::connection::settings::ServerArgs;
@@ -102,9 +102,18 @@ fn page(
 }
 
 fn job_row(job: &JobView, keys: KeyColumn) -> Vec<String> {
+    let condition = job.condition();
     let state = match &job.waiting {
-        Some(waiting) if job.control_state == ControlState::Running => format!("waits: {waiting}"),
-        Some(_) | None => job.status.word(job.control_state).to_owned(),
+        Some(waiting) if condition.waits_for != Some(WaitReason::Resume) => {
+            match condition.held_up_by() {
+                Some(_) => format!("waits: {waiting}"),
+                None => format!("{}, but waits: {waiting}", job.word()),
+            }
+        }
+        _ if condition.waits_for == Some(WaitReason::Slot) => {
+            format!("waits: {}", WaitReason::Slot.object())
+        }
+        _ => job.word().to_owned(),
     };
     let (done, failed) = match job.task.shards {
         Some(it) => (
@@ -117,6 +126,7 @@ fn job_row(job: &JobView, keys: KeyColumn) -> Vec<String> {
     let mut cells = vec![job.job_id.clone(), name, state, done, failed];
     cells.extend(keys.cell(job.key.as_deref()));
     cells.push(time_left_cell(job.time_left_ms));
+    cells.push(condition.warnings().join("; "));
     cells
 }
 

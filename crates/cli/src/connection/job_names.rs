@@ -89,7 +89,7 @@ fn describe(jobs: &[JobView]) -> String {
     let keys = KeyColumn::of(jobs.iter().map(|it| &it.key), &[]);
     let lines = jobs.iter().map(|job| {
         let since = job.created_at.map(String::from).unwrap_or_default();
-        let status = job.status.word(job.control_state);
+        let status = job.word();
         let key = keys.labelled_cell(job.key.as_deref());
         let line = format!("{}  since {since}  {status}  {key}", job.job_id);
         output::one_line(line.trim_end())

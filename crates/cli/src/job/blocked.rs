@@ -1,28 +1,21 @@
-//! Notes about why a job is blocked.
+//! Notes about why a job is blocked, and about other changes of its condition.
 
-use shared::api::{ControlState, JobState};
+use shared::api::{JobCondition, WaitReason};
 
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
 
-/// The job's `waiting` value when no worker is connected.
-const NO_WORKER: &str = "no worker";
-/// Stands in for the `waiting` of a paused job, which has none.
-const PAUSED: &str = "`cluster resume`, because it is paused";
+const PREEMPTED: &str = "a shard was stopped to give another key its share of the slots; it starts again, from its checkpoint if it has one";
+const KEY_REMOVED: &str =
+    "the key that submitted the job was removed, so it gets only slots that nobody else wants";
 
-/// Returns a reason for waiting without its estimate of the time, which changes too often to print each one.
-fn cause(reason: &str) -> &str {
-    let parts = reason.split_once(", and this key gets one");
-    parts.map_or(reason, |(cause, _)| cause)
-}
-
-/// Reports each reason for waiting, also one that returns.
+/// Reports each reason for waiting, also one that returns, and each warning once.
 #[derive(Debug, Default)]
 pub(crate) struct BlockedNotice {
-    reported: Option<String>,
+    reported: Option<WaitReason>,
     /// Whether loading has been reported. It recurs for each device that joins the job, but is reported once.
     has_reported_loading: bool,
-    has_reported_stall: bool,
+    warnings: Vec<&'static str>,
 }
 
 impl BlockedNotice {
@@ -31,42 +24,54 @@ impl BlockedNotice {
         self.reported.is_some()
     }
 
-    /// Prints once that the job is stalled, if its `notes` say so. The other notes can wait for its end.
-    pub(crate) fn report_stall(&mut self, progress: &Progress, notes: &[String]) {
-        if !self.has_reported_stall && notes.iter().any(|note| note == JobState::STALLED) {
-            self.has_reported_stall = true;
-            progress.suspend(|| output::err(&format!("Note: {}", JobState::STALLED)));
-        }
-    }
-
-    /// Prints why a job is waiting, if that reason has changed since it was last printed. `control_state`, `waiting`
-    /// and `is_loading` come from the job's state as the server reports it.
+    /// Prints what is new about a job's condition. `waiting` is the server's wording of the reason for waiting.
     pub(crate) fn report(
         &mut self,
         progress: &Progress,
-        control_state: ControlState,
+        condition: JobCondition,
         waiting: Option<&str>,
-        is_loading: bool,
     ) {
-        let waiting = waiting.or((control_state == ControlState::Paused).then_some(PAUSED));
-        if self.reported.as_deref().map(cause) == waiting.map(cause) {
-            return;
+        let print = |note: &str| progress.suspend(|| output::err(note));
+        if let Some(note) = self.new_reason(condition, waiting) {
+            print(&note);
         }
-        self.reported = waiting.map(str::to_owned);
-        self.has_reported_loading &= waiting.is_none() || is_loading;
-        let note = match waiting {
-            None => return,
-            Some(NO_WORKER) => {
-                "Note: the job is waiting because no device is connected; add some with `cluster invite --qr`".into()
+        for (applies, warning) in [
+            (condition.stalled, JobCondition::STALLED),
+            (condition.preempted > 0, PREEMPTED),
+            (
+                condition.key_removed && condition.outcome.is_none(),
+                KEY_REMOVED,
+            ),
+        ] {
+            if applies && !self.warnings.contains(&warning) {
+                self.warnings.push(warning);
+                print(&format!("Note: {warning}"));
             }
-            Some(_) if is_loading => {
-                if std::mem::replace(&mut self.has_reported_loading, true) {
-                    return;
-                }
-                "Devices are loading the program, its packages and its files".into()
-            }
-            Some(other) => format!("Note: the job waits for {}", output::one_line(other)),
-        };
-        progress.suspend(|| output::err(&note));
+        }
+    }
+
+    fn new_reason(&mut self, condition: JobCondition, waiting: Option<&str>) -> Option<String> {
+        // Taking turns with other jobs is normal, and the progress line shows it.
+        let reason = condition.waits_for.filter(|it| *it != WaitReason::Slot);
+        if std::mem::replace(&mut self.reported, reason) == reason {
+            return None;
+        }
+        let reason = reason?;
+        let was_loading = std::mem::replace(
+            &mut self.has_reported_loading,
+            reason == WaitReason::Loading,
+        );
+        if reason == WaitReason::Loading {
+            let note = "Devices are loading the program, its packages and its files";
+            return (!was_loading).then(|| note.into());
+        }
+        Some(if reason == WaitReason::Device {
+            "Note: the job is waiting because no device is connected; add some with `cluster invite --qr`".into()
+        } else if reason == WaitReason::Resume {
+            "Note: the job waits for `cluster resume`, because it is paused".into()
+        } else {
+            let object = output::one_line(waiting.unwrap_or(reason.object()));
+            format!("Note: the job waits for {object}")
+        })
     }
 }

@@ -110,13 +110,10 @@ fn watch(
     let (mut is_explained, mut is_warned) = (false, false);
     let options = (POLL_FOREVER, on_outage);
     polling::until_ended(client, job, options, progress, |state: &JobState| {
-        let (waiting, is_loading) = (state.waiting.as_deref(), state.loading.is_some());
-        blocked.report(progress, state.control_state, waiting, is_loading);
-        blocked.report_stall(progress, &state.notes);
+        let condition = state.condition();
+        blocked.report(progress, condition, state.waiting.as_deref());
+        progress.describe(condition, state.word());
         live.start(state);
-        if blocked.is_blocked() {
-            progress.reset_estimate();
-        }
         if let TaskView::RunJs(task) = &state.task {
             let failing = task
                 .shards

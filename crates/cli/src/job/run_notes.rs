@@ -3,7 +3,7 @@
 use indicatif::HumanCount;
 use sdk::Client;
 use sdk::views::{JobView, RunView, WithJson};
-use shared::api::ShardCounts;
+use shared::api::{JobOutcome, ShardCounts};
 
 use crate::terminal::output;
 
@@ -14,6 +14,9 @@ const POSITION_PREFIX: &str = "job.js:";
 pub(crate) fn report(client: &Client, job: &str, state: &WithJson<JobView>) {
     let notes = match state.parsed.task.shards {
         Some(shards) if shards.failed > 0 => vec![of_shards(client, job, shards)],
+        Some(_) if state.parsed.condition().outcome == Some(JobOutcome::NoHit) => {
+            vec!["the search found nothing".to_owned()]
+        }
         Some(_) => Vec::new(),
         None => RunView::of(state.result()).map(of_run).unwrap_or_default(),
     };

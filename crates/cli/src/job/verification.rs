@@ -6,18 +6,19 @@ use crate::terminal::output;
 
 /// Prints the summary on stderr, if any results were checked.
 pub(crate) fn report(state: &JobState) {
-    if let Some(checked) = state.checks.as_deref().filter(|it| it.checked > 0) {
-        output::err(&format!("Note: {}", output::one_line(&line(checked))));
-    }
+    let Some(checked) = state.checks.as_deref().filter(|it| it.checked > 0) else {
+        return;
+    };
+    let summary = match checked.stop_note() {
+        // Every server that sends a condition has this among the job's notes.
+        Some(_) if state.condition.is_some() => return,
+        Some(note) => note,
+        None => line(checked),
+    };
+    output::err(&format!("Note: {}", output::one_line(&summary)));
 }
 
 fn line(checked: &Checked) -> String {
-    let difference = checked.difference.as_deref().unwrap_or_default();
-    if checked.is_unrepeatable {
-        return format!(
-            "the program returns a different result each time, such as {difference}; its results were not checked any further"
-        );
-    }
     let found = found(checked);
     match checked.wrong {
         None => found,

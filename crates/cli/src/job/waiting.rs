@@ -128,10 +128,7 @@ pub(crate) fn follow(client: &Client, job: &str, wait: Wait) -> Result<(), Failu
                 if !state.status.is_final() {
                     // Scripts expect no further lines, so they only get one where the wait might never end.
                     if is_watched || wait.poll.limit == FOREVER {
-                        let (waiting, is_loading) =
-                            (state.waiting.as_deref(), state.loading.is_some());
-                        blocked.report(&progress, state.control_state, waiting, is_loading);
-                        blocked.report_stall(&progress, &state.notes);
+                        blocked.report(&progress, state.condition(), state.waiting.as_deref());
                     }
                     progress.show(state);
                 }

@@ -8,7 +8,7 @@ use indicatif::{
     HumanBytes, HumanCount, HumanDuration, ProgressBar, ProgressDrawTarget, ProgressStyle,
 };
 use sdk::views::JobView;
-use shared::api::{ControlState, JobStatus, ShardCounts};
+use shared::api::{JobCondition, ShardCounts, WaitReason};
 use shared::throughput::{PARTS, Throughput};
 use shared::time::Millis;
 
@@ -37,6 +37,8 @@ pub(crate) struct Progress {
     last_line: Option<Mutex<Instant>>,
     /// The error of the first failed shard or item.
     reason: OnceLock<String>,
+    /// What the job's condition adds to its counts.
+    remarks: Mutex<Vec<String>>,
     rates: Mutex<Rates>,
     /// The origin of the times in `rates`.
     created: Instant,
@@ -56,6 +58,7 @@ impl Progress {
             unit: "shards",
             last_line: None,
             reason: OnceLock::new(),
+            remarks: Mutex::default(),
             rates: Mutex::default(),
             created: Instant::now(),
         }
@@ -74,15 +77,31 @@ impl Progress {
 
     /// Shows the shards of a polled job state.
     pub(crate) fn show(&self, state: &JobView) {
-        let (counts, fraction) = (state.task.shards, state.progress);
-        if state.waiting.is_some() {
+        self.describe(state.condition(), state.word());
+        self.advance(state.task.shards, state.progress);
+    }
+
+    /// Adds a job's condition to the next lines. A line with nothing else to say has the state `word`.
+    pub(crate) fn describe(&self, condition: JobCondition, word: &str) {
+        // Taking turns with other jobs is part of a job's speed.
+        if condition
+            .held_up_by()
+            .is_some_and(|it| it != WaitReason::Slot)
+        {
             self.reset_estimate();
         }
-        if counts.is_none() && fraction.is_none() {
-            self.bar.set_message(status_text(state));
+        let mut remarks = condition.remarks();
+        if condition.waits_for == Some(WaitReason::Resume) {
+            remarks.insert(0, word.to_owned());
+        }
+        if self.bar.length().is_none() && condition.outcome.is_none() {
+            self.bar.set_message(match remarks.is_empty() {
+                true => word.to_owned(),
+                false => remarks.join(", "),
+            });
             self.bar.tick();
         }
-        self.advance(counts, fraction);
+        *self.remarks.lock().unwrap_or_else(PoisonError::into_inner) = remarks;
     }
 
     /// Sets the error to show next to the count of failures.
@@ -141,6 +160,8 @@ impl Progress {
             Some(ms) => format!("{} left", HumanDuration(Duration::from_millis(ms))),
             None => "time left unknown".to_owned(),
         });
+        let remarks = self.remarks.lock().unwrap_or_else(PoisonError::into_inner);
+        parts.extend(remarks.iter().cloned());
         if let Some(failed) = counts.map(|it| it.failed).filter(|failed| *failed > 0) {
             let reason = self.reason.get();
             let reason = reason.map_or_else(String::new, |reason| format!(": {reason}"));
@@ -150,7 +171,7 @@ impl Progress {
     }
 
     /// Forgets the speed, so that time spent waiting does not count as slowness.
-    pub(crate) fn reset_estimate(&self) {
+    fn reset_estimate(&self) {
         *self.rates.lock().unwrap_or_else(PoisonError::into_inner) = Rates::default();
     }
 
@@ -204,16 +225,6 @@ impl Progress {
     }
 }
 
-/// Returns the status to show for a job without shards.
-fn status_text(state: &JobView) -> String {
-    match (state.status, state.control_state) {
-        (JobStatus::Queued, ControlState::Running) if state.waiting.is_none() => {
-            "queued: all devices are busy with other jobs".to_owned()
-        }
-        (status, control_state) => status.word(control_state).to_owned(),
-    }
-}
-
 fn style(template: &str) -> ProgressStyle {
     ProgressStyle::with_template(template).expect("a valid template")
 }
@@ -221,6 +232,23 @@ fn style(template: &str) -> ProgressStyle {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_line_says_why_the_counts_stand_still() {
+        let progress = Progress::of("items");
+        let endless = JobCondition {
+            waits_for: Some(WaitReason::OtherKeys),
+            stalled: true,
+            preempted: 2,
+            ..JobCondition::default()
+        };
+        progress.describe(endless, "no progress");
+        assert_eq!(
+            progress.summary(Millis(0), None, Some(0.0)),
+            "0 % done, time left unknown, waits for a slot that other keys hold, may be in an endless loop, \
+             preempted 2 times"
+        );
+    }
 
     #[test]
     fn the_estimate_follows_reported_progress_and_is_otherwise_unknown() {

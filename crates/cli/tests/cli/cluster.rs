@@ -664,7 +664,9 @@ fn pause_cancel_and_stop_all_control_jobs() {
         "",
         unknown,
     );
-    let whole = "not_sharded: only a sharded job can be paused; `cluster cancel` ends any\n";
+    let whole = "not_sharded: a single run cannot be paused. Let it finish, or end it with \
+                 `cluster cancel 0b1e0000-0000-4000-8000-000000000003` and submit it again later. \
+                 Jobs with --units, and those of `cluster map`, can be paused\n";
     assert_output(
         &run(&["pause", "0b1e0000-0000-4000-8000-000000000003"]),
         1,
@@ -781,6 +783,31 @@ fn job_list_shows_status_and_shards() {
         "j2  paused   4/10 shards  since 2026-01-01T01:00:00.000Z\n\
          j3  running  5/10 shards  since 2026-01-01T00:30:00.000Z  3 minutes left\n\
          j1  done     as a whole   since 2026-01-01T00:00:00.000Z\n",
+        "",
+    );
+}
+
+#[test]
+fn job_list_words_the_condition() {
+    let server = Server::responding(&[
+        (
+            200,
+            r#"{"runtime":{"jobs":[
+           {"jobId":"j1","status":"running","controlState":"running","createdAt":"2026-01-01T00:00:00.000Z",
+            "condition":{"working":true,"stalled":true,"keyRemoved":true}},
+           {"jobId":"j2","status":"queued","controlState":"running","createdAt":"2026-01-01T00:00:00.000Z",
+            "condition":{"working":false,"waitsFor":"storage"}},
+           {"jobId":"j3","status":"done","controlState":"running","createdAt":"2026-01-01T00:00:00.000Z",
+            "condition":{"working":false,"outcome":"no-hit"}}]}}"#,
+        ),
+        (200, r#"{"sessions":[]}"#),
+    ]);
+    assert_output(
+        &with_server(&server, &["jobs"]),
+        0,
+        "j1  running  as a whole  since 2026-01-01T00:00:00.000Z        may be in an endless loop; its key was removed\n\
+         j2  queued   as a whole  since 2026-01-01T00:00:00.000Z        waits for storage space\n\
+         j3  done     as a whole  since 2026-01-01T00:00:00.000Z        nothing found\n",
         "",
     );
 }

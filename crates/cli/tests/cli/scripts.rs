@@ -187,7 +187,7 @@ fn sharded_job_does_not_fall_back_to_a_single_run_on_a_terminal() {
 fn terminal_shows_why_a_job_is_queued() {
     let queued = r#"{"status":"queued","controlState":"running","executionModel":"single"}"#;
     let paused = r#"{"status":"queued","controlState":"paused","executionModel":"single"}"#;
-    for (state, words) in [(queued, "all devices are busy"), (paused, " paused")] {
+    for (state, words) in [(queued, "waits for a free slot"), (paused, " paused")] {
         let server = Server::responding(&[(201, r#"{"jobId":"id-1"}"#), (200, state), (200, DONE)]);
         let shown = on_terminal(&server, &["--code", "x"]);
         assert!(shown.contains(words), "{shown}");

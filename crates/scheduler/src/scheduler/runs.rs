@@ -72,6 +72,11 @@ impl Scheduler {
         })
     }
 
+    /// Returns [`JobView::is_stalled`](crate::JobView::is_stalled) without the cost of a view.
+    pub fn looks_endless(&self, job: JobId) -> bool {
+        self.jobs.get(&job).is_some_and(|it| self.is_stalled(it))
+    }
+
     /// See [`JobView::is_stalled`](crate::JobView::is_stalled).
     pub(super) fn is_stalled(&self, job: &Job) -> bool {
         let limit_ms = STALLED_MS.max(STALLED_RUNS * job.shard_ms().unwrap_or(0));

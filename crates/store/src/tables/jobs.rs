@@ -15,8 +15,7 @@ use crate::records::{decode_spec, decode_state};
 use crate::sql::{Row, Sql, SqlResult};
 
 /// The columns that [`ended_job`] reads.
-pub(crate) const ENDED_COLUMNS: &str =
-    "id, created_ms, updated_ms, ended_ms, spec, owner, completed, failed_shards, outcome";
+pub(crate) const ENDED_COLUMNS: &str = "id, created_ms, updated_ms, ended_ms, spec, owner, completed, failed_shards, outcome, reducer_state";
 
 /// Inserts the rows that accompany a new job: its references to stored files, the row that tracks which results the
 /// client has acknowledged, and its idempotency record. `running` is the current reading of `Clock::running`.
@@ -95,6 +94,14 @@ pub(crate) fn ended_jobs(
 
 pub(crate) fn ended_job(row: &Row<'_>) -> SqlResult<EndedJob> {
     let spec: JobSpec = decode_spec(&row.get::<Vec<u8>>("spec")?)?;
+    let has_hit = match spec.reducer().filter(|it| it.is_search()) {
+        Some(search) => {
+            let state: Option<Vec<u8>> = row.get("reducer_state")?;
+            let state = state.as_deref().map(decode_state).transpose()?;
+            Some(state.is_some_and(|it| search.hit(&it).is_some()))
+        }
+        None => None,
+    };
     Ok(EndedJob {
         job: JobId::from_bytes(row.get("id")?),
         created_at: row.time("created_ms")?,
@@ -107,6 +114,7 @@ pub(crate) fn ended_job(row: &Row<'_>) -> SqlResult<EndedJob> {
         plan: spec.plan(),
         completed: row.get("completed")?,
         failed_shards: row.get("failed_shards")?,
+        has_hit,
         ending: outcomes::ending(row.get("outcome")?)?,
     })
 }

@@ -8,6 +8,7 @@
 //! |---|---|
 //! | `<time>` | ISO 8601, UTC, milliseconds |
 //! | `<uuid>` | a version 4 UUID |
+//! | `<bool>` | true or false |
 //! | `<int>`, `<int 1..9>` | an integer in the range, by default from 0 |
 //! | `<number>` | a non-negative number |
 //! | `<text>` | a non-empty string |
@@ -174,6 +175,7 @@ fn is_kind(kind: &str, value: &Value) -> bool {
             "[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}",
             value,
         ),
+        "bool" => value.is_boolean(),
         "int" => is_int(rest, value),
         "number" => value.as_f64().is_some_and(|number| number >= 0.0),
         "text" => matches("(?s).+", value),

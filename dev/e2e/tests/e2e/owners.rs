@@ -62,7 +62,7 @@ async fn lists_name_the_key_and_a_name_means_ones_own_job_first() -> Result<()> 
             (&of_ada, " ada"),
             (&of_ben, " ben"),
         ] {
-            ensure!(line_of(&listed, job)?.ends_with(key), "{}", listed.stdout);
+            ensure!(line_of(&listed, job)?.contains(key), "{}", listed.stdout);
         }
     }
 

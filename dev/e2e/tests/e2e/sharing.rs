@@ -66,6 +66,11 @@ async fn a_key_gets_its_result_beside_endless_loops_in_javascript_and_python() -
 
     // The first key's loop would take the next turn, but a removed key has none.
     assert_eq!(admin.delete("/api/keys/first")?.status, 204);
+    let condition = &admin.job(&in_javascript)?["condition"];
+    assert!(
+        condition["keyRemoved"] == true && condition["preempted"].as_u64() >= Some(1),
+        "{condition}"
+    );
     let quick = student(&admin, "third")?.run_js(&single("return 42"))?;
     assert_eq!(value_of(&admin, &quick).await?, 42);
     assert!(was_preempted(&admin, in_python)?);

@@ -27,6 +27,7 @@ use super::state::{self, Detail};
 use super::{collected, lookup};
 use crate::api::extract::ApiClient;
 use crate::app::App;
+use crate::auth::client_keys::ClientKeys;
 use crate::dispatch::shard_name::shard_name;
 use crate::dispatch::{
     CompletedShards, EventPage, JobEvent, LoggedEvents, first_seq_after_restart,
@@ -99,10 +100,11 @@ pub(crate) async fn events(
     let sharding = run.sharding().ok_or_else(not_sharded)?;
     let state = match &live {
         Some(live) => state::of_live(job, live),
-        None => state::of_stored(&stored, Detail::WithoutResult),
+        None => state::of_stored(&stored, &app.client_keys, Detail::WithoutResult),
     };
     let page = remembered.unwrap_or_else(|| forgotten(&stored));
     let renderer = EventRenderer {
+        keys: &app.client_keys,
         stored: &stored,
         run,
         sharding,
@@ -169,6 +171,7 @@ fn forgotten(stored: &StoredJob) -> EventPage {
 
 /// Renders the events of one job.
 struct EventRenderer<'a> {
+    keys: &'a ClientKeys,
     stored: &'a StoredJob,
     run: &'a RunJs,
     sharding: Sharding,
@@ -296,7 +299,7 @@ impl EventRenderer<'_> {
     }
 
     fn ended(&self, ending: Ending) -> (Value, Option<Box<RawValue>>) {
-        let mut state = state::of_stored(self.stored, Detail::Whole);
+        let mut state = state::of_stored(self.stored, self.keys, Detail::Whole);
         let progress = self.stored.shown_progress();
         let mut body = json!({
             "jobId": self.stored.job.to_string(), "completedShards": progress.completed,

@@ -7,7 +7,6 @@ use axum::Json;
 use axum::extract::{Query, State};
 use shared::api::{ControlState, IsoTime, JobList, JobState, JobStatus, TaskView};
 use shared::ids::JobId;
-use shared::reduce::Reducer;
 use store::{JobHeader, ListScope, Outcome, StoredJob};
 
 use super::results::flag;
@@ -198,7 +197,7 @@ async fn shown(app: &App, stored: &StoredJob) -> Result<JobState, ApiError> {
     };
     let mut state = match live {
         Some(live) => state::of_live(stored.job, &live),
-        None => state::of_stored(stored, Detail::WithoutResult),
+        None => state::of_stored(stored, &app.client_keys, Detail::WithoutResult),
     };
     state.workers = workers;
     state.failures = match &state.task {
@@ -207,8 +206,7 @@ async fn shown(app: &App, stored: &StoredJob) -> Result<JobState, ApiError> {
             .map_or(stored.progress.failed_shards, |it| it.failed),
         TaskView::Add { .. } => 0,
     };
-    let is_search = matches!(stored.spec.reducer(), Some(Reducer::First(_)));
-    state.found = (is_search && state.status == JobStatus::Done).then(|| stored.hit().is_some());
+    state.found = stored.has_hit().filter(|_| state.status == JobStatus::Done);
     state.partial = None;
     state.created_at = Some(IsoTime(stored.created_at));
     state.updated_at = Some(IsoTime(stored.updated_at));

@@ -82,6 +82,6 @@ pub(in crate::api) async fn find(app: &App, job: JobId) -> Result<Found, ApiErro
 pub(super) async fn progress(app: &App, job: JobId) -> Result<JobState, ApiError> {
     Ok(match find(app, job).await? {
         Found::Live(live) => state::of_live(job, &live),
-        Found::Stored(stored) => state::of_stored(&stored, Detail::WithoutResult),
+        Found::Stored(stored) => state::of_stored(&stored, &app.client_keys, Detail::WithoutResult),
     })
 }

@@ -32,7 +32,7 @@ pub(crate) async fn show(
         Found::Live(live) => return Ok(Json(state::of_live(job, &live)).into_response()),
         Found::Stored(stored) => stored,
     };
-    let state = state::of_stored(&stored, detail);
+    let state = state::of_stored(&stored, &app.client_keys, detail);
     Ok(
         match state::collecting(&stored.spec).filter(|_| state.result.is_some()) {
             Some(run) => {

@@ -3,8 +3,8 @@
 use scheduler::{Ending, JobProgress};
 use serde_json::value::{RawValue, to_raw_value};
 use shared::api::{
-    Checked, ControlState, ItemsResult, JobState, JobStatus, ReducedResult, RunEnvelope, TaskView,
-    hints,
+    Checked, ControlState, ItemsResult, JobCondition, JobState, JobStatus, ReducedResult,
+    RunEnvelope, TaskView, hints,
 };
 use shared::browser::Incompatibility;
 use shared::ids::JobId;
@@ -14,6 +14,7 @@ use shared::reduce::{Reducer, ReducerState};
 use shared::wire::ShardResult;
 use store::{Outcome, Progress, StoredJob, key_name};
 
+use crate::auth::client_keys::ClientKeys;
 use crate::dispatch::{LiveJob, job_status};
 
 /// The level of detail of a job state.
@@ -44,18 +45,17 @@ pub(super) fn of_live(job: JobId, live: &LiveJob) -> JobState {
     state.partial = partial(&live.spec, &live.view.reducer_state, completed);
     state.checks = live.view.checked.clone();
     state.notes = notes(&live.spec, &live.view.incompatible, failed);
-    if live.view.is_stalled {
-        state.notes.push(JobState::STALLED.to_owned());
+    state
+        .notes
+        .extend(state.checks.as_deref().and_then(Checked::stop_note));
+    state.condition = Some(live.condition);
+    if live.condition.stalled {
+        state.notes.push(JobCondition::STALLED.to_owned());
     }
     state.loading = live.loading();
     state.progress = live.progress();
     state.time_left_ms = live.time_left_ms();
-    state.waiting = job_status::waiting_for(
-        &live.view.progress,
-        Some(&live.view),
-        live.spec.access(),
-        live.has_workers,
-    );
+    state.waiting = live.waiting();
     // A job that waits for more devices gives the example in its reason.
     if state.waiting.is_none() {
         state.notes.extend(difference_note(state.checks.as_deref()));
@@ -68,7 +68,7 @@ pub(super) fn ending(stored: &StoredJob) -> Option<Ending> {
 }
 
 /// Builds the state of a job from its database row.
-pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
+pub(super) fn of_stored(stored: &StoredJob, keys: &ClientKeys, detail: Detail) -> JobState {
     let progress = stored.shown_progress();
     let Progress {
         completed,
@@ -90,9 +90,14 @@ pub(super) fn of_stored(stored: &StoredJob, detail: Detail) -> JobState {
         .calls_session(&stored.owner)
         .map(|it| it.to_string());
     state.status = status;
+    let is_key_removed = keys.is_removed(&stored.owner);
+    state.condition = Some(job_status::condition_of_stored(stored, is_key_removed));
     state.notes = notes(&stored.spec, &stored.incompatible, failed_shards);
     state.notes.extend(missing_item_note(stored));
     state.notes.extend(difference_note(stored.checked.as_ref()));
+    state
+        .notes
+        .extend(stored.checked.as_ref().and_then(Checked::stop_note));
     state.checks = stored.checked.clone().map(Box::new);
     if let (Some(checks), Some(_)) = (&mut state.checks, &stored.outcome) {
         checks.waiting = 0;
@@ -215,6 +220,7 @@ fn unfinished(
         result: None,
         error: None,
         partial: None,
+        condition: None,
         waiting: None,
         loading: None,
         progress: None,

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use scheduler::{Contribution, Delta, Ending, Scheduler, ShardResults};
+use scheduler::{Contribution, Delta, Ending, Scheduler, ShardResults, SlotUse};
+use shared::api::SpanKind;
 use shared::ids::{JobId, WorkerId};
 use shared::wire::Totals;
 use store::{EndedJob, StoredJob};
@@ -44,15 +45,28 @@ impl EffectRunner {
         }
     }
 
-    /// Records the final reducer state in the shard statistics, if this is the job's last delta.
-    pub(super) fn note_end(&mut self, delta: &Delta) {
-        let running = self.jobs.get_mut(delta.job);
-        let running = running.filter(|_| delta.end.is_some());
-        if let Some(running) = running
-            && let Some(shard_stats) = &mut running.shard_stats
-            && let Some(state) = &delta.reducer_state
-        {
+    /// Records a search's hit, and the final reducer state in the shard statistics if this is the job's last delta.
+    pub(super) fn note_delta(&mut self, delta: &Delta) {
+        let Some((running, state)) = self
+            .jobs
+            .get_mut(delta.job)
+            .zip(delta.reducer_state.as_ref())
+        else {
+            return;
+        };
+        running.note_state(state);
+        if let Some(shard_stats) = running.shard_stats.as_mut().filter(|_| delta.end.is_some()) {
             shard_stats.note_end(running.spec.reducer(), state);
+        }
+    }
+
+    /// Counts the preempted attempts among those that have just ended.
+    pub(in crate::dispatch) fn count_preempted(&mut self, uses: &[SlotUse]) {
+        let is_preempted = |it: &&SlotUse| it.is_preempted && it.kind == SpanKind::Overtaken;
+        for used in uses.iter().filter(is_preempted) {
+            if let Some(job) = self.jobs.get_mut(used.job) {
+                job.preempted += 1;
+            }
         }
     }
 
@@ -63,8 +77,10 @@ impl EffectRunner {
         }
         self.workers_elsewhere = workers;
         for job in ended {
-            if self.jobs.get(job.job).is_none() && !self.stats.jobs.lists(job.job) {
-                self.stats.jobs.ended(job, None);
+            // Only the store is sure to know of a hit on another node.
+            match self.jobs.get_mut(job.job) {
+                Some(running) => running.has_hit = running.has_hit.max(job.has_hit),
+                None => self.stats.jobs.ended_elsewhere(job),
             }
         }
     }
@@ -88,7 +104,7 @@ impl EffectRunner {
                 .workers
                 .contributed(task, plan, contribution, now);
             self.stats.activity.add(contribution.completed, now.mono);
-            job.contributed(&contribution.worker);
+            job.contributed(&contribution.worker, now.mono);
             let shards = contribution.completed;
             if shards > 0 {
                 // Whatever a device claims, no shard has run for longer than its job exists.
@@ -144,6 +160,9 @@ impl EffectRunner {
             plan,
             completed,
             failed_shards,
+            has_hit: job
+                .has_hit
+                .map(|known| known || completed < plan.total_shards()),
             ending,
         };
         self.stats.jobs.ended(ended, job.last_worker);

@@ -1,6 +1,7 @@
 //! Feeds the progress of jobs, and of users' scripts that submit jobs, into the estimates of their remaining time.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use scheduler::Scheduler;
 use shared::api::CallCounts;
@@ -20,16 +21,17 @@ const FORGOTTEN_MS: u64 = 60_000;
 pub(super) type ScriptEstimates = HashMap<(ClientSessionId, String), (TimeLeft, Millis)>;
 
 impl EffectRunner {
-    /// Updates the estimated remaining time of every running job. Must be called about once a second.
+    /// Updates the estimated remaining time of every running job, and announces changes of its condition. Must be
+    /// called about once a second.
     pub(in crate::dispatch) fn estimate_jobs(&mut self, scheduler: &Scheduler) {
-        let (now, has_workers) = (self.parts.clock.mono(), self.has_workers());
+        let keys = Arc::clone(&self.parts.keys);
+        let around = self.surroundings(scheduler, &keys);
+        let now = around.now;
         for (id, progress) in scheduler.progress() {
             if let Some(job) = self.jobs.get_mut(id) {
-                job.observe(
-                    now,
-                    &progress,
-                    job_status::is_working(&progress, has_workers),
-                );
+                let can_advance = job_status::can_advance(&progress, around.has_workers);
+                job.observe(now, &progress, can_advance);
+                job.announce_condition(id, &progress, around);
             }
         }
         self.scripts

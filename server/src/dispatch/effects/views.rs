@@ -1,16 +1,20 @@
 //! Builds the snapshots of jobs' and workers' state that the API returns, and that are sent to workers.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use scheduler::{Scheduler, WorkerView};
+use scheduler::{JobProgress, Scheduler, WorkerView};
+use shared::api::JobCondition;
 use shared::group::GroupName;
-use shared::ids::{Digest32, JobId};
+use shared::ids::{Digest32, JobId, ScriptId};
 use shared::job::{JobSpec, SharedText};
 
 use super::EffectRunner;
+use crate::auth::client_keys::ClientKeys;
 use crate::dispatch::event_log::{EventNumbers, EventPage};
+use crate::dispatch::job_status;
+use crate::dispatch::running::Surroundings;
 use crate::dispatch::shard_stats::{MAX_WORKERS, ShardsSnapshot};
 use crate::dispatch::stats::{ClusterSnapshot, Live};
 use crate::dispatch::watchers::Watch;
@@ -48,6 +52,47 @@ impl EffectRunner {
     ) -> Option<u64> {
         let with_results = self.jobs.get(job)?.shard_stats.as_ref()?.worker_count();
         Some(with_results.max(scheduler.holder_count(job, MAX_WORKERS) as u64))
+    }
+
+    /// `keys` are this runner's own. They are passed in, so that the caller can go on changing its other fields.
+    pub(super) fn surroundings<'a>(
+        &self,
+        scheduler: &'a Scheduler,
+        keys: &'a ClientKeys,
+    ) -> Surroundings<'a> {
+        Surroundings {
+            scheduler,
+            keys,
+            has_workers: self.has_workers(),
+            now: self.parts.clock.mono(),
+        }
+    }
+
+    pub(in crate::dispatch) fn condition(
+        &self,
+        job: JobId,
+        progress: &JobProgress,
+        scheduler: &Scheduler,
+    ) -> Option<JobCondition> {
+        let around = self.surroundings(scheduler, &self.parts.keys);
+        Some(self.jobs.get(job)?.condition(job, progress, around))
+    }
+
+    pub(in crate::dispatch) fn script_conditions(
+        &self,
+        scripts: &HashSet<ScriptId>,
+        scheduler: &Scheduler,
+    ) -> HashMap<ScriptId, JobCondition> {
+        let mut all = HashMap::new();
+        let jobs = scheduler.progress();
+        for (job, progress) in jobs.filter(|(job, _)| scripts.contains(&job.script())) {
+            if let Some(own) = self.condition(job, &progress, scheduler) {
+                all.entry(job.script())
+                    .and_modify(|others| *others = job_status::combined(*others, own))
+                    .or_insert(own);
+            }
+        }
+        all
     }
 
     /// Returns a running job's specification, and the name of the key that submitted it.
@@ -92,12 +137,12 @@ impl EffectRunner {
 
     pub(in crate::dispatch) fn snapshot(&mut self, scheduler: &Scheduler) -> Arc<ClusterSnapshot> {
         let now = self.now();
+        let keys = Arc::clone(&self.parts.keys);
         let live = Live {
-            scheduler,
+            around: self.surroundings(scheduler, &keys),
             jobs: &self.jobs,
             sessions: &self.sessions,
             admin_actions: &self.parts.admin_actions,
-            has_workers: self.has_workers(),
         };
         self.stats.snapshot(live, now)
     }

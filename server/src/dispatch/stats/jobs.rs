@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use scheduler::{Ending, JobProgress};
-use shared::api::{IsoTime, JobCounters, JobMetrics, JobStatus, ShardProgress};
+use shared::api::{IsoTime, JobCondition, JobCounters, JobMetrics, JobStatus, ShardProgress};
 use shared::ids::{JobId, WorkerId};
 use shared::plan::Plan;
 use shared::time::UnixMillis;
@@ -33,8 +33,8 @@ pub(in crate::dispatch) struct JobStats {
 #[derive(Debug)]
 struct Ended {
     line: JobMetrics,
-    /// The job's owner, if it is private.
-    private_to: Option<Arc<str>>,
+    owner: Arc<str>,
+    is_private: bool,
     /// Start of the retention period, on the running-time clock.
     kept_from: UnixMillis,
 }
@@ -72,16 +72,20 @@ impl JobStats {
         self.ended.truncate(MAX_LISTED);
     }
 
-    /// Returns whether a job is in the list of recently finished ones.
-    pub(in crate::dispatch) fn lists(&self, job: JobId) -> bool {
-        self.ended.iter().any(|ended| ended.line.job_id == job)
+    /// Records a job that the database reports as finished. If it is listed already, only its outcome is updated.
+    pub(in crate::dispatch) fn ended_elsewhere(&mut self, job: EndedJob) {
+        match self.ended.iter_mut().find(|it| it.line.job_id == job.job) {
+            Some(known) => known.line.condition = line_of_ended(job).condition,
+            None => self.ended(job, None),
+        }
     }
 
     /// Lists the private ones of the recently finished jobs, with their owners.
     pub(in crate::dispatch) fn private(&self) -> impl Iterator<Item = (JobId, Arc<str>)> {
         self.ended
             .iter()
-            .filter_map(|it| Some((it.line.job_id, it.private_to.clone()?)))
+            .filter(|it| it.is_private)
+            .map(|it| (it.line.job_id, Arc::clone(&it.owner)))
     }
 
     /// Removes a finished job from the counts and the list.
@@ -113,12 +117,15 @@ impl JobStats {
         }
     }
 
-    /// Gathers the metrics of running and finished jobs. `holder` returns the worker of a single run.
+    /// Gathers the metrics of running and finished jobs. `holder` returns the worker of a single run, and `is_removed`
+    /// whether an owner's key is gone.
     pub(in crate::dispatch) fn report<'a>(
         &self,
         running: impl Iterator<Item = (JobId, Brief, JobProgress)>,
         has_workers: bool,
         holder: impl Fn(JobId) -> Option<&'a WorkerId>,
+        condition: impl Fn(JobId, &JobProgress) -> Option<JobCondition>,
+        is_removed: impl Fn(&str) -> bool,
     ) -> JobReport {
         let mut report = JobReport::default();
         let mut newest = Vec::new();
@@ -139,11 +146,17 @@ impl JobStats {
         counters.total_jobs = counters.visible_jobs.saturating_add(counters.hidden_jobs);
         let running = newest.into_iter().map(|(job, brief, progress)| {
             let assigned = whole(brief.plan).and_then(|()| holder(job));
-            brief.line(job, &progress, has_workers, assigned.cloned())
+            JobMetrics {
+                condition: condition(job, &progress),
+                ..brief.line(job, &progress, has_workers, assigned.cloned())
+            }
         });
-        report.jobs = running
-            .chain(self.ended.iter().map(|ended| ended.line.clone()))
-            .collect();
+        let ended = self.ended.iter().map(|ended| {
+            let mut line = ended.line.clone();
+            line.condition.get_or_insert_default().key_removed = is_removed(&ended.owner);
+            line
+        });
+        report.jobs = running.chain(ended).collect();
         report
             .jobs
             .sort_by_key(|line| std::cmp::Reverse(line.updated_at));
@@ -187,10 +200,11 @@ impl Brief {
             assigned_worker_id: assigned,
             created_at: IsoTime(self.created_at),
             updated_at: IsoTime(self.updated_at),
+            condition: None,
             waiting: job_status::waiting_for(progress, None, &self.access, has_workers),
             time_left_ms: self
                 .time_left_ms
-                .filter(|_| job_status::is_working(progress, has_workers)),
+                .filter(|_| job_status::can_advance(progress, has_workers)),
             threw: false,
             shards: shards(self.plan, progress.completed, progress.failed),
         }
@@ -201,7 +215,8 @@ impl From<EndedJob> for Ended {
     fn from(job: EndedJob) -> Self {
         Self {
             kept_from: job.kept_from,
-            private_to: job.is_private.then(|| job.owner.as_str().into()),
+            owner: job.owner.as_str().into(),
+            is_private: job.is_private,
             line: line_of_ended(job),
         }
     }
@@ -209,6 +224,11 @@ impl From<EndedJob> for Ended {
 
 fn line_of_ended(job: EndedJob) -> JobMetrics {
     let (status, control_state) = job_status::of_ended(job.ending);
+    let counts = (job.completed, job.failed_shards);
+    let condition = JobCondition {
+        outcome: Some(job_status::outcome(job.ending, counts, job.has_hit)),
+        ..JobCondition::default()
+    };
     JobMetrics {
         job_id: job.job,
         status,
@@ -220,6 +240,7 @@ fn line_of_ended(job: EndedJob) -> JobMetrics {
         assigned_worker_id: None,
         created_at: IsoTime(job.created_at),
         updated_at: IsoTime(job.ended_at),
+        condition: Some(condition),
         waiting: None,
         time_left_ms: None,
         threw: job.plan == Plan::Single && job.failed_shards > 0,
@@ -286,6 +307,7 @@ mod tests {
             plan,
             completed: plan.total_shards(),
             failed_shards: 0,
+            has_hit: None,
             ending: Ending::Done,
         }
     }
@@ -327,7 +349,7 @@ mod tests {
             (job(1), brief(sharded(10), 1), paused),
             (job(2), brief(Plan::Single, 2), progress(1, 0, 0)),
         ];
-        let report = stats.report(running.into_iter(), true, |_| None);
+        let report = stats.report(running.into_iter(), true, |_| None, |_, _| None, |_| false);
         let counters = JobCounters {
             total_jobs: 11 + 117,
             visible_jobs: 11,
@@ -355,7 +377,7 @@ mod tests {
         let running = (0..all).filter(|number| number % 2 == 1);
         let running =
             running.map(|number| (job(number), brief(sharded(1), number), progress(1, 0, 1)));
-        let report = stats.report(running, true, |_| None);
+        let report = stats.report(running, true, |_| None, |_, _| None, |_| false);
         let listed: Vec<_> = report.jobs.iter().map(|line| line.job_id).collect();
         let newest: Vec<_> = (all - MAX_LISTED as u64..all).rev().map(job).collect();
         assert_eq!(listed, newest);
@@ -366,11 +388,17 @@ mod tests {
         let mut stats = JobStats::default();
         let worker: WorkerId = "worker-1".parse().unwrap();
         let running = [(job(1), brief(Plan::Single, 1), progress(1, 0, 1))];
-        let report = stats.report(running.into_iter(), true, |_| Some(&worker));
+        let report = stats.report(
+            running.into_iter(),
+            true,
+            |_| Some(&worker),
+            |_, _| None,
+            |_| false,
+        );
         assert_eq!(report.jobs[0].assigned_worker_id, Some(worker.clone()));
         assert_eq!(report.jobs[0].shards, None);
         stats.ended(done(1, Plan::Single, 2), Some(worker.clone()));
-        let report = stats.report(std::iter::empty(), true, |_| None);
+        let report = stats.report(std::iter::empty(), true, |_| None, |_, _| None, |_| false);
         assert_eq!(report.jobs[0].assigned_worker_id, Some(worker));
         assert_eq!(report.jobs[0].status, JobStatus::Done);
     }
@@ -384,7 +412,13 @@ mod tests {
         };
         let status = |has_workers| {
             let running = [(job(1), brief(Plan::Single, 1), left)];
-            let report = stats.report(running.into_iter(), has_workers, |_| None);
+            let report = stats.report(
+                running.into_iter(),
+                has_workers,
+                |_| None,
+                |_, _| None,
+                |_| false,
+            );
             report.jobs[0].status
         };
         assert_eq!(status(false), JobStatus::Queued);

@@ -3,7 +3,7 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use sdk::{CallError, Client};
-use shared::api::{ControlState, JobList, JobState, TaskView, found_words};
+use shared::api::{ControlState, JobList, JobState, TaskView};
 use shared::group::LOCAL_GROUP;
 use shared::time::UnixMillis;
 
@@ -73,9 +73,14 @@ fn columns(job: &JobState) -> Vec<String> {
         TaskView::RunJs(task) => (task.name.clone(), task.shards),
         TaskView::Add { .. } => (None, None),
     };
+    // Just after the start, every unfinished job waits for its devices.
+    let word = match job.status.is_final() {
+        true => job.word(),
+        false => job.status.word(job.control_state),
+    };
     vec![
         name.unwrap_or_else(|| job.job_id.to_string()),
-        job.status.word(job.control_state).into(),
+        word.into(),
         shards.map_or_else(String::new, |it| {
             format!("{}/{} shards", it.completed, it.total)
         }),
@@ -83,7 +88,7 @@ fn columns(job: &JobState) -> Vec<String> {
             0 => String::new(),
             failures => format!("{failures} failed"),
         },
-        found_words(job.found).into(),
+        job.condition().warnings().join("; "),
     ]
 }
 

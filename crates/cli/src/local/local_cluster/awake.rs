@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use keepawake::KeepAwake;
 use sdk::views::JobView;
 use sdk::{CallError, Client};
-use shared::api::ControlState;
+use shared::api::{JobCondition, WaitReason};
 
 use crate::terminal::{interrupt, output};
 
@@ -48,12 +48,17 @@ pub(crate) fn keep_awake(client: &Client) {
 
 fn activity(client: &Client) -> Result<Activity, CallError> {
     let unfinished = [("status", "unfinished")];
-    let mut jobs = client.jobs(&unfinished)?.parsed.jobs;
-    jobs.retain(|job| job.control_state == ControlState::Running);
-    let has_device = |job: &JobView| job.waiting.is_none() || job.loading.is_some();
-    Ok(if jobs.iter().any(has_device) {
+    let jobs = client.jobs(&unfinished)?.parsed.jobs;
+    // Only the newest jobs are listed. If they queue for slots, the devices compute older ones.
+    let has_busy_devices = |it: JobCondition| {
+        it.working || matches!(it.waits_for, Some(WaitReason::Slot | WaitReason::OtherKeys))
+    };
+    let conditions = || jobs.iter().map(JobView::condition);
+    Ok(if conditions().any(has_busy_devices) {
         Activity::Running
-    } else if !jobs.is_empty() || !client.sessions(&unfinished)?.is_empty() {
+    } else if conditions().any(|it| it.waits_for != Some(WaitReason::Resume))
+        || !client.sessions(&unfinished)?.is_empty()
+    {
         Activity::Waiting
     } else {
         Activity::Idle

@@ -97,6 +97,7 @@ fn job(name: &str, status: &str, model: &str, worker: Value, rest: Value) -> Val
             "jobId": format!("{{{name}}}"), "status": status, "controlState": "running",
             "executionModel": model, "assignedWorkerId": worker, "createdAt": "<time>",
             "updatedAt": "<time>", "+waiting?": "<text>", "+timeLeftMs?": "<int>",
+            "+condition": super::shapes::condition(status, "running"),
         }),
         rest,
     )

@@ -44,7 +44,20 @@ pub(crate) fn state(name: &str, status: &str, control: &str, task: Value) -> Val
     json!({
         "jobId": format!("{{{name}}}"), "status": status, "controlState": control,
         "executionModel": model, "task": task, "result": null, "error": null, "+timeLeftMs?": "<int>",
+        "+condition": condition(status, control),
     })
+}
+
+/// Returns the `condition` of a job with this status and control state.
+pub(crate) fn condition(status: &str, control: &str) -> Value {
+    let ended = |outcome| json!({"working": false, "outcome": outcome});
+    match (status, control) {
+        (_, "cancelled") => ended("cancelled"),
+        ("failed", _) => ended("error"),
+        ("done", _) => ended("<one of result partly-failed error>"),
+        (_, "paused") => json!({"working": "<bool>", "waitsFor": "resume"}),
+        _ => json!({"working": "<bool>", "+waitsFor?": "<one of device slot available-device>"}),
+    }
 }
 
 /// Returns `body` with fields replaced or added.

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use crate::api::jobs::lookup;
 use crate::api::jobs::results::lines;
 use crate::app::App;
-use crate::dispatch::{Watch, job_status};
+use crate::dispatch::Watch;
 use crate::http::problem::ApiError;
 
 /// Most calls are over before their first progress line.
@@ -181,26 +181,21 @@ impl Follower {
                 completed: progress.completed,
                 loading: live.loading(),
                 progress: live.progress(),
-                waiting: job_status::waiting_for(
-                    progress,
-                    Some(&live.view),
-                    live.spec.access(),
-                    live.has_workers,
-                )
-                .or_else(|| progress.is_paused.then(|| PAUSED.to_owned())),
+                condition: live.condition,
+                waiting: live
+                    .waiting()
+                    .or_else(|| progress.is_paused.then(|| PAUSED.to_owned())),
             }
         }))
     }
 
     /// Builds the job's `end` line, or returns `None` if the job has not ended.
     async fn end_line(&self) -> Result<Option<String>, ApiError> {
-        let end = match self
-            .app
-            .store
-            .job(self.job)
-            .await?
-            .map(|stored| stored.outcome)
-        {
+        let stored = self.app.store.job(self.job).await?;
+        let note = stored
+            .as_ref()
+            .and_then(|it| it.checked.as_ref()?.stop_note());
+        let mut end = match stored.map(|stored| stored.outcome) {
             None => json!({"status": "unknown"}),
             Some(None) => return Ok(None),
             Some(Some(Outcome::Single(_) | Outcome::Reduced)) => {
@@ -213,6 +208,9 @@ impl Follower {
             Some(Some(Outcome::Cancelled)) => json!({"status": "cancelled"}),
             Some(Some(Outcome::Abandoned)) => json!({"status": "cancelled", "abandoned": true}),
         };
+        if let Some(note) = note {
+            end["note"] = note.into();
+        }
         Ok(Some(end_line(self.job, &end)))
     }
 }
