@@ -20,6 +20,8 @@ export interface Frame extends Row {
 export interface Ending {
   readonly status: 'done' | 'failed' | 'cancelled' | 'unknown';
   readonly error?: string | null;
+  /** Says that the results were not checked to the end. */
+  readonly note?: string;
   /** Whether the server has cancelled the job or deleted its results, because no client fetched the results in time. */
   readonly abandoned?: boolean;
 }

@@ -3,6 +3,7 @@
 import { ClusterError, errorOf, notify, warn } from './errors.js';
 import { type Http, RefusedError } from './http.js';
 import { type LogLine, logsOf } from './logs.js';
+import type { JobCondition } from './notices.js';
 import { type Order, type Outcome, follow, outcomeOf } from './results.js';
 import { jsonBody, storeFile } from './storage.js';
 import { decode } from './values.js';
@@ -116,7 +117,9 @@ export interface JobStatus {
   };
   /** The reason why the job failed, or null. */
   readonly error: string | null;
-  /** The reason why the job is waiting, such as `no worker`. */
+  /** What the job is doing, or how it ended. Servers of earlier releases omit it. */
+  readonly condition?: JobCondition;
+  /** The reason why the job is waiting, in words for people. */
   readonly waiting?: string;
   /** The finished part of the job, from 0 to 1. Only while a running shard reports progress. */
   readonly progress?: number;
@@ -263,8 +266,7 @@ export class Job<Value = unknown> {
   #explainWaits(): () => void {
     return this.#http.notices.poll(async (signal) => {
       const state = await this.status({ signal });
-      if (state.status === 'done' || state.status === 'failed') return undefined;
-      return state.controlState === 'paused' ? { waiting: 'the job to be resumed, because it is paused' } : state;
+      return state.status === 'done' || state.status === 'failed' ? undefined : state;
     });
   }
 

@@ -7,11 +7,54 @@ import { backgroundTimeout } from './platform.js';
 const DELAY_MS = 2_000;
 const LOADING_DELAY_MS = 10_000;
 const NO_WORKER = 'a device, because none is connected: add one with `cluster invite`, or run `cluster up`';
+const PAUSED = 'the job to be resumed, because it is paused';
+const STALLED =
+  'a program that has run for minutes without a result or progress. If it may be in an endless loop, cancel the job';
+
+/** What a job is doing, or how it ended. Later servers may add values to `waitsFor` and `outcome`. */
+export interface JobCondition {
+  /** Whether devices run or load the job now. */
+  readonly working: boolean;
+  /** Why it cannot go on or cannot finish, such as `device`, `slot`, `loading` or `resume`. */
+  readonly waitsFor?: string;
+  /** The number of attempts that were stopped to give other keys their share. */
+  readonly preempted?: number;
+  /** Whether it looks like an endless loop. */
+  readonly stalled?: boolean;
+  /** Whether the key that submitted it has been removed. */
+  readonly keyRemoved?: boolean;
+  /** Once it has ended: `result`, `hit`, `no-hit`, `partly-failed`, `error` or `cancelled`. */
+  readonly outcome?: string;
+}
 
 /** The fields of a job's status, or of its progress, that say why it waits. */
 export interface Blocked {
+  readonly condition?: JobCondition;
   readonly waiting?: string | null;
   readonly loading?: unknown;
+  readonly controlState?: string;
+}
+
+/** Returns the kind of a wait, and the words that complete "Waiting for". Waiting for a free slot is normal. */
+function waitOf(blocked: Blocked): { kind: string; text: string } | undefined {
+  const { stalled, preempted, waitsFor: kind } = blocked.condition ?? conditionFromText(blocked);
+  if (kind === 'resume') return { kind, text: PAUSED };
+  if (kind === 'device') return { kind, text: NO_WORKER };
+  if (stalled === true) return { kind: 'stalled', text: STALLED };
+  if (kind === undefined || kind === 'slot') return undefined;
+  const loss = kind === 'other-keys' && preempted !== undefined ? '. Calls that were stopped for them start again' : '';
+  return { kind, text: `${blocked.waiting ?? kind}${loss}` };
+}
+
+/**
+ * Stands in for the condition where there is only a text: from a server of 03b54c8f or earlier, and for the client's own
+ * waits. A text with other numbers is of the same kind.
+ */
+function conditionFromText({ waiting, loading, controlState }: Blocked): Partial<JobCondition> {
+  if (controlState === 'paused') return { waitsFor: 'resume' };
+  if (loading) return { waitsFor: 'loading' };
+  if (waiting === 'no worker') return { waitsFor: 'device' };
+  return typeof waiting === 'string' ? { waitsFor: waiting.replace(/\d+/g, '') } : {};
 }
 
 interface Reason {
@@ -21,21 +64,21 @@ interface Reason {
 
 /** Shows each reason once while anything waits for it, and again if it returns. */
 export class WaitNotices {
-  /** The current reasons, by their text without numbers, so that a changing count of devices is no new reason. */
+  /** The current reasons, by their kind, so that a changing count of devices is no new reason. */
   readonly #reasons = new Map<string, Reason>();
   readonly #kinds = new Map<unknown, string>();
 
   /** Records the reason for which `waiter` is waiting now. */
-  set(waiter: unknown, { waiting, loading }: Blocked): void {
-    const kind = waiting?.replace(/\d+/g, '');
-    if (kind === this.#kinds.get(waiter)) return;
+  set(waiter: unknown, blocked: Blocked): void {
+    const wait = waitOf(blocked);
+    if (wait?.kind === this.#kinds.get(waiter)) return;
     this.clear(waiter);
-    if (kind === undefined) return;
-    const text = `Waiting for ${waiting === 'no worker' ? NO_WORKER : String(waiting)}`;
+    if (wait === undefined) return;
+    const { kind, text } = wait;
     const reason = this.#reasons.get(kind) ?? {
       waiters: new Set(),
-      timer: backgroundTimeout(loading ? LOADING_DELAY_MS : DELAY_MS, () => {
-        warn(text);
+      timer: backgroundTimeout(kind === 'loading' ? LOADING_DELAY_MS : DELAY_MS, () => {
+        warn(`Waiting for ${text}`);
       }),
     };
     reason.waiters.add(waiter);

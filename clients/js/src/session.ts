@@ -259,6 +259,7 @@ export class Session {
     if (job === undefined) return;
     if (end?.status === 'failed') job.counter?.end({ type: 'ClusterError', message: end.error ?? '' });
     job.counter?.start(progress?.started ?? 0);
+    notify(this.#http, end?.note);
     if (end !== undefined) this.#end(id, stream, failureOf(id, end));
     if (progress !== undefined) this.#http.notices.set(id, job.isPaused ? {} : progress);
     if (seq <= job.seq) return;

@@ -67,6 +67,24 @@ void test('each reason for waiting is shown once, and again when it returns', (t
   assert.deepEqual(warn.mock.calls.map((call) => call.arguments), expected);
 });
 
+void test('the condition decides what a warning says, and when a reason is new', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const warn = t.mock.method(console, 'warn', () => undefined);
+  const notices = new WaitNotices();
+  for (const [condition, waiting] of [
+    [{ waitsFor: 'slot' }, null],
+    [{ waitsFor: 'device' }, 'reworded'],
+    [{ waitsFor: 'other-keys' }, 'a slot soon'],
+    [{ waitsFor: 'other-keys' }, 'a slot later'],
+    [{ stalled: true }, null],
+  ] as const) {
+    notices.set('a', { condition: { working: false, ...condition }, waiting });
+    t.mock.timers.tick(2_000);
+  }
+  const warnings = warn.mock.calls.map((call) => String(call.arguments[0]));
+  assert.match(warnings.join('\n'), /^.*none is connected.*\n.*a slot soon\n.*endless loop.*$/);
+});
+
 void test('waiting calls and jobs log the reason', async (t) => {
   const warnings: string[] = [];
   t.mock.method(console, 'warn', (text: string) => warnings.push(text));

@@ -132,6 +132,8 @@ def test_progress_bar_gets_reported_progress_and_wait_reasons(state, monkeypatch
             until(lambda: mapped._state() == State(1, 0.5, None))
             monkeypatch.setattr("cluster_client._dispatch._accepted._REPORT_AFTER_SECONDS", 0)
             assert mapped._state().waiting == "loading on 2 devices"
+            state.set(progress={"condition": {"working": True, "stalled": True}})
+            until(lambda: mapped._state() == State(1, 0, None, "may be in an endless loop"))
         finally:
             state.set(permits=None)
 
@@ -143,6 +145,7 @@ def test_progress_bar_gets_reported_progress_and_wait_reasons(state, monkeypatch
         (State(0, 0.5), "f() 0 of 4 · 7:00 left"),
         (State(1, 1.0), "f() 1 of 4 · 0.033/s · 1:00 left"),
         (State(0, 0, "loading on 1 device"), "f() 0 of 4 · loading on 1 device"),
+        (State(0, warning="may be in an endless loop"), "f() 0 of 4 · time left unknown · may be in an endless loop"),
     ],
 )
 def test_progress_bar_shows_rate_and_time_left(state, text, monkeypatch):

@@ -35,7 +35,7 @@ def test_new_and_recurring_wait_reasons_are_logged(state, idle_pool, caplog):
         ({"loading": 1}, {}, "loading on 1 device"),
         ({"waiting": "no worker"}, {}, "waiting for a device to connect"),
         ({}, {"controlState": "paused"}, "paused, until someone resumes its job"),
-        ({"waiting": "no worker"}, {}, "waiting for a device to connect"),
+        ({"waiting": "reworded", "condition": {"waitsFor": "device"}}, {}, "waiting for a device to connect"),
     ]:
         state.set(progress=progress, status=status)
         expected.append(f"abs() is {reason} ({state.url})")

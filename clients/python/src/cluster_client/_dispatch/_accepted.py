@@ -8,7 +8,7 @@ from typing import Any
 from .._calls._request import Request
 from .._support._task import Blob
 from .._tasks._attempt import Attempt
-from .._transport._reasons import PAUSED, reason_in
+from .._transport._reasons import PAUSED, reason_in, warning_in
 from ._batch import Batch
 from ._output import LiveOutput
 
@@ -60,6 +60,7 @@ class AcceptedJob:
         # The finished fraction of the job, if running calls report their progress.
         self.progress: float | None = None
         self.waiting: str | None = None
+        self.warning: str | None = None
         self.waiting_since = self.polled = self.begin
         self._last_progress: dict[str, Any] | None = None
         #: When the server last sent anything new, or was asked whether the job is paused.
@@ -120,6 +121,7 @@ class AcceptedJob:
         if self.is_update(progress):
             self._last_progress, self.checked = progress, now
             self.wait_for(reason_in(progress))
+            self.warning = warning_in(progress)
         return list(started.values())
 
     def is_update(self, progress: dict[str, Any]) -> bool:

@@ -182,17 +182,18 @@ class Dispatcher:
                     counts[attempt.name] += attempt.calls
         return counts
 
-    def activity(self, batch_options: BatchOptions) -> tuple[float, str | None]:
-        """Returns two values for the progress bar of the `map` whose attempts share `batch_options`.
+    def activity(self, batch_options: BatchOptions) -> tuple[float, str | None, str | None]:
+        """Returns three values for the progress bar of the `map` whose attempts share `batch_options`.
 
-        They are the sum of the fractions done that its running attempts have reported, and the reason why one of its
-        jobs is waiting, or None.
+        They are the sum of the fractions done that its running attempts have reported, the reason why one of its
+        jobs is waiting, and a warning about one of its jobs.
         """
         with self._lock:
             jobs = [job for job in self._jobs.values() if job.batch_options is batch_options]
             reported = (len(it.attempts) - (1 - it.progress) * it.size for it in jobs if it.progress is not None)
             reason = next(filter(None, map(AcceptedJob.lasting_wait, jobs)), None)
-            return sum(max(it, 0.0) for it in reported), reason
+            warning = next((it.warning for it in jobs if it.warning), None)
+            return sum(max(it, 0.0) for it in reported), reason, warning
 
     def explain_timeout(self) -> str | None:
         with self._lock:
@@ -571,6 +572,7 @@ class Dispatcher:
                 self._requeue(attempt, request, shown or None, is_urgent=False)
 
     def _ended(self, job: AcceptedJob, end: dict[str, Any]) -> None:
+        self.show_note(end.get("note"))
         with self._lock:
             attempts, requests, job.attempts, job.requests = job.attempts, job.requests, {}, {}
             self._in_flight -= len(attempts)

@@ -38,6 +38,8 @@ class State(NamedTuple):
     reported: float = 0.0
     # The reason why no call is running, such as "waiting for a device to connect".
     waiting: str | None = None
+    #: What is unusual about calls that run, such as "may be in an endless loop".
+    warning: str | None = None
     #: The total number of calls, for a `map` that did not know it when the bar was created. Otherwise None.
     total: int | None = None
 
@@ -91,7 +93,11 @@ class Progress:
             self._bar.draw(self._text(state), fraction)
 
     def _text(self, state: State) -> str:
-        done, reported, waiting, _ = state
+        text = self._figures(state)
+        return f"{text} · {state.warning}" if state.warning else text
+
+    def _figures(self, state: State) -> str:
+        done, reported, waiting = state.done, state.reported, state.waiting
         seconds = time.monotonic() - self._begin
         text = f"{self._name} {done:,}"
         if self._total:

@@ -23,15 +23,33 @@ PAUSED = "paused, until someone resumes its job"
 
 
 def reason_in(status: Mapping[str, Any]) -> str | None:
-    """Completes the sentence "f() is …" from a job's status or progress line."""
-    if status.get("controlState") == "paused":
+    """Completes the sentence "f() is …" from a job's status or progress line. Waiting for a free slot is normal."""
+    kind = _waits_for(status)
+    if kind == "resume":
         return PAUSED
+    if kind == "device":
+        return "waiting for a device to connect"
     if devices := status.get("loading"):
         return f"loading on {devices} device{'' if devices == 1 else 's'}"
-    reason = status.get("waiting")
-    if reason == "no worker":
-        return "waiting for a device to connect"
-    return f"waiting for {printable(reason)}" if reason else None
+    details = status.get("waiting")
+    return f"waiting for {printable(details)}" if details else None
+
+
+def _waits_for(status: Mapping[str, Any]) -> object:
+    if "condition" in status:
+        return status["condition"].get("waitsFor")
+    # Servers of 03b54c8f and earlier send no condition.
+    if status.get("controlState") == "paused":
+        return "resume"
+    return "device" if status.get("waiting") == "no worker" else None
+
+
+def warning_in(status: Mapping[str, Any]) -> str | None:
+    """Returns what a progress bar should add to its counts, from a job's progress line."""
+    condition = status.get("condition", {})
+    if condition.get("stalled"):
+        return "may be in an endless loop"
+    return "preempted for other keys" if condition.get("preempted") else None
 
 
 def polled_status(http: Http, job: str) -> Mapping[str, Any]:
