@@ -24,7 +24,7 @@ function observe() {
   for (const day of [[2024, 2, 10], [2024, 2, 31], [2024, 3, 7], [2024, 9, 6], [2024, 9, 27], [2024, 10, 3], [2011, 11, 30], [1899, 11, 30]]) {
     for (let minute = -60; minute < 300; minute += 15) {
       const date = new (class extends Date {})(...day, 0, minute);
-      seen.push([+date, date.getDay(), date.getHours(), date.getSeconds(), date.getYear(), date.getTimezoneOffset()].join());
+      seen.push([+date, date.getDay(), date.getHours(), date.getMinutes(), date.getSeconds(), date.getMilliseconds(), date.getYear(), date.getTimezoneOffset()].join());
       seen.push(String(date).split(' (')[0], date.setHours(2), date.setMonth(6, 1));
     }
     seen.push(new Date(...day).toLocaleString('en-US'), new Date(...day).toLocaleTimeString('en-US', Object.freeze({ timeZone: 'UTC' })));

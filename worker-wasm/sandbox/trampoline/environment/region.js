@@ -25,10 +25,11 @@ export const regionOf = (fileList) => ({
  * @param {(() => number) | null} clock The time for `Date`; `null` for the real one.
  */
 export function installRegion(timeZone, locale, clock) {
-  const device = new NativeDateTimeFormat().resolvedOptions();
-  const localTime = timeZone === undefined ? null : installTimeZone(timeZone, device.timeZone);
+  // A date format takes milliseconds to build, so a job without a zone asks a number format for the device's locale.
+  const device = timeZone === undefined ? null : new NativeDateTimeFormat().resolvedOptions();
+  const localTime = timeZone === undefined || device === null ? null : installTimeZone(timeZone, device.timeZone);
   if (locale !== null) {
-    const isDeviceLocale = locale === device.locale;
+    const isDeviceLocale = locale === (device ?? new Intl.NumberFormat().resolvedOptions()).locale;
     if (!isDeviceLocale) installLocale(locale);
     localiseCaseMapping(isDeviceLocale ? undefined : locale);
     localiseDateText(timeZone, locale);

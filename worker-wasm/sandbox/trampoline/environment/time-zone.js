@@ -6,13 +6,15 @@ import { NativeDate, replaceMethods, timeOfDate } from './date-constructor.js';
 import { DAY_MS, NativeDateTimeFormat, zoneOffsets } from './zone-rules.js';
 /** @import { LocalTime } from './date-constructor.js' */
 
-const DATE_FIELDS = ['FullYear', 'Month', 'Date', 'Day', 'Hours', 'Minutes', 'Seconds', 'Milliseconds'];
 // An ISO date is in UTC unless a time follows.
 const ISO_DATE = /^(?:[+-]\d\d)?\d{4}(?:-\d\d){0,2}(T[\d:.]+)?$/i;
 // The commonest local time, which every engine reads as UTC once it ends in `Z`.
 const ISO_LOCAL_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d(?::\d\d(?:\.\d+)?)?$/;
 const NAMED_ZONE = /(?:^|[^a-z])(?:UTC?|GMT|Z|[ECMP][SD]T)(?![a-z])|:[\d.]+\s*(?:[ap]m\s*)?[+-]\d/i;
 const MAX_CACHED_FORMATS = 100;
+const CALENDAR_FIELDS = ['FullYear', 'Month', 'Date'];
+/** The fields that need no calendar: the milliseconds of one unit, the number of units, and the value at the epoch. */
+const CLOCK_FIELDS = { Day: [DAY_MS, 7, 4], Hours: [3600_000, 24, 0], Minutes: [60_000, 60, 0], Seconds: [1000, 60, 0], Milliseconds: [1, 1000, 0] };
 
 /** @type {Intl.DateTimeFormatOptions} */
 const DATE_PARTS = { year: 'numeric', month: 'numeric', day: 'numeric' };
@@ -141,10 +143,21 @@ function replaceLocalMethods(offsetAt, instantOf) {
     return shifted;
   };
 
-  for (const field of DATE_FIELDS) {
-    const [get, set] = [methods[`getUTC${field}`], methods[`setUTC${field}`]];
+  for (const [field, [unitMs, units, atEpoch]] of Object.entries(CLOCK_FIELDS)) {
+    replaceMethods(methods, {
+      [`get${field}`]() {
+        const time = timeOfDate(this);
+        const count = Math.floor((time + offsetAt(time)) / unitMs) + atEpoch;
+        return count - units * Math.floor(count / units);
+      },
+    });
+  }
+  for (const field of CALENDAR_FIELDS) {
+    const get = methods[`getUTC${field}`];
     replaceMethods(methods, { [`get${field}`]() { return get.call(shiftedAt(timeOfDate(this))); } });
-    if (field === 'Day') continue;
+  }
+  for (const field of [...CALENDAR_FIELDS, 'Hours', 'Minutes', 'Seconds', 'Milliseconds']) {
+    const set = methods[`setUTC${field}`];
     replaceMethods(methods, {
       [`set${field}`](/** @type {unknown[]} */ ...given) {
         const time = timeOfDate(this);

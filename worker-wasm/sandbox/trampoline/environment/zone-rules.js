@@ -24,24 +24,23 @@ function cachedByPeriod(read) {
   /** @type {Map<number, T>} */
   const atStarts = new Map();
   const atStartOf = (/** @type {number} */ period) => {
-    let value = atStarts.get(period);
-    if (value === undefined) {
-      if (atStarts.size >= MAX_CACHED_PERIODS) atStarts.clear();
-      atStarts.set(period, (value = read(withinDates(period * STEADY_MS))));
-    }
-    return value;
+    if (!atStarts.has(period)) atStarts.set(period, read(withinDates(period * STEADY_MS)));
+    return /** @type {T} */ (atStarts.get(period));
   };
-  let latestPeriod = NaN;
-  /** The value throughout the latest period; `undefined` if it changes there. @type {T | undefined} */
-  let steadyValue;
+  /** The value throughout each period; `null` if it changes there. @type {Map<number, T | null>} */
+  const steadyValues = new Map();
   return (time) => {
-    const period = Math.floor(time / STEADY_MS);
-    if (period !== latestPeriod) {
-      const value = atStartOf(period);
-      steadyValue = value === atStartOf(period + 1) ? value : undefined;
-      latestPeriod = period;
+    const period = Math.floor(time / STEADY_MS) | 0;
+    let value = steadyValues.get(period);
+    if (value === undefined) {
+      if (steadyValues.size >= MAX_CACHED_PERIODS) {
+        steadyValues.clear();
+        atStarts.clear();
+      }
+      value = atStartOf(period) === atStartOf(period + 1) ? atStartOf(period) : null;
+      steadyValues.set(period, value);
     }
-    return steadyValue ?? read(withinDates(time));
+    return value ?? read(withinDates(time));
   };
 }
 
