@@ -6,6 +6,8 @@
   'use strict';
 
   const EXECUTOR = 'data:text/javascript;base64,' + btoa({{trampoline}});
+  // It goes to executors in a message, because each character of their address slows their start.
+  const libm = '{{libm}}';
   // Time for which an interpreter stays fast without an executor, in milliseconds.
   const KEEP_COMPILED_MS = 300_000;
   // Time for the browser to report a blocked script, in milliseconds.
@@ -52,7 +54,7 @@
       reportDeath(id, worker);
       holdCompiled(worker);
       const probing = isProbe ? { server: new URL('.', location.href).href, hasPolicy: await probePolicy() } : null;
-      worker.postMessage({ isProbe, guardsImports, ...probing }, [port]);
+      worker.postMessage({ isProbe, guardsImports, libm, ...probing }, [port]);
     } catch (error) {
       say({ type: 'died', id, reason: String(error).slice(0, 200) });
     }

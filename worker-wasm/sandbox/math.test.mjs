@@ -8,8 +8,8 @@ import { sourceOf } from './module-source.mjs';
 /** Returns the installed `Math`, and a copy of what it was before. */
 function install() {
   const module = fs.readFileSync(new URL('../libm/libm.wasm', import.meta.url), 'base64');
-  const source = sourceOf('environment/math').replace('{{libm}}', module);
-  const primordials = { Bytes: Uint8Array, base64ToText: atob, charCodeAt: (text, at) => text.charCodeAt(at) };
+  const source = sourceOf('environment/math');
+  const primordials = { libmBase64: module, Bytes: Uint8Array, base64ToText: atob, charCodeAt: (text, at) => text.charCodeAt(at) };
   return vm.runInNewContext(`'use strict';${source};
     const before = Object.getOwnPropertyDescriptors(Math);
     installMath('zone UTC\\nmath libm\\n');

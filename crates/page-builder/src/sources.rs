@@ -109,11 +109,11 @@ pub(crate) fn pages(
 
 fn sandbox(directory: &Path, assets: &mut Assets, math: &[u8]) -> Result<Page> {
     let trampoline = trampoline::script(&directory.join("trampoline"))?;
-    let trampoline = substitute(&trampoline, "{{libm}}", &BASE64.encode(math))?;
     // The trampoline is embedded as text, which compresses well. The broker passes it to `btoa`, so it must be ASCII.
     ensure!(trampoline.is_ascii(), "the trampoline is not all ASCII");
     let trampoline = serde_json::to_string(&trampoline)?;
     let broker = read_compact(&directory.join("broker.js"))?;
+    let broker = substitute(&broker, "{{libm}}", &BASE64.encode(math))?;
     let broker = substitute(&broker, "{{trampoline}}", &trampoline)?;
     ensure!(
         !["</script", "<!--"].iter().any(|it| broker.contains(it)),
@@ -185,17 +185,17 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let write = |name: &str, text: &str| fs::write(directory.path().join(name), text).unwrap();
         write("sandbox.html", "<script>{{broker}}</script>");
-        write("broker.js", "const T = {{trampoline}}, U = {{}};");
-        fs::create_dir_all(directory.path().join("trampoline/boundary")).unwrap();
         write(
-            "trampoline/boundary/start.js",
-            "// It starts.\n'{{libm}}'\n",
+            "broker.js",
+            "const T = {{trampoline}}, U = {{}}, M = '{{libm}}';",
         );
+        fs::create_dir_all(directory.path().join("trampoline/boundary")).unwrap();
+        write("trampoline/boundary/start.js", "// It starts.\n");
         write("trampoline/main.js", "\"it's\"\n");
         let page = sandbox(directory.path(), &mut Assets::default(), b"\0asm").unwrap();
         assert_eq!(
             page.html,
-            "<script>const T = \"(() => {\\n'use strict';\\n'AGFzbQ=='\\nstartExecutor((function () {\\n\\\"it's\\\"\\n}));\\n})();\\n//# sourceURL=sandbox\", U = {{}};</script>"
+            "<script>const T = \"(() => {\\n'use strict';\\nstartExecutor(() => {\\n\\\"it's\\\"\\n});\\n})();\\n//# sourceURL=sandbox\", U = {{}}, M = 'AGFzbQ==';</script>"
         );
     }
 
@@ -204,9 +204,9 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let write = |name: &str, text: &str| fs::write(directory.path().join(name), text).unwrap();
         write("sandbox.html", "<script>{{broker}}</script>");
-        write("broker.js", "btoa({{trampoline}})");
+        write("broker.js", "btoa({{trampoline}}, '{{libm}}')");
         fs::create_dir_all(directory.path().join("trampoline/boundary")).unwrap();
-        write("trampoline/boundary/start.js", "'{{libm}}'");
+        write("trampoline/boundary/start.js", "");
         for (script, is_fine) in [
             ("1", true),
             ("'</script>'", false),

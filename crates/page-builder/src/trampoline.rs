@@ -69,10 +69,9 @@ fn join(modules: &BTreeMap<String, Module>) -> Result<String> {
         };
         part.push_str(&code.with_context(|| name.to_owned())?);
     }
-    // The parentheses make engines compile the function at once, instead of parsing it twice. Without a name, each frame
-    // of a stack trace would repeat the script's `data:` URL, which is its whole text.
+    // Without a name, each frame of a stack trace would repeat the script's `data:` URL, which is its whole text.
     Ok(format!(
-        "(() => {{\n'use strict';\n{boundary}startExecutor((function () {{\n{layers}}}));\n}})();\n//# sourceURL=sandbox"
+        "(() => {{\n'use strict';\n{boundary}startExecutor(() => {{\n{layers}}});\n}})();\n//# sourceURL=sandbox"
     ))
 }
 
@@ -170,7 +169,7 @@ mod tests {
         assert_eq!(
             joined(&[]).unwrap(),
             "(() => {\n'use strict';\nfunction startExecutor() {}\nlet port;const post = 1;\
-             startExecutor((function () {\nconst text = post;text;}));\n})();\n//# sourceURL=sandbox"
+             startExecutor(() => {\nconst text = post;text;});\n})();\n//# sourceURL=sandbox"
         );
     }
 

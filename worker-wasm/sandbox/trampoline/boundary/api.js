@@ -31,3 +31,4 @@ export { extendNavigator } from './navigator.js';
 export { ALLOWED, clearTimers } from './guards.js';
 export { isRunning, lastTimerDue, MIN_AWAITED_TIMER_MS, setRunning, wakeups } from './idle.js';
 export { listenForWork } from './inbox.js';
+export { libmBase64 } from './start.js';

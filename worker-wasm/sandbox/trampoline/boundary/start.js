@@ -8,6 +8,9 @@ import { openPort, postReport } from './port.js';
 import { eventData, eventPorts, G, removeListener, stopPropagation } from './primordials.js';
 import { needsImportGuard, probe, probeField } from './self-test.js';
 
+// The WebAssembly module with the portable `Math`, from the broker.
+export let libmBase64 = ''; // per executor
+
 // Says that it takes work: a field for each global that is left (-) and each answer to a probe (+).
 function open(port, answers, guardsImports, loadLayers) {
   const left = harden().map((name) => '\t-' + name).join('');
@@ -24,7 +27,8 @@ export function startExecutor(loadLayers) {
     stopPropagation(event);
     removeListener(G, 'message', init);
     const [port] = eventPorts(event);
-    const { isProbe, server, hasPolicy, guardsImports } = eventData(event);
+    const { isProbe, server, hasPolicy, guardsImports, libm } = eventData(event);
+    libmBase64 = libm;
     if (isProbe) probe(server, hasPolicy).then((answers) => open(port, answers, needsImportGuard(answers), loadLayers));
     else open(port, {}, guardsImports, loadLayers);
   });

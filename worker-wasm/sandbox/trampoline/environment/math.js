@@ -2,11 +2,9 @@
 // One `Math` for jobs whose results are compared. The standard lets engines round its transcendental functions as they
 // like, but it fixes the arithmetic of WebAssembly, so these come from `worker-wasm/libm/`.
 
-import { base64ToText, Bytes, charCodeAt } from '../boundary/api.js';
+import { base64ToText, Bytes, charCodeAt, libmBase64 } from '../boundary/api.js';
 
 const MATH_LINE = /^math libm$/m;
-// The module in base64, which the page builder fills in.
-const LIBM = '{{libm}}';
 
 /**
  * Replaces the functions if a file list asks for it (`shared/src/spec/program.rs`). Must be called before any job code runs,
@@ -18,7 +16,7 @@ export function installMath(fileList) {
   const { Instance, Module } = WebAssembly;
   const { abs, max, sqrt } = Math;
   /** @type {any} */
-  const libm = new Instance(new Module(Bytes.from(base64ToText(LIBM), (it) => charCodeAt(it, 0)))).exports;
+  const libm = new Instance(new Module(Bytes.from(base64ToText(libmBase64), (it) => charCodeAt(it, 0)))).exports;
 
   // The exports are installed as they are, since a wrapper would cost half as much as the function. WebAssembly converts
   // the arguments as `Math` does.
