@@ -6,14 +6,19 @@ until the tunnel is connected, rules in a configuration file override `--url`, a
 ends TLS, appends the visitor to `X-Forwarded-For`, and passes the visitor's other headers on.
 
 STAND_IN_PEM names a file with the key and certificate. STAND_IN_EDGE is the address that the edge listens on, and
-STAND_IN_NAME its host name; the port is new at each start. The tunnel is disconnected while the file
-STAND_IN_OFFLINE exists.
+STAND_IN_NAME its host name; the port is new at each start. That name exists only some seconds after the tunnel has
+connected, and a visit before then makes it unreachable for good, as a resolver's memory of the miss would.
+
+Three variables name files that describe the network while they exist. With STAND_IN_OFFLINE, no tunnel is connected.
+With STAND_IN_NO_UDP, only those with `--protocol http2` are, because `auto` takes minutes to give up on QUIC. With
+STAND_IN_REFUSAL, a new tunnel ends with that file's text as its error.
 """
 
 import argparse
 import asyncio
 import contextlib
 import json
+import math
 import os
 import ssl
 import sys
@@ -22,12 +27,17 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 CONNECT_SECONDS = 0.5
+DNS_SECONDS = 4
 STARTED = time.monotonic()
 
 
-def is_ready() -> bool:
-    offline = os.environ.get("STAND_IN_OFFLINE")
-    return time.monotonic() - STARTED > CONNECT_SECONDS and not (offline and Path(offline).exists())
+def exists(variable: str) -> bool:
+    return variable in os.environ and Path(os.environ[variable]).exists()
+
+
+def is_ready(protocol: str) -> bool:
+    is_blocked = exists("STAND_IN_OFFLINE") or (exists("STAND_IN_NO_UDP") and protocol != "http2")
+    return time.monotonic() - STARTED > CONNECT_SECONDS and not is_blocked
 
 
 def respond(writer: asyncio.StreamWriter, status: int, body: object) -> None:
@@ -59,13 +69,21 @@ async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> No
 
 
 async def serve(arguments: argparse.Namespace) -> None:
+    if exists("STAND_IN_REFUSAL"):
+        sys.exit(f"{time.strftime('%FT%TZ')} ERR {Path(os.environ['STAND_IN_REFUSAL']).read_text()}")
     origin, metrics = urlsplit(arguments.url), urlsplit(f"//{arguments.metrics}")
     has_rules = arguments.config.exists() and "ingress" in arguments.config.read_text()
+    name_exists_at, is_miss_remembered = math.inf, False
 
     async def visit(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        nonlocal is_miss_remembered
+        is_miss_remembered |= time.monotonic() < name_exists_at
+        if is_miss_remembered:
+            writer.close()
+            return
         with contextlib.suppress(OSError, EOFError):
             head = (await reader.readuntil(b"\r\n\r\n")).decode("latin-1")
-            if has_rules or not is_ready():
+            if has_rules or not is_ready(arguments.protocol):
                 respond(writer, 404 if has_rules else 530, None)
                 return
             from_origin, to_origin = await asyncio.open_connection(origin.hostname, origin.port)
@@ -73,11 +91,14 @@ async def serve(arguments: argparse.Namespace) -> None:
             await asyncio.gather(copy(reader, to_origin), copy(from_origin, writer))
 
     async def report(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        nonlocal name_exists_at
         path = (await reader.readuntil(b"\r\n\r\n")).split()[1]
         if path == b"/quicktunnel":
             respond(writer, 200, {"hostname": hostname})
         elif path == b"/ready":
-            status = 200 if is_ready() else 503
+            status = 200 if is_ready(arguments.protocol) else 503
+            if status == 200:
+                name_exists_at = min(name_exists_at, time.monotonic() + DNS_SECONDS)
             respond(writer, status, {"status": status, "readyConnections": int(status == 200)})
         else:
             respond(writer, 404, None)

@@ -29,8 +29,8 @@ use links::{INVITE_TTL_SEC, Links};
 
 const SERVER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const TUNNEL_NOTE: &str = "Note: anyone on the internet can now reach this server. Joining needs the invite, and all \
-    else the key. Cloudflare can read the traffic. The address changes with each start of the tunnel; docs/LOCAL.md \
-    shows how to get a lasting one.";
+    else the key. Cloudflare can read the traffic. The address changes with each start of the tunnel; for a \
+    lasting one, run a named tunnel or a proxy, and pass --public-url.";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct UpArgs {
@@ -158,7 +158,7 @@ pub(super) fn run(args: &UpArgs) -> Result<(), Failure> {
 
 /// Returns `None` after an interrupt.
 fn open_tunnel(cloudflared: &Cloudflared, server: &mut Server) -> Result<Option<Tunnel>, Failure> {
-    output::note("opening a tunnel, which takes about ten seconds");
+    output::note("opening a tunnel, which takes about fifteen seconds");
     let tunnel = cloudflared.open(&server.host)?;
     if let Some(tunnel) = &tunnel {
         server.set_public_url(tunnel.url.clone());
@@ -179,7 +179,9 @@ fn supervise(
         for url in has_moved.try_iter() {
             server.set_public_url(url.clone());
             output::err(&format!(
-                "The tunnel has a new address, {url}. Devices that used the old one must open the invite again."
+                "The tunnel has a new address, {url}. Devices that used the old one must open the invite again, and \
+                 holders of keys must sign in there or run `cluster login --host {url}{}`.",
+                server.host.base_path()
             ));
             if !args.managed
                 && let Ok(links) = Links::new(server, client, Some(&url), true)

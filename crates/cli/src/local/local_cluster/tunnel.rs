@@ -1,29 +1,33 @@
 //! A quick tunnel of the user's `cloudflared`: a public HTTPS address that needs no account, and lasts as long as the
-//! process. The process reports its address and its state on a metrics port.
+//! process. `connector` runs one such process, and `reasons` words its failures.
 
-use std::fs::{self, File};
-use std::io;
-use std::net::{Ipv4Addr, TcpListener};
+mod connector;
+mod reasons;
+
+use std::fs;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use sdk::{Host, Http, HttpOptions, PublicUrl};
-use serde::Deserialize;
-use tempfile::TempDir;
+use sdk::{Host, PublicUrl};
 
 use super::data_dir::{DataDir, failure_with_log};
 use crate::local::backoff::Backoff;
 use crate::local::engine;
-use crate::local::process::Process;
 use crate::terminal::failure::Failure;
 use crate::terminal::{interrupt, output};
+use connector::{Connector, Protocol};
+use reasons::Reasons;
 
 const PROGRAM: &str = "cloudflared";
 const DOWNLOADS: &str = "https://github.com/cloudflare/cloudflared/releases";
 const START_POLL_INTERVAL: Duration = Duration::from_millis(200);
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
-const METRICS_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long `cloudflared` may be without a connection before a second one is started. On a network that drops UDP, it
+/// changes from QUIC to HTTP/2 only after minutes, and never once QUIC has worked.
+const FALLBACK_AFTER: Duration = Duration::from_secs(10);
+/// A tunnel's DNS record appears up to about 4 s after its connection. Resolvers remember an earlier miss for half an
+/// hour, so nobody may learn the name before then, and we must not look it up either.
+const DNS_DELAY: Duration = Duration::from_secs(5);
 /// A tunnel that has lost its connection gets this many times the timeout of a start to reconnect, because only that
 /// keeps its address.
 const RECONNECT_FACTOR: u32 = 5;
@@ -40,13 +44,6 @@ pub(crate) struct Cloudflared {
 pub(crate) struct Tunnel {
     pub(crate) url: PublicUrl,
     connector: Connector,
-}
-
-/// A running `cloudflared`.
-struct Connector {
-    process: Process,
-    metrics: Http,
-    _scratch: TempDir,
 }
 
 impl Cloudflared {
@@ -72,31 +69,10 @@ impl Cloudflared {
         })
     }
 
-    /// Opens a tunnel to `server`, and waits until it is ready. Returns `None` after an interrupt.
+    /// Opens a tunnel to `server`, and waits until its address can be shared. Returns `None` after an interrupt.
     pub(crate) fn open(&self, server: &Host) -> Result<Option<Tunnel>, Failure> {
-        let mut connector = self.start(server).map_err(|error| {
-            Failure::message(format!("Cannot start {}: {error}", self.program.display()))
-        })?;
-        let started = Instant::now();
-        while !interrupt::is_requested() {
-            if let Some(url) = connector.url().filter(|_| connector.is_ready()) {
-                return Ok(Some(Tunnel { url, connector }));
-            }
-            if let Some(status) = connector.process.exit_status() {
-                let what = format!("{PROGRAM} ended before the tunnel was ready ({status})");
-                return Err(failure_with_log(&what, &self.log));
-            }
-            if started.elapsed() > self.timeout {
-                let what = format!(
-                    "The tunnel was not ready after {} s. Check that this network allows outgoing connections to port \
-                     7844, or raise --tunnel-timeout",
-                    self.timeout.as_secs()
-                );
-                return Err(failure_with_log(&what, &self.log));
-            }
-            interrupt::sleep(START_POLL_INTERVAL);
-        }
-        Ok(None)
+        self.connect(server, &mut Reasons::new(&self.log))
+            .map_err(|what| failure_with_log(&what, &self.log))
     }
 
     /// Replaces the tunnel whenever it has died, until an interrupt. `moved` gets each new address.
@@ -109,21 +85,12 @@ impl Cloudflared {
             };
             output::err(&format!("{cause}. Opening a new one."));
             backoff.record_uptime(opened.elapsed());
-            // The old one stays until its successor is ready: if only the network was down, it reconnects.
-            loop {
-                interrupt::sleep(backoff.next_delay());
-                if interrupt::is_requested() {
-                    return;
-                }
-                let successor = self.open(server);
-                if tunnel.connector.is_ready() {
-                    output::err("The tunnel has reconnected, and keeps its address.");
-                    break;
-                }
-                if let Ok(Some(successor)) = successor {
+            match self.successor(&mut tunnel.connector, server, &mut backoff) {
+                _ if interrupt::is_requested() => return,
+                None => output::err("The tunnel has reconnected, and keeps its address."),
+                Some(successor) => {
                     tunnel = successor;
                     moved(tunnel.url.clone());
-                    break;
                 }
             }
         }
@@ -137,74 +104,105 @@ impl Cloudflared {
             if interrupt::is_requested() {
                 return None;
             }
-            if let Some(status) = connector.process.exit_status() {
+            if let Some(status) = connector.exit_status() {
                 return Some(format!("The tunnel has ended ({status}); see {log}"));
             }
             if connector.is_ready() {
                 ready_at = Instant::now();
-            } else if ready_at.elapsed() > self.timeout * RECONNECT_FACTOR {
+            } else if ready_at.elapsed() > self.fallback_after() {
                 return Some(format!("The tunnel has lost its connection; see {log}"));
             }
         }
     }
 
-    fn start(&self, server: &Host) -> io::Result<Connector> {
-        // The user's own configuration is for their other tunnels. Its rules would override `--url`, and could publish
-        // another service.
-        let scratch = TempDir::with_prefix("cluster-tunnel-")?;
-        let config = scratch.path().join("config.yml");
-        fs::write(&config, "no-autoupdate: true\n")?;
-        let mut command = Command::new(&self.program);
-        for (name, _) in std::env::vars_os() {
-            if name.to_string_lossy().starts_with("TUNNEL_") {
-                command.env_remove(name);
+    /// Opens the tunnel that replaces `old`. Returns `None` if `old` reconnects first, and after an interrupt.
+    fn successor(
+        &self,
+        old: &mut Connector,
+        server: &Host,
+        backoff: &mut Backoff,
+    ) -> Option<Tunnel> {
+        let deadline = Instant::now() + self.timeout * RECONNECT_FACTOR;
+        let is_over = |old: &Connector| interrupt::is_requested() || old.is_ready();
+        let mut reasons = Reasons::new(&self.log);
+        let successor = loop {
+            interrupt::sleep(backoff.next_delay());
+            if is_over(old) {
+                return None;
             }
-        }
-        let metrics = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
-        let log = File::options().create(true).append(true).open(&self.log)?;
-        command
-            .args(["tunnel", "--config"])
-            .arg(config)
-            // Some releases otherwise try only QUIC, which school and guest networks often block.
-            .args(["--no-autoupdate", "--protocol", "auto"])
-            .args(["--metrics", &metrics.to_string(), "--url", &server.origin()])
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log);
-        let options = HttpOptions {
-            limit: METRICS_TIMEOUT,
-            ..HttpOptions::default()
+            match self.connect(server, &mut reasons) {
+                Ok(opened) => break opened?,
+                Err(_) if is_over(old) => return None,
+                Err(what) => reasons.report(&format!(
+                    "Cannot open a new tunnel yet, and will keep trying. {what}"
+                )),
+            }
         };
-        let metrics = metrics.to_string().parse().map_err(io::Error::other)?;
-        Ok(Connector {
-            process: Process::start(command, scratch.path())?,
-            metrics: Http::new(metrics, &options),
-            _scratch: scratch,
-        })
-    }
-}
-
-impl Connector {
-    /// Whether it is connected to Cloudflare. It has its address earlier.
-    fn is_ready(&self) -> bool {
-        let response = self.metrics.get("/ready", &[]);
-        response.is_ok_and(|it| it.status.is_success())
-    }
-
-    fn url(&self) -> Option<PublicUrl> {
-        #[derive(Deserialize)]
-        struct QuickTunnel {
-            hostname: String,
+        // After a mere outage the old one reconnects within its own backoff. It cannot if the network now drops UDP.
+        let is_cut_off =
+            old.protocol == Protocol::Auto && successor.connector.protocol == Protocol::Http2;
+        while !is_over(old) {
+            if is_cut_off || old.exit_status().is_some() || Instant::now() > deadline {
+                return Some(successor);
+            }
+            interrupt::sleep(WATCH_INTERVAL);
         }
-        let QuickTunnel { hostname } = self.metrics.get("/quicktunnel", &[]).ok()?.json()?;
-        let hostname = hostname.trim_start_matches("https://");
-        format!("https://{hostname}").parse().ok()
+        None
     }
-}
 
-impl Drop for Connector {
-    fn drop(&mut self) {
-        // After a gentler signal it would wait 30 s for the devices' connections.
-        self.process.kill();
+    /// As [`Self::open`], but the error is one sentence. The first process keeps trying beside the one for HTTP/2,
+    /// because some networks pass only QUIC.
+    fn connect(&self, server: &Host, reasons: &mut Reasons) -> Result<Option<Tunnel>, String> {
+        let start = |protocol| {
+            Connector::start(&self.program, protocol, server, &self.log)
+                .map_err(|error| format!("Cannot start {}: {error}", self.program.display()))
+        };
+        reasons.skip_log();
+        let mut connectors = vec![start(Protocol::Auto)?];
+        let started = Instant::now();
+        let (mut has_address, mut has_fallback) = (false, false);
+        while !interrupt::is_requested() {
+            let ready = connectors.iter().enumerate().find_map(|(at, connector)| {
+                let url = connector.url()?;
+                has_address = true;
+                connector.is_ready().then_some((at, url))
+            });
+            if let Some((at, url)) = ready {
+                let connector = connectors.swap_remove(at);
+                drop(connectors);
+                interrupt::sleep(DNS_DELAY);
+                return Ok(Some(Tunnel { url, connector }).filter(|_| !interrupt::is_requested()));
+            }
+            let statuses = connectors.iter_mut().map(Connector::exit_status);
+            let ended = statuses
+                .collect::<Option<Vec<_>>>()
+                .and_then(|mut all| all.pop());
+            let is_late = ended.is_some() || started.elapsed() > self.fallback_after();
+            if has_address && is_late && !has_fallback {
+                reasons.report("Note: the tunnel has not connected over UDP, so TCP is tried too");
+                connectors.push(start(Protocol::Http2)?);
+                has_fallback = true;
+            } else if let Some(status) = ended {
+                return Err(format!(
+                    "{PROGRAM} ended before the tunnel was ready ({status})"
+                ));
+            } else if started.elapsed() > self.timeout {
+                let needed = match has_address {
+                    true => "that this network allows outgoing connections to port 7844",
+                    false => "that this computer is online and can reach api.trycloudflare.com",
+                };
+                return Err(format!(
+                    "The tunnel was not ready after {} s. Check {needed}, or raise --tunnel-timeout",
+                    self.timeout.as_secs()
+                ));
+            }
+            interrupt::sleep(START_POLL_INTERVAL);
+        }
+        Ok(None)
+    }
+
+    /// Leaves HTTP/2 at least half of a short timeout.
+    fn fallback_after(&self) -> Duration {
+        FALLBACK_AFTER.min(self.timeout / 2)
     }
 }
