@@ -1,10 +1,11 @@
-"""The inhibitor locks of systemd-logind, on a private D-Bus.
+"""The inhibitor locks of systemd-logind, on a private D-Bus. It refuses the kinds of lock that its arguments name.
 
 It prints the address of the bus, and then the blocking locks after each change. A lock lasts until its holder closes
 the file descriptor that it got.
 """
 
 import os
+import sys
 
 import dbus
 import dbus.service
@@ -29,6 +30,8 @@ def release(descriptor: int, _condition: int) -> bool:
 class Manager(dbus.service.Object):
     @dbus.service.method(f"{NAME}.Manager", in_signature="ssss", out_signature="h")
     def Inhibit(self, what: str, who: str, _why: str, mode: str) -> dbus.types.UnixFd:
+        if set(what.split(":")) & set(sys.argv[1:]):
+            raise dbus.DBusException("Permission denied", name="org.freedesktop.DBus.Error.AccessDenied")
         ours, theirs = os.pipe()
         # Chromium takes locks that only delay.
         if mode == "block":

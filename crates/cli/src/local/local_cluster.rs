@@ -4,6 +4,7 @@ mod awake;
 mod data_dir;
 mod seen_jobs;
 mod server;
+mod sleep_lock;
 mod tunnel;
 
 pub(crate) use awake::keep_awake;

@@ -48,7 +48,7 @@ const ROWS: &[Row] = {
         (&["server::https::acme", "server::clocks", "server::released", "server::stalls"], Extended, &[Faketime]),
         (&["e2e::clients::oldest_python"], Extended, &[OldestPython]),
         (&["*::windows_python"], Extended, &[Wheels, WindowsPython]),
-        (&["e2e::up::awake"], Extended, &[DBus]),
+        (&["e2e::up::awake"], Extended, &[DBus, Systemd]),
         (&["e2e::compatibility"], Extended, &[OldClients]),
         (&["installer::service::tests::systemd"], Extended, &[Systemd]),
 

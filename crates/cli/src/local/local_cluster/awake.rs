@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use keepawake::KeepAwake;
 use sdk::views::JobView;
 use sdk::{CallError, Client};
 use shared::api::{JobCondition, WaitReason};
 
+use super::sleep_lock::SleepLock;
 use crate::terminal::{interrupt, output};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -34,7 +34,7 @@ pub(crate) fn keep_awake(client: &Client) {
         if activity == Activity::Running {
             ran_at = Instant::now();
             if inhibitor.is_none() {
-                match inhibit() {
+                match SleepLock::take() {
                     Ok(new) => inhibitor = Some(new),
                     Err(error) => return report(&error),
                 }
@@ -65,27 +65,10 @@ fn activity(client: &Client) -> Result<Activity, CallError> {
     })
 }
 
-fn inhibit() -> keepawake::Result<KeepAwake> {
-    let create = |blocks_sleep| {
-        keepawake::Builder::default()
-            .app_name("Cluster")
-            .reason("A job is running")
-            .idle(true)
-            .sleep(blocks_sleep)
-            .create()
-    };
-    // Linux desktops have idle timers of their own, which only a lock on sleep stops. A remote session may not take that
-    // lock. On macOS and Windows it would also overrule the lid or the power button.
-    match cfg!(target_os = "linux") {
-        true => create(true).or_else(|_| create(false)),
-        false => create(false),
-    }
-}
-
-fn report(error: &keepawake::Error) {
+fn report(error: &str) {
     output::err(&format!(
         "Note: cannot keep this computer awake ({}). Turn off sleep in its power settings for long jobs. \
          --allow-sleep omits this note.",
-        output::one_line(&error.to_string())
+        output::one_line(error)
     ));
 }
