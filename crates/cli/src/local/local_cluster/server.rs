@@ -19,6 +19,9 @@ use crate::terminal::failure::Failure;
 const PROGRAM: &str = "cluster-server";
 const RECLAIM: &str = "RECLAIM_SEC";
 const MAX_SLOTS: &str = "WORKER_MAX_CONCURRENT_JOBS";
+const RATE_LIMIT: &str = "API_RATE_LIMIT_MAX";
+/// Requests a minute. Through a tunnel, a whole class has its school's one address, and each dashboard makes about 100.
+const CLASS_RATE_LIMIT: u32 = 12_000;
 
 /// Prefixes of variables that the server would read, but that were set for another server or another program. A
 /// `DATABASE_URL` in the user's shell, for example, must not receive our tables.
@@ -204,10 +207,16 @@ fn configure(
         command.env(RECLAIM, "3");
     }
     let own_settings = fs::read_to_string(data.path().join(".env")).unwrap_or_default();
-    let sets_slots = |line: &str| !line.trim_start().starts_with('#') && line.contains(MAX_SLOTS);
-    if env::var_os(MAX_SLOTS).is_none() && !own_settings.lines().any(sets_slots) {
+    let defaults = [
         // A server's default would leave most of a workstation idle.
-        command.env(MAX_SLOTS, shared::limits::MAX_SLOTS.to_string());
+        (MAX_SLOTS, shared::limits::MAX_SLOTS.to_string()),
+        (RATE_LIMIT, CLASS_RATE_LIMIT.to_string()),
+    ];
+    for (name, value) in defaults {
+        let sets_it = |line: &str| !line.trim_start().starts_with('#') && line.contains(name);
+        if env::var_os(name).is_none() && !own_settings.lines().any(sets_it) {
+            command.env(name, value);
+        }
     }
     if let Some(url) = options.public_url {
         command.env("PUBLIC_URL", url.to_string());
