@@ -162,6 +162,22 @@ impl AppParts {
         fixed.unwrap_or_else(|| self.url_for(headers, caller))
     }
 
+    /// Returns the base URLs for other devices on this machine's networks, the likeliest first. There are none if
+    /// [`Self::invite_base`] works for them.
+    pub(crate) fn network_urls(
+        &self,
+        headers: &HeaderMap,
+        caller: Caller,
+    ) -> impl Iterator<Item = String> {
+        let addresses = match self.public_url().or(self.domain_url()) {
+            Some(_) => Vec::new(),
+            None => {
+                reach::beyond_this_computer(self.listener, &Authority::of(headers, caller), caller)
+            }
+        };
+        addresses.into_iter().map(|address| self.url_at(address))
+    }
+
     /// Returns the base URL at the public address, if there is one.
     pub(crate) fn public_url(&self) -> Option<String> {
         Some(self.public_address.origin()? + &self.base_path)

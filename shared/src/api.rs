@@ -17,6 +17,7 @@ mod groups;
 mod hints;
 mod invite;
 mod job;
+mod key_names;
 mod keys;
 mod live;
 mod logs;
@@ -64,6 +65,7 @@ pub use job::{
     AddCreated, ControlState, Controlled, JobCreated, JobList, JobState, JobStatus, RunJsTask,
     ShardConfig, ShardCounts, Stopped, TaskView,
 };
+pub use key_names::{InvalidKeyName, parse_key_name};
 pub use keys::{KeyCreated, KeyList, KeyRequest, KeyRole, KeyRow, KeySlots, KeyStorage};
 pub use live::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};
 pub use logs::{LogLine, NOTE_PREFIX, is_same_note_kind};

@@ -37,6 +37,7 @@ pub(crate) async fn show(
         is_peer_trusted: caller.is_proxied,
         url: app.invite_base(&headers, caller),
         is_public_url: app.public_url().is_some(),
+        network_url: app.network_urls(&headers, caller).next(),
         forwarded: forwarding_headers(&headers),
     })
 }

@@ -12,7 +12,7 @@ use serde_json::Value;
 use shared::api::{
     InviteCreated, InviteList, InviteRevoked, InviteRow, InviteState, IsoTime, NetworkLinks,
 };
-use shared::group::{GroupName, InvalidGroupName};
+use shared::group::{GroupName, InvalidGroupName, LOCAL_GROUP};
 use shared::job::resembles_group;
 use shared::time::UnixMillis;
 use store::ListedInvite;
@@ -24,7 +24,7 @@ use crate::app::App;
 use crate::auth::admin_actions::Dismissed;
 use crate::auth::invites::{InviteTerms, Issued, series_of};
 use crate::http::problem::ApiError;
-use crate::net::proxy::{Authority, Caller};
+use crate::net::proxy::Caller;
 use crate::net::reach;
 
 /// Minimum and maximum lifetime of an invite, in seconds.
@@ -77,16 +77,18 @@ pub(crate) async fn create(
         ),
         None => (StatusCode::CREATED, ttl_sec, params.max_uses),
     };
-    let known_as = Authority::of(&headers, caller);
-    let has_one_address = app.public_url().or(app.domain_url()).is_some();
-    let elsewhere = reach::beyond_this_computer(app.listener, &known_as, caller).into_iter();
-    let mut elsewhere = elsewhere
-        .filter(|_| !has_one_address)
+    // Nobody can join the group `local` through the public address, so its links are for this machine.
+    let is_local = (params.group.as_ref()).is_some_and(|it| it.as_str() == LOCAL_GROUP);
+    let base = match is_local && app.public_url().is_some() {
+        true => format!("http://{}{}", reach::local(app.listener), app.base_path),
+        false => app.invite_base(&headers, caller),
+    };
+    let mut elsewhere = app
+        .network_urls(&headers, caller)
         .take(MAX_NETWORKS)
-        .map(|address| network_links(&app.url_at(address), &issued));
+        .map(|base| network_links(&base, &issued));
     let network = elsewhere.next();
     let other_networks: Vec<NetworkLinks> = elsewhere.collect();
-    let base = app.invite_base(&headers, caller);
     let mut created = response_body(&base, issued, ttl_sec);
     (created.network, created.other_networks) = (network, other_networks);
     created.max_uses = max_uses;
@@ -143,6 +145,7 @@ pub(crate) async fn list(State(app): State<App>, _: Admin) -> Result<Json<Invite
         invites: invites.collect(),
         default_ttl_sec: app.invite_ttl_sec,
         public_url: app.public_url(),
+        keeps_earlier: app.invites.keeps_earlier(),
     }))
 }
 
@@ -159,6 +162,7 @@ fn row(invite: ListedInvite, is_latest: bool, state: InviteState) -> InviteRow {
         uses: invite.uses,
         revoked: invite.is_revoked,
         latest: is_latest,
+        long_lived: record.is_long_lived,
         state,
         short_code: invite.code,
         phrase_slug: invite.phrase,

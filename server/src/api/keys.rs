@@ -8,7 +8,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use scheduler::Owner;
 use serde_json::Value;
-use shared::api::{IsoTime, KeyCreated, KeyList, KeyRole, KeyRow, KeySlots};
+use shared::api::{IsoTime, KeyCreated, KeyList, KeyRole, KeyRow, KeySlots, parse_key_name};
 use shared::mnemonic::{self, ClientKey};
 use store::{StoreError, StoredKey, key_name, random};
 
@@ -18,10 +18,6 @@ use crate::api::extract::Admin;
 use crate::app::App;
 use crate::cluster::rpc::RpcRequest;
 use crate::http::problem::ApiError;
-
-/// Limited because each request's key is compared with all keys.
-const MAX_KEYS: usize = 1000;
-const MAX_NAME_CHARS: usize = 64;
 
 /// `GET /api/keys`
 pub(crate) async fn list(State(app): State<App>, _: Admin) -> Result<Json<KeyList>, ApiError> {
@@ -62,7 +58,7 @@ pub(crate) async fn create(
     JsonBody(body): JsonBody,
 ) -> Result<(StatusCode, Json<KeyCreated>), ApiError> {
     let (name, role) = parse_request(&body)?;
-    let key = mnemonic::to_base64url(&random::bytes::<32>());
+    let key = new_key();
     let stored = StoredKey {
         owner: store::new_owner(&name),
         name,
@@ -76,7 +72,7 @@ pub(crate) async fn create(
     };
     run_to_completion(async move {
         let _alone = app.client_keys.changes.lock().await;
-        if app.store.keys().await?.len() >= MAX_KEYS {
+        if app.store.keys().await?.len() >= KeyList::MAX_KEYS {
             return Err(ApiError::Conflict(
                 "The limit of 1,000 keys is reached; remove an unused key first.",
             ));
@@ -99,6 +95,7 @@ pub(crate) async fn remove(
     name: Result<Path<String>, PathRejection>,
 ) -> Result<StatusCode, ApiError> {
     let Path(name) = name.map_err(|_| ApiError::UnknownKey)?;
+    let name = parse_key_name(&name).map_err(|_| ApiError::UnknownKey)?;
     run_to_completion(async move {
         let _alone = app.client_keys.changes.lock().await;
         let was_there = app.store.remove_key(name).await?;
@@ -132,26 +129,24 @@ fn row(key: &StoredKey) -> KeyRow {
 /// Parses the requested name and role.
 pub(super) fn parse_request(body: &Value) -> Result<(String, KeyRole), ApiError> {
     let bad_request = |text: &str| ApiError::BadRequest(text.into());
-    let name = body["name"].as_str().map(str::trim);
-    let name = name.filter(|name| is_name(name)).ok_or_else(|| {
-        bad_request(
-            "name must have 1 to 64 letters, digits and . _ @ -, and begin with a letter or digit.",
-        )
-    })?;
+    let name = parse_key_name(body["name"].as_str().unwrap_or_default());
+    let name = name.map_err(|error| bad_request(&format!("name {error}.")))?;
     let role = match body["role"].is_null() {
         true => Some(KeyRole::Submit),
         false => body["role"].as_str().and_then(|role| role.parse().ok()),
     };
     let role = role.ok_or_else(|| bad_request("role must be 'read', 'submit' or 'admin'."))?;
-    Ok((name.to_owned(), role))
+    Ok((name, role))
 }
 
-/// Validates a key name, which must be safe in a URL path and easy to type.
-fn is_name(text: &str) -> bool {
-    let is_of_names = |it: char| it.is_ascii_alphanumeric() || "._@-".contains(it);
-    text.len() <= MAX_NAME_CHARS
-        && text.starts_with(|it: char| it.is_ascii_alphanumeric())
-        && text.chars().all(is_of_names)
+/// Generates a key that begins with a letter, because spreadsheets and commands take a leading `-` for a formula or a flag.
+fn new_key() -> String {
+    loop {
+        let key = mnemonic::to_base64url(&random::bytes::<32>());
+        if key.starts_with(|it: char| it.is_ascii_alphabetic()) {
+            return key;
+        }
+    }
 }
 
 #[cfg(test)]
@@ -159,6 +154,11 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn no_key_looks_like_a_formula_or_a_flag() {
+        assert!((0..1000).all(|_| !new_key().starts_with('-')));
+    }
 
     #[test]
     fn key_needs_valid_name_and_defaults_to_submit() {

@@ -8,6 +8,7 @@ pub(crate) mod settings;
 mod token;
 mod urls;
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -164,8 +165,8 @@ impl Invites {
         self.make(now, terms).await.map(Some)
     }
 
-    /// Returns a usable invite of the same group with its record, preferring the same series. Issues one if there is
-    /// none, and then returns no record.
+    /// Returns the usable invite of the same group that lasts longest, with its record. Issues one if there is none, and
+    /// then returns no record.
     pub(crate) async fn reuse_or_issue(
         &self,
         now: UnixMillis,
@@ -179,8 +180,7 @@ impl Invites {
                 && !is_withheld
                 && self.state(it, now) == InviteState::Open
         });
-        let Some(it) = usable.min_by_key(|it| it.record.is_long_lived != terms.is_long_lived)
-        else {
+        let Some(it) = usable.min_by_key(|it| Reverse(it.record.expires_at_sec)) else {
             return Ok((self.make(now, terms).await?, None));
         };
         let issued = Issued {
@@ -237,6 +237,11 @@ impl Invites {
             phrase: recorded.phrase,
             expires_at,
         })
+    }
+
+    /// Whether an invite stays valid when a newer one is issued.
+    pub(crate) const fn keeps_earlier(&self) -> bool {
+        !self.rules.require_latest
     }
 
     /// Whether any invite is known, even one that has expired.

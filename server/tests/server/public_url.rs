@@ -16,15 +16,18 @@ async fn invites_use_the_public_url_and_its_visitors_cannot_join_the_local_group
         .post(PATH, &json!({"group": "local"}))
         .await
         .json();
-    let link = invite["shortInviteUrl"].as_str().unwrap();
+    let public = server.client.post(PATH, &json!({})).await.json();
+    let link = public["shortInviteUrl"].as_str().unwrap();
     assert!(link.starts_with("https://grid.example/a/j/"), "{link}");
-    assert_eq!(invite["network"], Value::Null);
+    assert_eq!(public["network"], Value::Null);
 
     // This proxy has replaced the Host header with the server's own address.
     let proxied = [
         ("x-forwarded-for", "127.0.0.1"),
         ("origin", "https://grid.example"),
     ];
+    let link = invite["shortInviteUrl"].as_str().unwrap();
+    assert!(link.starts_with(&format!("{}/j/", server.url)), "{link}");
     let token = invite["inviteToken"].as_str().unwrap();
     let mut visitor = Worker::connect_with(&server.url, &proxied).await;
     let hello = Offer::invited(token).hello();
@@ -39,18 +42,13 @@ async fn invites_use_the_public_url_and_its_visitors_cannot_join_the_local_group
 }
 
 #[tokio::test]
-async fn reuse_returns_only_a_valid_invite_of_the_same_group() {
+async fn reuse_returns_the_valid_invite_of_the_same_group_that_lasts_longest() {
     let server = TestServer::start().await;
     let client = &server.client;
     let reuse = json!({"reuse": true});
-    let poster = client.post(PATH, &json!({"validDays": 30})).await.json();
-    let shown = client.post(PATH, &reuse).await.json();
-    assert_eq!(shown["inviteToken"], poster["inviteToken"]);
-
-    let sent = client
-        .post(PATH, &json!({"ttlSec": 600, "maxUses": 1}))
-        .await
-        .json();
+    let sent = json!({"validDays": 30, "maxUses": 1});
+    let sent = client.post(PATH, &sent).await.json();
+    let shorter = client.post(PATH, &json!({"ttlSec": 600})).await.json();
     let withheld = json!({"group": "lab", "shortLinks": false});
     client.post(PATH, &withheld).await;
     let server = TestServer::on(server.stop().await, &[]).await;
@@ -72,7 +70,7 @@ async fn reuse_returns_only_a_valid_invite_of_the_same_group() {
     Worker::join(&server.url, sent["inviteToken"].as_str().unwrap()).await;
     let shown = client.post(PATH, &reuse).await.json();
     assert_eq!(
-        shown["inviteToken"], poster["inviteToken"],
+        shown["inviteToken"], shorter["inviteToken"],
         "the other is used up"
     );
 }

@@ -9,7 +9,7 @@ use super::results::{COMPILE_ERROR_PREFIX, compile_error_position};
 use crate::limits::MAX_OUTPUT_CHARS;
 use crate::wire::{ErrorText, ResultDetails, ResultStatus, ShardResult};
 
-/// One script run (`docs/API.md`).
+/// One script run.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]

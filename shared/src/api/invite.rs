@@ -26,7 +26,7 @@ pub struct InviteRequest {
     /// Create no invite if a usable one of the same group already exists.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub only_if_none: Option<bool>,
-    /// Return a usable invite of the same group, with status 200 and its remaining lifetime, if there is one.
+    /// Return the usable invite of the same group that lasts longest, with status 200 and its remaining lifetime, if there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reuse: Option<bool>,
     /// The group that its devices join. The invite replaces only the previous one of this group.
@@ -119,6 +119,39 @@ pub struct InviteList {
     /// The base URL of all links, if the server has a public address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public_url: Option<String>,
+    /// Whether an invite stays valid when a newer one is created; omitted if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_earlier: bool,
+}
+
+impl InviteList {
+    /// Returns the invite that a request with `reuse` gets: the open one of `group` that lasts longest.
+    pub fn reusable(&self, group: Option<&GroupName>) -> Option<&InviteRow> {
+        // The token of a group's invite without links was for its creator alone.
+        let shown = self
+            .open(group)
+            .filter(|it| group.is_none() || it.short_code.is_some());
+        // Of equals, this picks the first, which is the newest.
+        shown.min_by_key(|it| std::cmp::Reverse(it.expires_at.0))
+    }
+
+    /// Returns the open invite that a new one of this group and kind would end.
+    pub fn replaced_by(
+        &self,
+        group: Option<&GroupName>,
+        is_long_lived: bool,
+    ) -> Option<&InviteRow> {
+        let same_kind = self.open(group).find(|it| it.long_lived == is_long_lived);
+        same_kind.filter(|_| !self.keeps_earlier)
+    }
+
+    fn open(&self, group: Option<&GroupName>) -> impl Iterator<Item = &InviteRow> {
+        let open = self
+            .invites
+            .iter()
+            .filter(|it| it.state == InviteState::Open);
+        open.filter(move |it| it.group.as_ref() == group)
+    }
 }
 
 /// Whether an invite admits new workers, or why not.
@@ -163,6 +196,9 @@ pub struct InviteRow {
     pub revoked: bool,
     /// Whether this is the newest invite of its group, or the newest without one.
     pub latest: bool,
+    /// Whether it was created with `validDays`; omitted if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub long_lived: bool,
     /// Whether it admits new workers.
     pub state: InviteState,
     /// A short code that leads to it, if there is one.
@@ -270,10 +306,46 @@ mod tests {
             uses: 1,
             revoked: false,
             latest: true,
+            long_lived: false,
             state: InviteState::Open,
             short_code: Some("k7m2xqa".into()),
             phrase_slug: None,
         }
+    }
+
+    #[test]
+    fn the_longest_invite_is_reused_and_one_of_the_same_kind_is_replaced() {
+        let lab: GroupName = "lab".parse().unwrap();
+        let invite = |jti: &str, expires_at, long_lived, state| InviteRow {
+            jti: jti.into(),
+            expires_at: IsoTime(UnixMillis(expires_at)),
+            long_lived,
+            state,
+            ..row()
+        };
+        let withheld = InviteRow {
+            group: Some(lab.clone()),
+            short_code: None,
+            ..row()
+        };
+        let mut list = InviteList {
+            invites: vec![
+                withheld,
+                invite("today", 1, false, InviteState::Open),
+                invite("poster", 30, true, InviteState::Open),
+                invite("old poster", 300, true, InviteState::Replaced),
+            ],
+            default_ttl_sec: 3600,
+            public_url: None,
+            keeps_earlier: false,
+        };
+        assert_eq!(list.reusable(None).unwrap().jti, "poster");
+        assert_eq!(list.reusable(Some(&lab)), None);
+        assert_eq!(list.replaced_by(None, false).unwrap().jti, "today");
+        assert_eq!(list.replaced_by(None, true).unwrap().jti, "poster");
+        assert_eq!(list.replaced_by(Some(&lab), true), None);
+        list.keeps_earlier = true;
+        assert_eq!(list.replaced_by(None, false), None);
     }
 
     #[test]

@@ -44,7 +44,7 @@ pub struct KeyRow {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[cfg_attr(feature = "schema", schemars(rename = "KeyWish"))]
 pub struct KeyRequest {
-    /// 1 to 64 letters, digits and `. _ @ -`.
+    /// 1 to 64 letters of any script, digits, spaces and `. _ @ - + , ' ( )`, beginning with a letter or digit.
     pub name: String,
     /// Defaults to `submit`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -66,6 +66,9 @@ pub struct KeyList {
 }
 
 impl KeyList {
+    /// The most keys that a server has, because it compares the key of each request with all of them.
+    pub const MAX_KEYS: usize = 1000;
+
     /// Returns the number of slots that the existing key `name` holds. `None` stands for `CLIENT_API_KEY`.
     pub fn slots_of(&self, name: Option<&str>) -> u64 {
         let mut existing = self.slots.iter().filter(|it| !it.revoked);

@@ -132,7 +132,7 @@ impl<'de> Visitor<'de> for AnyParameter {
     }
 }
 
-/// The reduced result of a sharded job (`docs/API.md`).
+/// The reduced result of a sharded job.
 #[derive(Debug, Clone, Serialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]

@@ -99,6 +99,9 @@ pub struct Connection {
     /// Whether `url` is the server's `PUBLIC_URL`, and so the same for all clients; omitted if not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_public_url: bool,
+    /// The base URL for other devices on the network, if `url` opens only on the server's machine and they have one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub network_url: Option<String>,
     /// The forwarding headers as received, trusted or not.
     pub forwarded: BTreeMap<String, String>,
 }
@@ -188,6 +191,7 @@ mod tests {
             is_peer_trusted: true,
             url: "https://h.example/base".into(),
             is_public_url: false,
+            network_url: None,
             forwarded: [("x-forwarded-for".into(), "203.0.113.9".into())].into(),
         };
         let text = serde_json::to_string(&connection).unwrap();

@@ -353,6 +353,7 @@ mod tests {
                 is_peer_trusted: self.is_peer_trusted,
                 url: self.url.into(),
                 is_public_url: false,
+                network_url: None,
                 forwarded: Some(self.lines[index])
                     .filter(|line| !line.is_empty())
                     .map(|line| (FORWARDED_FOR.into(), line.into()))
