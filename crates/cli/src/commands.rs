@@ -44,7 +44,7 @@ pub(crate) enum Command {
     Map(Box<map::MapArgs>),
     /// Run a program, once or split into shards, and print its result
     #[command(
-        after_help = "Example: cluster run examples/pi-sharded.js --units 1000000000 --reducer sum:hits,samples"
+        after_help = "Example: cluster run pi.js --units 1000000000 --reducer sum:hits,samples"
     )]
     Run(Box<run::RunArgs>),
     /// Download a job's results, following the job if it is still running
@@ -73,8 +73,8 @@ pub(crate) enum Command {
         after_help = "Example: cluster join https://cluster.example.org/j/k7m2xqa --threads 4"
     )]
     Join(join::JoinArgs),
-    /// List client keys, create one (add NAME) or revoke one (remove NAME)
-    #[command(after_help = "Example: cluster keys add room-3 --role submit")]
+    /// List client keys, create one (add NAME) or one for each name of a list (add --input), or revoke one (remove NAME)
+    #[command(after_help = "Example: cluster keys add --input students.txt --output keys.csv")]
     Keys(keys::KeysArgs),
     /// Show workers and unfinished jobs, updated live (once if the output is not a terminal)
     #[command(after_help = "Example: cluster top")]
@@ -85,7 +85,7 @@ pub(crate) enum Command {
     /// Run a JavaScript script, once or split into shards (the older interface; prefer `run`)
     #[command(
         alias = "submit-js",
-        after_help = "Example: cluster run-js --file examples/pi-sharded.js --execution-model sharded --total-units 1000000000 --units-per-shard 10000000"
+        after_help = "Example: cluster run-js --file pi.js --execution-model sharded --total-units 1000000000 --units-per-shard 10000000"
     )]
     RunJs(run_js::RunJsArgs),
     /// List jobs, most recently updated first, and then scripts

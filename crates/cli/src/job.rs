@@ -1,6 +1,6 @@
 //! The steps of a job: reading its program and input, submitting it, waiting, and writing its results.
 
-mod advice;
+pub(crate) mod advice;
 mod blocked;
 pub(crate) mod delivery;
 pub(crate) mod discovery;

@@ -65,9 +65,17 @@ fn arguments(command: &Command, is_shown: impl Fn(&Arg) -> bool) -> Vec<Argument
             Some(long) => format!("--{long}"),
             None => arg.get_id().as_str().to_uppercase(),
         },
-        help: text(arg.get_help()),
+        help: text(arg.get_help()) + &default(arg),
     };
     shown.map(argument).collect()
+}
+
+/// Returns a default that clap applies, as `--help` shows it.
+fn default(arg: &Arg) -> String {
+    match arg.get_default_values() {
+        [value] if arg.get_action().takes_values() => format!(" [default: {}]", value.display()),
+        _ => String::new(),
+    }
 }
 
 fn list(arguments: &[Argument]) -> String {
@@ -78,6 +86,12 @@ fn list(arguments: &[Argument]) -> String {
 fn text(text: Option<&clap::builder::StyledStr>) -> String {
     text.expect("every command and flag is explained")
         .to_string()
+}
+
+#[test]
+fn help_names_no_file_that_only_a_clone_has() {
+    let page = page();
+    assert!(!page.contains("docs/") && !page.contains("examples/"));
 }
 
 /// With `WRITE_CLI` set, the page is written instead.

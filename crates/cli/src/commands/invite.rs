@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use sdk::Host;
 use serde::Serialize;
 use shared::api::NetworkLinks;
-use shared::group::GroupName;
+use shared::group::{GroupName, LOCAL_GROUP};
 use shared::qr;
 
 use crate::connection::groups;
@@ -16,8 +16,10 @@ use crate::flags;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
-const ONLY_HERE: &str = "Note: these links open only on this machine. For other devices, start `cluster up` with \
+pub(super) const FOR_OTHER_DEVICES: &str = "For other devices, start `cluster up` with \
     --tunnel, with --public-url, or without --local-only. On a server of your own, set PUBLIC_URL.";
+const ONLY_LOCAL_GROUP: &str = "Note: these links open only on the server's machine, because the group `local` is for \
+    its own browsers. For other devices, choose another name for the group.";
 
 #[derive(Debug, clap::Args)]
 #[command(mut_args = flags::optional_value)]
@@ -69,6 +71,10 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
     if args.group.is_some() {
         groups::list(&client)?;
     }
+    // Only the note below needs the list, and scripts do not get that.
+    let earlier = output::is_interactive()
+        .then(|| client.invites().ok())
+        .flatten();
     let invite = client.invite_unchecked(&body)?;
     let links = &invite.links;
     for (label, text) in [
@@ -100,8 +106,22 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
         output::out(&format!("Network Invite URL: {url}"));
     }
     let scanned = network.unwrap_or(links);
+    let replaced = earlier.as_ref().and_then(|list| {
+        list.parsed
+            .replaced_by(body.group, body.valid_days.is_some())
+    });
+    if let Some(code) = replaced.and_then(|it| it.short_code.as_deref()) {
+        output::note(&format!(
+            "the earlier invite, …/j/{}, admits no more devices. Those that have joined stay",
+            output::one_line(code)
+        ));
+    }
+    let is_local_group = body.group.is_some_and(|it| it.as_str() == LOCAL_GROUP);
     match shortest_url(scanned) {
-        url if is_loopback_url(url) => output::err(ONLY_HERE),
+        url if is_loopback_url(url) && is_local_group => output::err(ONLY_LOCAL_GROUP),
+        url if is_loopback_url(url) => output::err(&format!(
+            "Note: these links open only on this machine. {FOR_OTHER_DEVICES}"
+        )),
         url => output::note(&format!("the link to share is {}", output::one_line(url))),
     }
     if args.qr == Some(true) {

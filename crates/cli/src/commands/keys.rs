@@ -1,27 +1,53 @@
 //! `cluster keys`: lists, creates and revokes client keys.
 
-use shared::api::{KeyList, KeyRole, KeyRow};
+mod key_file;
+mod name_list;
 
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use sdk::{CallError, Client};
+use shared::api::{Connection, KeyList, KeyRole, KeyRow, parse_key_name};
+
+use crate::commands::invite::{FOR_OTHER_DEVICES, is_loopback_url};
 use crate::listing::{self, ListArgs};
 use crate::terminal::failure::Failure;
 use crate::terminal::key_column::key_name;
-use crate::terminal::output;
+use crate::terminal::{interrupt, output};
+use key_file::KeyFile;
+use name_list::NameListArgs;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct KeysArgs {
     /// add or remove; omit it to list the keys
     action: Option<String>,
-    /// Name of the key, such as room-3
+    /// Name of the key, such as room-3 or "Emma Rossi"
     name: Option<String>,
     /// Role of a new key: read (view jobs and workers), submit (also run its own jobs) or admin [default: submit]
     #[arg(long)]
     role: Option<String>,
+    /// With add: a list of names, one on each line, or in a column of a CSV or XLSX file. Each name gets a key
+    #[arg(long, value_name = "PATH", requires = "output", conflicts_with_all = ["name", "json"])]
+    input: Option<PathBuf>,
+    /// The new file for the names and keys of --input: a table if it ends in .csv, else lines of text
+    #[arg(long, value_name = "PATH", requires = "input")]
+    output: Option<PathBuf>,
+    #[command(flatten)]
+    reading: NameListArgs,
     #[command(flatten)]
     list: ListArgs,
 }
 
 pub(super) fn run(args: &KeysArgs) -> Result<(), Failure> {
     let client = args.list.server.client()?;
+    if let Some((input, output)) = args.input.as_ref().zip(args.output.as_ref()) {
+        return match args.action.as_deref() {
+            Some("add") => add_all(&client, &args.reading.read(input)?, role(args)?, output),
+            _ => Err(Failure::usage(
+                "--input is for new keys: cluster keys add --input students.txt --output keys.csv",
+            )),
+        };
+    }
     match (args.action.as_deref(), args.name.as_deref()) {
         (None, _) => {
             let keys = client.keys()?;
@@ -38,11 +64,9 @@ pub(super) fn run(args: &KeysArgs) -> Result<(), Failure> {
                 output::json(&created.json);
                 return Ok(());
             }
-            output::err(&format!(
-                "The key of {name}, which is shown only now. Its holder can save it with `cluster login --host {}`:",
-                client.host()
-            ));
+            output::err(&format!("The key of {name}, which is shown only now:"));
             output::out(&created.parsed.key);
+            print_how_to_sign_in(&client, "Its holder");
             Ok(())
         }
         (Some("remove"), Some(name)) => {
@@ -56,6 +80,120 @@ pub(super) fn run(args: &KeysArgs) -> Result<(), Failure> {
         (Some(other), _) => Err(Failure::usage(format!(
             "'{other}' is not an action for keys: use add or remove"
         ))),
+    }
+}
+
+/// Creates a key for each name, and writes them to a new file. No key is created unless all names are free.
+fn add_all(client: &Client, typed: &[String], role: KeyRole, path: &Path) -> Result<(), Failure> {
+    let names = new_names(typed, &client.keys()?.parsed.keys)?;
+    interrupt::notice()?;
+    let mut file = KeyFile::create(path)?;
+    for (done, name) in names.iter().enumerate() {
+        let Err(failure) = interrupt::check().and_then(|()| add_one(client, name, role, &mut file))
+        else {
+            continue;
+        };
+        match done {
+            0 => file.discard(),
+            _ => output::err(&format!(
+                "Only the names before {name} have keys, which are in {}. Add the others with a shorter list and another --output.",
+                path.display()
+            )),
+        }
+        return Err(failure);
+    }
+    let whom = match names.as_slice() {
+        [first, .., last] => format!("from {first} to {last}"),
+        all => format!("for {}", all.concat()),
+    };
+    output::out(&format!(
+        "Wrote {} to {}, {whom}.",
+        output::counted(names.len() as u64, "key"),
+        path.display()
+    ));
+    output::err("The server cannot show them again. Send each person only their own key.");
+    print_how_to_sign_in(client, "Each person");
+    Ok(())
+}
+
+/// Creates a key and writes it out. A key that may exist but was not written is revoked.
+fn add_one(client: &Client, name: &str, role: KeyRole, file: &mut KeyFile) -> Result<(), Failure> {
+    let failure = match client.add_key(name, role) {
+        Ok(created) => match file.append(name, &created.parsed.key) {
+            Ok(()) => return Ok(()),
+            Err(failure) => failure,
+        },
+        // The name may be that of somebody else's key.
+        Err(error @ CallError::Rejected { status, .. }) if status.is_client_error() => {
+            return Err(error.into());
+        }
+        Err(error) => error.into(),
+    };
+    match client.remove_key(name) {
+        Ok(()) => {}
+        Err(CallError::Rejected { status, .. }) if status == 404 => {}
+        Err(_) => output::err(&format!(
+            "Note: {name} may have a key that nobody knows. Revoke it with `cluster keys remove {}`.",
+            output::shell_quoted(name)
+        )),
+    }
+    Err(failure)
+}
+
+/// Returns the names as the server will store them, or all that is wrong with them. Names that differ only in their
+/// capitals are taken for the same person.
+fn new_names(typed: &[String], existing: &[KeyRow]) -> Result<Vec<String>, Failure> {
+    let taken = BTreeSet::from_iter(existing.iter().map(|it| it.name.to_lowercase()));
+    let (mut names, mut seen, mut problems) = (Vec::new(), BTreeSet::new(), Vec::new());
+    for typed in typed {
+        let problem = match parse_key_name(typed) {
+            Err(error) => format!("is no valid name: a name {error}"),
+            Ok(name) if !seen.insert(name.to_lowercase()) => {
+                "is in the list more than once: remove one, or add an initial or a number".into()
+            }
+            Ok(name) if taken.contains(&name.to_lowercase()) => format!(
+                "has a key already: take the name off the list, or run `cluster keys remove {}`",
+                output::shell_quoted(&name)
+            ),
+            Ok(name) => {
+                names.push(name);
+                continue;
+            }
+        };
+        problems.push(output::one_line(&format!("'{typed}' {problem}")));
+    }
+    if existing.len() + names.len() > KeyList::MAX_KEYS {
+        problems.push(format!(
+            "The list has {} new names, but a server has at most {} keys, and this one has {}",
+            names.len(),
+            KeyList::MAX_KEYS,
+            existing.len()
+        ));
+    }
+    match problems.is_empty() {
+        true => Ok(names),
+        false => Err(Failure::message(format!(
+            "No key was created:\n  {}",
+            problems.join("\n  ")
+        ))),
+    }
+}
+
+/// Prints how `who` uses a key, with an address that works on other computers.
+fn print_how_to_sign_in(client: &Client, who: &str) {
+    let url = match client.get::<Connection>("/api/connection") {
+        // Behind a proxy that it does not trust, the server knows its address less well than this client.
+        Ok(it) if it.is_public_url || client.host().is_here() => it.network_url.unwrap_or(it.url),
+        Ok(_) | Err(_) => client.host().to_string(),
+    };
+    let url = output::one_line(&url);
+    output::err(&format!(
+        "{who} signs in at {url}/client, or runs `cluster login --host {url}`."
+    ));
+    if is_loopback_url(&url) {
+        output::err(&format!(
+            "Note: that address opens only on this machine. {FOR_OTHER_DEVICES}"
+        ));
     }
 }
 

@@ -5,7 +5,7 @@ mod directory;
 mod files;
 mod item_list;
 mod kind;
-mod local_table;
+pub(crate) mod local_table;
 mod parquet_parts;
 mod placeholders;
 mod report;

@@ -42,7 +42,7 @@ pub(super) fn options_of(options: &ReadOptions) -> Result<Options, DatasetError>
 }
 
 /// Passes the JSON text of each item to `each`, until that returns an error.
-pub(super) fn read(
+pub(crate) fn read(
     file: &File,
     options: &Options,
     each: impl FnMut(&str) -> io::Result<()>,

@@ -1,0 +1,351 @@
+//! A list of names as people save it: lines of text, or a column of a CSV file or workbook.
+//!
+//! The readers' own search for a header tells it from data by types, and names have none. So all rows are read as data
+//! here. A row is left out only under a known heading, and always with a note: a spare key does less harm than a
+//! student without one.
+
+use std::fs::File;
+use std::path::Path;
+
+use datasets::{DatasetError, Header, Options};
+use serde_json::Value;
+use shared::api::{ColumnType, DataFormat, DatasetSummary};
+
+use crate::job::advice;
+use crate::job::input::local_table;
+use crate::terminal::failure::Failure;
+use crate::terminal::output;
+
+/// The headings that are recognised without `--column`, in lower case.
+const HEADINGS: [&str; 10] = [
+    "name",
+    "names",
+    "full name",
+    "student",
+    "students",
+    "student name",
+    "pupil",
+    "pupils",
+    "participant",
+    "participants",
+];
+/// The number of rows that are searched for headings. Those above them are titles.
+const HEAD_ROWS: usize = 10;
+
+#[derive(Debug, Default, clap::Args)]
+pub(super) struct NameListArgs {
+    /// The column of --input that has the names, by its heading, or by its number if there are no headings. Repeat it to join a first and a last name
+    #[arg(long, value_name = "HEADING", requires = "input")]
+    column: Vec<String>,
+    /// Worksheet of --input [default: the first with a table]
+    #[arg(long, value_name = "NAME", requires = "input")]
+    sheet: Option<String>,
+    /// Text encoding of --input, such as windows-1252 [default: detected]
+    #[arg(long, value_name = "NAME", requires = "input")]
+    encoding: Option<String>,
+}
+
+type Row = Vec<String>;
+
+/// The place of the names in a table.
+struct Selection {
+    /// The index of the row with the headings.
+    headings: Option<usize>,
+    columns: Vec<usize>,
+}
+
+impl NameListArgs {
+    /// Returns at least one name, as written. Notes say what was left out.
+    pub(super) fn read(&self, path: &Path) -> Result<Vec<String>, Failure> {
+        let (names, notes) = self.names(path).map_err(|error| {
+            Failure::message(output::one_line(&format!(
+                "Cannot read the names in {}: {error}",
+                path.display()
+            )))
+        })?;
+        for note in notes {
+            output::err(&output::one_line(&format!("Note: {note}")));
+        }
+        Ok(names)
+    }
+
+    fn names(&self, path: &Path) -> Result<(Vec<String>, Vec<String>), String> {
+        let file = File::open(path).map_err(|error| error.to_string())?;
+        let (rows, notes) = self
+            .rows(&file)
+            .map_err(|error| with_own_flags(&error.to_string()))?;
+        let mut notes = Vec::from_iter(notes.iter().map(|it| with_own_flags(it)));
+        let Selection { headings, columns } = self.select(&rows)?;
+        let name_in = |row: &Row| {
+            let parts = columns.iter().map(|at| row[*at].as_str());
+            Vec::from_iter(parts).join(" ").trim().to_owned()
+        };
+        if let Some(at) = headings {
+            notes.push(format!(
+                "the names are those below the heading '{}'",
+                name_in(&rows[at])
+            ));
+        }
+        let mut names = Vec::new();
+        for row in &rows[headings.map_or(0, |at| at + 1)..] {
+            match name_in(row) {
+                name if name.is_empty() => notes.push(format!(
+                    "this row has no name, and is left out: {}",
+                    shown(row)
+                )),
+                name => names.push(name),
+            }
+        }
+        match names.is_empty() {
+            true => Err("there are none".into()),
+            false => Ok((names, notes)),
+        }
+    }
+
+    /// Returns the rows that are not empty, all of one width and with their cells as text, and the reader's notes.
+    fn rows(&self, file: &File) -> Result<(Vec<Row>, Vec<String>), DatasetError> {
+        let given = [("sheet", &self.sheet), ("encoding", &self.encoding)].into_iter();
+        let given = given.filter_map(|(name, value)| Some((name, value.as_deref()?)));
+        let plain = Options::from_query(given, Options::default().max_item_bytes)?;
+        let mut table = Options {
+            header: Header::None,
+            has_short_rows: true,
+            ..plain.clone()
+        };
+        // A student's number 007 must not become 7.
+        let columns = local_table::read(file, &table, |_| Ok(()))?
+            .columns
+            .into_iter();
+        table.types = columns.map(|it| (it.name, ColumnType::Text)).collect();
+        let (rows, summary) = read(file, &table)?;
+        let has_headings = |row: &Row| {
+            filled(row).count() > 1 && filled(row).any(|it| is_heading(it) || is_name_heading(it))
+        };
+        if summary.delimiter.as_deref() == Some(",")
+            && rows.iter().any(|it| filled(it).count() > 1)
+            && !rows.iter().take(HEAD_ROWS).any(has_headings)
+        {
+            // In "Rossi, Emma", the comma is part of the name. Programs write no space after a separator.
+            let (lines, summary) = read(
+                file,
+                &Options {
+                    format: DataFormat::Lines,
+                    ..plain
+                },
+            )?;
+            let is_one_name =
+                |line: &Row| line[0].split(',').skip(1).all(|rest| rest.starts_with(' '));
+            let is_line =
+                |heading: &String| lines.iter().any(|it| folded(&it[0]) == folded(heading));
+            if self.column.iter().all(is_line) && lines.iter().all(is_one_name) {
+                return Ok((lines, summary.notes));
+            }
+        }
+        Ok((rows, summary.notes))
+    }
+
+    fn select(&self, rows: &[Row]) -> Result<Selection, String> {
+        let head = &rows[..rows.len().min(HEAD_ROWS)];
+        let width = head.first().map_or(0, Vec::len);
+        let under_known_heading = |columns: Vec<usize>| Selection {
+            headings: head
+                .iter()
+                .position(|row| columns.iter().any(|at| is_heading(&row[*at]))),
+            columns,
+        };
+        let selection = if !self.column.is_empty() {
+            let by_heading = |(at, row): (usize, &Row)| {
+                let find = |wanted: &String| row.iter().position(|it| folded(it) == folded(wanted));
+                let columns = self.column.iter().map(find).collect::<Option<_>>()?;
+                Some(Selection {
+                    headings: Some(at),
+                    columns,
+                })
+            };
+            let by_number = |wanted: &String| {
+                wanted
+                    .parse::<usize>()
+                    .ok()?
+                    .checked_sub(1)
+                    .filter(|at| *at < width)
+            };
+            match self.column.iter().map(by_number).collect() {
+                Some(columns) => Some(under_known_heading(columns)),
+                None => head.iter().enumerate().find_map(by_heading),
+            }
+        } else if width <= 1 {
+            Some(under_known_heading(vec![0]))
+        } else {
+            head.iter().enumerate().find_map(|(at, row)| {
+                // Beside "First name", "Name" is only a part of the name.
+                let columns = Vec::from_iter(
+                    (0..width).filter(|it| is_heading(&row[*it]) || is_name_heading(&row[*it])),
+                );
+                let is_clear = filled(row).count() > 1
+                    && matches!(columns[..], [only] if is_heading(&row[only]));
+                is_clear.then_some(Selection {
+                    headings: Some(at),
+                    columns,
+                })
+            })
+        };
+        selection.ok_or_else(|| {
+            let widest = head.iter().rev().max_by_key(|row| filled(row).count());
+            let problem = match self.column.is_empty() {
+                true => "it has several columns".into(),
+                false => format!("it has no column '{}'", self.column.join("' with '")),
+            };
+            format!(
+                "{problem}. Its first full row is: {}. Name the column with --column HEADING, or with --column NUMBER if \
+                 that row has no headings. Repeat --column to join a first and a last name",
+                widest.map(|row| shown(row)).unwrap_or_default()
+            )
+        })
+    }
+}
+
+fn read(file: &File, options: &Options) -> Result<(Vec<Row>, DatasetSummary), DatasetError> {
+    let text = |cell: &Value| cell.as_str().unwrap_or_default().trim().to_owned();
+    let mut rows: Vec<Row> = Vec::new();
+    let summary = local_table::read(file, options, |json| {
+        let item: Value = serde_json::from_str(json)?;
+        rows.push(match item.as_object() {
+            Some(cells) => cells.values().map(text).collect(),
+            None => vec![text(&item)],
+        });
+        Ok(())
+    })?;
+    rows.retain(|row| filled(row).next().is_some());
+    Ok((rows, summary))
+}
+
+fn filled(row: &[String]) -> impl Iterator<Item = &str> {
+    row.iter().map(String::as_str).filter(|it| !it.is_empty())
+}
+
+fn shown(row: &[String]) -> String {
+    row.join(" | ")
+}
+
+/// Makes `Full_Name:` equal to `full name`.
+fn folded(heading: &str) -> String {
+    let words = heading.split(|it: char| it.is_whitespace() || "_-:".contains(it));
+    Vec::from_iter(words.filter(|it| !it.is_empty()))
+        .join(" ")
+        .to_lowercase()
+}
+
+fn is_heading(cell: &str) -> bool {
+    HEADINGS.contains(&folded(cell).as_str())
+}
+
+/// Whether a cell is a heading like "First name", "Surname" or "Vorname".
+fn is_name_heading(cell: &str) -> bool {
+    folded(cell).ends_with("name")
+}
+
+/// Adapts a reader's message. Its advice is replaced if that needs an option which this command lacks.
+fn with_own_flags(message: &str) -> String {
+    let message = advice::with_flags(message);
+    let is_foreign =
+        |word: &str| word.starts_with("--") && !["--sheet", "--encoding"].contains(&word);
+    match message.rsplit_once("; ") {
+        _ if !message.split(' ').any(is_foreign) => message,
+        Some((problem, _)) if !problem.starts_with("--") => {
+            format!("{problem}; correct that in the file")
+        }
+        Some(_) | None => "it is neither lines of text, nor CSV, nor XLSX".into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn names(content: &[u8], columns: &[&str]) -> Result<String, String> {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, content).unwrap();
+        let args = NameListArgs {
+            column: columns.iter().map(|it| (*it).into()).collect(),
+            ..NameListArgs::default()
+        };
+        Ok(args.names(file.path())?.0.join("/"))
+    }
+
+    #[test]
+    fn lists_are_read_as_people_save_them() {
+        let both = "Emma Rossi/José Ruiz";
+        for (content, columns, expected) in [
+            ("Emma Rossi\nJosé Ruiz", &[][..], both),
+            ("\u{feff}Emma Rossi \r\n\r\n José Ruiz\r\n", &[], both),
+            ("Class 7b\nName:\nEmma Rossi\nJosé Ruiz\n", &[], both),
+            ("Nom\nEmma Rossi\nJosé Ruiz\n", &["nom"], both),
+            ("Emma Rossi,,\nJosé Ruiz,,\n,,\n", &[], both),
+            (
+                "Class 7b\nNo;Full_Name\n1;Emma Rossi\n2;José Ruiz\n3;\n",
+                &[],
+                both,
+            ),
+            ("Name, Seat\nEmma Rossi, 1\nJosé Ruiz, 2\n", &[], both),
+            (
+                "Name\tVorname\nRossi\tEmma\nRuiz\tJosé\n",
+                &["Vorname", "Name"],
+                both,
+            ),
+            ("1,Emma Rossi\n2,José Ruiz\n", &["2"], both),
+            (
+                "Rossi, Emma\nRuiz, José\nLi\n",
+                &[],
+                "Rossi, Emma/Ruiz, José/Li",
+            ),
+            (
+                "Name\nRossi, Emma\nRuiz, José\n",
+                &[],
+                "Rossi, Emma/Ruiz, José",
+            ),
+            (
+                "\"Rossi, Emma\"\n\"Ruiz, José\"\n",
+                &[],
+                "Rossi, Emma/Ruiz, José",
+            ),
+            ("007\n1.50\nNA\nnull\nTrue\n", &[], "007/1.50/NA/null/True"),
+        ] {
+            assert_eq!(
+                names(content.as_bytes(), columns).as_deref(),
+                Ok(expected),
+                "{content}"
+            );
+        }
+        let windows = b"Emma Rossi\r\nJos\xe9 Ruiz\r\n";
+        assert_eq!(names(windows, &[]).as_deref(), Ok(both));
+    }
+
+    #[test]
+    fn an_unclear_column_is_not_guessed() {
+        for (content, columns, expected) in [
+            (
+                "Name;Vorname\nRossi;Emma\n",
+                &[][..],
+                "row is: Name | Vorname. Name the column",
+            ),
+            (
+                "First name, Last name\nEmma, Rossi\n",
+                &[],
+                "several columns",
+            ),
+            ("Emma,Rossi\nJosé,Ruiz\n", &[], "row is: Emma | Rossi."),
+            ("Name,Seat\nEmma,1\n", &["Pupil"], "no column 'Pupil'"),
+            ("Name,Seat\nEmma,1\n", &["3"], "no column '3'"),
+            ("Name\n", &[], "there are none"),
+            ("[\"Emma\"]", &[], "neither lines of text"),
+            (
+                "\"Emma\nJosé\n",
+                &[],
+                "not closed; correct that in the file",
+            ),
+        ] {
+            let error = names(content.as_bytes(), columns).unwrap_err();
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+}
