@@ -6,7 +6,7 @@ mod data;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use shared::api::{AuthCheck, InviteCreated, InviteRequest, Members, WorkerEntry};
+use shared::api::{AuthCheck, InviteCreated, InviteRequest, Members};
 use shared::ids::JobId;
 use wasm_bindgen::JsCast;
 use web_sys::{Blob, Response};
@@ -30,7 +30,7 @@ pub(crate) async fn check_key(key: &Key) -> Result<AuthCheck, CallError> {
 }
 
 pub(crate) async fn delete(key: &Key, path: &str) -> Result<(), CallError> {
-    call::send_as("DELETE", key.into(), path, None, None)
+    call::send_as("DELETE", key.into(), path, None)
         .await
         .map(|_| ())
 }
@@ -188,34 +188,12 @@ pub(crate) async fn job_page(key: Key, limit: usize, address: String) -> Result<
     ))
 }
 
-/// Returns `None` if the request has `only_if_none`, and an invite is active.
 pub(crate) async fn create_invite(
     key: &Key,
     request: &InviteRequest,
-) -> Result<Option<InviteCreated>, CallError> {
-    let body = Body::json(&serde_json::to_string(request).expect("a request always serializes"));
-    let response = fetch_text(key.into(), "api/invites/worker", Some(body)).await?;
-    (!response.is_empty())
-        .then(|| parse_response(&response))
-        .transpose()
-}
-
-/// Whether a device can still join with this invite token.
-pub(crate) async fn admits(key: &Key, token: &str) -> Result<bool, CallError> {
-    let response = call::send_as(
-        "GET",
-        key.into(),
-        "api/worker/entry",
-        None,
-        Some(("x-worker-token", token)),
-    )
-    .await?;
-    let entry: WorkerEntry = parse_response(
-        &call::text_of(&response)
-            .await
-            .ok_or(CallError::Unreachable)?,
-    )?;
-    Ok(entry.refusal.is_none())
+) -> Result<InviteCreated, CallError> {
+    let body = serde_json::to_string(request).expect("a request always serializes");
+    post(key, "api/invites/worker", &body).await
 }
 
 pub(crate) async fn post<T: DeserializeOwned>(

@@ -1,4 +1,4 @@
-//! The invite that this tab created last, and its links.
+//! The invite that this tab shows, and its links.
 
 use std::net::Ipv4Addr;
 
@@ -9,8 +9,11 @@ use shared::time::UnixMillis;
 use crate::format::{clock, counted};
 
 pub const DAY_SEC: u64 = 86_400;
+/// The remedy for an address that opens only on the server's machine.
+pub const FOR_OTHER_DEVICES: &str = "For other devices, restart the cluster with “cluster up --tunnel”, or without \
+    --local-only if they are on this network. On a server of your own, set PUBLIC_URL.";
 
-/// An invite with its credentials, which the server sends only once. The tab stores it as JSON.
+/// An invite with its credentials, which the list of invites lacks. The tab stores it as JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LatestInvite {
@@ -20,6 +23,8 @@ pub struct LatestInvite {
     pub created: InviteCreated,
     /// `None` until the list of invites has shown a change.
     pub state: Option<InviteState>,
+    /// The server's public address when the links were made.
+    pub public_url: Option<String>,
 }
 
 impl LatestInvite {
@@ -82,6 +87,15 @@ impl Links {
         self.0.invite_url.split('?').next().unwrap_or_default()
     }
 
+    /// Returns [`Self::page`] as people type it. Browsers guess the scheme, except HTTPS on an unusual port.
+    pub fn page_to_type(&self) -> &str {
+        let page = self.page();
+        match page.starts_with("https:") && self.host().contains(':') {
+            true => page,
+            false => page.split_once("://").map_or(page, |it| it.1),
+        }
+    }
+
     /// Returns the host name with its port.
     pub fn host(&self) -> &str {
         self.page().split('/').nth(2).unwrap_or_default()
@@ -89,11 +103,17 @@ impl Links {
 
     /// Whether the links work only on the server's machine.
     pub fn is_loopback(&self) -> bool {
-        let name = self.host().split(':').next().unwrap_or_default();
-        self.host().starts_with("[::1]")
-            || name.rsplit('.').next() == Some("localhost")
-            || name.parse().is_ok_and(|it: Ipv4Addr| it.is_loopback())
+        is_loopback(self.page())
     }
+}
+
+/// Whether a URL opens only on the server's machine.
+pub fn is_loopback(url: &str) -> bool {
+    let host = url.split('/').nth(2).unwrap_or_default();
+    let name = host.split(':').next().unwrap_or_default();
+    host.starts_with("[::1]")
+        || name.rsplit('.').next() == Some("localhost")
+        || name.parse().is_ok_and(|it: Ipv4Addr| it.is_loopback())
 }
 
 /// Formats a duration in the largest unit that is exact: `1 hour`, `90 minutes`.

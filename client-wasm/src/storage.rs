@@ -62,6 +62,10 @@ pub(crate) fn save_invite(invite: &LatestInvite) {
     );
 }
 
+pub(crate) fn forget_invite() {
+    remove(INVITE);
+}
+
 pub(crate) fn forget_all() {
     forget_key();
     [INVITE, DRAFT].into_iter().for_each(remove);

@@ -70,7 +70,7 @@ impl Store {
         self.now.get().max(browser::now())
     }
 
-    /// Returns the invite that this tab created last, and subscribes the calling view to it.
+    /// Returns the invite that this tab shows, and subscribes the calling view to it.
     pub(crate) fn invite(self) -> Option<LatestInvite> {
         self.invite.get()
     }
@@ -78,6 +78,11 @@ impl Store {
     pub(crate) fn set_invite(self, invite: LatestInvite) {
         storage::save_invite(&invite);
         self.invite.set(Some(invite));
+    }
+
+    pub(crate) fn forget_invite(self) {
+        storage::forget_invite();
+        self.invite.set(None);
     }
 
     /// Replaces the job subscription, which cancels the previous one.

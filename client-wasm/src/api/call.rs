@@ -95,7 +95,7 @@ pub(super) async fn send(
     body: Option<Body>,
 ) -> Result<Response, CallError> {
     let method = if body.is_some() { "POST" } else { "GET" };
-    send_as(method, caller, path, body, None).await
+    send_as(method, caller, path, body).await
 }
 
 pub(super) async fn send_as(
@@ -103,17 +103,13 @@ pub(super) async fn send_as(
     caller: Caller<'_>,
     path: &str,
     body: Option<Body>,
-    header: Option<(&str, &str)>,
 ) -> Result<Response, CallError> {
     let init = RequestInit::new();
     init.set_signal(caller.signal.as_ref());
     init.set_method(method);
     let headers = Object::new();
-    let content_type = body
-        .as_ref()
-        .and_then(|it| Some(("content-type", it.kind?)));
-    for (name, value) in header.into_iter().chain(content_type) {
-        Reflect::set(&headers, &name.into(), &value.into()).map_err(error_from)?;
+    if let Some(kind) = body.as_ref().and_then(|it| it.kind) {
+        Reflect::set(&headers, &"content-type".into(), &kind.into()).map_err(error_from)?;
     }
     init.set_headers(&headers);
     if let Some(body) = body {
@@ -142,7 +138,7 @@ fn error_from(thrown: JsValue) -> CallError {
     }
 }
 
-pub(super) async fn text_of(response: &Response) -> Option<String> {
+async fn text_of(response: &Response) -> Option<String> {
     let text = JsFuture::from(response.text().ok()?).await.ok()?;
     text.as_string()
 }

@@ -9,6 +9,7 @@ use leptos::task::spawn_local;
 use shared::api::{InviteList, InviteRequest, InviteRow, InviteState};
 use shared::group::GroupName;
 
+use requests::Renews;
 pub(super) use requests::join_here;
 
 use crate::api;
@@ -36,7 +37,10 @@ struct Invites {
 }
 
 pub(super) fn page() -> Element {
-    let invites = Invites::new();
+    let group = browser::parameter(&browser::fragment(), "group")
+        .parse()
+        .ok();
+    let invites = Invites::new(group);
     let creation = el("section")
         .set("aria-labelledby", "invites-heading")
         .child(
@@ -44,40 +48,49 @@ pub(super) fn page() -> Element {
                 .set("tabindex", "-1")
                 .text("Add devices"),
         )
-        .child(invites.form())
-        .child(invites.latest());
+        .child(invites.latest())
+        .child(
+            el("h3#new-invite")
+                .text("Create another invite")
+                .shown_if(move || invites.shows_valid()),
+        )
+        .child(invites.form());
     el("div#part-invites.part")
         .live("data-stale", invites.list.error())
         .child(creation)
         .child(invites.table())
 }
 
-/// Shows an invite without a click. None is created while another is active, since others may have been sent that one.
+/// Shows the valid invite without a click, and creates one if there is none.
 pub(super) fn automatic() -> Element {
-    let invites = Invites::new();
+    let invites = Invites::new(None);
     if invites.store.invite().is_none() {
-        // Nobody has asked for this invite, so its errors are not shown.
-        invites.create(requests::unless_active(), FormErrors::default());
+        requests::show_unasked(invites.store, None);
     }
-    let needs_form = move || {
-        invites
-            .store
-            .invite()
-            .is_none_or(|it| it.closed_reason().is_some())
-    };
     el("div")
-        .child(invites.form().shown_if(needs_form))
+        .child(invites.form().shown_if(move || !invites.shows_valid()))
         .child(invites.latest())
 }
 
 impl Invites {
-    fn new() -> Self {
-        let store = expect_context();
+    /// With a `group`, its invite takes the place of the one that this tab has shown.
+    fn new(group: Option<GroupName>) -> Self {
+        let store: Store = expect_context();
+        if group.is_some() && untrack(|| store.invite()).is_some_and(|it| it.created.group != group)
+        {
+            store.forget_invite();
+        }
         Self {
             store,
-            list: requests::poll(store),
+            list: requests::poll(store, group, Renews::Any),
             is_creating: RwSignal::new(false),
         }
+    }
+
+    fn shows_valid(self) -> bool {
+        self.store
+            .invite()
+            .is_some_and(|it| it.closed_reason().is_none())
     }
 
     fn latest(self) -> AnyView {
@@ -138,9 +151,11 @@ impl Invites {
     }
 
     fn create(self, request: InviteRequest, errors: FormErrors) {
-        errors.attempt(self.store, self.is_creating, async move {
-            requests::create(self.store, request).await.map(drop)
-        });
+        errors.attempt(
+            self.store,
+            self.is_creating,
+            requests::show(self.store, request),
+        );
     }
 
     fn table(self) -> Element {
@@ -196,13 +211,32 @@ impl Invites {
         });
         // Devices can come back, and stay in their group, after their invite has expired.
         let revoke = revoke.shown_if(move || invite.get().is_some_and(|it| !it.revoked));
+        let show = button("button", "Show", move || {
+            if let Some(invite) = invite.get() {
+                self.create(requests::valid(invite.group), errors);
+                browser::scroll_up();
+                browser::focus("invites-heading");
+            }
+        });
+        let show = show.shown_if(move || invite.get().is_some_and(|it| self.can_switch_to(&it)));
         table_row(
             HEADS,
             (0..HEADS.len() - 1)
                 .map(cell)
-                .chain([revoke.view()])
+                .chain([el("span.row-actions").child(revoke).child(show).view()])
                 .collect(),
         )
+    }
+
+    /// Whether the server would return this invite for its group, and the tab shows another.
+    fn can_switch_to(self, invite: &InviteRow) -> bool {
+        self.list.get().is_some_and(|list| {
+            let shown = self
+                .store
+                .invite()
+                .and_then(|it| requests::row_of(&it, &list));
+            list.reusable(invite.group.as_ref()) == Some(invite) && shown != Some(invite)
+        })
     }
 
     async fn revoke(self, invite: InviteRow, errors: FormErrors) {

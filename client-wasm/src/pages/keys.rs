@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 use leptos::task::spawn_local;
 use serde::Deserialize;
-use shared::api::{KeyList, KeyRequest, KeyRow};
+use shared::api::{Connection, KeyList, KeyRequest, KeyRow};
 
 use crate::api;
 use crate::browser;
@@ -11,8 +11,9 @@ use crate::components::elements::{
     Element, alert, button, el, keyed, labelled, option, table_row, table_with_body, titled,
 };
 use crate::components::field::{FormErrors, dynamic, text};
-use crate::components::polled::{Polled, REGULARLY};
+use crate::components::polled::{Polled, REGULARLY, SLOWLY};
 use crate::format;
+use crate::invite::{FOR_OTHER_DEVICES, is_loopback};
 use crate::lazy::confirmed;
 use crate::store::Store;
 
@@ -56,6 +57,7 @@ pub(super) fn page() -> AnyView {
                 .set("role", "status")
                 .child(dynamic(move || keys.new_key())),
         )
+        .child(how_to_sign_in())
         .child(alert(keys.list.error()))
         .child(keys.table())
         .child(
@@ -63,6 +65,22 @@ pub(super) fn page() -> AnyView {
         )
         .child(el("p.hint.below").text(QUOTAS));
     el("main").child(section).view()
+}
+
+/// Tells the holders of keys where to use them. This page's own address may open only on this computer.
+fn how_to_sign_in() -> Element {
+    let connection = Polled::<Connection>::new("api/connection".into(), || SLOWLY);
+    el("p#key-address.hint").live_text(text(move || {
+        let connection = connection.get()?;
+        let url = connection.network_url.as_ref().unwrap_or(&connection.url);
+        let how = format!(
+            "Holders of keys sign in at {url}/client, or run “cluster login --host {url}”."
+        );
+        Some(match is_loopback(url) {
+            true => format!("{how} Only this computer can open that address. {FOR_OTHER_DEVICES}"),
+            false => how,
+        })
+    }))
 }
 
 impl Keys {
@@ -178,7 +196,9 @@ impl Keys {
         if confirmed(&format!("Revoke the key {name}?"), detail, "Revoke").await
             && let Some(key) = self.store.key()
         {
-            let error = api::delete(&key, &format!("api/keys/{name}")).await.err();
+            let error = api::delete(&key, &format!("api/keys/{}", browser::encoded(&name)))
+                .await
+                .err();
             if error.is_none() && self.created.try_get_untracked() == Some(name) {
                 self.created.set(String::new());
             }

@@ -14,8 +14,8 @@ use crate::state::{Access, Key};
 use crate::storage;
 use crate::store::Store;
 
-const WHICH_KEY: &str = "Enter the API key of this server, or the words that encode it. \
-    The server showed both when it was set up, and keeps them in data/secrets.env.";
+const WHICH_KEY: &str = "Enter your API key, or the words that encode it. Whoever runs this cluster gives you one. \
+    If that is you, open the link that “cluster up” printed, or enter the server's CLIENT_API_KEY.";
 
 /// The server's bare address leads to this page, also for visitors who have no key.
 #[component]

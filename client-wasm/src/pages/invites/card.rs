@@ -1,18 +1,19 @@
 //! The card of the latest invite: its QR code, links and phrase.
 
 use leptos::prelude::*;
-use shared::group::GroupName;
+use shared::api::InviteCreated;
+use shared::group::{GroupName, LOCAL_GROUP};
 
 use crate::browser;
 use crate::components::copy::copy_button;
 use crate::components::elements::{Element, el, labelled, link, option};
 use crate::components::field::{dynamic, text};
-use crate::invite::{DAY_SEC, LatestInvite, Links};
+use crate::invite::{FOR_OTHER_DEVICES, LatestInvite, Links};
 use crate::route::Route;
 use crate::store::Store;
 
-const ONLY_HERE: &str = "Only this computer can open this link. For other devices, restart the cluster with “cluster up --tunnel”, \
-    or without --local-only if they are on this network. On a server of your own, set PUBLIC_URL.";
+const LOCAL_ONLY: &str = "The group “local” is for the browsers of the server's own computer. For other devices, choose \
+    another name.";
 const WHICH_HOST: &str = "Address of this computer (try another if a device cannot open the link)";
 
 pub(super) fn card(store: Store, invite: LatestInvite) -> Element {
@@ -32,16 +33,14 @@ pub(super) fn card(store: Store, invite: LatestInvite) -> Element {
         "" => "Open this on another device".into(),
         label => format!("Invite for {label}"),
     };
-    let kind = if created.ttl_sec > DAY_SEC {
-        "long-lived "
-    } else {
-        ""
-    };
-    let scope = if created.group.is_some() {
-        "to this group"
-    } else {
-        "without a group"
-    };
+    let has_hosts = all.len() > 1;
+    let room = text(move || {
+        let address = browser::address(Route::Room);
+        Some(match has_hosts {
+            true => format!("{address}?host={}", host.get()),
+            false => address,
+        })
+    });
     el("div#invite.card")
         .set("role", "group")
         .set("aria-labelledby", "invite-title")
@@ -49,7 +48,8 @@ pub(super) fn card(store: Store, invite: LatestInvite) -> Element {
             el("div.heading")
                 .child(el("h3#invite-title").text(title))
                 .child(
-                    link("a#show-room.button", browser::address(Route::Room))
+                    el("a#show-room.button")
+                        .leading_to(room)
                         .text("Show to a room"),
                 ),
         )
@@ -59,19 +59,10 @@ pub(super) fn card(store: Store, invite: LatestInvite) -> Element {
                 .live_text(text(move || Some(invite.countdown(store.now())))),
         )
         .optional(created.group.as_ref().map(group_notice))
-        .optional((all.len() > 1).then(|| labelled("invite-host", WHICH_HOST, hosts)))
+        .optional(has_hosts.then(|| labelled("invite-host", WHICH_HOST, hosts)))
         .child(dynamic(move || {
-            Some(
-                ways(
-                    all.iter().find(|it| it.host() == host.get())?,
-                    created.phrase_code.as_deref(),
-                )
-                .view(),
-            )
+            Some(ways(all.iter().find(|it| it.host() == host.get())?, &created).view())
         }))
-        .child(el("p.hint").text(format!(
-            "By default, the next {kind}invite {scope} replaces this one."
-        )))
 }
 
 pub(super) fn group_notice(group: &GroupName) -> Element {
@@ -81,13 +72,18 @@ pub(super) fn group_notice(group: &GroupName) -> Element {
         .child(el("span").text(" and gets its private jobs."))
 }
 
-pub(super) fn loopback_warning(links: &Links) -> Option<Element> {
+pub(super) fn loopback_warning(links: &Links, created: &InviteCreated) -> Option<Element> {
+    let warning = match created.group.as_ref().map(GroupName::as_str) {
+        Some(LOCAL_GROUP) => LOCAL_ONLY.into(),
+        _ => format!("Only this computer can open this link. {FOR_OTHER_DEVICES}"),
+    };
     links
         .is_loopback()
-        .then(|| el("p#only-here.error").text(ONLY_HERE))
+        .then(|| el("p#only-here.error").text(warning))
 }
 
-fn ways(links: &Links, phrase: Option<&str>) -> Element {
+fn ways(links: &Links, created: &InviteCreated) -> Element {
+    let phrase = created.phrase_code.as_deref();
     let code = links.0.invite_qr_data_url.as_ref().map(|url| {
         el("div")
             .child(
@@ -119,7 +115,7 @@ fn ways(links: &Links, phrase: Option<&str>) -> Element {
         )
         .optional((links.best() != full).then(|| copyable("invite-full", "Full link", full)));
     el("div")
-        .optional(loopback_warning(links))
+        .optional(loopback_warning(links, created))
         .child(el("div.ways").optional(code).child(texts))
 }
 

@@ -1,87 +1,156 @@
-//! The requests that create invites and keep the latest one's state current.
+//! The requests that create invites, and that keep the one which this tab shows valid.
 
 use leptos::prelude::*;
 use leptos::task::spawn_local;
 use serde::Deserialize;
 use shared::api::{InviteList, InviteRequest, InviteRow, InviteState};
+use shared::group::GroupName;
 use shared::time::UnixMillis;
 
 use crate::api::{self, CallError};
 use crate::browser;
 use crate::components::field::text;
 use crate::components::polled::{Polled, REGULARLY};
-use crate::invite::{DAY_SEC, LatestInvite};
+use crate::format::counted;
+use crate::invite::{DAY_SEC, LatestInvite, time_left};
 use crate::lazy::confirmed;
 use crate::store::Store;
 
-const REPLACES: &str = "An invite that was created elsewhere is active. By default, a new one replaces it. Connected devices stay connected.";
+const LIST: &str = "api/invites";
 
-pub(super) fn unless_active() -> InviteRequest {
+/// The closed invites in whose place a view shows another valid one by itself.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Renews {
+    Any,
+    /// For an audience. Whoever has revoked or limited an invite may not want them to see another.
+    Replaced,
+}
+
+/// Asks for the valid invite of a group that lasts longest. One is created only if there is none.
+pub(super) fn valid(group: Option<GroupName>) -> InviteRequest {
     InviteRequest {
-        only_if_none: Some(true),
+        reuse: Some(true),
+        group,
         ..InviteRequest::default()
     }
 }
 
-/// Asks for the valid invite that corresponds to `invite`, which may be itself. One is created only if there is none.
-pub(super) fn current(invite: &LatestInvite) -> InviteRequest {
+/// As [`valid`], but a new invite gets the terms of `invite`.
+pub(super) fn valid_like(invite: &LatestInvite) -> InviteRequest {
     let days = invite.created.ttl_sec / DAY_SEC;
     InviteRequest {
-        reuse: Some(true),
-        group: invite.created.group.clone(),
         max_uses: invite.created.max_uses,
         worker_label: Some(invite.label.clone()).filter(|it| !it.is_empty()),
         valid_days: (invite.created.ttl_sec > DAY_SEC).then_some(days as u16),
-        ..InviteRequest::default()
+        ..valid(invite.created.group.clone())
     }
 }
 
-/// Creates an invite and remembers it. Returns its token, or `None` if `only_if_none` has prevented it.
-pub(super) async fn create(
-    store: Store,
-    request: InviteRequest,
-) -> Result<Option<String>, CallError> {
+/// Requests an invite, and shows it in this tab. If that would end a valid one, which others may have been sent, the
+/// user is asked first.
+pub(super) async fn show(store: Store, request: InviteRequest) -> Result<(), CallError> {
     let Some(key) = store.key() else {
-        return Ok(None);
+        return Ok(());
     };
-    // A response after signing out must not leave a credential in the tab.
-    let created = api::create_invite(&key, &request)
-        .await?
-        .filter(|_| store.key().is_some());
-    Ok(created.map(|created| {
-        let token = created.invite_token.clone();
-        store.set_invite(LatestInvite {
-            label: request.worker_label.unwrap_or_default(),
-            ends_at: UnixMillis(browser::now().0 + 1000 * created.ttl_sec),
-            created,
-            state: None,
-        });
-        token
-    }))
+    let shown_token = || untrack(|| store.invite()).map(|it| it.created.invite_token);
+    let shown_before = shown_token();
+    let list: InviteList = api::get(&key, LIST).await?;
+    let ended = list.replaced_by(request.group.as_ref(), request.valid_days.is_some());
+    if let Some(ended) = ended.filter(|_| request.reuse.is_none())
+        && !confirmed(
+            "Replace the valid invite?",
+            &consequence(ended, &list),
+            "Replace",
+        )
+        .await
+    {
+        return Ok(());
+    }
+    let created = api::create_invite(&key, &request).await?;
+    let mut invite = LatestInvite {
+        label: request.worker_label.unwrap_or_default(),
+        ends_at: UnixMillis(browser::now().0 + 1000 * created.ttl_sec),
+        created,
+        state: None,
+        public_url: list.public_url.clone(),
+    };
+    if let Some(reused) = row_of(&invite, &list) {
+        invite.label = reused.label.clone().unwrap_or_default();
+    }
+    // A slow response must not hide an invite that was created meanwhile, nor leave a credential after signing out.
+    let is_overtaken = request.reuse.is_some() && shown_token() != shown_before;
+    if !is_overtaken && store.key().is_some() {
+        store.set_invite(invite);
+    }
+    Ok(())
 }
 
-pub(super) fn poll(store: Store) -> Polled<InviteList> {
-    let list = Polled::<InviteList>::new("api/invites".into(), || REGULARLY);
+/// Shows the [`valid`] invite of a group in the background. Nobody has asked for it, so errors are not shown.
+pub(super) fn show_unasked(store: Store, group: Option<GroupName>) {
+    spawn_local(async move { drop(show(store, valid(group)).await) });
+}
+
+/// Says which link a new invite ends.
+fn consequence(ended: &InviteRow, list: &InviteList) -> String {
+    // Without a public address, the link's host depends on the device's network.
+    let base = list.public_url.as_deref().unwrap_or("…");
+    let link = ended
+        .short_code
+        .as_ref()
+        .map_or("The current link".into(), |code| {
+            format!("The link {base}/j/{code}")
+        });
+    let label = ended
+        .label
+        .as_ref()
+        .map(|it| format!("{it}, "))
+        .unwrap_or_default();
+    let left = time_left(ended.expires_at.0.since(api::server_time(browser::now())));
+    format!(
+        "{link} ({label}{left}, used by {}) will stop working, and so will its QR code and its words. Devices that have \
+         joined stay.",
+        counted(ended.uses, "device")
+    )
+}
+
+/// Polls the list of invites, and keeps this tab's invite current. A tab without one shows that of `group`.
+pub(super) fn poll(store: Store, group: Option<GroupName>, renews: Renews) -> Polled<InviteList> {
+    let list = Polled::<InviteList>::new(LIST.into(), || REGULARLY);
     Effect::new(move |_| {
-        if let Some(list) = list.get()
-            && let Some(invite) = untrack(|| store.invite())
-            && let Some(row) = row_of(&invite, &list)
-        {
-            let has_moved = |url: &String| !invite.created.invite_url.starts_with(url);
-            if row.state != invite.state.unwrap_or(InviteState::Open) {
-                store.set_invite(LatestInvite {
-                    state: Some(row.state),
-                    ..invite
-                });
-            } else if row.state == InviteState::Open
-                && list.public_url.as_ref().is_some_and(has_moved)
-            {
-                // A tunnel has restarted, so the same invite has new links.
-                spawn_local(async move { drop(create(store, current(&invite)).await) });
-            }
+        let Some(list) = list.get() else { return };
+        let (group, is_outdated) = match untrack(|| store.invite()) {
+            None => (group.clone(), true),
+            Some(invite) => (
+                invite.created.group.clone(),
+                update(store, invite, &list, renews),
+            ),
+        };
+        if is_outdated && list.reusable(group.as_ref()).is_some() {
+            show_unasked(store, group);
         }
     });
     list.following(text(move || Some(store.invite()?.created.invite_token)))
+}
+
+/// Records the listed state of this tab's invite. Returns whether a valid one should take its place.
+fn update(store: Store, invite: LatestInvite, list: &InviteList, renews: Renews) -> bool {
+    // A list that lacks the invite was requested before its creation.
+    let Some(state) = row_of(&invite, list).map(|it| it.state) else {
+        return false;
+    };
+    // A tunnel that restarts has a new address.
+    let has_moved = invite.public_url != list.public_url;
+    if state != invite.state.unwrap_or(InviteState::Open) {
+        store.set_invite(LatestInvite {
+            state: Some(state),
+            ..invite
+        });
+    }
+    match state {
+        InviteState::Open => has_moved,
+        InviteState::Replaced => true,
+        InviteState::UsedUp | InviteState::Expired | InviteState::Revoked => renews == Renews::Any,
+    }
 }
 
 pub(super) fn row_of<'a>(invite: &LatestInvite, list: &'a InviteList) -> Option<&'a InviteRow> {
@@ -100,33 +169,18 @@ pub(super) fn row_of<'a>(invite: &LatestInvite, list: &'a InviteList) -> Option<
     list.invites.iter().find(|it| it.jti == claims.jti)
 }
 
-/// Opens the volunteer's page in a new tab. A new invite may end the one that others were sent, so this reuses the
-/// latest one while it is valid, and asks before it replaces one that was created elsewhere.
+/// Opens the volunteer's page in a new tab, with the valid invite, because a new one would end that.
 pub(crate) async fn join_here(store: Store) -> Result<(), CallError> {
     let Some(key) = store.key() else {
         return Ok(());
     };
-    // A group's invite would put this browser into the group.
-    let latest = untrack(|| store.invite())
-        .map(|it| it.created)
-        .filter(|it| it.group.is_none());
-    let mut token = match latest {
-        Some(latest) if api::admits(&key, &latest.invite_token).await? => Some(latest.invite_token),
-        _ => create(store, unless_active()).await?,
-    };
-    if token.is_none()
-        && confirmed("Replace the active invite?", REPLACES, "Replace and join").await
-    {
-        token = create(store, InviteRequest::default()).await?;
-    }
-    if let Some(token) = token {
-        // Without `noopener`, the new tab would get a copy of this tab's storage, which holds the API key. The browser
-        // reports a blocked tab itself.
-        let _ = window().open_with_url_and_target_and_features(
-            &format!("worker?invite={token}"),
-            "_blank",
-            "noopener",
-        );
-    }
+    let token = api::create_invite(&key, &valid(None)).await?.invite_token;
+    // Without `noopener`, the new tab would get a copy of this tab's storage, which holds the API key. The browser
+    // reports a blocked tab itself.
+    let _ = window().open_with_url_and_target_and_features(
+        &format!("worker?invite={token}"),
+        "_blank",
+        "noopener",
+    );
     Ok(())
 }

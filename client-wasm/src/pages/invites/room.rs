@@ -7,7 +7,8 @@ use leptos::prelude::*;
 use shared::api::{DeviceContribution, WorkerList};
 use shared::group::GroupName;
 
-use super::{card, requests};
+use super::card;
+use super::requests::{self, Renews};
 use crate::api::{self, CallError};
 use crate::browser;
 use crate::components::elements::{Element, alert, button, el, keyed, link};
@@ -32,12 +33,8 @@ struct Attendance {
 
 pub(crate) fn page() -> Element {
     let store = expect_context::<Store>();
-    let Some(invite) = store.invite() else {
-        // This fails only for an invalid URL.
-        let _ = location().replace(&browser::address(Route::Invites));
-        return el("div");
-    };
-    let (list, group) = (requests::poll(store), invite.created.group);
+    let list = requests::poll(store, None, Renews::Replaced);
+    let group = untrack(|| store.invite()).and_then(|it| it.created.group);
     let attendance = Polled::with(
         move |key, earlier| attendance(key, group.clone(), earlier),
         || 2 * OFTEN,
@@ -67,18 +64,17 @@ pub(crate) fn page() -> Element {
     });
     let (errors, is_renewing) = (FormErrors::default(), RwSignal::new(false));
     let renew = button("button#renew-invite", "Show a valid invite", move || {
-        if let Some(request) = store.invite().as_ref().map(requests::current) {
-            errors.attempt(store, is_renewing, async move {
-                requests::create(store, request).await.map(drop)
-            });
-        }
+        let request = store
+            .invite()
+            .map_or(requests::valid(None), |it| requests::valid_like(&it));
+        errors.attempt(store, is_renewing, requests::show(store, request));
     });
     let actions = el("div.actions")
         .child(renew.shown_if(move || !is_open()))
         .optional(document().fullscreen_enabled().then_some(full_screen))
         .child(link("a#leave-room.button", browser::address(Route::Invites)).text("Back"));
     let code = dynamic(move || {
-        let links = store.invite()?.links().remove(0);
+        let links = chosen_links(&store.invite()?);
         let image = el("img#room-qr")
             .set("src", links.0.invite_qr_data_url.as_ref()?)
             .set("alt", format!("QR code of {}", links.best()));
@@ -86,7 +82,11 @@ pub(crate) fn page() -> Element {
     });
     let how_to_join = dynamic(move || {
         let invite = store.invite()?;
-        Some(steps(&invite, &invite.links()[0]).shown_if(is_open).view())
+        Some(
+            steps(&invite, &chosen_links(&invite))
+                .shown_if(is_open)
+                .view(),
+        )
     });
     let way = el("div.way")
         .child(
@@ -111,15 +111,22 @@ pub(crate) fn page() -> Element {
         .child(way)
 }
 
+/// Returns the links for the network that was chosen on the invite's card.
+fn chosen_links(invite: &LatestInvite) -> Links {
+    let (mut all, host) = (
+        invite.links(),
+        browser::parameter(&browser::fragment(), "host"),
+    );
+    all.swap_remove(all.iter().position(|it| it.host() == host).unwrap_or(0))
+}
+
 fn steps(invite: &LatestInvite, links: &Links) -> Element {
     let phrase = invite.created.phrase_code.as_ref();
     el("div")
-        .optional(card::loopback_warning(links))
+        .optional(card::loopback_warning(links, &invite.created))
         .optional(invite.created.group.as_ref().map(card::group_notice))
         .child(el("p").text("Scan the code, or open"))
-        .child(
-            el("p#room-address.address").text(links.page().split_once("://").map_or("", |it| it.1)),
-        )
+        .child(el("p#room-address.address").text(links.page_to_type()))
         .optional(phrase.map(|_| el("p").text("and type")))
         .optional(phrase.map(|it| {
             el("p#room-words.phrase")

@@ -165,9 +165,6 @@ async fn dashboard_states_pass_wcag_checks() -> Result<()> {
     go(&page, "invites").await?;
     page.wait_until("document.querySelector('#invites tbody tr')")
         .await?;
-    page.wait_until("document.querySelector('#invite-closed')")
-        .await?;
-    page.click("#make-invite").await?;
     page.wait_until("document.querySelector('#invite')").await?;
     check(&page, "invites").await?;
     page.click("#show-room").await?;

@@ -6,7 +6,7 @@ use testkit::{ApiClient, Page};
 
 use crate::accessibility::check;
 use crate::client_file::choose_file;
-use crate::client_page::{choose, go, shown_job, texts};
+use crate::client_page::{choose, create_invite, go, shown_job, texts};
 use crate::cluster::{Cluster, JOB_LIMIT, sharded, text};
 use crate::dashboard::{open_as, open_at, shows};
 use crate::volunteers::set;
@@ -24,7 +24,7 @@ async fn new_key_runs_jobs_on_a_new_group_and_sees_only_its_role() -> Result<()>
     let admin = open_at(&cluster, "invites").await?;
     admin.fill("#invite-group", "lab").await?;
     choose(&admin, "#invite-ttl", "2592000").await?;
-    admin.click("#make-invite").await?;
+    create_invite(&admin).await?;
     shows(&admin, "#invites", "30 days left").await?;
     go(&admin, "keys").await?;
     admin.fill("#key-name", "ada").await?;

@@ -128,6 +128,17 @@ pub(crate) async fn choose(page: &Page, selector: &str, value: &str) -> Result<(
     Ok(())
 }
 
+/// Submits the form for a new invite, and agrees if that replaces a valid one.
+pub(crate) async fn create_invite(page: &Page) -> Result<()> {
+    let is_done = "document.querySelector('#make-invite:not([aria-disabled=true])')";
+    page.click("#make-invite").await?;
+    page.wait_until(&format!("{is_done} || document.querySelector('dialog')"))
+        .await?;
+    page.evaluate("void document.querySelector('dialog [value=yes]')?.click()")
+        .await?;
+    page.wait_until(is_done).await
+}
+
 /// Returns the id of the displayed job, or an empty string.
 pub(crate) async fn shown_job(page: &Page) -> Result<String> {
     let id = "document.querySelector('#job-id')?.innerText ?? ''";
@@ -560,7 +571,7 @@ async fn invite_shows_qr_code_phrase_and_countdown() -> Result<()> {
     go(&page, "invites").await?;
     page.fill("#invite-label", "Room 5").await?;
     choose(&page, "#invite-ttl", "900").await?;
-    page.click("#make-invite").await?;
+    create_invite(&page).await?;
     page.wait_until("document.querySelector('#invite-title')?.innerText === 'Invite for Room 5'")
         .await?;
     page.wait_until("document.querySelector('#invite-qr')?.naturalWidth === 320")
@@ -609,7 +620,7 @@ async fn invite_is_copied_without_the_clipboard_api() -> Result<()> {
     page.evaluate("void Object.defineProperty(navigator, 'clipboard', {value: undefined})")
         .await?;
     page.fill("#invite-label", "x").await?;
-    page.click("#make-invite").await?;
+    create_invite(&page).await?;
     page.wait_until("document.querySelector('#invite-title')?.innerText === 'Invite for x'")
         .await?;
     page.evaluate(

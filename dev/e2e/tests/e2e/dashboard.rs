@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use serde_json::{Value, json};
 use testkit::{Browser, Page, WorkerTab};
 
-use crate::client_page::{go, texts};
+use crate::client_page::{create_invite, go, texts};
 use crate::cluster::{Cluster, JOB_LIMIT, KEY, sharded};
 
 /// Opens a view by its URL, and signs in there.
@@ -200,7 +200,7 @@ async fn job_list_searches_stops_and_deletes_jobs() -> Result<()> {
 async fn room_view_lists_joined_device_and_operator_removes_it() -> Result<()> {
     let cluster = Cluster::start().await?;
     let page = open_at(&cluster, "invites").await?;
-    page.click("#make-invite").await?;
+    create_invite(&page).await?;
     page.click("#show-room").await?;
     shows(&page, "#joined-count", "Nobody has joined").await?;
     let words = texts(&page, "#room-words span").await?;

@@ -105,7 +105,7 @@ async fn waiting_job_runs_when_this_computer_joins() -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn home_page_shows_invite_lifetime_and_confirms_replacement() -> Result<()> {
+async fn dashboard_shows_the_valid_invite_and_asks_before_replacing_it() -> Result<()> {
     let cluster = Cluster::start_with(|setup| setup.env("WORKER_INVITE_TTL_SEC", "5400")).await?;
     let sent = cluster.api().invite_url()?;
     let page = open_home(&cluster).await?;
@@ -115,29 +115,38 @@ async fn home_page_shows_invite_lifetime_and_confirms_replacement() -> Result<()
     .await?;
     assert_eq!(page.text("main").await?.matches("Add devices").count(), 1);
 
+    let shows = |link: &str| {
+        format!(
+            "document.querySelector('#invite-full')?.value === {}",
+            json!(link)
+        )
+    };
+    page.wait_until(&shows(&sent)).await?;
     page.click("#join-here").await?;
+    assert_eq!(opened_url(&page, 1).await?, sent);
+
+    // The invite that this tab shows is replaced from elsewhere.
+    let sent = cluster.api().invite()?;
+    let link = sent["inviteUrl"].as_str().unwrap();
+    page.wait_until(&shows(link)).await?;
+    go(&page, "invites").await?;
+    page.click("#make-invite").await?;
+    page.wait_until("document.querySelector('dialog')").await?;
+    let question = page.text("dialog").await?;
+    assert!(
+        question.contains(&format!("/j/{} ", sent["shortCode"].as_str().unwrap())),
+        "{question}"
+    );
     page.click("dialog button[value=no]").await?;
-    page.wait_until("!document.querySelector('dialog')").await?;
-    assert_eq!(page.evaluate("opened").await?, json!([]));
-    WorkerTab::join(&cluster.browser, &sent)
+    page.click("#show-room").await?;
+    page.wait_until("document.querySelector('#room-words')")
+        .await?;
+    let words = page.evaluate("[...document.querySelectorAll('#room-words span')].map(it => it.textContent).join(' ')").await?;
+    assert_eq!(words, sent["phraseCode"]);
+    WorkerTab::join(&cluster.browser, link)
         .await?
         .close()
         .await?;
-
-    page.click("#join-here").await?;
-    page.click("dialog button[value=yes]").await?;
-    let url = opened_url(&page, 1).await?;
-    assert_ne!(url, sent);
-    WorkerTab::join(&cluster.browser, &url)
-        .await?
-        .close()
-        .await?;
-
-    // The invite that this tab remembers is no longer valid.
-    cluster.api().invite_url()?;
-    page.click("#join-here").await?;
-    page.click("dialog button[value=yes]").await?;
-    assert_ne!(opened_url(&page, 2).await?, url);
     page.check_console(&[])?;
     cluster.close().await
 }

@@ -6,6 +6,7 @@ use anyhow::Result;
 use serde_json::{Value, json};
 use testkit::{ApiClient, WorkerTab};
 
+use crate::client_page::create_invite;
 use crate::cluster::{Cluster, JOB_LIMIT, KEY, text};
 
 pub(crate) const SHARDS: u64 = 12;
@@ -61,7 +62,7 @@ async fn job_for_a_group_reaches_only_its_tabs() -> Result<()> {
         .wait_until("document.querySelector('#invite-group')")
         .await?;
     dashboard.fill("#invite-group", "lab").await?;
-    dashboard.click("#make-invite").await?;
+    create_invite(&dashboard).await?;
     dashboard
         .wait_until("document.querySelector('#invites')?.textContent.includes('group lab')")
         .await?;

@@ -14,7 +14,7 @@ use serde_json::json;
 use tempfile::TempDir;
 use testkit::{Browser, BrowserKind, Page, WorkerTab, artifacts};
 
-use crate::client_page::go;
+use crate::client_page::{create_invite, go};
 use crate::cluster::{Cluster, JOB_LIMIT, KEY, pi_script, sharded};
 use crate::dashboard::{open_at, shows};
 use crate::timeline::name_new_device;
@@ -116,7 +116,7 @@ async fn pictures_of_every_view() -> Result<()> {
         tokio::time::sleep(Duration::from_millis(700)).await;
         take(&page, &directory, view).await?;
     }
-    page.click("#make-invite").await?;
+    create_invite(&page).await?;
     page.click("#show-room").await?;
     page.wait_until("document.querySelector('#joined li')")
         .await?;

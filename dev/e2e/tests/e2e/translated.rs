@@ -5,7 +5,7 @@ use serde_json::json;
 use testkit::Page;
 use testkit::page::LIMIT;
 
-use crate::client_page::{go, open_signed_in};
+use crate::client_page::{create_invite, go, open_signed_in};
 use crate::cluster::{Cluster, sharded};
 
 /// A script that makes the same DOM changes as Chrome's translator, without changing the text.
@@ -48,7 +48,7 @@ async fn translated_dashboard_shows_no_stale_text() -> Result<()> {
     let page = open_signed_in(&cluster).await?;
     page.evaluate(TRANSLATOR).await?;
     go(&page, "invites").await?;
-    page.click("#make-invite").await?;
+    create_invite(&page).await?;
     page.wait_until("document.querySelector('#invite-link')")
         .await?;
     let tab = cluster.join().await?;

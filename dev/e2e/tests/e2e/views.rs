@@ -98,12 +98,6 @@ async fn views_fit_phone_and_4k_and_respect_reduced_motion() -> Result<()> {
         page.wait_until(&format!("document.querySelector('{is_there}')"))
             .await?;
         fits(&page, view).await?;
-        if view == "invites" {
-            // The room view shows the most recently created invite.
-            page.click("#make-invite").await?;
-            page.wait_until("document.querySelector('#show-room')")
-                .await?;
-        }
     }
     // These pages use the same stored key.
     for (path, is_there) in [

@@ -6,7 +6,7 @@ use testkit::page::LIMIT;
 use testkit::{ApiClient, Page, WorkerTab};
 
 use crate::accessibility;
-use crate::client_page::{go, open_signed_in};
+use crate::client_page::{create_invite, go, open_signed_in};
 use crate::cluster::{Cluster, JOB_LIMIT, text};
 use crate::groups::{SHARDS, assert_right, invite_to, shows_group, submit};
 
@@ -188,7 +188,7 @@ async fn script_is_one_entry_with_its_purpose_and_is_refused_as_a_whole() -> Res
 
     let dashboard = open_signed_in(&cluster).await?;
     go(&dashboard, "invites").await?;
-    dashboard.click("#make-invite").await?;
+    create_invite(&dashboard).await?;
     dashboard.click("#show-room").await?;
     shows(&dashboard, "#joined", NAME).await?;
     shows(&dashboard, "#together", "1 piece done").await?;

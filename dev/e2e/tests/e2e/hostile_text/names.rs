@@ -8,7 +8,7 @@ use super::{
     CONTROL_CHARS, TEXTS, checked_response, checked_terminal_output, is_not_logged, is_unharmed,
 };
 use crate::bad_frames::{POLICY, RawSocket};
-use crate::client_page::{go, open_signed_in};
+use crate::client_page::{create_invite, go, open_signed_in};
 use crate::cluster::{Cluster, JOB_LIMIT, KEY, sharded, text};
 
 /// Joins a tab with this stored worker id and this `navigator.platform`.
@@ -63,7 +63,7 @@ async fn hostile_worker_names_are_rejected_or_inert() -> Result<()> {
 
     let page = open_signed_in(&cluster).await?;
     go(&page, "invites").await?;
-    page.click("#make-invite").await?;
+    create_invite(&page).await?;
     page.click("#show-room").await?;
     let has_name = format!("document.body.textContent.includes('{longest}')");
     let of_job = format!("jobs/{job}");
