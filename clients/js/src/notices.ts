@@ -6,7 +6,7 @@ import { backgroundTimeout } from './platform.js';
 /** Shorter waits are normal, and get no warning. */
 const DELAY_MS = 2_000;
 const LOADING_DELAY_MS = 10_000;
-const NO_WORKER = 'a device, because none is connected: add one with `cluster invite`, or run `cluster up`';
+const NO_WORKER = 'a device, because none is connected: add one with `cluster invite`, which needs an admin key';
 const PAUSED = 'the job to be resumed, because it is paused';
 const STALLED =
   'a program that has run for minutes without a result or progress. If it may be in an endless loop, cancel the job';

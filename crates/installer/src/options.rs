@@ -25,7 +25,7 @@ pub(crate) const REMEMBERED: &str = "deploy.json";
 #[command(
     about = "Installs this server on a VPS, under a domain that may already serve other sites",
     after_help = "Run it again to update. Omitted options keep their previous values, and a failed run is rolled \
-                  back. See docs/OPERATIONS.md."
+                  back."
 )]
 pub struct Typed {
     #[command(flatten)]

@@ -32,6 +32,10 @@ use crate::command::Run;
 use crate::health::Site;
 use crate::proxy::location::ProxyLocation;
 
+/// The remedy for a web server that the installer cannot configure.
+const OTHER_PROXY: &str = "use --proxy-mode none, and make it forward the base path unchanged to the server's port, with \
+    WebSocket upgrades and X-Forwarded headers, and without buffering. `cluster doctor` then checks it";
+
 /// `--proxy-mode`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

@@ -170,7 +170,7 @@ fn daemon_reload(changes: &Changes) -> Result<()> {
 pub(crate) fn check_systemd() -> Result<()> {
     ensure!(
         Run::new("systemctl").arg("list-units").succeeds(),
-        "this machine does not use systemd: start cluster-server by other means, or use deploy/compose.yaml"
+        "this machine does not use systemd: start cluster-server by other means, such as in a container"
     );
     Ok(())
 }

@@ -67,7 +67,7 @@ pub enum StartError {
     Read(#[from] StoreError),
     /// A setting differs from that of the other nodes.
     #[error(
-        "{0} differs from that of the other nodes that share the database. Give all nodes the same value, or a database each; to rotate a secret, follow docs/SCALING.md"
+        "{0} differs from that of the other nodes that share the database. Give all nodes the same value, or a database each; rotate a secret in steps, each on all nodes before the next"
     )]
     Disagrees(String),
     /// The certificate files, or the directory for ACME, are unusable.

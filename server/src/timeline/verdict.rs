@@ -61,7 +61,7 @@ pub(super) fn verdict(part: &Part, present: Option<Present>) -> Verdict {
     let text = match (present, largest) {
         _ if part.names.is_empty() => "No timeline was recorded for this job or script.".into(),
         _ if part.fleet.capacity == 0 && part.times.total() == 0 => {
-            "No device has worked on this yet. Check `cluster workers`, or add some with `cluster invite`.".into()
+            "No device has worked on this yet. Check `cluster workers`, or have an admin add some with `cluster invite`.".into()
         }
         (Some(Present::Waiting(reason)), _) => format!("{usage} The job waits for {reason}."),
         (Some(Present::Stalled), _) => format!("{usage} However, {}.", JobCondition::STALLED),

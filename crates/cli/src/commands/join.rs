@@ -24,7 +24,7 @@ pub(crate) struct JoinArgs {
 
 pub(super) fn run(args: &JoinArgs) -> Result<(), Failure> {
     let link = args.link.as_deref().ok_or_else(|| {
-        Failure::usage("Missing LINK, the link of an invite; `cluster invite` makes one")
+        Failure::usage("Missing LINK, the link of an invite; whoever runs the cluster makes one with `cluster invite`")
     })?;
     if !["http://", "https://"]
         .iter()

@@ -75,7 +75,8 @@ impl ServerArgs {
             "Missing client token. Provide --client-token or set CLIENT_API_KEY env var.";
         const USE_UP: &str = "`cluster up` starts a cluster on this machine that needs neither";
         let text = if self.names_server() {
-            format!("{MISSING}{}", output::hint(USE_UP))
+            let login = "`cluster login --host URL` saves a key for that server";
+            format!("{MISSING}{}", output::hint(login))
         } else if self.means_stopped_cluster() {
             "The local cluster is not running. Start it with `cluster up`; its jobs and results are still there. \
              For another server, use `cluster login`."

@@ -66,7 +66,7 @@ impl BlockedNotice {
             return (!was_loading).then(|| note.into());
         }
         Some(if reason == WaitReason::Device {
-            "Note: the job is waiting because no device is connected; add some with `cluster invite --qr`".into()
+            "Note: the job is waiting because no device is connected; an admin adds some with `cluster invite --qr`".into()
         } else if reason == WaitReason::Resume {
             "Note: the job waits for `cluster resume`, because it is paused".into()
         } else {

@@ -4,9 +4,9 @@ use sdk::{CallError, HostError};
 
 use crate::terminal::output;
 
-/// The hint on where to find the client key.
+/// The hint on where to get a key. Most who read it cannot see the server's files.
 pub(crate) const KEY_LOCATION: &str =
-    "the server shows the key at its first start, and keeps it in data/secrets.env on its machine";
+    "whoever runs the cluster gives you one; if that is you, use the server's CLIENT_API_KEY";
 
 /// An early end of a command. The variant decides the output stream and the exit code.
 #[derive(Debug)]
@@ -71,7 +71,7 @@ impl From<CallError> for Failure {
         match error {
             CallError::Rejected { status, .. } if status == 401 => {
                 let hint = output::hint(&format!(
-                    "{KEY_LOCATION}; `cluster login` saves it on this machine"
+                    "you need a valid key: {KEY_LOCATION}. `cluster login` saves it on this machine"
                 ));
                 Self::WithReason(Reason::KeyRejected, text + &hint)
             }

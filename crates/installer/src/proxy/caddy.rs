@@ -16,7 +16,7 @@ use self::sites::serving_sites;
 use super::container::Container;
 use super::host::reachable;
 use super::owners::Owner;
-use super::{Edits, Mode, Plan, Proxy, Wanted, changed};
+use super::{Edits, Mode, OTHER_PROXY, Plan, Proxy, Wanted, changed};
 use crate::command::Run;
 use crate::proxy::location::ProxyLocation;
 
@@ -187,8 +187,7 @@ fn config(words: &[String]) -> Result<Option<PathBuf>> {
     }
     ensure!(
         config.is_none_or(|config| !config.ends_with(".json")),
-        "this Caddy is configured by JSON, not by a Caddyfile: use --proxy-mode none, and add a route as \
-         docs/OPERATIONS.md describes for other web servers"
+        "this Caddy is configured by JSON, not by a Caddyfile: {OTHER_PROXY}"
     );
     Ok(config.map(PathBuf::from))
 }

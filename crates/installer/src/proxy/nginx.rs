@@ -213,7 +213,7 @@ fn notes(connections: u32) -> Vec<String> {
     }
     vec![format!(
         "each nginx process can serve at most {} workers: worker_connections is {connections}, and a worker uses \
-         two. See docs/OPERATIONS.md to raise it",
+         two. Raise it in nginx.conf, together with worker_rlimit_nofile",
         connections / 2
     )]
 }

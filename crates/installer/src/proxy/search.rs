@@ -8,7 +8,7 @@ use super::caddy::{Caddy, DEFAULT_CONFIG};
 use super::container::Container;
 use super::nginx::Nginx;
 use super::owners::Owner;
-use super::{Mode, Proxy, Wanted};
+use super::{Mode, OTHER_PROXY, Proxy, Wanted};
 use crate::proxy::location::ProxyLocation;
 
 /// The web ports, in order of preference.
@@ -96,8 +96,7 @@ fn of_ports() -> Result<Box<dyn Proxy>> {
         };
         let Some(container) = container else {
             bail!(
-                "{} (process {}) listens on port {port}, and is neither nginx nor Caddy: use --proxy-mode none, and \
-                 configure it as docs/OPERATIONS.md describes for other web servers",
+                "{} (process {}) listens on port {port}, and is neither nginx nor Caddy: {OTHER_PROXY}",
                 first.name,
                 first.pid
             );
@@ -136,8 +135,7 @@ fn contained(container: Container) -> Result<Box<dyn Proxy>> {
     }
     ensure!(
         location.run(&["nginx", "-v"]).succeeds(),
-        "the container {} has neither nginx nor Caddy in it: use --proxy-mode none, and configure it as \
-         docs/OPERATIONS.md describes for other web servers",
+        "the container {} has neither nginx nor Caddy in it: {OTHER_PROXY}",
         container.name()
     );
     Ok(Box::new(Nginx::installed(location)))

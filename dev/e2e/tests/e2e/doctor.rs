@@ -137,7 +137,7 @@ fn healthy_server_only_warns_about_missing_workers() -> Result<()> {
             &format!("ok    origin      pages of http://127.0.0.1:{port} may open it"),
             "ok    events      they arrive as they happen",
             "warn  workers     none is connected",
-            "                  Fix: `cluster invite --qr` makes a link for devices to join by",
+            "                  Fix: with an admin key, `cluster invite --qr` makes a link for devices to join by",
             "ok    proxy       none in between; the server sees this machine as 127.0.0.1, and ignores forged X-Forwarded-For headers",
             &format!(
                 "ok    address     invites begin with {host}, which opens only on this machine; other devices need its network address, `cluster up --tunnel` or PUBLIC_URL"
@@ -217,7 +217,7 @@ fn missing_wrong_and_throttled_keys_are_distinguished() -> Result<()> {
     wrong.assert_fails(
         "key",
         "the server does not accept it",
-        "take CLIENT_API_KEY from",
+        "whoever runs the cluster gives you one",
     );
     let secrets = served.data.path().join("secrets.env");
     std::fs::write(&secrets, format!("CLIENT_API_KEY={KEY}\n"))?;

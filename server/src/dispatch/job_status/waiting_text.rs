@@ -48,7 +48,8 @@ pub(crate) fn waiting_for(
 
 fn of_scheduler(reason: BlockedReason, view: Option<&JobView>, group: &str) -> String {
     let checked = view.and_then(|it| it.checked.as_deref());
-    let remedy = || format!("resume one, or add one with `cluster invite --group {group}`");
+    let remedy =
+        || format!("an admin can resume one, or add one with `cluster invite --group {group}`");
     match reason {
         BlockedReason::Store => STUCK.to_owned(),
         BlockedReason::StorageQuota => FULL.to_owned(),

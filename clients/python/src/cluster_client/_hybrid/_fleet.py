@@ -88,7 +88,7 @@ class Fleet:
         if not (slots or problem):
             group = group_of(self._fields)
             device = f"device of the group {group}" if group else "device"
-            problem = f"No other {device} is connected. `cluster invite` adds one"
+            problem = f"No other {device} is connected. An admin adds one with `cluster invite`"
         self._on_update(problem)
         self._has_polled.set()
         return len(workers)

@@ -120,7 +120,7 @@ fn workers(client: &Client) -> Result<WorkerListView, Failure> {
         return Ok(workers);
     }
     Err(Failure::message(format!(
-        "No device is connected to {host}. `cluster invite --host {host} --qr` makes a link for devices to \
+        "No device is connected to {host}. With an admin key, `cluster invite --host {host} --qr` makes a link for devices to \
          join by; --mode local measures this machine alone.",
         host = client.host()
     )))

@@ -9,6 +9,7 @@ use super::finding::Finding;
 use crate::commands::doctor::probe::Probe;
 use crate::commands::doctor::unexpected;
 use crate::connection::settings;
+use crate::terminal::failure::KEY_LOCATION;
 
 const PATH: &str = "/api/auth/check";
 /// The header that the server accepts as an alternative to `Authorization`.
@@ -67,13 +68,9 @@ pub(super) fn check<'k>(
 }
 
 fn no_key(files: &Files) -> Finding {
-    let fix = files.client_key().map_or_else(
-        || {
-            "export CLIENT_API_KEY=… as the server showed it; on its machine data/secrets.env holds it"
-                .into()
-        },
-        |found| from_file(found.location),
-    );
+    let fix = files
+        .client_key()
+        .map_or_else(ask_for_key, |found| from_file(found.location));
     Finding::fail("there is none", fix)
 }
 
@@ -96,11 +93,12 @@ fn not_accepted(key: &str, files: &Files) -> Finding {
             format!("{seen}, and {} has another", found.location),
             from_file(found.location),
         ),
-        Some(_) | None => Finding::fail(
-            seen,
-            "take CLIENT_API_KEY from the server's own settings or its data/secrets.env",
-        ),
+        Some(_) | None => Finding::fail(seen, ask_for_key()),
     }
+}
+
+fn ask_for_key() -> String {
+    format!("save a key with `cluster login`, or export CLIENT_API_KEY=…: {KEY_LOCATION}")
 }
 
 /// Returns a shell command that exports the key from a file without printing it.

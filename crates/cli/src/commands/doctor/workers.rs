@@ -20,7 +20,7 @@ pub(super) fn check(probe: &Probe, host: &Host, key: &Accepted<'_>) -> Finding {
     match (list.count, counted(list.total_slots, "slot")) {
         (0, _) => Finding::warn(
             "none is connected",
-            "`cluster invite --qr` makes a link for devices to join by",
+            "with an admin key, `cluster invite --qr` makes a link for devices to join by",
         ),
         (1, slots) => Finding::ok(format!("1 is connected, with {slots}")),
         (count, slots) => Finding::ok(format!("{count} are connected, with {slots}")),
