@@ -1,6 +1,8 @@
 //! `cluster up` and `cluster join`: the real programs and the browser that they find, in a home directory of their own.
 
 mod awake;
+mod guides;
+mod keys;
 mod restarts;
 mod tunnel;
 
@@ -118,6 +120,15 @@ impl Home {
         command
     }
 
+    /// Returns a `PATH` on which the programs in this home's `bin` come first.
+    fn path_with_bin(&self) -> Result<String> {
+        Ok(format!(
+            "{}:{}",
+            self.at("bin").display(),
+            std::env::var("PATH")?
+        ))
+    }
+
     /// Runs a command that must succeed, and returns its standard output.
     fn run(&self, words: &str) -> String {
         succeeded(self.command(words).output().unwrap())
@@ -200,8 +211,9 @@ fn falls_back_to_next_browser_and_kill_leaves_no_process() -> Result<()> {
     let browser = BrowserKind::Chromium.find().context("Chromium")?;
     symlink(browser, home.at("bin/chromium-browser"))?;
     let mut command = home.command("up");
-    let path = format!("{}:{}", home.at("bin").display(), std::env::var("PATH")?);
-    command.env("PATH", path).env_remove("CHROMIUM");
+    command
+        .env("PATH", home.path_with_bin()?)
+        .env_remove("CHROMIUM");
     let mut up = Up::start(command)?;
     assert!(home.run("submit --a 1 --b 2").contains('3'));
     let is_browser = |(_, line): &(i32, String)| line.contains("--user-data-dir");

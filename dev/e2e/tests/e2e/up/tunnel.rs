@@ -4,8 +4,10 @@ use std::fs;
 use std::net::Ipv4Addr;
 use std::os::unix::fs::symlink;
 use std::process::Command;
+use std::thread;
+use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use rustix::process::{Pid, Signal, kill_process};
@@ -19,12 +21,12 @@ use super::{Home, LIMIT, Up, succeeded};
 const NAME: &str = "lan.test";
 
 impl Home {
-    fn with_cloudflared() -> Result<Self> {
+    pub(super) fn with_cloudflared() -> Result<Self> {
         let home = Self::new()?;
         fs::create_dir(home.at("bin"))?;
         let stand_in = artifacts::root().join("dev/e2e/python/cloudflared.py");
         symlink(stand_in, home.at("bin/cloudflared"))?;
-        let made = rcgen::generate_simple_self_signed([NAME.to_owned()])?;
+        let made = rcgen::generate_simple_self_signed([NAME, "localhost"].map(String::from))?;
         let key = pem("PRIVATE KEY", &made.signing_key.serialize_der());
         fs::write(
             home.at("edge.pem"),
@@ -34,13 +36,28 @@ impl Home {
     }
 
     fn tunnel_command(&self, words: &str) -> Result<Command> {
-        let mut command = self.command(words);
-        let path = format!("{}:{}", self.at("bin").display(), std::env::var("PATH")?);
-        command.env("PATH", path);
+        self.with_stand_in(self.command(words))
+    }
+
+    pub(super) fn with_stand_in(&self, mut command: Command) -> Result<Command> {
+        command.env("PATH", self.path_with_bin()?);
         command.env("STAND_IN_NAME", NAME);
         command.env("STAND_IN_PEM", self.at("edge.pem"));
         command.env("STAND_IN_OFFLINE", self.at("offline"));
+        command.env("STAND_IN_NO_UDP", self.at("no-udp"));
+        command.env("STAND_IN_REFUSAL", self.at("refusal"));
         Ok(command)
+    }
+
+    /// Kills the only `cloudflared`.
+    fn kill_tunnel(&self) -> Result<()> {
+        let mut tunnels = self.processes();
+        tunnels.retain(|(_, line)| line.contains("bin/cloudflared"));
+        assert_eq!(tunnels.len(), 1, "{tunnels:?}");
+        Ok(kill_process(
+            Pid::from_raw(tunnels[0].0).unwrap(),
+            Signal::KILL,
+        )?)
     }
 }
 
@@ -72,37 +89,34 @@ async fn a_tab_joins_through_the_tunnel_and_through_its_successor() -> Result<()
     let flags = ["--ignore-certificate-errors"];
     let browser = Browser::launch_with(BrowserKind::Chromium, &flags, &[]).await?;
     let room = browser.open(up.after("Dashboard:")).await?;
-    // The page ignores presses while it looks for an active invite.
-    room.wait_until("document.querySelector('#make-invite:not([aria-disabled=true])')")
-        .await?;
-    room.click("#make-invite").await?;
     room.wait_until("document.querySelector('#show-room')")
         .await?;
     room.click("#show-room").await?;
     let shows = |link: &str| {
         let host = Host::typed(link).unwrap();
         let address = "document.querySelector('#room-address')?.textContent";
-        format!("{address} === '{}/worker'", host.authority())
+        format!("{address} === '{}/worker'", host.origin())
     };
     room.wait_until(&shows(&first)).await?;
 
-    let invite = api
-        .post("/api/invites/worker", &json!({"reuse": true}))?
-        .json();
-    let first = invite["shortInviteUrl"].as_str().context("a link")?;
-    let tab = WorkerTab::join(&browser, first).await?;
+    let tab = WorkerTab::join(&browser, &first).await?;
     assert_eq!(api.result(&api.add(2, 40)?, LIMIT).await?, json!(42));
     tab.close().await?;
 
-    let mut tunnels = home.processes();
-    tunnels.retain(|(_, line)| line.contains("bin/cloudflared"));
-    assert_eq!(tunnels.len(), 1, "{tunnels:?}");
-    kill_process(Pid::from_raw(tunnels[0].0).unwrap(), Signal::KILL)?;
+    let poster = api
+        .post("/api/invites/worker", &json!({"validDays": 30}))?
+        .json();
+    home.kill_tunnel()?;
     let line = up.read_until("Invite:")?;
     let second = line.split_whitespace().nth(1).context("a link")?;
-    assert_ne!(second, first);
-    assert_eq!(second.rsplit('/').next(), first.rsplit('/').next());
+    assert_ne!(Host::typed(second)?.port(), Host::typed(&first)?.port());
+    assert_eq!(
+        second.rsplit('/').next(),
+        poster["shortCode"].as_str(),
+        "it lasts longest"
+    );
     room.wait_until(&shows(second)).await?;
+    assert!(room.text("#part-room").await?.contains("30 days left"));
     let _tab = WorkerTab::join(&browser, second).await?;
     assert_eq!(api.result(&api.add(1, 2)?, LIMIT).await?, json!(3));
 
@@ -164,6 +178,52 @@ fn a_tunnel_that_reconnects_keeps_its_address() -> Result<()> {
         visitor(up.after("Invite:"))?.get("/health", &[])?.status,
         200
     );
+    Ok(())
+}
+
+#[test]
+fn a_network_without_udp_gets_a_tunnel_at_the_start_and_after_a_move() -> Result<()> {
+    let home = Home::with_cloudflared()?;
+    let words = "up --tunnel --tunnel-timeout 16 --no-worker";
+    let mut up = Up::start(home.tunnel_command(words)?)?;
+    fs::write(home.at("no-udp"), "")?;
+    let line = up.read_until("Invite:")?;
+    let moved = line.split_whitespace().nth(1).context("a link")?;
+    assert_eq!(visitor(moved)?.get("/health", &[])?.status, 200);
+    up.stop()?;
+
+    let up = Up::start(home.tunnel_command(words)?)?;
+    assert_eq!(
+        visitor(up.after("Invite:"))?.get("/health", &[])?.status,
+        200
+    );
+    home.kill_tunnel()
+}
+
+#[test]
+fn each_new_reason_against_a_successor_is_printed_once() -> Result<()> {
+    let home = Home::with_cloudflared()?;
+    let mut up = Up::start(home.tunnel_command("up --tunnel --no-worker")?)?;
+    let refuse = |reason: &str| {
+        fs::write(home.at("next"), reason)?;
+        fs::rename(home.at("next"), home.at("refusal"))
+    };
+    refuse("too many requests")?;
+    home.kill_tunnel()?;
+    let log = home.at(".local/share/cluster/up/tunnel.log");
+    let deadline = Instant::now() + LIMIT;
+    while fs::read_to_string(&log)?
+        .matches("too many requests")
+        .count()
+        < 2
+    {
+        ensure!(Instant::now() < deadline, "there was no second attempt");
+        thread::sleep(Duration::from_millis(50));
+    }
+    refuse("no such host")?;
+    up.read_until("no such host")?;
+    let printed = up.stop()?;
+    assert_eq!(printed.matches("too many requests").count(), 1, "{printed}");
     Ok(())
 }
 
