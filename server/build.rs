@@ -34,14 +34,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let server = PathBuf::from(variable("CARGO_MANIFEST_DIR")?).canonicalize()?;
     let root = server.parent().ok_or("the server lies in a repository")?;
     let pages = if variable("PROFILE")? == "release" {
-        match build(root, Path::new(&variable("OUT_DIR")?)) {
-            Err(error @ BuildError::NoTarget) => {
-                // Prints one line; returning the error would make cargo dump all of the script's output.
-                println!("cargo::error={error}");
-                return Ok(());
-            }
-            built => built?,
-        }
+        build(root, Path::new(&variable("OUT_DIR")?))?
     } else {
         root.join("dist")
     };
