@@ -1,6 +1,7 @@
-// The policy that decides when a function body is compiled again, with simulated shards.
+// Compiling a function body again: the policy, with simulated shards, and the memory that it takes.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import v8 from 'node:v8';
 import vm from 'node:vm';
 import { sourceOf } from './module-source.mjs';
 
@@ -66,4 +67,18 @@ test('classes are recognised in their usual spellings', () => {
   for (const code of ['item.class === 1', '// the class of a flower', 'Object.prototype.toString.call(x)', 'a.prototype === b']) {
     assert.doesNotMatch(code, DEFINES_CLASSES);
   }
+});
+
+test('the engine keeps no earlier compilation of a large body', async () => {
+  v8.setFlagsFromString('--expose-gc');
+  const collect = vm.runInNewContext('gc');
+  const imports = { FunctionCompiler: Function, indexOf: (text, part) => text.indexOf(part), JOB_FILE: 'job.js' };
+  const bodyCompiler = vm.runInNewContext(`${sourceOf('shards/compile')};bodyCompiler`, imports);
+  const compileBody = bodyCompiler(`return '${'x'.repeat(1e6)}'.length`, '', '');
+  collect();
+  const before = process.memoryUsage().heapUsed;
+  for (let i = 0; i < 50; i += 1) assert.equal(await compileBody()(), 1e6);
+  collect();
+  const keptMb = (process.memoryUsage().heapUsed - before) / 1e6;
+  assert.ok(keptMb < 10, `${keptMb} MB are kept`);
 });

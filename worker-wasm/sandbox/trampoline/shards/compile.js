@@ -177,8 +177,14 @@ const VALUE = /^(?:\s|\/\/.*(?:\n|$)|\/\*[^*]*\*+(?:[^*\/][^*]*\*+)*\/)*(?:[(\d]
 
 function bodyCompiler(code, before, after) {
   let compilations = 0;
-  // Engines return their earlier compilation, with its inline caches, for a text that they have seen.
-  return () => compile(PARAMETERS, code, before, after + '//' + (compilations += 1) + '\n');
+  return () => {
+    // Engines return their earlier compilation, with its inline caches, for a text that they have seen. V8 would keep each
+    // new text for as long as the executor lives, but caches none with a tagged template. The first text has no such
+    // statement, which could complete code that is wrong.
+    const suffix = compilations === 0 ? '' : ';if(0)0\x60' + compilations + '\x60;\n';
+    compilations += 1;
+    return compile(PARAMETERS, code, before, after + suffix);
+  };
 }
 
 export async function compileJob() {
