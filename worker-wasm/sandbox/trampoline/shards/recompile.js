@@ -22,7 +22,8 @@ const MEAN_SHARDS = 64;
 const ADVICE_AFTER_MS = 1000;
 export const DEFINES_CLASSES = /\bclass\s+[\w$]+\s*(?:\{|extends\b)|=\s*class\b|\.prototype(?:\.[\w$]+)?\s*=[^=]/;
 const CLASS_ADVICE = 'Each of these short shards defines its classes again, which can make it several times slower. '
-  + 'Put the declarations at the top, and the rest into "export default function (...) { ... }"';
+  + 'Keep classes and helper functions at the top, and move the rest into "export default function (item, job) { ... }", '
+  + 'with all that depends on the shard';
 
 /**
  * Creates the policy for one job's body in one executor.
