@@ -51,7 +51,7 @@ for (const zone of ['Europe/Berlin', 'America/New_York', 'Asia/Kathmandu', 'Aust
   });
 }
 
-test('formatting dates in another zone builds a few formatters, not one for each date', { skip: IN_JSC }, () => {
+test('formatting dates in another zone builds a few formatters, not one for each date', () => {
   process.env.TZ = 'Asia/Tokyo';
   const counted = vm.runInNewContext(`'use strict';
     let built = 0;

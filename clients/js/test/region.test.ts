@@ -12,7 +12,7 @@ function sent(variables: Record<string, string>): string {
   return execFileSync(process.execPath, ['--input-type=module', '--eval', script], { env, encoding: 'utf8' }).trim();
 }
 
-test('empty variables give a zone and a locale that devices know', { skip: process.platform === 'win32' && 'Windows has no such variables' }, () => {
+void test('empty variables give a zone and a locale that devices know', { skip: process.platform === 'win32' && 'Windows has no such variables' }, () => {
   assert.equal(sent({}), 'Europe/Berlin de-DE');
   assert.equal(sent({ LC_ALL: '' }), 'Europe/Berlin en-US');
   assert.equal(sent({ TZ: '' }), 'UTC de-DE');
