@@ -17,6 +17,7 @@ mod groups;
 mod hints;
 mod invite;
 mod job;
+mod job_status;
 mod key_names;
 mod keys;
 mod live;
@@ -62,9 +63,10 @@ pub use invite::{
     InviteCreated, InviteList, InviteRequest, InviteRevoked, InviteRow, InviteState, NetworkLinks,
 };
 pub use job::{
-    AddCreated, ControlState, Controlled, JobCreated, JobList, JobState, JobStatus, RunJsTask,
-    ShardConfig, ShardCounts, Stopped, TaskView,
+    AddCreated, Controlled, JobCreated, JobList, JobState, RunJsTask, ShardConfig, ShardCounts,
+    Stopped, TaskView,
 };
+pub use job_status::{ControlState, JobStatus};
 pub use key_names::{InvalidKeyName, parse_key_name};
 pub use keys::{KeyCreated, KeyList, KeyRequest, KeyRole, KeyRow, KeySlots, KeyStorage};
 pub use live::{CHANGE_EVENT, Members, SNAPSHOT_EVENT};

@@ -8,74 +8,19 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 
 use super::submit::ExecutionModel;
-use super::{Checked, IsoTime, JobCondition, ReducedResult, ReducerView, RunEnvelope};
+use super::{
+    Checked, ControlState, IsoTime, JobCondition, JobStatus, ReducedResult, ReducerView,
+    RunEnvelope,
+};
 use crate::caption::JobPurpose;
 use crate::group::GroupName;
 use crate::ids::JobId;
 use crate::language::Language;
-use crate::plan::{Plan, RandomMode, Sharding};
+use crate::plan::{RandomMode, Sharding};
 use crate::spec::kinds::RunJs;
 use crate::spec::policy::{OnShardError, Policy};
 use crate::spec::program::WHEELS;
 use crate::task::JobSpec;
-
-/// Status of a job.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(rename_all = "lowercase")]
-pub enum JobStatus {
-    /// Not assigned to a worker.
-    Queued,
-    /// Assigned to a worker; a sharded job is running from the start.
-    Running,
-    /// Ended with a result.
-    Done,
-    /// Ended without a result.
-    Failed,
-}
-
-impl JobStatus {
-    /// Returns the status of a job that has not ended. `is_running` is true if it is assigned to a worker.
-    pub const fn unfinished(plan: Plan, is_running: bool) -> Self {
-        match plan {
-            Plan::Single if !is_running => Self::Queued,
-            Plan::Single | Plan::Sharded(_) => Self::Running,
-        }
-    }
-
-    /// Returns the status and the control state as one word, such as `paused`.
-    pub const fn word(self, control_state: ControlState) -> &'static str {
-        match (self, control_state) {
-            (_, ControlState::Cancelled) => "cancelled",
-            (Self::Queued | Self::Running, ControlState::Paused) => "paused",
-            (Self::Queued, _) => "queued",
-            (Self::Running, _) => "running",
-            (Self::Done, _) => "done",
-            (Self::Failed, _) => "failed",
-        }
-    }
-
-    pub const fn is_final(self) -> bool {
-        match self {
-            Self::Queued | Self::Running => false,
-            Self::Done | Self::Failed => true,
-        }
-    }
-}
-
-/// The state that the job's owner has requested.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(rename_all = "lowercase")]
-pub enum ControlState {
-    /// Keep running; a job that ended by itself keeps this state.
-    #[default]
-    Running,
-    /// Assign no shards.
-    Paused,
-    /// Cancelled; the job's status is failed.
-    Cancelled,
-}
 
 /// Response to submitting an `add` job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
