@@ -1,4 +1,4 @@
-//! How far a job has come, and what its owner has asked of it.
+//! The status of a job, and the state that its owner has requested.
 
 use serde::{Deserialize, Serialize};
 
