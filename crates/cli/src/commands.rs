@@ -56,7 +56,7 @@ pub(crate) enum Command {
     /// Print the console output of a job's shards, also while they run
     #[command(after_help = "Example: cluster logs 0b1e7c52 --follow")]
     Logs(logs::LogsArgs),
-    /// Explain where the time of a job or script went, and what to change
+    /// Explain where the time of a job or script run went, and what to change
     #[command(after_help = "Example: cluster report 0b1e7c52")]
     Report(report::ReportArgs),
     /// Retry the failed items or shards of a job
@@ -82,13 +82,13 @@ pub(crate) enum Command {
     /// Add two integers on a worker, as a smoke test
     #[command(after_help = "Example: cluster submit --a 2 --b 40")]
     Submit(submit::SubmitArgs),
-    /// Run a JavaScript script, once or split into shards (the older interface; prefer `run`)
+    /// Run a JavaScript snippet, once or split into shards (the older interface; prefer `run`)
     #[command(
         alias = "submit-js",
         after_help = "Example: cluster run-js --file pi.js --execution-model sharded --total-units 1000000000 --units-per-shard 10000000"
     )]
     RunJs(run_js::RunJsArgs),
-    /// List jobs, most recently updated first, and then scripts
+    /// List jobs, most recently updated first, and then script runs
     #[command(after_help = "Example: cluster jobs --status failed")]
     Jobs(jobs::JobsArgs),
     /// Follow a submitted job and print its result
@@ -100,7 +100,7 @@ pub(crate) enum Command {
     /// Resume a paused job
     #[command(after_help = "Example: cluster resume 0b1e7c52")]
     Resume(jobs::ControlArgs),
-    /// Cancel a job or a script
+    /// Cancel a job or a script run
     #[command(after_help = "Example: cluster cancel 0b1e7c52")]
     Cancel(jobs::ControlArgs),
     /// Delete an ended job with its results

@@ -15,7 +15,7 @@ settings! {
 
     /// URL that gets one line of text by POST, as ntfy takes it, when long work ends or has no device.
     NOTIFY_URL = "", secret("an http or https URL such as https://ntfy.sh/TOPIC", webhook) => webhook: Option<Webhook>;
-    /// The end of a job or script is announced if it has taken longer than this, in seconds.
+    /// The end of a job or script run is announced if it has taken longer than this, in seconds.
     NOTIFY_LONG_SEC = "300", int_as(1, WEEK_SEC, seconds) => long: Duration;
     /// Running work is announced once it has had no device for this long, in seconds.
     NOTIFY_NO_DEVICE_SEC = "600", int_as(1, WEEK_SEC, seconds) => no_device: Duration;

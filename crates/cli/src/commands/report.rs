@@ -1,4 +1,4 @@
-//! `cluster report`: where the time of a job or script went.
+//! `cluster report`: where the time of a job or script run went.
 
 use std::path::PathBuf;
 

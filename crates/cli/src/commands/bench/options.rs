@@ -40,7 +40,7 @@ pub(crate) struct BenchArgs {
     /// sharded, or single to compare one thread with one thread [default: sharded]
     #[arg(long, value_name = "MODEL")]
     cluster_execution: Option<String>,
-    /// Script to run instead of the built-in suite
+    /// Snippet to run instead of the built-in suite
     #[arg(long, value_name = "PATH")]
     pub(super) script: Option<String>,
     /// Presets to use instead of the built-in ones

@@ -17,10 +17,10 @@ use crate::terminal::output;
 #[derive(Debug, clap::Args)]
 #[command(mut_args = flags::optional_value)]
 pub(super) struct ScriptArgs {
-    /// The script file, or - for standard input (this or --code is required)
+    /// The file with the snippet, or - for standard input (this or --code is required)
     #[arg(long, value_name = "PATH")]
     file: Option<String>,
-    /// The script itself (this or --file is required)
+    /// The snippet itself (this or --file is required)
     #[arg(long)]
     code: Option<String>,
     /// Set args from JSON, @FILE, or - for standard input
