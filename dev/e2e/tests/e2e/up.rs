@@ -301,6 +301,11 @@ fn server_startup_failure_is_reported() -> Result<()> {
     assert!(error.contains(&format!("Port {port} is in use")), "{error}");
     let error = home.fails("up -- --reclaim-sec soon");
     assert!(error.contains("RECLAIM_SEC"), "{error}");
+    // The data directory's own settings also override the defaults that `cluster up` chooses.
+    fs::create_dir(home.at("own"))?;
+    fs::write(home.at("own/.env"), "RECLAIM_SEC=soon\n")?;
+    let error = home.fails("up --data-dir own");
+    assert!(error.contains("RECLAIM_SEC"), "{error}");
     fs::write(home.at("file"), "")?;
     let error = home.fails("up --data-dir file/data");
     assert!(error.contains("Choose another with --data-dir"), "{error}");

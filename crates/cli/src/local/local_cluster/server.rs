@@ -202,12 +202,10 @@ fn configure(
         )));
     }
     let port = options.port.or_else(|| data.last_port().filter(is_free));
-    if env::var_os(RECLAIM).is_none() {
-        // The local worker is a new page after each start, so waiting long for its old shards only idles it.
-        command.env(RECLAIM, "3");
-    }
     let own_settings = fs::read_to_string(data.path().join(".env")).unwrap_or_default();
     let defaults = [
+        // The local worker is a new page after each start, so waiting long for its old shards only idles it.
+        (RECLAIM, "3".to_owned()),
         // A server's default would leave most of a workstation idle.
         (MAX_SLOTS, shared::limits::MAX_SLOTS.to_string()),
         (RATE_LIMIT, CLASS_RATE_LIMIT.to_string()),
