@@ -140,7 +140,7 @@ fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) 
         <div class="actions">
             {busy_button("run-items", "Run on all items", is_busy)}
             <button type="button" id="try-item" hidden=!can_try on:click=attempt>
-                "Try it here on the first"
+                "Try the first item here"
             </button>
         </div>
         <div id="trial" aria-live="polite">
