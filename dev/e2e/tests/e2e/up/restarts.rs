@@ -39,7 +39,7 @@ async fn a_restart_keeps_the_invite_and_names_jobs_and_stranded_devices() -> Res
     let printed = up.stop()?;
     for text in [
         "Jobs that continue:\n  hunt  running  0/",
-        "shows one):\n  unseen  done  ",
+        "shows one):\n  unseen  nothing found  2/2 shards",
         &format!("moved from port {port} to"),
         &format!("must open the invite again: {}.", device.as_str().unwrap()),
     ] {
