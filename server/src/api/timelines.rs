@@ -7,7 +7,7 @@ use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use shared::api::{Timeline, WaitReason};
+use shared::api::Timeline;
 use store::{MAX_TIMELINE_PARTS, TimelineSubject};
 
 use super::extract::ApiClient;
@@ -15,7 +15,7 @@ use super::jobs::lookup::{self, Found};
 use super::{run_to_completion, sessions};
 use crate::app::App;
 use crate::cluster::rpc::RpcRequest;
-use crate::dispatch::{Due, LiveJob};
+use crate::dispatch::{Due, LiveJob, job_status};
 use crate::http::problem::ApiError;
 use crate::timeline::{self, Part, Present};
 
@@ -93,25 +93,22 @@ async fn job(app: App, client: &ApiClient, id: Id, format: Format) -> Result<Res
     let job = lookup::visible_job(&app, client, id).await?;
     let present = match lookup::find(&app, job).await? {
         Found::Live(live) => present_of(&live),
-        Found::Stored(stored) => stored.hit().map(|_| Present::Hit),
+        Found::Stored(stored) => {
+            let condition = job_status::condition_of_stored(&stored, false);
+            Present::of(condition, None).or_else(|| stored.hit().map(|_| Present::Hit))
+        }
     };
     respond(app, TimelineSubject::Job(job), format, present).await
 }
 
 fn present_of(live: &LiveJob) -> Option<Present> {
     let search = live.spec.reducer();
-    match live.condition.waits_for {
-        _ if live.condition.stalled => Some(Present::Stalled),
-        // The losses account for these.
-        None
-        | Some(WaitReason::Resume | WaitReason::Slot | WaitReason::Loading | WaitReason::Device) => {
-            match search.and_then(|it| it.hit(&live.view.reducer_state)) {
-                Some(_) => Some(Present::Hit),
-                None => (live.view.progress.completed == 0).then_some(Present::WithoutResult),
-            }
+    Present::of(live.condition, live.waiting()).or_else(|| {
+        match search.and_then(|it| it.hit(&live.view.reducer_state)) {
+            Some(_) => Some(Present::Hit),
+            None => (live.view.progress.completed == 0).then_some(Present::WithoutResult),
         }
-        Some(_) => live.waiting().map(Present::Waiting),
-    }
+    })
 }
 
 async fn session(

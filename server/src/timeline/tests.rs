@@ -1,7 +1,7 @@
 //! The bounds of a part, its stored form, and the merging of parts.
 
 use scheduler::SlotUse;
-use shared::api::{LossCause, SpanKind};
+use shared::api::{JobCondition, JobOutcome, LossCause, SpanKind, WaitReason};
 use shared::ids::JobId;
 use shared::time::UnixMillis;
 
@@ -159,6 +159,44 @@ fn search_that_stopped_at_its_hit_does_not_lack_shards() {
             .iter()
             .all(|it| it.cause != LossCause::TooFewCalls)
     );
+}
+
+#[test]
+fn verdict_names_a_condition_that_no_tuning_would_help() {
+    let part = in_sequence(1, &[(Some(SpanKind::Computing), 8, 1)]);
+    let condition = |waits_for, key_removed, outcome| JobCondition {
+        waits_for,
+        key_removed,
+        outcome,
+        ..JobCondition::default()
+    };
+    for (condition, expected) in [
+        (
+            condition(Some(WaitReason::Resume), false, None),
+            "waits for somebody to resume it",
+        ),
+        (
+            condition(Some(WaitReason::Device), false, None),
+            "waits for a device",
+        ),
+        (
+            condition(Some(WaitReason::Slot), true, None),
+            "key was removed",
+        ),
+        (
+            condition(None, false, Some(JobOutcome::Error)),
+            "has failed",
+        ),
+        (
+            condition(None, true, Some(JobOutcome::Result)),
+            "too few shards",
+        ),
+    ] {
+        let text = view(&part, false, Present::of(condition, None))
+            .verdict
+            .text;
+        assert!(text.contains(expected), "{condition:?}: {text}");
+    }
 }
 
 #[test]

@@ -1,6 +1,8 @@
 //! The verdict: divides the fleet's slot time into use and losses, and words the largest loss with its remedy.
 
-use shared::api::{JobCondition, Loss, LossCause, SpanKind, Verdict, device_label};
+use shared::api::{
+    JobCondition, JobOutcome, Loss, LossCause, SpanKind, Verdict, WaitReason, device_label,
+};
 use shared::ids::WorkerId;
 
 use super::part::{Attempt, Part};
@@ -26,9 +28,32 @@ pub(crate) enum Present {
     /// The job waits for this.
     Waiting(String),
     Stalled,
+    KeyRemoved,
+    Failed,
     WithoutResult,
     /// The job is a search that has a hit, and so has dropped its later shards.
     Hit,
+}
+
+impl Present {
+    /// Returns what a job's condition explains, if anything. `details` is the job's reason for waiting in words.
+    pub(crate) fn of(condition: JobCondition, details: Option<String>) -> Option<Self> {
+        if condition.outcome.is_some() {
+            return (condition.outcome == Some(JobOutcome::Error)).then_some(Self::Failed);
+        }
+        match condition.waits_for {
+            _ if condition.stalled => Some(Self::Stalled),
+            // These pass by themselves, and the losses account for them.
+            None | Some(WaitReason::Slot | WaitReason::Loading) => {
+                condition.key_removed.then_some(Self::KeyRemoved)
+            }
+            // Their details do not complete a sentence.
+            Some(reason @ (WaitReason::Resume | WaitReason::Device)) => {
+                Some(Self::Waiting(reason.object().to_owned()))
+            }
+            Some(_) => details.map(Self::Waiting),
+        }
+    }
 }
 
 pub(super) fn verdict(part: &Part, present: Option<Present>) -> Verdict {
@@ -65,6 +90,8 @@ pub(super) fn verdict(part: &Part, present: Option<Present>) -> Verdict {
         }
         (Some(Present::Waiting(reason)), _) => format!("{usage} The job waits for {reason}."),
         (Some(Present::Stalled), _) => format!("{usage} However, {}.", JobCondition::STALLED),
+        (Some(Present::KeyRemoved), _) => format!("{usage} The job's key was removed, so it gets only the slots that no other key needs."),
+        (Some(Present::Failed), _) => format!("{usage} The job has failed, so fix its error first."),
         (Some(Present::WithoutResult), None) => format!("{usage} No shard has finished yet."),
         (None | Some(Present::Hit), None) => format!("{usage} Little was lost, so only more devices or faster code would help."),
         (None | Some(Present::WithoutResult | Present::Hit), Some(loss)) => {
