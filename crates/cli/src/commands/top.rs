@@ -103,17 +103,16 @@ fn page(
 
 fn job_row(job: &JobView, keys: KeyColumn) -> Vec<String> {
     let condition = job.condition();
-    let state = match &job.waiting {
-        Some(waiting) if condition.waits_for != Some(WaitReason::Resume) => {
-            match condition.held_up_by() {
-                Some(_) => format!("waits: {waiting}"),
-                None => format!("{}, but waits: {waiting}", job.word()),
-            }
-        }
-        _ if condition.waits_for == Some(WaitReason::Slot) => {
-            format!("waits: {}", WaitReason::Slot.object())
-        }
-        _ => job.word().to_owned(),
+    let reason = match condition.waits_for {
+        Some(WaitReason::Resume) => None,
+        // The server has no details for these.
+        Some(reason @ (WaitReason::Slot | WaitReason::Device)) => Some(reason.object()),
+        _ => job.waiting.as_deref(),
+    };
+    let state = match (reason, condition.held_up_by()) {
+        (Some(reason), Some(_)) => format!("waits for {reason}"),
+        (Some(reason), None) => format!("{}, but waits for {reason}", job.word()),
+        (None, _) => job.word().to_owned(),
     };
     let (done, failed) = match job.task.shards {
         Some(it) => (

@@ -424,6 +424,24 @@ fn metrics() -> Value {
 }
 
 #[test]
+fn top_says_in_words_that_no_device_is_connected() {
+    let directory = tempfile::tempdir().unwrap();
+    let server = Routes::new(|request| match request.line.as_str() {
+        "get /api/metrics/cluster" => Reply::Json(200, metrics().to_string()),
+        line if line.starts_with("get /api/jobs?status=") => {
+            let job = json!({
+                "jobId": JOB, "status": "queued", "controlState": "running", "task": {},
+                "waiting": "no worker", "condition": {"working": false, "waitsFor": "device"},
+            });
+            Reply::Json(200, json!({"jobs": [job], "next": null}).to_string())
+        }
+        _ => common_routes(request),
+    });
+    let page = String::from_utf8(cluster(&server, directory.path(), &["top"]).stdout).unwrap();
+    assert!(page.contains("a device: none is connected"), "{page}");
+}
+
+#[test]
 fn top_and_jobs_list_workers_and_jobs() {
     let directory = tempfile::tempdir().unwrap();
     let server = Routes::new(|request| match request.line.as_str() {
