@@ -139,8 +139,10 @@ fn notes(spec: &JobSpec, incompatible: &[Incompatibility], failed: u64) -> Vec<S
         let total = spec.plan().total_shards();
         format!("the aggregate is incomplete: {failed} of {total} shards failed, and were folded in without a value")
     });
-    let left_out = (failed > 0 && spec.reducer().is_some_and(Reducer::selects)).then(|| {
-        format!("the answer may be among the shards that failed, of which there are {failed}")
+    let selects = spec.reducer().is_some_and(Reducer::selects);
+    let left_out = (failed > 0 && selects).then(|| match failed {
+        1 => "the answer may be in the shard that failed".to_owned(),
+        _ => format!("the answer may be among the {failed} shards that failed"),
     });
     let browsers = incompatible.iter().map(ToString::to_string);
     browsers.chain(folded).chain(left_out).collect()
