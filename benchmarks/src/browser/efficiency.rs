@@ -96,8 +96,17 @@ fn code(steps: u64) -> String {
 
 async fn plain(page: &Page, code: &str, slots: u64, shards: u64) -> Result<f64> {
     let call = format!("({PLAIN})({}, {slots}, {shards})", json!(code));
-    let seconds = page.evaluate(&call).await?;
-    seconds.as_f64().context("a time")
+    page.evaluate(&format!("void (self.plainRun = {call})"))
+        .await?;
+    // A run can last longer than the browser may take to respond, so each wait for it is limited.
+    let wait = "Promise.race([plainRun, new Promise((done) => setTimeout(done, 5000, null))])";
+    let started = Instant::now();
+    loop {
+        if let Some(seconds) = page.evaluate(wait).await?.as_f64() {
+            return Ok(seconds);
+        }
+        ensure!(started.elapsed() < JOB_LIMIT, "the plain workers hang");
+    }
 }
 
 async fn job_seconds(cluster: &Cluster, code: &str, shards: u64) -> Result<f64> {
