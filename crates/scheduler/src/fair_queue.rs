@@ -112,7 +112,7 @@ impl FairQueue {
     }
 
     /// Updates the job's part of [`FairQueue::long_shards`].
-    pub(crate) fn recount(&mut self, job: &mut Job) {
+    fn recount(&mut self, job: &mut Job) {
         let long_shards = job.long_shards();
         if long_shards != job.counted_shards {
             let account = self.accounts.entry(job.owner).or_default();

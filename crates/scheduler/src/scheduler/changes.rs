@@ -41,7 +41,8 @@ impl Scheduler {
             };
             let sizing = (self.config.reserve_block, slots);
             let closed = job.close_batch(sizing, &mut self.uncommitted, self.now);
-            self.queues.jobs.recount(job);
+            // A search ends when its batch is closed, after the changed jobs were requeued.
+            self.queues.reposition_job(job, false);
             match job.pending_shards.next_backoff_end() {
                 Some(at) => self.timers.set(Timer::Backoff(id), at),
                 None => self.timers.cancel(Timer::Backoff(id)),
@@ -55,10 +56,6 @@ impl Scheduler {
                     .set_if_earlier(Timer::Review(id), self.now.plus(REVIEW_MS));
             }
             if let Some(delta) = closed.delta {
-                // A search ends when its batch is closed, after the changed jobs were requeued.
-                if delta.end.is_some() {
-                    self.queues.reposition_job(job, false);
-                }
                 self.outbox.persist(delta);
             }
             self.outbox
