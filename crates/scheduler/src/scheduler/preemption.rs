@@ -102,13 +102,14 @@ impl Scheduler {
         self.free_blocked_queues(is_enforced);
 
         let mut counts = self.count_slots();
+        let clearing = self.awaited_clearing(&counts);
         let budget = BUDGET_PER_LOOK * self.config.looks;
         let mut budget_left = budget;
         let transfers = plan(
             &mut counts.owners,
             self.patience_ms(),
             &mut budget_left,
-            |job, running| self.may_replace(job, running, &counts.queued),
+            |job, running| self.may_replace(job, running, &counts.queued, clearing),
         );
         self.preemption.ceilings = match is_enforced {
             true => counts.ceilings(),
@@ -116,7 +117,7 @@ impl Scheduler {
         };
         self.note_waits(&transfers, &counts);
         if !self.uncommitted.is_too_much(self.now) {
-            self.carry_out(&transfers, &counts);
+            self.carry_out(&transfers, &counts, clearing);
         }
         if is_shared {
             let examined = counts.examined + budget - budget_left;
@@ -192,19 +193,34 @@ impl Scheduler {
         id: JobId,
         running: &RunningAttempt,
         queued: &slot_counts::Queued,
+        clearing: Option<WorkerSessionId>,
     ) -> bool {
         let session_id = running.holder.session;
         let (session, job) = (&self.sessions[&session_id], &self.jobs[&id]);
         (queued.contains_key(&(session_id, id)) && self.is_eligible(session, job))
             || self.has_shard(session, job, Placement::Replacing(&[*running]))
-            || self.may_clear_for(session_id, job)
+            || self.may_clear_for(session_id, job, clearing)
     }
 
-    /// Whether a job has only suspect shards left, for which this worker could be cleared.
-    fn may_clear_for(&self, id: WorkerSessionId, job: &Job) -> bool {
-        !job.has_work()
-            && self.queues.clearing.is_none_or(|it| it == id)
-            && self.may_be_cleared(id, job.id)
+    /// Returns the worker that is being cleared, if a job without a slot can use it. Otherwise it must not keep
+    /// another worker from being cleared: nothing preempts its shards, and they may be endless.
+    fn awaited_clearing(&self, counts: &SlotCounts) -> Option<WorkerSessionId> {
+        let mut waiting = counts.without_slot.iter().map(|id| &self.jobs[id]);
+        let id = self.queues.clearing?;
+        waiting
+            .any(|job| self.may_clear_for(id, job, None))
+            .then_some(id)
+    }
+
+    /// Whether a job has only suspect shards left, for which this worker could be cleared. Only one worker is cleared
+    /// at a time, so it must be the [awaited](Self::awaited_clearing) one if there is any.
+    fn may_clear_for(
+        &self,
+        id: WorkerSessionId,
+        job: &Job,
+        clearing: Option<WorkerSessionId>,
+    ) -> bool {
+        !job.has_work() && clearing.is_none_or(|it| it == id) && self.may_be_cleared(id, job.id)
     }
 
     /// Updates since when each owner is below its share, and tells the jobs without a slot when they will get one.
@@ -242,7 +258,12 @@ impl Scheduler {
         }
     }
 
-    fn carry_out(&mut self, transfers: &[Transfer], counts: &SlotCounts) {
+    fn carry_out(
+        &mut self,
+        transfers: &[Transfer],
+        counts: &SlotCounts,
+        mut clearing: Option<WorkerSessionId>,
+    ) {
         let mut due: BTreeMap<WorkerSessionId, BTreeMap<JobId, Vec<_>>> = BTreeMap::new();
         for transfer in transfers.iter().filter(|it| it.wait_ms == 0) {
             let of_session = due.entry(transfer.from.holder.session).or_default();
@@ -270,14 +291,18 @@ impl Scheduler {
                     job.wait_for_keys = None;
                 }
                 let filled = (queued + assigned) as usize;
-                let is_cleared = filled == 0 && self.may_clear_for(id, &self.jobs[&job]);
+                let is_cleared = filled == 0 && self.may_clear_for(id, &self.jobs[&job], clearing);
                 for running in attempts.iter().take(filled.max(is_cleared.into())) {
                     self.preempt(running);
                 }
                 if is_cleared && self.sessions[&id].is_free() {
                     self.assign_suspect(id, job);
                 } else if is_cleared {
+                    if let Some(other) = self.queues.clearing.filter(|it| *it != id) {
+                        self.set_clearing(other, false);
+                    }
                     self.set_clearing(id, true);
+                    clearing = Some(id);
                 }
             }
         }
