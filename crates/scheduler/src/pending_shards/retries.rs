@@ -78,6 +78,14 @@ impl PendingShards {
         }
     }
 
+    /// Returns whether to stop the retry of a failed shard on a worker that seems unresponsive after `run_ms`, and
+    /// records it if so. The shard may just be long, so a worker that has had it before gets twice as long as any
+    /// attempt that was stopped in this way.
+    pub(crate) fn try_interrupt(&mut self, shard: u64, worker: &WorkerId, run_ms: u64) -> bool {
+        let entry = self.tracked.get_mut(&shard);
+        entry.is_some_and(|it| it.try_interrupt(worker, run_ms))
+    }
+
     /// Revokes an attempt that took too long, and prefers other workers for the retry.
     pub(crate) fn take_from_late(&mut self, shard: u64, by: Holder, worker: &WorkerId) {
         if self.is_open(shard) {

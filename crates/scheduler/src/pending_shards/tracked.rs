@@ -105,6 +105,8 @@ pub(super) struct Tracked {
     ever_tried: Vec<WorkerId>,
     /// The part of `ever_tried` that belongs to the current round of retries. Other workers go first.
     pub(super) tried: Vec<WorkerId>,
+    /// The longest run time of an attempt that was stopped because its worker seemed unresponsive, in milliseconds.
+    interrupted_ms: u64,
     /// Number of speculative copies made.
     pub(super) copies: u32,
     /// Devices that have voted on the shard, sorted.
@@ -282,6 +284,16 @@ impl Tracked {
         note(&mut self.witnesses, &device);
         self.note_tried(worker);
         is_new
+    }
+
+    /// See [`PendingShards::try_interrupt`](super::PendingShards::try_interrupt).
+    pub(super) fn try_interrupt(&mut self, worker: &WorkerId, run_ms: u64) -> bool {
+        let is_repeat = self.ever_tried.binary_search(worker).is_ok();
+        if self.witnesses.is_empty() || (is_repeat && run_ms < 2 * self.interrupted_ms) {
+            return false;
+        }
+        self.interrupted_ms = self.interrupted_ms.max(run_ms);
+        true
     }
 
     pub(super) fn note_late(&mut self, worker: &WorkerId) {

@@ -39,14 +39,15 @@ impl Scheduler {
                 }
             }
         }
-        for (session, worker, Run { attempt, slot, .. }) in overdue {
+        for (session, worker, run) in overdue {
             if let Some(job) = self.jobs.change(id)
                 && job.set_aside_unless_last(&worker, &self.queues.active)
-                && !job.pending_shards.witnesses(slot.shard).is_empty()
+                && job
+                    .pending_shards
+                    .try_interrupt(run.slot.shard, &worker, run.run_ms)
             {
-                let holder = Holder { session, attempt };
-                self.take_from_late(holder);
-                self.revoke(holder);
+                let attempt = run.attempt;
+                self.take_from_late(Holder { session, attempt });
             }
         }
     }
