@@ -11,13 +11,14 @@ import pytest
 import runtime
 import values
 
-seeding = runtime.module("seeding")
-CheckpointError = runtime.module("checkpoints").CheckpointError
-
 
 @pytest.fixture
 def host(tmp_path):
     return runtime.Host(tmp_path)
+
+
+def checkpoint_error():
+    return runtime.module("checkpoints").CheckpointError
 
 
 def resumed(host, value, classes=()):
@@ -90,16 +91,16 @@ def test_global_generators_are_restored_when_the_checkpoint_is_first_read(host):
         return random.gauss(0, 1), np.random.normal()
 
     draw()
-    seeding.reseed(7)
+    runtime.module("seeding").reseed(7)
     setup = draw()
     host.job().checkpoint("state")
     expected = [draw(), draw()]
-    seeding.reseed(7)
+    runtime.module("seeding").reseed(7)
     job = host.job()
     assert draw() == setup
     draw()
     assert [(job.restored, draw()) for _ in range(2)] == [("state", it) for it in expected]
-    seeding.reseed(7)
+    runtime.module("seeding").reseed(7)
     assert draw() == setup
 
 
@@ -141,7 +142,7 @@ def test_classes_of_the_program_are_found_by_name(host, monkeypatch):
     monkeypatch.setattr(runtime.module("imports"), "own_modules", {__name__})
     assert resumed(host, Walker(3)) == Walker(3)
     monkeypatch.delitem(globals(), "Walker")
-    with pytest.raises(CheckpointError, match=r"instance of test_checkpoints\.Walker: define it before"):
+    with pytest.raises(checkpoint_error(), match=r"instance of test_checkpoints\.Walker: define it before"):
         _ = host.job().restored
 
 
@@ -162,7 +163,7 @@ def test_a_damaged_checkpoint_is_an_error(host):
 
     for damaged in b"", data[:-1], data[:-1] + b"\0", forged(b'"floats"', b'"pickle"'), forged(b",160]", b",152]"):
         host.file.write_bytes(damaged)
-        with pytest.raises(CheckpointError, match="the checkpoint of this shard is damaged"):
+        with pytest.raises(checkpoint_error(), match="the checkpoint of this shard is damaged"):
             _ = host.job().restored
 
 
