@@ -298,10 +298,7 @@ impl Scheduler {
                 if is_cleared && self.sessions[&id].is_free() {
                     self.assign_suspect(id, job);
                 } else if is_cleared {
-                    if let Some(other) = self.queues.clearing.filter(|it| *it != id) {
-                        self.set_clearing(other, false);
-                    }
-                    self.set_clearing(id, true);
+                    self.set_clearing(Some(id));
                     clearing = Some(id);
                 }
             }

@@ -57,7 +57,7 @@ impl Scheduler {
             if is_waiting && !self.queues.suspected.is_empty() {
                 return;
             }
-            self.set_clearing(id, false);
+            self.set_clearing(None);
         }
         if self.queues.suspected.is_empty() || !self.may_reserve() {
             return;
@@ -68,7 +68,7 @@ impl Scheduler {
         let mut queue = idle.into_iter().chain(wanting).map(|(_, id)| id);
         let busy = queue.find(|id| jobs.iter().any(|job| self.may_be_cleared(*id, *job)));
         if let Some(id) = busy {
-            self.set_clearing(id, true);
+            self.set_clearing(Some(id));
         }
     }
 
@@ -80,10 +80,14 @@ impl Scheduler {
         session.held() > 0 && self.has_shard(session, job, Placement::Alone)
     }
 
-    pub(super) fn set_clearing(&mut self, id: WorkerSessionId, is_clearing: bool) {
-        if let Some(session) = self.sessions.settle(id) {
-            session.is_clearing = is_clearing;
-            self.queues.reposition_session(id, session, false);
+    /// Chooses the one worker that is being cleared, and releases the previous one.
+    pub(super) fn set_clearing(&mut self, chosen: Option<WorkerSessionId>) {
+        let released = self.queues.clearing.filter(|it| Some(*it) != chosen);
+        for id in released.into_iter().chain(chosen) {
+            if let Some(session) = self.sessions.settle(id) {
+                session.is_clearing = Some(id) == chosen;
+                self.queues.reposition_session(id, session, false);
+            }
         }
     }
 
