@@ -423,20 +423,24 @@ fn metrics() -> Value {
     })
 }
 
-#[test]
-fn top_says_in_words_that_no_device_is_connected() {
-    let directory = tempfile::tempdir().unwrap();
-    let server = Routes::new(|request| match request.line.as_str() {
+/// Returns a server with [`metrics`], whose list of jobs has only `job`.
+fn server_listing(job: Value) -> Routes {
+    Routes::new(move |request| match request.line.as_str() {
         "get /api/metrics/cluster" => Reply::Json(200, metrics().to_string()),
         line if line.starts_with("get /api/jobs?status=") => {
-            let job = json!({
-                "jobId": JOB, "status": "queued", "controlState": "running", "task": {},
-                "waiting": "no worker", "condition": {"working": false, "waitsFor": "device"},
-            });
             Reply::Json(200, json!({"jobs": [job], "next": null}).to_string())
         }
         _ => common_routes(request),
-    });
+    })
+}
+
+#[test]
+fn top_says_in_words_that_no_device_is_connected() {
+    let directory = tempfile::tempdir().unwrap();
+    let server = server_listing(json!({
+        "jobId": JOB, "status": "queued", "controlState": "running", "task": {},
+        "waiting": "no worker", "condition": {"working": false, "waitsFor": "device"},
+    }));
     let page = String::from_utf8(cluster(&server, directory.path(), &["top"]).stdout).unwrap();
     assert!(page.contains("a device: none is connected"), "{page}");
 }
@@ -444,17 +448,9 @@ fn top_says_in_words_that_no_device_is_connected() {
 #[test]
 fn top_and_jobs_list_workers_and_jobs() {
     let directory = tempfile::tempdir().unwrap();
-    let server = Routes::new(|request| match request.line.as_str() {
-        "get /api/metrics/cluster" => Reply::Json(200, metrics().to_string()),
-        line if line.starts_with("get /api/jobs?status=") => {
-            let task =
-                json!({"name": "score.js", "shards": {"total": 9, "completed": 4, "failed": 1}});
-            let job =
-                json!({"jobId": JOB, "status": "running", "controlState": "running", "task": task});
-            Reply::Json(200, json!({"jobs": [job], "next": null}).to_string())
-        }
-        _ => common_routes(request),
-    });
+    let task = json!({"name": "score.js", "shards": {"total": 9, "completed": 4, "failed": 1}});
+    let job = json!({"jobId": JOB, "status": "running", "controlState": "running", "task": task});
+    let server = server_listing(job);
     let page = cluster(&server, directory.path(), &["top"]);
     assert_eq!(page.status.code(), Some(0), "{page:?}");
     let page = String::from_utf8(page.stdout).unwrap();
