@@ -98,7 +98,8 @@ async fn plain(page: &Page, code: &str, slots: u64, shards: u64) -> Result<f64> 
     let call = format!("({PLAIN})({}, {slots}, {shards})", json!(code));
     page.evaluate(&format!("void (self.plainRun = {call})"))
         .await?;
-    // A run can last longer than the browser may take to respond, so each wait for it is limited.
+    // A run can last longer than the browser may take to respond, so each wait for it is limited. The frequent polls
+    // of `Page::wait_until` would take CPU time from the baseline.
     let wait = "Promise.race([plainRun, new Promise((done) => setTimeout(done, 5000, null))])";
     let started = Instant::now();
     loop {
