@@ -132,9 +132,7 @@ fn unfinished(condition: JobCondition, details: Option<&str>, running: &str) -> 
 
 /// Words a reason for waiting, with the server's `details` unless those are meant for programs.
 pub fn waiting(reason: WaitReason, details: Option<&str>) -> String {
-    let details =
-        details.filter(|_| !matches!(reason, WaitReason::Device | WaitReason::Reconnection));
-    let object = details.unwrap_or(reason.object());
+    let object = reason.detailed_object(details.filter(|_| reason != WaitReason::Reconnection));
     format!("Waiting for {}", object.replace('`', "\""))
 }
 

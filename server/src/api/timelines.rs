@@ -103,7 +103,7 @@ async fn job(app: App, client: &ApiClient, id: Id, format: Format) -> Result<Res
 
 fn present_of(live: &LiveJob) -> Option<Present> {
     let search = live.spec.reducer();
-    Present::of(live.condition, live.waiting()).or_else(|| {
+    Present::of(live.condition, live.waiting().as_deref()).or_else(|| {
         match search.and_then(|it| it.hit(&live.view.reducer_state)) {
             Some(_) => Some(Present::Hit),
             None => (live.view.progress.completed == 0).then_some(Present::WithoutResult),

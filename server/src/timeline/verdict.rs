@@ -37,7 +37,7 @@ pub(crate) enum Present {
 
 impl Present {
     /// Returns what a job's condition explains, if anything. `details` is the job's reason for waiting in words.
-    pub(crate) fn of(condition: JobCondition, details: Option<String>) -> Option<Self> {
+    pub(crate) fn of(condition: JobCondition, details: Option<&str>) -> Option<Self> {
         if condition.outcome.is_some() {
             return (condition.outcome == Some(JobOutcome::Error)).then_some(Self::Failed);
         }
@@ -47,11 +47,7 @@ impl Present {
             None | Some(WaitReason::Slot | WaitReason::Loading) => {
                 condition.key_removed.then_some(Self::KeyRemoved)
             }
-            // Their details do not complete a sentence.
-            Some(reason @ (WaitReason::Resume | WaitReason::Device)) => {
-                Some(Self::Waiting(reason.object().to_owned()))
-            }
-            Some(_) => details.map(Self::Waiting),
+            Some(reason) => Some(Self::Waiting(reason.detailed_object(details).to_owned())),
         }
     }
 }

@@ -200,6 +200,12 @@ impl WaitReason {
         }
     }
 
+    /// Completes "waits for …" with the `details` of the field `waiting`, if those describe this reason for people.
+    pub fn detailed_object(self, details: Option<&str>) -> &str {
+        let has_details = !matches!(self, Self::Resume | Self::Slot | Self::Device);
+        details.filter(|_| has_details).unwrap_or(self.object())
+    }
+
     const fn needs_device(self) -> bool {
         match self {
             Self::Device

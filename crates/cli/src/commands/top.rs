@@ -103,12 +103,8 @@ fn page(
 
 fn job_row(job: &JobView, keys: KeyColumn) -> Vec<String> {
     let condition = job.condition();
-    let reason = match condition.waits_for {
-        Some(WaitReason::Resume) => None,
-        // The server has no details for these.
-        Some(reason @ (WaitReason::Slot | WaitReason::Device)) => Some(reason.object()),
-        _ => job.waiting.as_deref(),
-    };
+    let reason = condition.waits_for.filter(|it| *it != WaitReason::Resume);
+    let reason = reason.map(|it| it.detailed_object(job.waiting.as_deref()));
     let state = match (reason, condition.held_up_by()) {
         (Some(reason), Some(_)) => format!("waits for {reason}"),
         (Some(reason), None) => format!("{}, but waits for {reason}", job.word()),

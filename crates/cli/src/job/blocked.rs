@@ -70,7 +70,7 @@ impl BlockedNotice {
         } else if reason == WaitReason::Resume {
             "Note: the job waits for `cluster resume`, because it is paused".into()
         } else {
-            let object = output::one_line(waiting.unwrap_or(reason.object()));
+            let object = output::one_line(reason.detailed_object(waiting));
             format!("Note: the job waits for {object}")
         })
     }
