@@ -29,7 +29,7 @@ const FLAGS: [&str; 11] = [
     // This also recompiles `core`, which is not shipped as position-independent code.
     "-Clto",
     "-Crelocation-model=pic",
-    "-Clink-arg=--experimental-pic",
+    "-Clink-arg=--allow-undefined",
     "-Clink-arg=-shared",
 ];
 
