@@ -33,7 +33,7 @@ fn steps() -> Result<Vec<Step>> {
         if let Some(script) = block.strip_prefix("sh\n") {
             let output = None;
             steps.push(Step { script, output });
-        } else {
+        } else if !block.starts_with("powershell\n") {
             let output = block.strip_prefix("text\n");
             let output = output.with_context(|| format!("neither sh nor text: {block}"))?;
             let step = steps.last_mut().context("output before any command")?;
