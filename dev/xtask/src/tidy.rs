@@ -8,6 +8,7 @@ mod headers;
 mod names;
 mod pure;
 mod routes;
+mod shell_blocks;
 mod versions;
 
 use anyhow::{Result, ensure};
@@ -26,6 +27,7 @@ pub(crate) fn run() -> Result<()> {
     faults.extend(documents::check(&files, &tools::root()));
     faults.extend(names::check(&files, &tools::root()));
     faults.extend(routes::check(&files));
+    faults.extend(shell_blocks::check(&files));
     faults.extend(versions::check(&files, &tools::root())?);
     for fault in &faults {
         println!("{fault}");
