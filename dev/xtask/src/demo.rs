@@ -33,7 +33,8 @@ pub(crate) struct Args {
 /// The cluster stops when its input closes, so it also ends if this function fails or the process is killed.
 pub(crate) fn run(args: &Args) -> Result<()> {
     build::skip_unused_cache()?;
-    if tools::ensure_browser(BrowserKind::Chromium)?.is_none() {
+    // Every Windows has Edge, which `cluster up` finds.
+    if !cfg!(windows) && tools::ensure_browser(BrowserKind::Chromium)?.is_none() {
         println!(
             "This machine may have no browser to compute with: {}.",
             BrowserKind::Chromium.how_to_get()
