@@ -195,7 +195,10 @@ def test_hybrid_pools_keep_the_behaviour_of_standard_pools(state, directory):
         import pickle
         from concurrent.futures.process import BrokenProcessPool
         with multiprocessing.Pool(2, maxtasksperchild=1000) as pool:
-            assert list(pool.imap(sum, reused())) == list(range(3000)) and len(pool._pool) == 2
+            assert len(pool._pool) == 2 and list(pool.imap(sum, reused())) == list(range(3000))
+            # A worker that has reached its limit is missing until the pool has replaced it.
+            while len(pool._pool) != 2:
+                time.sleep(0.01)
             assert isinstance(pool.apply_async(lambda: 1), multiprocessing.pool.ApplyResult)
             for function, kind in (lambda _: 1, (pickle.PicklingError, AttributeError)), (int, ValueError):
                 try:
