@@ -54,11 +54,8 @@ jobs:
         if: ${{ !matrix.container }}
         with:
           python-version: "3.13"
-      - name: Install Rust
-        if: ${{ !matrix.container }}
-        run: |
-          rustup toolchain install 1.95 --profile minimal --no-self-update
-          rustup default 1.95
+      - name: Install the Rust of rust-toolchain.toml
+        run: rustup toolchain install --no-self-update
       - run: cargo xtask package
       - name: Check that the oldest and the newest Node make the same Python bundle
         if: matrix.runner == 'ubuntu-24.04'

@@ -47,7 +47,7 @@ jobs:
       - name: Prepare the container
         run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          rustup component add clippy rustfmt
+          rustup toolchain install --no-self-update
       - name: Install micromamba, which fetches the versions of Python that the client is tested on
         uses: mamba-org/setup-micromamba@v3
         with:
