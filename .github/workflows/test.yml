@@ -1,4 +1,5 @@
-# Runs .ci/run for each push and pull request, and every test once a week. See docs/dev/TESTING.md.
+# Runs .ci/run for each push and pull request. Once a week it runs every test, and the README's commands with the newest
+# tools. See docs/dev/TESTING.md.
 name: Test
 
 on:
@@ -67,3 +68,28 @@ jobs:
         run: find /runner/android /runner/dotnet -mindepth 1 -delete
       - run: cargo xtask test --all
         if: env.EVERY_TEST == 'true'
+
+  newest-tools:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    env:
+      # This takes precedence over rust-toolchain.toml, which `cargo install` ignores too.
+      RUSTUP_TOOLCHAIN: stable
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install stable --profile minimal --no-self-update
+      - uses: actions/setup-node@v6
+        with:
+          node-version: latest
+          check-latest: true
+          package-manager-cache: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.x"
+          check-latest: true
+      - run: rustc --version && node --version && python3 --version
+      - run: cargo xtask demo --once
+      - run: cargo xtask test

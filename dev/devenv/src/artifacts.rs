@@ -95,6 +95,21 @@ pub fn wasm_program(name: &str) -> Result<PathBuf> {
     )
 }
 
+/// The directory in `target` with the newest Rust and Node.js, and their build of the pages.
+pub fn newest_tools_directory(target: &Path) -> PathBuf {
+    target.join("newest-tools")
+}
+
+/// Returns the directory of the pages that the newest Rust and Node.js have built.
+pub fn newest_pages() -> Result<PathBuf> {
+    let directory = newest_tools_directory(&target_dir()?).join("dist");
+    existing(
+        directory.join("worker.html"),
+        "cargo xtask test newest_tools",
+    )?;
+    Ok(directory)
+}
+
 /// The oldest Python that the client supports.
 pub const OLDEST_PYTHON: &str = "3.10";
 /// The Python that devices run, and so the one that the manual recommends.

@@ -22,6 +22,7 @@ mod interpreters;
 mod lint;
 mod math;
 mod newer_caddy;
+mod newest_tools;
 mod old_clients;
 mod oldest_browsers;
 mod package;

@@ -6,8 +6,8 @@ use devenv::BrowserKind;
 use devenv::artifacts::{PYTHON_VERSIONS, RECOMMENDED_PYTHON, trunk_directory};
 
 use crate::{
-    axe, clients, cross, debian_browsers, deploy_matrix, interpreters, old_clients,
-    oldest_browsers, package, python_wheels, tools, wasm, windows_python,
+    axe, clients, cross, debian_browsers, deploy_matrix, interpreters, newest_tools,
+    old_clients, oldest_browsers, package, python_wheels, tools, wasm, windows_python,
 };
 
 /// A prerequisite of a test. The variants are prepared in order, so that system packages precede downloads and builds.
@@ -44,6 +44,8 @@ pub(super) enum Need {
     Axe,
     Wheels,
     Pages,
+    /// A second build of the pages, by the newest Rust and Node.js.
+    NewestPages,
     WasmCheck,
     OldClients,
     OldCli,
@@ -62,6 +64,8 @@ impl Need {
             Some("need the history: git fetch --unshallow")
         } else if self == Self::WindowsPython && !windows_python::is_available() {
             Some("need Wine and micromamba, on Linux for x86-64")
+        } else if self == Self::NewestPages && !newest_tools::is_available() {
+            Some("need micromamba, which fetches the newest Rust and Node.js")
         } else if self == Self::OldWebKit && !debian_browsers::is_available(BrowserKind::OldWebKit)
         {
             Some("need WebKit 2.38, on Debian 12 for x86-64")
@@ -116,6 +120,7 @@ impl Need {
             Self::Axe => axe::ensure(),
             Self::Wheels => clients::ensure().and_then(|()| python_wheels::ensure()),
             Self::Pages => wasm::build(pages),
+            Self::NewestPages => newest_tools::build_pages(),
             Self::WasmCheck => wasm::build_check(),
             Self::OldClients => old_clients::ensure(),
             Self::OldCli => old_clients::ensure_cli(),

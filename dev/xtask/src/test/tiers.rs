@@ -49,6 +49,7 @@ const ROWS: &[Row] = {
         (&["e2e::clients::oldest_python"], Extended, &[OldestPython]),
         (&["*::windows_python"], Extended, &[Wheels, WindowsPython]),
         (&["e2e::up::awake"], Extended, &[DBus, Systemd]),
+        (&["e2e::newest_tools"], Extended, &[Wheels, NewestPages]),
         (&["e2e::compatibility"], Extended, &[OldClients]),
         (&["installer::service::tests::systemd"], Extended, &[Systemd]),
 
