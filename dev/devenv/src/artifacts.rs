@@ -76,6 +76,16 @@ pub fn windows_program(name: &str) -> Result<PathBuf> {
     )
 }
 
+/// The target of the programs that run under [`ARM_EMULATOR`].
+pub const ARM_TARGET: &str = "aarch64-unknown-linux-gnu";
+pub const ARM_EMULATOR: &str = "qemu-aarch64";
+
+/// Returns the path of a program that was built for 64-bit ARM Linux.
+pub fn arm_program(name: &str) -> Result<PathBuf> {
+    let directory = target_dir()?.join(ARM_TARGET).join("debug");
+    existing(directory.join(name), "cargo xtask test arm::")
+}
+
 /// The directory in `target` with a Python for Windows, and the Python client's test dependencies.
 pub fn windows_python_directory(target: &Path) -> PathBuf {
     target.join("python-windows")

@@ -1,12 +1,12 @@
 //! `cargo xtask cross`: checks on Linux that the programs compile for macOS and Windows.
 //!
-//! Warnings are errors, because clippy does not see the code of other systems. The Windows programs are also linked
-//! for the tests under Wine. Linking for macOS would need Apple's SDK.
+//! Warnings are errors, because clippy does not see the code of other systems. The programs for Windows and for Linux
+//! on ARM are also linked, for the tests under Wine and QEMU. Linking for macOS would need Apple's SDK.
 
 use std::process::Command;
 
 use anyhow::{Result, ensure};
-use devenv::artifacts::WINDOWS_TARGET;
+use devenv::artifacts::{ARM_EMULATOR, ARM_TARGET, WINDOWS_TARGET};
 
 use crate::{build, tools};
 
@@ -58,15 +58,40 @@ pub(crate) fn build_windows() -> Result<()> {
     tools::run(cargo.env(format!("CFLAGS_{WINDOWS_TARGET}"), CFLAGS))
 }
 
+/// Builds the programs for 64-bit ARM Linux, and installs the emulator that runs them.
+pub(crate) fn build_arm() -> Result<()> {
+    const COMPILER: &str = "aarch64-linux-gnu-gcc";
+    // Unlike the compiler's own package, this one includes the C library.
+    for (program, package) in [
+        (COMPILER, "crossbuild-essential-arm64"),
+        (ARM_EMULATOR, "qemu-user"),
+    ] {
+        ensure!(
+            tools::is_installed(program) || tools::install(package)?,
+            "the ARM build and its test need {program}: install `{package}`"
+        );
+    }
+    let mut cargo = cargo("build", &[ARM_TARGET])?;
+    cargo
+        .env(target_setting(ARM_TARGET, "LINKER"), COMPILER)
+        .env(format!("CFLAGS_{ARM_TARGET}"), CFLAGS);
+    tools::run(&mut cargo)
+}
+
 fn cargo(command: &str, targets: &[&str]) -> Result<Command> {
     tools::run(Command::new("rustup").args(["target", "add"]).args(targets))?;
     let mut cargo = tools::cargo([command, "--locked"])?;
     cargo.args(build::PROGRAMS.map(|name| format!("--package={name}")));
     for target in targets {
-        let upper = target.to_uppercase().replace('-', "_");
         cargo
             .args(["--target", target])
-            .env(format!("CARGO_TARGET_{upper}_RUSTFLAGS"), RUSTFLAGS);
+            .env(target_setting(target, "RUSTFLAGS"), RUSTFLAGS);
     }
     Ok(cargo)
+}
+
+/// Returns the name of the environment variable with cargo's `setting` for one target.
+fn target_setting(target: &str, setting: &str) -> String {
+    let target = target.to_uppercase().replace('-', "_");
+    format!("CARGO_TARGET_{target}_{setting}")
 }

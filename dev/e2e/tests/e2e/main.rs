@@ -7,6 +7,7 @@
 mod abuse;
 mod accessibility;
 mod administration;
+mod arm;
 mod asleep;
 mod bad_frames;
 mod bad_jobs;

@@ -6,8 +6,8 @@ use devenv::BrowserKind;
 use devenv::artifacts::{PYTHON_VERSIONS, RECOMMENDED_PYTHON, trunk_directory};
 
 use crate::{
-    axe, clients, cross, debian_browsers, deploy_matrix, interpreters, newest_tools,
-    old_clients, oldest_browsers, package, python_wheels, tools, wasm, windows_python,
+    axe, clients, cross, debian_browsers, deploy_matrix, interpreters, newest_tools, old_clients,
+    oldest_browsers, package, python_wheels, tools, wasm, windows_python,
 };
 
 /// A prerequisite of a test. The variants are prepared in order, so that system packages precede downloads and builds.
@@ -53,6 +53,8 @@ pub(super) enum Need {
     WindowsPython,
     /// Wine, and the programs for Windows.
     Wine,
+    /// QEMU, and the programs for 64-bit ARM Linux.
+    Arm,
 }
 
 impl Need {
@@ -126,6 +128,7 @@ impl Need {
             Self::OldCli => old_clients::ensure_cli(),
             Self::WindowsPython => windows_python::ensure(),
             Self::Wine => cross::build_windows(),
+            Self::Arm => cross::build_arm(),
         }
     }
 }

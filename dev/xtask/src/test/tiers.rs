@@ -62,6 +62,7 @@ const ROWS: &[Row] = {
         (LONG_SIDE_PATHS, Full, &[]),
         (RARE_VARIATIONS, Full, &[]),
         (&["e2e::windows", "e2e::clients::windows_python::side_paths"], Full, &[Wine]),
+        (&["e2e::arm"], Full, &[Arm]),
         (&["e2e::trunk"], Full, &[Trunk]),
         (&["*::valgrind"], Full, &[Valgrind]),
         (&["*::interpreters"], Full, &[Interpreters]),
