@@ -10,7 +10,8 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { brotliCompressSync, constants } from 'node:zlib';
 import { FASTER_LINKING, SNAPSHOT_HOOKS } from './linking.mjs';
-import { EXPOSED_TRAMPOLINE, withStackGuards } from './stack-guards.mjs';
+import { addStackGuards, EXPOSED_TRAMPOLINE } from './stack-guards.mjs';
+import { Editor } from './wasm-editor.mjs';
 
 const [folder, quality, ...clientModules] = process.argv.slice(2);
 const read = (name) => readFileSync(join(resolve(folder), 'node_modules/pyodide', name));
@@ -29,6 +30,12 @@ function factory() {
   return [['export default', 'return'], EXPOSED_TRAMPOLINE, ...FASTER_LINKING, ...SNAPSHOT_HOOKS].reduce((all, [from, to]) => replaceOnce(all, from, to), text);
 }
 
+function interpreter() {
+  const module = new Editor(read('pyodide.asm.wasm'));
+  addStackGuards(module);
+  return module.encode();
+}
+
 // The server has this copy built in.
 if (!here('pyodide-lock.json').equals(read('pyodide-lock.json'))) {
   throw new Error(`pyodide-lock.json is out of date: copy it from ${join(folder, 'node_modules/pyodide')}`);
@@ -38,7 +45,7 @@ const modules = readdirSync(new URL('.', import.meta.url)).filter((name) => name
 const files = {
   'pyodide.js': Buffer.from(`${read('pyodide.js')}\nreturn loadPyodide.loadPyodide;`),
   'pyodide.asm.js': Buffer.from(factory()),
-  'pyodide.asm.wasm': withStackGuards(read('pyodide.asm.wasm')),
+  'pyodide.asm.wasm': interpreter(),
   ...Object.fromEntries(['numpy-loops.wasm', 'numpy-loops-simd.wasm'].map((name) => [name, readFileSync(join(folder, name))])),
   'python_stdlib.zip': read('python_stdlib.zip'),
   'lock.json': Buffer.from(JSON.stringify({ info, packages: {} })),
