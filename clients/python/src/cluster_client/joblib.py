@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import contextvars
 import copy
-import difflib
 import functools
 import os
 import re
@@ -31,6 +30,7 @@ from joblib.parallel import (
 )
 
 from ._api._executor import CAN_RUN_LOCALLY, ClusterExecutor
+from ._api._joblib_options import hybrid_options, inheritable_options, initializer_options, long_run_options
 from ._api._open_calls import abandon
 from ._calls._joblib import check_scikit_learn, joblib_batch
 from ._calls._seeds import seed_of
@@ -47,11 +47,6 @@ __all__ = ["ClusterBackend", "RanLocally"]
 
 if re.match(r"0\.|1\.[012]\.", _joblib_version):  # Older versions expect another kind of future from a backend.
     raise ImportError(f"This backend needs joblib 1.3 or later, not {_joblib_version}: run pip install -U joblib")
-
-#: The options of `ClusterExecutor` that joblib's own arguments can carry.
-_RESTRICTIONS = ("group", "verify_on", "private", "results", "result_types", "purpose")
-_HYBRID_OPTIONS = ("hybrid", "local_workers", "compare")
-_LONG_RUN_OPTIONS = ("resume", "retry_seconds")
 
 _is_finding_backend = contextvars.ContextVar("is_finding_backend", default=False)
 
@@ -74,15 +69,21 @@ def _shared_executor(**options: Any) -> ClusterExecutor:
     return _cached_executor((server, os.getpid(), current_restrictions()), **options)
 
 
-def _enclosing_restrictions() -> dict[str, Any]:
-    """Returns those of the active backend. Outside a block, joblib creates its default one, which may be ours."""
+def _options_of_enclosing_block() -> dict[str, Any]:
+    """Returns the options that a backend inherits, so that naming it again does not lift a block's restrictions."""
+    # Outside a block, joblib creates its default backend for the answer. That may be ours, which would ask again.
     if _is_finding_backend.get():
         return {}
     token = _is_finding_backend.set(True)
     try:
-        return getattr(get_active_backend()[0], "_restrictions", {})
+        backend, _ = get_active_backend()
     finally:
         _is_finding_backend.reset(token)
+    if not isinstance(backend, ClusterBackend):
+        return {}
+    options = backend._block_options.copy()
+    options.pop("results", None)  # It lets devices run code here, so each block must ask for it.
+    return options
 
 
 class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
@@ -97,18 +98,22 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
 
     def __init__(self, executor: ClusterExecutor | None = None, **options: Any) -> None:
         super().__init__(nesting_level=options.get("nesting_level"))  # joblib 1.3 rejects options that it lacks.
-        self._options, self._is_given = options, executor is not None
-        hybrid = {name: options[name] for name in _HYBRID_OPTIONS if name in options}
-        self._long_run = {name: options[name] for name in _LONG_RUN_OPTIONS if name in options}
-        self._executor = executor or _shared_executor(**hybrid, **self._long_run)
-        # Naming the backend again inside a `parallel_config` does not lift that block's restrictions.
-        outer = {} if executor else _enclosing_restrictions()
-        inherited = restrictions_of(executor._options.fields) if executor else outer | {"results": None}
-        self._restrictions = _restrictions(inherited) | _restrictions(options)
+        self._options = options
+        self._has_given_executor = executor is not None
+        self._long_run_options = long_run_options(options)
+        if executor is None:
+            self._executor = _shared_executor(**hybrid_options(options), **self._long_run_options)
+            inherited = _options_of_enclosing_block()
+        else:
+            self._executor = executor
+            inherited = restrictions_of(executor._options.fields)
+        #: The restrictions and hybrid options that apply to each `Parallel` with this backend.
+        self._block_options: dict[str, Any] = inheritable_options(inherited) | inheritable_options(options)
         #: The `initializer` and `initargs` of the current `Parallel`.
         self._initialization: dict[str, Any] = {}
         self._futures: set[Future[Any]] = set()
         self._lock = threading.Lock()
+        #: Runs the remaining batches of a `Parallel` call, once devices could not take one.
         self._local: LocalPool | None = None
 
     def configure(self, n_jobs: int | None = 1, parallel: Any = None, **options: Any) -> int:
@@ -117,29 +122,35 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
             raise FallbackToBackend(SequentialBackend(nesting_level=self.nesting_level))
         if parallel is not self.parallel:  # All `Parallel` objects of a `parallel_config` get one backend, and overlap.
             own = copy.copy(self)
-            own.parallel, own._futures = parallel, set()
+            own.parallel = parallel
+            own._futures = set()
             raise FallbackToBackend(own)
         self._choose_executor(options)
         return self.effective_n_jobs(n_jobs)
 
-    def _choose_executor(self, options: dict[str, Any]) -> None:
-        restrictions = self._restrictions | _restrictions(options)
-        if self._is_given and (named := _restrictions(self._options) | _restrictions(options)):
-            raise ValueError(f"With executor=…, pass {' and '.join(named)} to that executor instead of joblib")
-        options = self._options | options
-        if options.get("initializer") is not None:
-            if self._is_given:
-                raise ValueError("With executor=…, pass initializer and initargs to that executor instead of joblib")
-            self._initialization = {"initializer": options["initializer"], "initargs": options.get("initargs", ())}
-            self._executor = ClusterExecutor(progress=False, **self._initialization, **self._long_run, **restrictions)
-        elif restrictions and not self._is_given:
-            self._executor = _shared_executor(**self._long_run, **restrictions)
+    def _choose_executor(self, parallel_options: dict[str, Any]) -> None:
+        """Switches to another executor if the options of a `Parallel` need one."""
+        own_options = inheritable_options(parallel_options)
+        initialization = initializer_options(self._options | parallel_options)
+        if self._has_given_executor:
+            misplaced = (inheritable_options(self._options) | own_options) or initialization
+            if misplaced:
+                raise ValueError(f"With executor=…, pass {' and '.join(misplaced)} to that executor instead of joblib")
+            return
+        options = self._block_options | own_options
+        if initialization:
+            self._initialization = initialization
+            self._executor = ClusterExecutor(progress=False, **initialization, **self._long_run_options, **options)
+        elif options:
+            self._executor = _shared_executor(**self._long_run_options, **options)
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
         """Returns the number of batches to run at a time. None or a negative number means the whole cluster."""
         if n_jobs == 0:
             raise ValueError("n_jobs == 0 in Parallel has no meaning")
-        return self._executor._max_workers if n_jobs is None or n_jobs < 0 else n_jobs
+        if n_jobs is None or n_jobs < 0:
+            return self._executor._max_workers
+        return n_jobs
 
     def compute_batch_size(self) -> int:
         """Returns joblib's automatic batch size, or 1 if the executor has a seed or a time limit.
@@ -148,8 +159,9 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         reproducible. A time limit applies to a whole batch rather than to each task.
         """
         options = self._executor._options
-        is_fixed = options.has_time_limit or seed_of(options.fields) is not None
-        return 1 if is_fixed else int(super().compute_batch_size())
+        if options.has_time_limit or seed_of(options.fields) is not None:
+            return 1
+        return int(super().compute_batch_size())
 
     def batch_completed(self, batch_size: int, duration: float) -> None:
         """Feeds a batch's duration to joblib's automatic batch sizing, unless its results came from an earlier run.
@@ -167,22 +179,8 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
             outcome.add_done_callback(callback)
         if self._local:
             self._follow(self._local.submit(func), outcome, None)
-            return outcome
-        batch, calls = joblib_batch(func.items, (self.nesting_level or 0) + 1)
-        token = CAN_RUN_LOCALLY.set(True)
-        try:
-            if not self._executor._hybrid_run:
-                check_scikit_learn(
-                    self._executor._jobs.submitting(), functools.partial(self._definitions, batch, calls)
-                )
-            future = self._executor.submit(batch, calls)
-        # Raised in a callback of joblib, the error would be lost, and `Parallel` would hang.
-        except Exception as error:
-            future = Future()
-            future.set_exception(error)
-        finally:
-            CAN_RUN_LOCALLY.reset(token)
-        self._follow(future, outcome, func)
+        else:
+            self._follow(self._submit_to_executor(func), outcome, func)
         return outcome
 
     # The name of `submit` before joblib 1.5.
@@ -201,19 +199,37 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
 
     def terminate(self) -> None:
         """Ends one `Parallel` call; the next one tries devices again."""
-        local, self._local = self._local, None
+        local = self._local
+        self._local = None
         if local:
             local.shutdown(wait=False)
         if self._initialization:
             self._executor.shutdown(wait=False)
         self.reset_batch_stats()
 
-    def _definitions(self, batch: Callable[..., Any], calls: object) -> Packed:
-        packer = self._executor._tasks(self._executor._jobs.submitting()).packer(batch)
+    def _submit_to_executor(self, batch: Any) -> Future[Any]:
+        function, calls = joblib_batch(batch.items, (self.nesting_level or 0) + 1)
+        token = CAN_RUN_LOCALLY.set(True)
+        try:
+            if not self._executor._hybrid_run:
+                definitions = functools.partial(self._definitions, function, calls)
+                check_scikit_learn(self._executor._jobs.submitting(), definitions)
+            return self._executor.submit(function, calls)
+        # Raised in a callback of joblib, the error would be lost, and `Parallel` would hang.
+        except Exception as error:
+            failed: Future[Any] = Future()
+            failed.set_exception(error)
+            return failed
+        finally:
+            CAN_RUN_LOCALLY.reset(token)
+
+    def _definitions(self, function: Callable[..., Any], calls: object) -> Packed:
+        packer = self._executor._tasks(self._executor._jobs.submitting()).packer(function)
         packer.call((calls,), {})
         return packer.definitions()
 
     def _follow(self, future: Future[Any], outcome: Future[Any], batch: Any) -> None:
+        """Completes `outcome` when `future` is done. `batch` is None if that future already runs on this machine."""
         self._futures.add(future)
         future.add_done_callback(functools.partial(self._finished, outcome, batch))
 
@@ -221,18 +237,26 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         self._futures.discard(future)
         self._was_reused = isinstance(future, TaskFuture) and future.is_reused
         try:
-            try:
-                result = future.result()
-            except Exception as error:
-                reason = error if isinstance(error, CannotTravel) else missing_module_note(error)
-                if batch is None or reason is None or self._executor._hybrid_run:
-                    raise
-                self._follow(self._fall_back(batch, str(reason)), outcome, None)
+            reason = self._reason_to_fall_back(future, batch)
+            if reason is not None:
+                self._follow(self._fall_back(batch, reason), outcome, None)
                 return
+            result = future.result()
         except BaseException as error:
             outcome.set_exception(error)
         else:
             outcome.set_result(result)
+
+    def _reason_to_fall_back(self, future: Future[Any], batch: Any) -> str | None:
+        """Returns why devices cannot run a batch, if it has failed for a reason that this machine does not have."""
+        if batch is None or self._executor._hybrid_run:  # A hybrid executor has its own local processes.
+            return None
+        error = future.exception()
+        if error is None:
+            return None
+        if isinstance(error, CannotTravel):
+            return str(error)
+        return missing_module_note(error)
 
     def _fall_back(self, batch: Any, reason: str) -> Future[Any]:
         with self._lock:
@@ -240,9 +264,8 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
                 text = f"{name_of(batch.items[0][0])} runs on this machine instead of the cluster. {reason}"
                 warnings.warn(RanLocally(text), stacklevel=1)
                 # A thread takes tasks that cannot be pickled. Only one, as they were written for separate processes.
-                self._local = LocalPool(
-                    functools.partial(ThreadPoolExecutor, 1, "cluster-joblib", **self._initialization)
-                )
+                new_pool = functools.partial(ThreadPoolExecutor, 1, "cluster-joblib", **self._initialization)
+                self._local = LocalPool(new_pool)
             return self._local.submit(batch)
 
 
@@ -252,36 +275,30 @@ class _DefaultBackend(ClusterBackend):
     default_n_jobs = 1
     supports_inner_max_num_threads = True
 
-    def __init__(self, executor: ClusterExecutor, new: Callable[..., ClusterExecutor], options: dict[str, Any]) -> None:
+    def __init__(
+        self, executor: ClusterExecutor, new_executor: Callable[..., ClusterExecutor], options: dict[str, Any]
+    ) -> None:
+        """`new_executor` makes the executor for a `Parallel` that has an initializer."""
         super().__init__(executor, **options)
-        self._new_executor = new
+        self._new_executor = new_executor
 
-    def _choose_executor(self, options: dict[str, Any]) -> None:
-        options = self._options | options
-        if named := _restrictions(options):
-            raise ValueError(f"Pass {' and '.join(named)} to replace_pools() instead of joblib")
-        if options.get("initializer") is not None:
-            self._initialization = {"initializer": options["initializer"], "initargs": options.get("initargs", ())}
-            self._executor = self._new_executor(**self._initialization)
+    def _choose_executor(self, parallel_options: dict[str, Any]) -> None:
+        options = self._options | parallel_options
+        misplaced = inheritable_options(options)
+        if misplaced:
+            raise ValueError(f"Pass {' and '.join(misplaced)} to replace_pools() instead of joblib")
+        initialization = initializer_options(options)
+        if initialization:
+            self._initialization = initialization
+            self._executor = self._new_executor(**initialization)
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
         """One job means no pool. Any other number describes this machine, and stands for the whole cluster."""
-        return 1 if n_jobs in (None, 1) else max(super().effective_n_jobs(n_jobs and -1), 2)
-
-
-def _restrictions(options: dict[str, Any]) -> dict[str, Any]:
-    """Picks the options for `ClusterExecutor`, such as `group`, out of joblib's backend options.
-
-    Raises `TypeError` for a likely misspelling, because ignoring a mistyped `group` would send tasks to every device.
-    """
-    known = _RESTRICTIONS + _HYBRID_OPTIONS
-    for name in options.keys() - set(known):
-        meant = difflib.get_close_matches(name.lower(), known, cutoff=0.75)
-        if meant or name == "requires" or "group" in name.lower():
-            raise TypeError(f"The backend 'cluster' has no option {name}: did you mean {(meant or ['group'])[0]}?")
-    if isinstance(options.get("result_types"), list | set):  # The options are the key of a cache.
-        options = options | {"result_types": tuple(options["result_types"])}
-    return {name: options[name] for name in known if options.get(name) is not None}
+        if n_jobs in (None, 1):
+            return 1
+        if n_jobs != 0:  # The base class rejects zero.
+            n_jobs = -1
+        return max(super().effective_n_jobs(n_jobs), 2)  # With 1, joblib would run the tasks itself.
 
 
 register_parallel_backend("cluster", ClusterBackend)
