@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from .._errors import DeviceDiffers
 from .._support._values import warn
@@ -31,7 +31,9 @@ class PackageUpload(UserWarning):
 
 def version_of(source: Source) -> str:
     """The version that devices get."""
-    return source if isinstance(source, str) else source.version
+    if isinstance(source, str):
+        return source
+    return source.version
 
 
 class Messages:
@@ -52,35 +54,19 @@ class Messages:
                 continue
             here = environment.packages.get(used.get(name, name))
             if here and here.info and here.version != there:
-                text = f"{here.name} is {here.version} on this machine and {there} on devices"
+                self._differing.add((name, there))
+                difference = f"{here.name} is {here.version} on this machine and {there} on devices"
                 if name not in used and isinstance(source, str):
-                    self._differing.add((name, there))
-                    indirect[name] = text
-                    continue
-                remedy = f"{INSTALL_COMMAND} {name}, or " if isinstance(source, str) else ""
-                text += ", so calls may fail or give other results. "
-                text += f"To use the same version: {remedy}pip install {name}=={there}{remedy and INSTALL_CAVEAT}"
-            elif isinstance(source, Wheel) and source.is_given:
+                    indirect[name] = difference
+                else:
+                    warn(
+                        DeviceDiffers(f"{difference}, so calls may fail or give other results. {_remedy(name, source)}")
+                    )
                 continue
-            elif not is_thorough:
-                if not (here and here.info and not here.is_from_index):
-                    continue
-                text = (
-                    f"{here.name} {here.deviation}, but devices get the published {name} {there}, which may be "
-                    "unrelated. To use yours, give the path of its wheel in packages=[…], or use ClusterExecutor"
-                )
-            elif here and here.deviation:
-                origin = "the server's" if isinstance(source, str) else "the package index's"
-                text = (
-                    f"{here.name} {here.deviation}, but is compiled for this machine, so devices get {origin} "
-                    f"{name} {there} instead. To use yours, give the path of a wheel for Pyodide in packages=[…]"
-                )
-            elif not here and isinstance(source, Wheel) and _PRERELEASE.search(there):
-                text = f"Devices get the pre-release {there} of {name}. To choose a version, pin it in packages=[…]"
-            else:
-                continue
-            self._differing.add((name, there))
-            warn(DeviceDiffers(text))
+            text = _other_build(name, source, here, is_thorough=is_thorough)
+            if text:
+                self._differing.add((name, there))
+                warn(DeviceDiffers(text))
         if indirect:
             text = f"Calls may fail or give other results, because {'; '.join(indirect.values())}"
             text += f". To use the same versions: {INSTALL_COMMAND} {' '.join(indirect)}{INSTALL_CAVEAT}"
@@ -88,12 +74,52 @@ class Messages:
 
     def announce_uploads(self, sources: Mapping[str, Source]) -> None:
         """Warns before private packages are uploaded. If a filter makes the warning an error, every attempt fails."""
-        for it in sources.values():
-            if isinstance(it, Installed) and (it.name, it.version) not in self._announced and it.deviation:
-                has_data = it.info and not it.is_editable
-                content = "its modules and data files" if has_data else "its modules, without data files,"
-                warn(PackageUpload(f"The package {it.name} {it.deviation}: {content} are sent to the devices"))
-                self._announced.add((it.name, it.version))
+        for package in sources.values():
+            if not isinstance(package, Installed) or (package.name, package.version) in self._announced:
+                continue
+            if package.deviation:
+                warn(PackageUpload(_upload_text(package)))
+                self._announced.add((package.name, package.version))
+
+
+def _remedy(name: str, source: Wheel | str) -> str:
+    if isinstance(source, Wheel):
+        return f"To use the same version: pip install {name}=={source.version}"
+    return f"To use the same version: {INSTALL_COMMAND} {name}, or pip install {name}=={source}{INSTALL_CAVEAT}"
+
+
+def _other_build(name: str, source: Wheel | str, here: Installed | None, *, is_thorough: bool) -> str | None:
+    """Describes how the devices' package may surprise the user, although no version differs.
+
+    Only with `is_thorough` does it read the installed files to find changes.
+    """
+    if isinstance(source, Wheel) and source.is_given:
+        return None
+    there = version_of(source)
+    if not is_thorough:
+        if here is None or here.info is None or here.is_from_index:
+            return None
+        return (
+            f"{here.name} {here.deviation}, but devices get the published {name} {there}, which may be "
+            "unrelated. To use yours, give the path of its wheel in packages=[…], or use ClusterExecutor"
+        )
+    if here and here.deviation:
+        origin = "the server's" if isinstance(source, str) else "the package index's"
+        return (
+            f"{here.name} {here.deviation}, but is compiled for this machine, so devices get {origin} "
+            f"{name} {there} instead. To use yours, give the path of a wheel for Pyodide in packages=[…]"
+        )
+    if here is None and isinstance(source, Wheel) and _PRERELEASE.search(there):
+        return f"Devices get the pre-release {there} of {name}. To choose a version, pin it in packages=[…]"
+    return None
+
+
+def _upload_text(package: Installed) -> str:
+    if package.info and not package.is_editable:
+        content = "its modules and data files"
+    else:
+        content = "its modules, without data files,"
+    return f"The package {package.name} {package.deviation}: {content} are sent to the devices"
 
 
 def missing_module(module: str, resolution: Resolution, offer: Offer, environment: Environment) -> str | None:
@@ -103,22 +129,14 @@ def missing_module(module: str, resolution: Resolution, offer: Offer, environmen
         return None
     providers = environment.providers(top)
     # Of a namespace, devices may have some packages and lack others.
-    lacking = [it for it in providers if it.name not in resolution.sources]
-    lacking = [it for it in lacking if top == module or records_module(it, module)]
-    name = lacking[0].name if lacking else normalized(top)
+    for package in providers:
+        if package.name not in resolution.sources and (top == module or records_module(package, module)):
+            return _missing_package(package, top, resolution, offer)
+    name = normalized(top)
     if name in resolution.absent:
         return f"Devices lack {name}. {resolution.absent[name]}"
-    if lacking and lacking[0].is_compiled and name not in offer.versions and top not in offer.providers:
-        return (
-            f"{name} is compiled for this machine, and the server has no build of it for browsers. "
-            f'packages=["{name}"] looks for one in your package index'
-        )
-    if lacking:
-        return f'{name} is installed here, but no function imports it by name. Send it with packages=["{name}"]'
-    for it in providers if top != module else ():
-        # Pyodide's builds leave out tests, and another version may have other modules.
-        if not isinstance(source := resolution.sources.get(it.name, it), Installed) and records_module(it, module):
-            return f"Their build of {it.name} {version_of(source)} lacks it. Give the path of a wheel in packages=[…]"
+    if providers and top != module:
+        return _missing_in_their_build(module, providers, resolution)
     if not providers and top in environment.modules and name not in resolution.sources:
         return (
             f"Devices have only the parts of {top} that functions name. "
@@ -127,14 +145,38 @@ def missing_module(module: str, resolution: Resolution, offer: Offer, environmen
     return None
 
 
+def _missing_package(package: Installed, top_module: str, resolution: Resolution, offer: Offer) -> str:
+    name = package.name
+    if name in resolution.absent:
+        return f"Devices lack {name}. {resolution.absent[name]}"
+    if package.is_compiled and name not in offer.versions and top_module not in offer.providers:
+        return (
+            f"{name} is compiled for this machine, and the server has no build of it for browsers. "
+            f'packages=["{name}"] looks for one in your package index'
+        )
+    return f'{name} is installed here, but no function imports it by name. Send it with packages=["{name}"]'
+
+
+def _missing_in_their_build(module: str, providers: Sequence[Installed], resolution: Resolution) -> str | None:
+    """Pyodide's builds leave out tests, and another version may have other modules."""
+    for package in providers:
+        source = resolution.sources.get(package.name, package)
+        if not isinstance(source, Installed) and records_module(package, module):
+            version = version_of(source)
+            return f"Their build of {package.name} {version} lacks it. Give the path of a wheel in packages=[…]"
+    return None
+
+
 def failed_module(module: str, resolution: Resolution, offer: Offer) -> str | None:
     """Suggests the server's version of a package whose import failed: the caller's may be too old, or lack Pyodide's
     patches.
     """
-    for name, it in resolution.sources.items():
-        if isinstance(it, Installed) and module in it.modules and offer.versions.get(name, it.version) != it.version:
+    for name, source in resolution.sources.items():
+        if not isinstance(source, Installed) or module not in source.modules:
+            continue
+        if name in offer.versions and offer.versions[name] != source.version:
             return (
-                f"They got your {name} {it.version}, and run Python {_MARKERS['python_version']} in a browser. "
+                f"They got your {name} {source.version}, and run Python {_MARKERS['python_version']} in a browser. "
                 f"For the server's version: {INSTALL_COMMAND} {name}"
             )
     return None

@@ -167,25 +167,44 @@ class Resolver:
                 raise CannotTravel(f"{demand.reason}{given[name].path.name} does not satisfy {name}{demand.text()}")
             return given[name]
         offered = self._offered.get(name)
-        here = self._installed(name) if self._sends_installed and name not in self._replaced else None
-        if here and not here.is_compiled and demand.tolerates(here.version):
-            is_adequate = (offered == here.version or not demand.needs_installed) and not here.deviation
-            return offered if offered and (is_adequate or (here.is_of_system and demand.allows(offered))) else here
+        here = self._sendable(name, demand)
+        if here:
+            if offered and _can_stand_in(offered, here, demand):
+                return offered
+            return here
         if offered and demand.allows(offered):
             return offered
-        downloaded = (it for it in self._index.wheels if it.name == name)
-        return next((it for it in downloaded if demand.allows(it.version)), None)
+        for wheel in self._index.wheels:
+            if wheel.name == name and demand.allows(wheel.version):
+                return wheel
+        return None
+
+    def _sendable(self, name: str, demand: _Demand) -> Installed | None:
+        """Returns the installed package, if devices could get it from this machine."""
+        if not self._sends_installed or name in self._replaced:
+            return None
+        here = self._installed(name)
+        if here and not here.is_compiled and demand.tolerates(here.version):
+            return here
+        return None
 
     def _candidates(self, name: str) -> list[str]:
         """The requirements with which pip looks for a wheel, best first."""
-        demand, here = self._demands[name], self._installed(name)
-        same = [f"{name}=={here.version}"] if here and demand.allows(here.version) else []
-        return same if self._fallback(name) else [*same, f"{name}{demand.text()}"]
+        demand = self._demands[name]
+        here = self._installed(name)
+        candidates = []
+        if here and demand.allows(here.version):
+            candidates.append(f"{name}=={here.version}")
+        if not self._fallback(name):
+            candidates.append(f"{name}{demand.text()}")
+        return candidates
 
     def _fallback(self, name: str) -> str | None:
         """Returns the server's version, if only the preferences of installed packages exclude it."""
         offered = self._offered.get(name)
-        return offered if offered and self._demands[name].tolerates(offered) else None
+        if offered and self._demands[name].tolerates(offered):
+            return offered
+        return None
 
     def _replace_users_of(self, name: str) -> bool:
         """Switches the packages that need another version of `name` to the server's, as pydantic must match
@@ -200,8 +219,13 @@ class Resolver:
 
     def _failure(self, name: str) -> str:
         wanted = self._candidates(name)[-1]
-        offer = f"offers only {self._offered[name]}" if name in self._offered else "does not offer it"
-        return self._index.failures.get(wanted) or (
+        problem = self._index.failures.get(wanted)
+        if problem:
+            return problem
+        offer = "does not offer it"
+        if name in self._offered:
+            offer = f"offers only {self._offered[name]}"
+        return (
             f"There is no wheel of {wanted} that runs in browsers, and the server {offer}. "
             "Give the path of a wheel in packages=[…], or do without it"
         )
@@ -258,6 +282,13 @@ class Resolver:
         demand = self._demands[name]
         if unknown := demand.required_extras - extras:
             raise CannotTravel(f"{demand.reason}{name} has no extra named {min(unknown)}")
+
+
+def _can_stand_in(offered: str, here: Installed, demand: _Demand) -> bool:
+    """Whether devices may use the server's version of a pure-Python package, instead of getting the installed one."""
+    if here.is_of_system and demand.allows(offered):
+        return True
+    return (offered == here.version or not demand.needs_installed) and not here.deviation
 
 
 def _summary(demands: Mapping[str, _Demand]) -> dict[str, tuple[int, int, bool, bool]]:
