@@ -56,6 +56,12 @@ def _forget_secrets(monkeypatch):
     monkeypatch.setattr("cluster_client._transport._secrets._seen", {})
 
 
+@pytest.fixture(autouse=True)
+def _forget_reported_versions(monkeypatch):
+    """A process warns of each difference once."""
+    monkeypatch.setattr("cluster_client._packages._messages._reported", set())
+
+
 @pytest.fixture
 def python(version):
     """The path of the interpreter with the test's `version`."""

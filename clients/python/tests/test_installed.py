@@ -406,6 +406,22 @@ def test_other_version_of_an_indirect_dependency_is_reported(site, user, version
     assert ["acme-core is 1.1" in it for it in session.warnings] == [True]
 
 
+def test_all_differences_of_versions_are_one_warning_for_the_process(site):
+    names = "acme_first", "acme_second", "acme_later"
+    for name in *names, "acme_unused":
+        site.install(name, {f"{name}/__init__.py": "", f"{name}/{COMPILED}": ""}, version="2")
+    importlib.import_module("acme_later")
+    sessions = [Session(**dict.fromkeys((*names, "acme_unused"), "1")) for _ in range(2)]
+    for session in sessions:
+        session.find("acme_first", "acme_second")
+        session.find("acme_later")
+    [warning] = [it for session in sessions for it in session.warnings]
+    assert warning.count("is 2 on this machine and 1 on devices") == 3
+    assert "use_device_versions(['acme-first', 'acme-later', 'acme-second'])" in warning
+    sessions[0].find("acme_unused")
+    assert "acme-unused is 2" in sessions[0].warnings[1]
+
+
 @pytest.mark.parametrize(
     ("version", "url", "modules", "sent"),
     [
@@ -435,7 +451,8 @@ def test_installed_version_that_fails_on_devices_points_to_the_servers(site, sta
     with ClusterExecutor() as pool:
         error = pool.submit(load, str(site.directory)).exception()
     assert isinstance(error, AttributeError)
-    assert "got your acme 1, and run Python 3.14" in error.__notes__[0] and "install acme" in error.__notes__[0]
+    assert "got your acme 1, and run Python 3.14" in error.__notes__[0]
+    assert "The server has 2" in error.__notes__[0] and "use_device_versions(['acme'])" in error.__notes__[0]
 
 
 def test_import_in_a_branch_fails_only_the_calls_that_take_it(site, state, searches):
@@ -483,26 +500,3 @@ def test_install_command_prints_the_servers_versions(state, capsys):
 def test_install_command_includes_the_dependencies_that_would_be_sent(state, capsys, names):
     state.packages = [{"name": it, "version": "1"} for it in ("pandas", "python-dateutil", "joblib")]
     assert (main(["install", "--print", *names]), capsys.readouterr().out) == (0, "pandas==1\npython-dateutil==1\n")
-
-
-@pytest.mark.slow
-def test_install_command_continues_after_a_failed_package(state, site, tmp_path):
-    state.packages = [{"name": "acme", "version": "1"}, {"name": "acme-new", "version": "1"}]
-    site.install("acme", {"acme.py": ""})
-    session = Session()
-    session.find("acme")
-    environment = {**os.environ, "PIP_FIND_LINKS": str(session.wheels[0].parent), "PIP_TARGET": str(tmp_path / "new")}
-    command = [sys.executable, "-m", "cluster_client", "install", "acme", "acme-new"]
-    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
-    assert (done.returncode, (tmp_path / "new/acme.py").exists()) == (1, True)
-    assert "Cannot install acme-new==1" in done.stderr
-
-
-def test_install_command_takes_the_nearest_version_that_has_a_wheel(state, monkeypatch, capsys):
-    def pip(command, **_):
-        return subprocess.CompletedProcess(command, int(command[-2:] != ["--only-binary=acme", "acme<2.6"]))
-
-    state.packages = [{"name": "acme", "version": "2.4.6"}]
-    monkeypatch.setattr(subprocess, "run", pip)
-    assert main(["install", "acme"]) == 0
-    assert "nearest version in place of acme==2.4.6" in capsys.readouterr().err

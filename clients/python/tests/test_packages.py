@@ -1,6 +1,5 @@
 """Packages: those that the server offers, and wheels that pip finds in a directory that stands for an index."""
 
-import re
 import warnings
 import zipfile
 
@@ -9,7 +8,6 @@ import pytest
 
 from cluster_client import CannotTravel, Cluster, ClusterExecutor, DeviceDiffers
 from cluster_client._packages._finder import Finder
-from cluster_client._packages._messages import INSTALL_CAVEAT
 from cluster_client._pickling._modules import Needs
 
 OFFERED = [
@@ -114,7 +112,7 @@ def test_another_version_is_reported_once_before_anything_is_sent(state, kind, m
     name = module.__name__
     state.packages = [{"name": name, "version": "0.1", "imports": [name]}]
     with kind() as pool:
-        remedy = rf"python -m cluster_client install {name}, or pip install {name}==0\.1{re.escape(INSTALL_CAVEAT)}$"
+        remedy = rf"and 0\.1 on devices\. To use the devices' versions, call .*use_device_versions\(\['{name}'\]\)"
         with warnings.catch_warnings(), pytest.raises(DeviceDiffers, match=remedy):
             warnings.simplefilter("error", DeviceDiffers)
             pool.submit(lambda: module.__name__)

@@ -121,7 +121,7 @@ def test_joblib_runs_locally_with_another_minor_version_of_scikit_learn(state):
 
     state.packages = [{"name": "scikit-learn", "version": "0.24.2", "imports": ["sklearn"]}]
     with ClusterExecutor() as pool, joblib.parallel_config(backend="cluster", executor=pool):
-        with pytest.warns(RanLocally, match=r"and 0\.24\.2 on devices.*cluster_client install scikit-learn") as caught:
+        with pytest.warns(RanLocally, match=r"and 0\.24\.2 on devices.*(use_device_versions|uv venv)") as caught:
             assert cross_val_score(DummyClassifier(), [[0]] * 4, [0, 1] * 2, cv=2).tolist() == [0.5, 0.5]
         assert ([it.category for it in caught], state.jobs) == ([RanLocally], [])
         assert joblib.Parallel()([joblib.delayed(more)(1)]) == [2]

@@ -1,6 +1,7 @@
 """The public names. The package imports them at their first use."""
 
 from ._api._cluster import Cluster
+from ._api._device_versions import use_device_versions
 from ._api._executor import ClusterExecutor
 from ._api._local_cluster import LocalCluster
 from ._api._pool import Pool
@@ -58,4 +59,5 @@ __all__ = [
     "WrongResults",
     "current_job",
     "replace_pools",
+    "use_device_versions",
 ]

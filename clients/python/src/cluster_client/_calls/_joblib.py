@@ -9,7 +9,7 @@ from typing import Any
 
 from .._device._batches import run_batch
 from .._errors import CannotTravel
-from .._packages._messages import INSTALL_CAVEAT, INSTALL_COMMAND
+from .._packages._remedy import versions_remedy
 from .._pickling._program import Packed, name_of
 from ._batch_options import BatchOptions
 
@@ -48,6 +48,5 @@ def check_scikit_learn(batch_options: BatchOptions, definitions: Callable[[], Pa
     ):
         raise CannotTravel(
             f"scikit-learn is {versions[0]} on this machine and {versions[1]} on devices, whose tasks differ. "
-            f"To use the cluster: {INSTALL_COMMAND} scikit-learn, or pip install scikit-learn=={versions[1]}"
-            + INSTALL_CAVEAT
+            + versions_remedy(["scikit-learn"])
         )

@@ -47,7 +47,9 @@ _CLOSING_SECONDS = 1.0
 _MAX_FUNCTIONS = 1_000
 _MAX_NOTES = 10
 _MAX_NOTE_CHARACTERS = 1_000
-_PARTIAL_ADVICE = re.compile(r"\. (To let devices|To get it|Pass|If you trust|If that is expected)\b.*", re.S)
+_PARTIAL_ADVICE = re.compile(
+    r"\. (To let devices|To use the devices|To get it|Pass|If you trust|If that is expected)\b.*", re.S
+)
 
 
 class HybridRun:

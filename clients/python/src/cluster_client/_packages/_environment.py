@@ -30,6 +30,12 @@ class Environment:
         """Whether packages may have been installed or removed since."""
         return self._paths != sys.path or any(_changed_at(path) != it for path, it in self._times.items())
 
+    def version_of(self, name: str) -> str | None:
+        """Returns the version of an installed package, or None if it is absent."""
+        if name in self.packages:
+            return self.packages[name].version
+        return None
+
     def _packages_in(self, directory: Path) -> list[Installed]:
         if directory not in self._directories:
             time, infos = _changed_at(directory), []

@@ -184,7 +184,9 @@ class Finder:
             if not self._sends_installed:
                 sources = {name: sources[name] for name in found.used}
             if self.warns_of_versions:
-                self._messages.warn_of_differences(sources, found.used, self._environment, self._sends_installed)
+                self._messages.warn_of_differences(
+                    sources, found.used, self._environment, self._offer, is_thorough=self._sends_installed
+                )
             self._messages.announce_uploads(sources)
             self._checked = found
 

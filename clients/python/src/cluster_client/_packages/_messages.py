@@ -4,29 +4,41 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
 
 from .._errors import DeviceDiffers
 from .._support._values import warn
 from ._environment import Environment, records_module
 from ._installed import Installed
+from ._pins import SCIENTIFIC, with_dependencies
+from ._remedy import versions_remedy
 from ._resolver import Offer, Resolution, Source
 from ._wheels import _MARKERS, Wheel, normalized
 
-INSTALL_COMMAND = "python -m cluster_client install"
-#: The versions of Python for which PyPI has wheels of all the devices' scientific packages.
-_OLDEST, _NEWEST = (3, 12), (3, 14)
-MATCHING_PYTHON = (
-    f"All of the devices' versions exist for Python 3.{_OLDEST[1]} to 3.{_NEWEST[1]}, and this is "
-    f"3.{sys.version_info[1]}. `uv venv --python {_MARKERS['python_version']}` makes an environment with theirs"
-)
-#: Follows each recommendation of `INSTALL_COMMAND`.
-INSTALL_CAVEAT = "" if _OLDEST <= sys.version_info[:2] <= _NEWEST else f". {MATCHING_PYTHON}"
 _PRERELEASE = re.compile(r"\d(a|b|rc|\.dev)\d")
+
+#: The differences of versions that this process has been warned of. A script may open many pools.
+_reported: set[_Difference] = set()
 
 
 class PackageUpload(UserWarning):
     """A package that did not come from an index is about to be sent to devices, which can read it."""
+
+
+class _Difference(NamedTuple):
+    """A package that has another version on devices."""
+
+    #: The package's name for devices, and on this machine.
+    name: str
+    local_name: str
+    here: str
+    there: str
+    #: False for a wheel from the user or the package index.
+    is_from_server: bool = True
+
+    def __str__(self) -> str:
+        return f"{self.local_name} is {self.here} on this machine and {self.there} on devices"
 
 
 def version_of(source: Source) -> str:
@@ -40,37 +52,35 @@ class Messages:
     """Issues the warnings about packages, once for each package."""
 
     def __init__(self) -> None:
-        self._differing: set[tuple[str, str]] = set()
+        self._other_builds: set[tuple[str, str]] = set()
         self._announced: set[tuple[str, str]] = set()
 
     def warn_of_differences(
-        self, sources: Mapping[str, Source], used: Mapping[str, str], environment: Environment, is_thorough: bool
+        self,
+        sources: Mapping[str, Source],
+        used: Mapping[str, str],
+        environment: Environment,
+        offer: Offer,
+        *,
+        is_thorough: bool,
     ) -> None:
-        """`used` has the local names of the packages that functions import. The others share one warning."""
-        indirect: dict[str, str] = {}
+        """`used` has the local names of the packages that functions import. All versions share one warning."""
+        differences = []
         for name, source in sources.items():
-            there = version_of(source)
-            if isinstance(source, Installed) or (name, there) in self._differing:
+            if isinstance(source, Installed):
                 continue
+            there = version_of(source)
             here = environment.packages.get(used.get(name, name))
             if here and here.info and here.version != there:
-                self._differing.add((name, there))
-                difference = f"{here.name} is {here.version} on this machine and {there} on devices"
-                if name not in used and isinstance(source, str):
-                    indirect[name] = difference
-                else:
-                    warn(
-                        DeviceDiffers(f"{difference}, so calls may fail or give other results. {_remedy(name, source)}")
-                    )
-                continue
-            text = _other_build(name, source, here, is_thorough=is_thorough)
-            if text:
-                self._differing.add((name, there))
-                warn(DeviceDiffers(text))
-        if indirect:
-            text = f"Calls may fail or give other results, because {'; '.join(indirect.values())}"
-            text += f". To use the same versions: {INSTALL_COMMAND} {' '.join(indirect)}{INSTALL_CAVEAT}"
-            warn(DeviceDiffers(text))
+                differences.append(_Difference(name, here.name, here.version, there, isinstance(source, str)))
+            elif (name, there) not in self._other_builds:
+                text = _other_build(name, source, here, is_thorough=is_thorough)
+                if text:
+                    self._other_builds.add((name, there))
+                    warn(DeviceDiffers(text))
+        if not _reported.issuperset(differences):
+            differences += _foreseeable_differences(sources, environment, offer)
+            _warn_of_versions(differences, environment, offer)
 
     def announce_uploads(self, sources: Mapping[str, Source]) -> None:
         """Warns before private packages are uploaded. If a filter makes the warning an error, every attempt fails."""
@@ -82,10 +92,31 @@ class Messages:
                 self._announced.add((package.name, package.version))
 
 
-def _remedy(name: str, source: Wheel | str) -> str:
-    if isinstance(source, Wheel):
-        return f"To use the same version: pip install {name}=={source.version}"
-    return f"To use the same version: {INSTALL_COMMAND} {name}, or pip install {name}=={source}{INSTALL_CAVEAT}"
+def _foreseeable_differences(
+    sources: Mapping[str, Source], environment: Environment, offer: Offer
+) -> Iterator[_Difference]:
+    """Yields the differences that later functions are likely to meet, each of which would need a further warning."""
+    for name, there in sorted(offer.versions.items()):
+        here = environment.packages.get(name)
+        if name in sources or here is None or here.version == there or not here.is_compiled:
+            continue
+        if name in SCIENTIFIC or not here.modules.isdisjoint(sys.modules):
+            yield _Difference(name, name, here.version, there)
+
+
+def _warn_of_versions(differences: Sequence[_Difference], environment: Environment, offer: Offer) -> None:
+    _reported.update(differences)
+    of_server = [it.name for it in differences if it.is_from_server]
+    # The remedy covers these packages' dependencies too.
+    for name in with_dependencies(of_server) & offer.versions.keys() & environment.packages.keys():
+        _reported.add(_Difference(name, name, environment.packages[name].version, offer.versions[name]))
+    sentences = [f"Calls may fail or give other results, because {'; '.join(map(str, differences))}"]
+    of_wheels = [f"{it.name}=={it.there}" for it in differences if not it.is_from_server]
+    if of_wheels:
+        sentences.append(f"To use the versions of their wheels: pip install {' '.join(of_wheels)}")
+    if of_server:
+        sentences.append(versions_remedy(of_server))
+    warn(DeviceDiffers(". ".join(sentences)))
 
 
 def _other_build(name: str, source: Wheel | str, here: Installed | None, *, is_thorough: bool) -> str | None:
@@ -177,6 +208,6 @@ def failed_module(module: str, resolution: Resolution, offer: Offer) -> str | No
         if name in offer.versions and offer.versions[name] != source.version:
             return (
                 f"They got your {name} {source.version}, and run Python {_MARKERS['python_version']} in a browser. "
-                f"For the server's version: {INSTALL_COMMAND} {name}"
+                f"The server has {offer.versions[name]}. {versions_remedy([name])}"
             )
     return None

@@ -23,6 +23,7 @@ from .._device._state import SAMPLE, Uses
 from .._files._outputs import name_problem, risks
 from .._files._paths import Root, home
 from .._origins import is_own_namespace
+from .._packages._remedy import VERSIONS_ADVICE
 from .._support._display import counted
 
 _MAX_TASKS = 200
@@ -45,13 +46,23 @@ class Advisor:
         self._observed = defaultdict[str, list[Uses]](list)
         self._added = defaultdict[str, list[str]](list)
         self._accepts_differences = False
+        self._needs_device_versions = False
 
     def observe(self, function: str, uses: Uses) -> None:
         if len(self._observed[function]) < _MAX_TASKS:
             self._observed[function].append(uses)
 
+    def command_with_device_versions(self, packages: Sequence[str]) -> str:
+        """Returns the command for the devices' versions of the scientific packages, and of some further ones."""
+        self._needs_device_versions = True
+        self._added["packages"] += packages
+        return self._suggested_command()
+
     def advise(self, function: str, values: Sequence[Any], reason: str) -> list[str]:
         """Returns the lines that follow the note on a function. `values` are some of its local results."""
+        if self._needs_device_versions and VERSIONS_ADVICE in reason:
+            effect = "That run uses the devices' versions of packages, and leaves your environment as it is."
+            return ["To let devices help, run:", f"  {self._suggested_command()}", effect]
         tasks = self._observed[function].copy()
         if not (tasks and _CURABLE.search(reason)):
             return []
@@ -76,10 +87,15 @@ class Advisor:
         self._accepts_differences |= has_other_font
         for name, found in added.items():
             self._added[name] += [it for it in found if it not in self._added[name]]
+        return ["To let devices help, run:", f"  {self._suggested_command()}", self._consequences()]
+
+    def _suggested_command(self) -> str:
         options: dict[str, Any] = dict(self._added)
+        if self._needs_device_versions:
+            options["device_versions"] = True
         if self._accepts_differences:
             options["compare"] = False
-        return ["To let devices help, run:", f"  {self._command(options)}", self._consequences()]
+        return self._command(options)
 
     def _paths_for(self, tasks: Sequence[Uses], uses: Uses, written: Sequence[Path]) -> tuple[list[Path], list[Path]]:
         """Returns the paths for `share` and for `outputs`. `uses` is the union of `tasks`."""

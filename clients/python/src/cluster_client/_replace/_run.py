@@ -20,9 +20,11 @@ from pathlib import Path
 from typing import Any
 
 from .. import _errors
+from .._api._device_versions import use_device_versions
 from .._cache._cache import Keeping
 from .._calls._environment import from_flags
 from .._errors import ClusterError
+from .._packages import _remedy
 from .._pickling._loaded import remember
 from .._support._display import write_line
 from . import _block
@@ -33,11 +35,12 @@ _MANY = {"action": "append"}
 _NUMBER = {"type": int, "metavar": "N"}
 _SWITCH = {"action": "store_true"}
 _YES_OR_NO = {"action": argparse.BooleanOptionalAction}
-#: The options of `ClusterExecutor`, with their help and their arguments for `argparse`.
+#: The options, with their help and their arguments for `argparse`. Most are those of `ClusterExecutor`.
 _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "hybrid": ("computes on this machine too, and runs here whatever devices cannot", _SWITCH),
     "compare": ("with --hybrid, first compares devices with this machine (default: yes)", _YES_OR_NO),
     "local_workers": ("with --hybrid, the size of a pool that the script gives none (default: all cores)", _NUMBER),
+    "device_versions": ("uses the devices' versions of the scientific packages and --packages in this run", _SWITCH),
     "resume": ("reuses the results of earlier runs whose inputs are unchanged", _SWITCH),
     "keep": ("keeps results on this machine for --resume (default: yes)", _YES_OR_NO),
     "share": ("a file or directory that calls read", {**_MANY, "metavar": "PATH"}),
@@ -69,6 +72,8 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
 _KEYWORD = re.compile(
     rf"""(?<![\w/'-])({"|".join(_OPTIONS)})=(\[[^\]]*\]|"[^"]*"|'[^']*'|True\b|False\b|…|(?![^\s.,:]))"""
 )
+#: A suggested command, whose script may have arguments that look like keywords.
+_SUGGESTED_COMMAND = re.compile(r"(-m cluster_client run .*)")
 _join = subprocess.list2cmdline if os.name == "nt" else shlex.join
 
 
@@ -101,7 +106,9 @@ def _as_flags(advice: str) -> str:
         values = (it.strip("\"' ") for it in found[2].strip("[]").split(","))
         return " ".join(f"{_flag(found[1])} {it}".strip() for it in values)
 
-    return _KEYWORD.sub(flags, advice)
+    parts = _SUGGESTED_COMMAND.split(advice)
+    parts[::2] = [_KEYWORD.sub(flags, prose) for prose in parts[::2]]
+    return "".join(parts)
 
 
 def run(given: argparse.Namespace) -> int:
@@ -130,11 +137,14 @@ def run(given: argparse.Namespace) -> int:
     main = sys.modules["__main__"] = sys.modules["__mp_main__"] = types.ModuleType("__main__")
     vars(main)["__builtins__"] = builtins
     _errors.ADVICE_FILTERS.append(_as_flags)
+    if given.device_versions:
+        use_device_versions(given.packages or (), url=given.url, key=given.key)
     try:
         replacement = _block.begin(_options(given))
     except (AttributeError, ImportError, OSError, TypeError, ValueError) as error:
         raise ClusterError(_as_flags(str(error))) from None
     replacement.advisor = Advisor(replacement.options, functools.partial(_command, given))
+    _remedy.command_with_device_versions = replacement.advisor.command_with_device_versions
     atexit.register(_note_unused, replacement, name, os.getpid())
     if not given.is_module and (has_cwd or not is_file):
         _forget_shadowed_modules(sys.path[0])
@@ -232,6 +242,7 @@ def _options(given: argparse.Namespace) -> dict[str, Any]:
         "initializer": pkgutil.resolve_name,
     }
     options = {name: it for name, it in vars(given).items() if name in _OPTIONS and it is not None}
+    options.pop("device_versions", None)
     if options.pop("keep", True):
         options.setdefault("resume", Keeping.ONLY)
     elif "resume" in options:

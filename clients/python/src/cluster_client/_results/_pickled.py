@@ -10,6 +10,7 @@ from typing import Any
 from .._codec import _decoder
 from .._codec._exceptions import printable
 from .._errors import CannotTravel, ClusterError
+from .._packages._remedy import versions_remedy
 
 
 class _Unpickler(pickle.Unpickler):
@@ -38,8 +39,7 @@ def outcome(packed: object, name: str, sent: Sequence[object]) -> tuple[Any, Exc
                 return _Unpickler(content, sent).load(), None
             except Exception as error:
                 failure = CannotTravel(
-                    f"The result of {name} cannot be unpickled on this machine: {error!r}. "
-                    "Install the devices' versions of its packages: python -m cluster_client install"
+                    f"The result of {name} cannot be unpickled on this machine: {error!r}. {versions_remedy()}"
                 )
                 failure.__cause__ = error
                 return None, failure

@@ -134,6 +134,17 @@ def connection_check(found: Account, given_key: str | None) -> Callable[[], None
     return check
 
 
+def cache_directory() -> Path:
+    """Returns Cluster's directory in the user's cache."""
+    if sys.platform == "win32":
+        cache = os.environ.get("LOCALAPPDATA") or "~/AppData/Local"
+    elif sys.platform == "darwin":
+        cache = "~/Library/Caches"
+    else:
+        cache = os.environ.get("XDG_CACHE_HOME") or "~/.cache"
+    return Path(os.path.expanduser(cache), "cluster").absolute()  # noqa: PTH111  # Path's raises without a home.
+
+
 def _configuration() -> Path:
     return _user_directory(("APPDATA", "AppData/Roaming"), ("XDG_CONFIG_HOME", ".config"))
 

@@ -1,0 +1,59 @@
+"""A directory in the user's cache with the devices' versions, which hides those of the environment from one process."""
+
+from __future__ import annotations
+
+import hashlib
+import importlib
+import os
+import sys
+import sysconfig
+import tempfile
+from importlib.machinery import EXTENSION_SUFFIXES
+from pathlib import Path
+
+from .._errors import ClusterError
+from .._support._display import write_line
+from .._transport._settings import cache_directory
+from ._installer import check_available, install_in_directory
+from ._pins import Pins, requirements_of
+
+
+def directory_with(pins: Pins, constraints: Pins) -> Path:
+    """Returns a directory for `sys.path` that has these versions, and installs them if no earlier run has."""
+    interpreter = EXTENSION_SUFFIXES[0], sysconfig.get_platform()
+    digest = hashlib.sha256(repr((interpreter, requirements_of(pins))).encode()).hexdigest()
+    # Many tools, and this client, recognise a library by this name of its directory.
+    directory = cache_directory() / "versions" / digest[:16] / "site-packages"
+    if directory.is_dir():
+        return directory
+    check_available(pins)
+    write_line(f"note: installing {', '.join(requirements_of(pins))} once, into {directory.parent}")
+    try:
+        _install_atomically(directory, pins, constraints)
+    except OSError as error:
+        raise ClusterError(f"Cannot install the devices' versions into {directory}: {error}") from None
+    return directory
+
+
+def put_first_on_path(directory: Path) -> None:
+    """Makes this process and its children prefer a directory to the environment. The script's own stays ahead of it."""
+    sys.path.insert(1, str(directory))
+    inherited = os.environ.get("PYTHONPATH")
+    if inherited:
+        os.environ["PYTHONPATH"] = f"{directory}{os.pathsep}{inherited}"
+    else:
+        os.environ["PYTHONPATH"] = str(directory)
+    importlib.invalidate_caches()
+
+
+def _install_atomically(directory: Path, pins: Pins, constraints: Pins) -> None:
+    """No run may see a part of the packages, whether this one is interrupted or another starts at the same time."""
+    directory.parent.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(prefix="unfinished-", dir=directory.parent) as temporary:
+        unfinished = Path(temporary, directory.name)
+        install_in_directory(unfinished, pins, constraints)
+        try:
+            unfinished.rename(directory)
+        except OSError:
+            if not directory.is_dir():  # Otherwise another run has finished first.
+                raise
