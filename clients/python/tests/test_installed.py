@@ -215,6 +215,17 @@ def test_other_version_from_the_index_is_reported_for_a_dependency_too(site, tmp
     assert ["acme-fast is 1 on this machine and 2rc1 on devices" in it for it in session.warnings] == [True]
 
 
+@pytest.mark.slow
+def test_older_release_stands_in_for_a_compiled_package_only_on_request(site, tmp_path):
+    site.install("acme", {"acme/__init__.py": "", f"acme/{COMPILED}": ""}, version="0.6+cpu")
+    with zipfile.ZipFile(tmp_path / "acme-0.4-py3-none-any.whl", "w") as wheel:
+        wheel.writestr("acme-0.4.dist-info/METADATA", "Metadata-Version: 2.1\nName: acme\nVersion: 0.4\n")
+        wheel.writestr("acme-0.4.dist-info/WHEEL", "Wheel-Version: 1.0\n")
+    with pytest.raises(CannotTravel, match=r"no wheel of acme>=0\.6 that runs in browsers"):
+        Session().find("acme")
+    assert list(Session().find("acme", wanted=["acme==0.4"])[1]) == ["acme"]
+
+
 def test_installed_packages_need_neither_pip_nor_packaging(site, monkeypatch, searches):
     monkeypatch.setattr(_wheels, "_packaging", lambda: None)
     needs = "acme-base[all]>=1", "acme-windows; os_name == 'nt'", "acme-docs; extra == 'docs'"
@@ -466,7 +477,7 @@ def test_import_in_a_branch_fails_only_the_calls_that_take_it(site, state, searc
     with ClusterExecutor() as pool:
         assert pool.submit(compute, False).result() == 1
         assert "There is no wheel of acme-gpu" in pool.submit(compute, True).exception().__notes__[0]
-    assert searches == [["acme-gpu==1"], ["acme-gpu"]]
+    assert searches == [["acme-gpu==1"], ["acme-gpu>=1"]]
 
 
 OWN = """

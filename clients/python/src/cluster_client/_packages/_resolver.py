@@ -59,8 +59,11 @@ class _Demand:
     def tolerates(self, version: str) -> bool:
         return all(_contains(it, version) for it, user in self.specifiers if user is None)
 
-    def text(self) -> str:
-        return ",".join(dict.fromkeys(str(it) for it, _ in self.specifiers))
+    def text(self, *, at_least: str | None = None) -> str:
+        specifiers = [str(it) for it, _ in self.specifiers]
+        if at_least:
+            specifiers.append(f">={at_least.partition('+')[0]}")  # `>=` accepts no local version, such as `+cpu`.
+        return ",".join(dict.fromkeys(specifiers))
 
 
 def _contains(specifier: Any, version: str) -> bool:
@@ -193,10 +196,13 @@ class Resolver:
         demand = self._demands[name]
         here = self._installed(name)
         candidates = []
+        specifiers = demand.text()
         if here and demand.allows(here.version):
             candidates.append(f"{name}=={here.version}")
+            if here.is_compiled:  # Its last release in pure Python may be years old, and lack most of its modules.
+                specifiers = demand.text(at_least=here.version)
         if not self._fallback(name):
-            candidates.append(f"{name}{demand.text()}")
+            candidates.append(f"{name}{specifiers}")
         return candidates
 
     def _fallback(self, name: str) -> str | None:
