@@ -2,6 +2,8 @@
 
 import importlib.util
 import pickle
+import subprocess
+import sys
 import threading
 
 import pytest
@@ -120,3 +122,33 @@ def test_only_an_argument_that_calls_share_is_watched():
     assert watch.changes() == []
     common.append(1)
     assert watch.changes() == [SHARED]
+
+
+LAZY = """
+from cluster_client._device._state import Monitor
+lazy import statistics
+lazy import nowhere
+lazy from fractions import Fraction
+lazy from tables import ROWS, LIMIT
+
+def compute():
+    return statistics.median([Fraction(LIMIT)]) or nowhere
+
+def collect():
+    ROWS.append(1)
+
+for function in compute, collect:
+    monitor = Monitor()
+    monitor.begin([(function, (), {})], [])
+    function()
+    print(monitor.change())
+"""
+
+
+@pytest.mark.interpreters
+@pytest.mark.parametrize("version", ["3.15"])
+def test_first_use_of_a_lazy_import_is_no_state_but_a_change_to_its_object_is(python, tmp_path, monkeypatch):
+    (tmp_path / "tables.py").write_text("ROWS = []\nLIMIT = 3")
+    monkeypatch.setenv("PYTHONPATH", f"{sys.modules['cluster_client'].__path__[0]}/..")
+    output = subprocess.check_output([python, "-c", LAZY], cwd=tmp_path, text=True)
+    assert output.splitlines() == ["None", "`ROWS`"]

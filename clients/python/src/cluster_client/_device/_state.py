@@ -11,6 +11,7 @@ import functools
 import io
 import operator
 import sys
+import types
 import zlib
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -36,6 +37,8 @@ _MAX_FOLLOWED = 100
 _ARRAY_SAMPLES = 1_000
 _CONTAINERS = (list, tuple, dict, set, frozenset, deque)
 _CODE = (FunctionType, type, ModuleType)
+#: The class of the placeholder that `lazy import` binds, from Python 3.15.
+_LAZY_IMPORT = getattr(types, "LazyImportType", None)
 
 
 class Watch:
@@ -192,11 +195,12 @@ class Watch:
         for space in spaces:  # It grows by the program's modules that the code names.
             for name in sorted(names & space.keys()):
                 self._probe(f"`{name}`", functools.partial(_variable, space, name))
-                if type(space[name]) is str:
-                    self.strings.append(space[name])
+                value = _resolved(space[name])
+                if type(value) is str:
+                    self.strings.append(value)
             for name in names - space.keys():
                 self.probes.append((f"`{name}`", functools.partial(_variable, space, name), [None]))
-            modules = (space.get(name, sys.modules.get(name)) for name in names)
+            modules = (_resolved(space.get(name, sys.modules.get(name))) for name in names)
             for other in (vars(it) for it in modules if _is(it, ModuleType) and is_own_namespace(vars(it))):
                 if all(other is not it for it in spaces):
                     spaces.append(other)
@@ -297,8 +301,16 @@ def _is_same(read: Callable[[], Sequence[Any]], before: Sequence[Any]) -> bool:
 
 
 def _variable(namespace: Mapping[str, Any], name: str) -> list[Any]:
-    value = namespace.get(name)
+    value = _resolved(namespace.get(name))
     return [None if _is(value, ModuleType) else value]  # An import is no state.
+
+
+def _resolved(value: Any) -> Any:
+    """Returns the object behind a `lazy import`, whose first use replaces the placeholder and may change the object."""
+    if type(value) is _LAZY_IMPORT:
+        with contextlib.suppress(Exception):  # The call gets that error itself, if it uses the name.
+            return value.resolve()
+    return value
 
 
 def _generator_reader(value: Any) -> Callable[[], object] | None:
