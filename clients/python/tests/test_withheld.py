@@ -25,8 +25,13 @@ from cluster_client import ClusterExecutor
 with ClusterExecutor(url=sys.argv[1], key=sys.argv[2]) as pool:
     assert pool.submit(lambda: json.dumps([factorial(3), match("a", "ab")[0]])).result() == '[6, "a"]'
     assert pool.submit(lambda: T.__default__ is int).result()
-    for function in lambda: frozendict(), lambda: [*it for it in ()]:
+    MISSING = sentinel("MISSING")
+    assert "needs Python 3.15" in str(pool.submit(lambda: MISSING is None).exception())
+    def profile():
+        import profiling
+    for function in lambda: frozendict(), lambda: [*it for it in ()], lambda: bytearray().take_bytes(), profile:
         assert "Python 3.15" in pool.submit(function).exception().__notes__[0]
+    assert not hasattr(pool.submit(lambda: bytearray().misspelled).exception(), "__notes__")
     with warnings.catch_warnings(action="error"):
         assert isinstance(pool.submit(warnings.warn, "no").exception(), UserWarning)
 """

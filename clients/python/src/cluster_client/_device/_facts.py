@@ -268,6 +268,9 @@ def _missing_feature(error: BaseException) -> str | None:
         return ".".join(filter(None, (error.name, getattr(error, "name_from", None))))
     if isinstance(error, AttributeError) and isinstance(error.obj, type(sys)):
         return f"{error.obj.__name__}.{error.name}"
+    if isinstance(error, AttributeError) and error.name:
+        kind = error.obj if isinstance(error.obj, type) else type(error.obj)
+        return f"{kind.__module__}.{kind.__name__}.{error.name}"
     return None
 
 

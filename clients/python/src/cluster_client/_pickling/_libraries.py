@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import builtins
 import copyreg
 import enum
 import functools
@@ -21,6 +22,7 @@ from . import _exports, _modules, _shared
 from ._modules import Needs
 
 METHODS = (types.MethodType, types.BuiltinMethodType)
+_SENTINEL = getattr(builtins, "sentinel", None)
 _STREAMS = ("stdout", "stderr")
 #: Modules whose functions are methods of a global random generator, with its name.
 _GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))
@@ -64,6 +66,8 @@ class Reducer:
             _check_importable(value.__name__)
             needs.note(value.__name__, f"the module {value.__name__}")
             return _remote.imported, (value.__name__,)
+        if kind is _SENTINEL and _modules.is_own(str(value.__module__)):
+            raise CannotTravel("A sentinel needs Python 3.15, which devices lack. Use a member of an enum instead")
         if isinstance(value, types.MappingProxyType):
             return _remote.proxy, (dict(value),)
         if isinstance(value, property):

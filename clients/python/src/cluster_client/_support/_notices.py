@@ -25,11 +25,23 @@ _SUBMITTERS = ("cluster_client", "joblib", "multiprocessing", "tqdm")
 def _explain_version(text: str) -> str | None:
     """Explains an error about syntax, or about a name that this Python's standard library has."""
     version, _, feature = text.partition(" ")
-    module, _, name = feature.rpartition(".")
-    is_here = feature in sys.modules or name in getattr(sys.modules.get(module), "__dict__", ())
-    if feature != "syntax" and not (is_here and feature.partition(".")[0] in sys.stdlib_module_names):
+    if feature != "syntax" and not _is_in_standard_library(feature):
         return None
     return f"uses {feature} of Python 3.{sys.version_info[1]}, which devices lack: they run {version[:8]} in a browser"
+
+
+def _is_in_standard_library(name: str) -> bool:
+    """Whether this Python has a module, a module's member or a class's attribute. The name is untrusted."""
+    if name.partition(".")[0] not in sys.stdlib_module_names:
+        return False
+    if name in sys.stdlib_module_names or name in sys.modules:
+        return True
+    owner, _, member = name.rpartition(".")
+    if owner in sys.modules:
+        return member in getattr(sys.modules[owner], "__dict__", ())
+    module, _, class_name = owner.rpartition(".")
+    kind = getattr(sys.modules.get(module), "__dict__", {}).get(class_name)
+    return isinstance(kind, type) and any(member in vars(base) for base in kind.__mro__)
 
 
 def _explain_sandbox(kind: str) -> str | None:
