@@ -8,6 +8,7 @@ import sys
 import threading
 import weakref
 from concurrent.futures import FIRST_EXCEPTION, CancelledError, TimeoutError, as_completed, wait
+from concurrent.futures.process import BrokenProcessPool
 
 import pytest
 from values import Plain
@@ -160,6 +161,22 @@ def test_shutdown_cancels_pending_futures(state):
     for late in (lambda: pool.submit(square, 1), lambda: pool.map(square, [1])):
         with pytest.raises(RuntimeError, match="after shutdown"):
             late()
+
+
+@pytest.mark.parametrize("method", ["terminate_workers", "kill_workers"])
+@pytest.mark.filterwarnings("error::cluster_client.DeviceDiffers")
+def test_terminating_breaks_running_calls_and_cancels_the_others(state, method, capsys):
+    state.set(permits=1, is_finishing=False)
+    with ClusterExecutor(progress=False) as pool:
+        running = pool.submit(square, 1)
+        until(running.running)
+        waiting = pool.submit(square, 2)
+        getattr(pool, method)()
+        with pytest.raises(BrokenProcessPool):
+            pool.submit(square, 3)
+    assert "has not read" not in capsys.readouterr().err
+    assert isinstance(running.exception(0), BrokenProcessPool) and waiting.cancelled()
+    assert len(state.cancelled) == len(state.jobs)
 
 
 def test_shutdown_waits_for_the_thread_that_is_stopping_a_job(state, monkeypatch):

@@ -9,6 +9,7 @@ import uuid
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Executor
+from concurrent.futures.process import BrokenProcessPool
 from pathlib import Path
 from types import TracebackType
 from typing import Any, NoReturn
@@ -78,6 +79,7 @@ class BaseExecutor(Executor, ABC):
         self._mapped: set[str] = set()
         self._slots = (0, -_SLOTS_SECONDS)
         self._is_shut = False
+        self._is_terminated = False
 
     def _open(self, runner: ExecutorRunner) -> None:
         """Completes the constructor, which a subclass calls once it has the part that runs its tasks."""
@@ -128,6 +130,14 @@ class BaseExecutor(Executor, ABC):
             self._calls.clean_up()
             self._api.http.close()
 
+    def terminate_workers(self) -> None:
+        """Stops all calls, and shuts down. Running calls raise `BrokenProcessPool`, and the others are cancelled."""
+        self._is_terminated = True
+        self._calls.terminate()
+        self.shutdown()
+
+    kill_workers = terminate_workers
+
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
@@ -140,6 +150,8 @@ class BaseExecutor(Executor, ABC):
         """Returns the task factory for the `submit` or `map` that is being called."""
 
     def _check_open(self) -> None:
+        if self._is_terminated:
+            raise BrokenProcessPool("cannot schedule new futures after the workers were terminated")
         if self._is_shut:
             raise RuntimeError("cannot schedule new futures after shutdown")
 

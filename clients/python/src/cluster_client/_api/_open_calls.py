@@ -6,10 +6,12 @@ import threading
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from concurrent.futures import Future
+from concurrent.futures.process import BrokenProcessPool
 from typing import Any, Protocol
 
 from .._dispatch import _exit
 from .._pipeline import Pipeline, Runner
+from .._results import _unread
 from .._support._waiting import wait_for
 from .._tasks._futures import TaskFuture
 from .._tasks._task import Task
@@ -116,6 +118,16 @@ class OpenCalls:
     def abandon(self) -> None:
         """Cancels all calls, even those that are running."""
         abandon(self._futures())
+        self._runner.abandon()
+
+    def terminate(self) -> None:
+        """Cancels the calls that have not started, and fails the others as a standard pool does if it is killed."""
+        futures = self._futures()
+        _unread.ignore(futures)
+        for future in reversed(futures):
+            if not future.cancel():
+                assert isinstance(future, TaskFuture)
+                future.fail(BrokenProcessPool("The workers were terminated while the call was running"))
         self._runner.abandon()
 
     def clean_up(self) -> None:

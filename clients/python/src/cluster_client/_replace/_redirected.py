@@ -68,12 +68,6 @@ class RedirectedExecutor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[
             self._warm.append(self._options.fields["session"])
             self._warm = []
 
-    def terminate_workers(self) -> None:
-        self._calls.abandon()
-        self.shutdown()
-
-    kill_workers = terminate_workers
-
 
 class _LocalExecutor(ProcessPoolExecutor):
     """A `ProcessPoolExecutor` that runs locally: `replace_pools` redirects that class, but not its subclasses."""

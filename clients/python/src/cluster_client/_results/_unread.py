@@ -8,7 +8,7 @@ import sys
 import threading
 import warnings
 import weakref
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from concurrent.futures import CancelledError, Future
 from typing import Any, TypeVar
 
@@ -92,6 +92,13 @@ def _settle(future: Future[Any]) -> None:
         failures.add(error := Future.exception(future))
         for _, it in list(Future.result(future)) if is_chunk and error is None else ():
             failures.add(it)
+
+
+def ignore(futures: Iterable[Future[Any]]) -> None:
+    """Exempts futures from the report, before the program makes them fail on purpose."""
+    with _lock:
+        for future in futures:
+            _pending.pop(future, None)
 
 
 def report(owner: object = None) -> None:
