@@ -102,7 +102,7 @@ def test_library_exception_keeps_its_class_unless_its_text_is_unsafe():
     def failed(command):
         return decoded(exception("subprocess", "CalledProcessError", [], "returncode", 1, "cmd", command))
 
-    assert str(failed(["list", "ls"])) == "Command '['ls']' returned non-zero exit status 1."
+    assert str(failed(["list", "ls"])) == str(subprocess.CalledProcessError(1, ["ls"]))
     for command in RANGE, ["path", True, "\x1b[2J"]:
         assert repr(failed(command)) == "ValueError('CalledProcessError: m')"
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import ast
 import contextlib
+import re
 import warnings
 from collections.abc import Iterator
 from types import CodeType
@@ -32,7 +33,10 @@ def _active() -> Any:
 @contextlib.contextmanager
 def _ignoring(file: str) -> Iterator[None]:
     """Ignores the compiler's warnings about one file. `catch_warnings` would affect the warnings of other threads."""
-    filters, ignore = _active(), ("ignore", None, Warning, file.removesuffix(".py"), 0)
+    # Only a pattern matches a file's path in all versions. Python 3.15 compares a string with the module's name.
+    module = re.compile(re.escape(file.removesuffix(".py")) + r"\Z")
+    filters = _active()
+    ignore = ("ignore", None, Warning, module, 0)
     filters.insert(0, ignore)
     try:
         yield
