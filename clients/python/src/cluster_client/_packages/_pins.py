@@ -74,5 +74,6 @@ def other_python_advice(names: Iterable[str]) -> str | None:
         return None
     return (
         f"The devices' versions exist for Python 3.{_OLDEST_PYTHON[1]} to 3.{_NEWEST_PYTHON[1]}, and this is "
-        f"3.{sys.version_info[1]}. Make a second environment for them: `uv venv --python {_MARKERS['python_version']}`"
+        f"3.{sys.version_info[1]}. Make a second environment for them: "
+        f"`uv venv --python {_MARKERS['python_version']} .venv-cluster`"
     )
