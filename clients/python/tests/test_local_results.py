@@ -186,7 +186,7 @@ def test_call_with_shared_memory_is_never_skipped(directory):
 def test_observed_process_can_pickle_the_functions_that_are_wrapped():
     code = """if True:
         import os, pickle
-        from cluster_client._cache import _observer
+        from cluster_client._cache._observing import _observer
         _observer.observe()
         assert pickle.loads(pickle.dumps([open, os.stat, os.open])) == [open, os.stat, os.open]
     """
@@ -248,14 +248,16 @@ def test_last_line_names_a_child_process_as_not_checked(directory):
 def test_records_of_an_earlier_format_are_not_reused(directory):
     """Those of format 2 may lack inputs, so nothing in them shows that they are stale."""
     body = "with multiprocessing.Pool(1) as pool: pool.apply(pause)"
-    earlier = "from cluster_client._cache import _inputs\n_inputs.RECORD_FORMAT = 2"
+    earlier = "from cluster_client._cache._identifying import _inputs\n_inputs.RECORD_FORMAT = 2"
     assert [resume(directory, body, earlier)[1] for _ in range(2)] == [0, 1]
     _, reused, messages = resume(directory, body, "")
     assert reused == 0 and "the version of cluster-client has changed" in messages
 
 
 def test_local_process_imports_only_a_small_part_of_the_client():
-    code = "import sys, cluster_client._processes._worker, cluster_client._cache._recorder; print(*sys.modules)"
+    code = (
+        "import sys, cluster_client._processes._worker, cluster_client._cache._observing._recorder; print(*sys.modules)"
+    )
     modules = subprocess.check_output([sys.executable, "-c", code], text=True).split()
     assert not {"ssl", "sqlite3", "cluster_client._codec", "cluster_client._pickling"}.intersection(modules)
 

@@ -19,9 +19,9 @@ import pytest
 from test_futures import until
 
 from cluster_client import ClusterExecutor
-from cluster_client._cache import _store
-from cluster_client._cache._conditions import trust_conditions
-from cluster_client._cache._store import FILE_NAME, LARGE_DIRECTORY, Label, Store
+from cluster_client._cache._storing import _store
+from cluster_client._cache._storing._conditions import trust_conditions
+from cluster_client._cache._storing._store import FILE_NAME, LARGE_DIRECTORY, Label, Store
 from cluster_client._codec._decoder import loads
 
 MODEL = "OFFSET = 1\n\ndef scale(number):\n    return 2 * number + OFFSET\n"

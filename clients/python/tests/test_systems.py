@@ -14,7 +14,7 @@ from types import SimpleNamespace
 import joblib
 import pytest
 
-from cluster_client._cache import _store
+from cluster_client._cache._storing import _store
 from cluster_client._packages import _index
 from cluster_client._transport import _http
 

@@ -10,8 +10,8 @@ import pytest
 from test_hybrid import run
 from test_local_results import resume
 
-from cluster_client._cache import _project
-from cluster_client._cache._journal import Journal
+from cluster_client._cache._observing import _project
+from cluster_client._cache._observing._journal import Journal
 from cluster_client._cache._report import Report
 
 FORK = 'multiprocessing.get_context("fork")'

@@ -4,8 +4,8 @@ import os
 
 import pytest
 
-from cluster_client._cache._usage import Move, Read, Write, usage_of
-from cluster_client._cache._versions import CONTENT, EXAMINED, NAMES
+from cluster_client._cache._observing._usage import Move, Read, Write, usage_of
+from cluster_client._cache._observing._versions import CONTENT, EXAMINED, NAMES
 
 DATA, TABLE, SCRATCH, COPY, OUT = map(os.path.abspath, ["data", "data/table", "scratch", "scratch/copy", "out"])
 

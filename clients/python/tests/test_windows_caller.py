@@ -273,7 +273,7 @@ def test_resuming_observes_the_functions_that_are_compiled_on_windows():
     code = f"""if True:
         import _winapi, contextlib, glob, os, sys
         sys.path.append({str(Path(_modules.__file__).parents[2])!r})
-        from cluster_client._cache import _accesses, _observer
+        from cluster_client._cache._observing import _accesses, _observer
         _observer.observe()
         glob.glob("missing")
         with contextlib.suppress(TypeError):  # Wine 8 lacks the function, so it must not get as far as copying.

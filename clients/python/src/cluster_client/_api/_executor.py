@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from .._cache._cache import Keeping, ResultCache, Resume, store_for
 from .._cache._entry import Lookup
-from .._cache._inputs import initializer_of
+from .._cache._identifying._inputs import initializer_of
 from .._cache._policy import DEVICES_ONLY, with_local_processes
 from .._calls._batch_options import BatchOptions, Files
 from .._calls._environment import Env, variables_of

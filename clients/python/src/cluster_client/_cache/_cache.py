@@ -21,17 +21,17 @@ from .._pickling._statements import Statements
 from .._results._reading import ExactReader
 from .._support._display import write_line
 from .._transport._api import ApiClient
-from . import _journal, _loaded_code, _overhead, _script_writes
-from ._fingerprint import Fingerprint, fingerprint_of
-from ._inputs import Scope, describe_part, digest_of
-from ._journal import Journal
-from ._left_jobs import LeftJobs
+from ._identifying._fingerprint import Fingerprint, fingerprint_of
+from ._identifying._inputs import Scope, describe_part, digest_of
 from ._listings import Listings
+from ._observing import _journal, _loaded_code, _overhead, _script_writes
+from ._observing._journal import Journal
+from ._observing._project import ChangedFiles, project_roots
+from ._observing._record import Record
 from ._policy import ReusePolicy
-from ._project import ChangedFiles, project_roots
-from ._record import Record
 from ._report import Report, note_on_changed_files
-from ._store import Index, Label, Store, default_directory
+from ._storing._left_jobs import LeftJobs
+from ._storing._store import Index, Label, Store, default_directory
 from ._validation import unobserved
 
 _MAX_FINGERPRINTS = 256

@@ -22,19 +22,21 @@ from .._support._display import listed_paths
 from .._support._forking import no_fork
 from .._support._task import Outcome, Part
 from .._transport._results import Line
-from . import _captured_output, _conditions, _keys
 from ._cache import ResultCache
-from ._conditions import BATCH, CLASSES, COMPARED, LOCAL, LOCAL_PACKAGES, PACKAGES, PATHS, SHARED_FILES
-from ._fingerprint import Digest
-from ._generators import Continuation, States
-from ._globals import checksums_of
-from ._inputs import Initializer, Scope, digest_of, environment, scope_of
-from ._record import Instructions, Record
-from ._recorder import PlannedCall, Recorder
-from ._references import names_of, with_stored_references
-from ._store import NO_KEY, Label, Places
+from ._identifying import _keys
+from ._identifying._fingerprint import Digest
+from ._identifying._inputs import Initializer, Scope, digest_of, environment, scope_of
+from ._observing import _captured_output
+from ._observing._generators import Continuation, States
+from ._observing._globals import checksums_of
+from ._observing._record import Instructions, Record
+from ._observing._recorder import PlannedCall, Recorder
+from ._observing._versions import HASH_SEED
+from ._storing import _conditions
+from ._storing._conditions import BATCH, CLASSES, COMPARED, LOCAL, LOCAL_PACKAGES, PACKAGES, PATHS, SHARED_FILES
+from ._storing._references import names_of, with_stored_references
+from ._storing._store import NO_KEY, Label, Places
 from ._validation import check_record
-from ._versions import HASH_SEED
 
 _MAX_SCOPES = 64
 #: The number of decoded rows that are kept for later tasks.

@@ -14,7 +14,7 @@ from .._device._batches import is_batch
 from .._pickling._program import Packed
 from .._support._task import Part
 from ._entry import Entry, Lookup
-from ._fingerprint import Digest, Hasher
+from ._identifying._fingerprint import Digest, Hasher
 
 
 class _Tag(NamedTuple):

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from .._files._snapshot import SharedFiles
-from ._inputs import digest_of
-from ._store import Store
+from ._identifying._inputs import digest_of
+from ._storing._store import Store
 
 _RECORD_NAME = "share="
 #: A listing only improves a message, so it must not take much space: about 100 bytes for each file.

@@ -6,8 +6,8 @@ from collections.abc import Collection
 from dataclasses import dataclass, field
 
 from .._support._display import counted, listed_paths
-from ._accesses import PROGRAM
-from ._versions import Access
+from ._observing._accesses import PROGRAM
+from ._observing._versions import Access
 
 _MAX_REASONS = 3
 _CUT_SHORT = "The search for changed files was cut short, because the project has too many"

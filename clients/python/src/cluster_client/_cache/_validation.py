@@ -10,12 +10,12 @@ from collections.abc import Mapping
 from .._errors import ClusterError
 from .._support._display import listed_paths
 from .._support._forking import no_fork
-from . import _keys
-from ._conditions import LOCAL
-from ._record import Record
-from ._store import Store
-from ._variables import first_difference
-from ._versions import CALL, ENVIRONMENT, HASH_SEED, INHERITED, VARIABLE, is_unchanged
+from ._identifying import _keys
+from ._observing._record import Record
+from ._observing._variables import first_difference
+from ._observing._versions import CALL, ENVIRONMENT, HASH_SEED, INHERITED, VARIABLE, is_unchanged
+from ._storing._conditions import LOCAL
+from ._storing._store import Store
 
 _SEARCH_SECONDS = 1.0
 

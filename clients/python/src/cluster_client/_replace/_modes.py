@@ -12,7 +12,7 @@ import multiprocessing.pool
 from multiprocessing.reduction import ForkingPickler
 from typing import Any
 
-from .._cache import _recorder
+from .._cache._observing import _recorder
 from .._calls._chunk import Sealed
 from .._processes._worker import initialize
 from ._executors import attach_to_executor

@@ -15,9 +15,9 @@ from typing import Any
 
 from .._api._context import ExecutorContext
 from .._cache._entry import Entry, Lookup, OwnProcesses
-from .._cache._fingerprint import Digest, Hasher
-from .._cache._generators import seeded_origins
-from .._cache._inputs import initializer_of
+from .._cache._identifying._fingerprint import Digest, Hasher
+from .._cache._identifying._inputs import initializer_of
+from .._cache._observing._generators import seeded_origins
 from .._calls._batch_options import BatchOptions
 from .._calls._chunk import Chunk
 from .._calls._exact import ExactRequests, PoolState

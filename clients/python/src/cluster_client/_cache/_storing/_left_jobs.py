@@ -20,13 +20,13 @@ from concurrent.futures import Future, InvalidStateError
 from dataclasses import dataclass, field
 from functools import partial
 
-from .._errors import ClusterError, OutOfTime, Unreachable
-from .._support._display import write_line
-from .._transport._api import ApiClient
-from .._transport._job import ended_early
-from .._transport._reasons import reason_in
-from .._transport._releases import JSON, Releases
-from .._transport._results import Line, Restorer, call_lines
+from ..._errors import ClusterError, OutOfTime, Unreachable
+from ..._support._display import write_line
+from ..._transport._api import ApiClient
+from ..._transport._job import ended_early
+from ..._transport._reasons import reason_in
+from ..._transport._releases import JSON, Releases
+from ..._transport._results import Line, Restorer, call_lines
 from ._store import NO_KEY, Label, Places, Store
 
 #: The server streams a job's finished results without delay, so a silence this long means that all have arrived.

@@ -10,8 +10,8 @@ from collections import deque
 from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple
 
-from .._calls._exact import working_directory
-from .._origins import is_library_path
+from ..._calls._exact import working_directory
+from ..._origins import is_library_path
 from ._journal import Journal, Run, related_runs
 from ._versions import changed_at
 

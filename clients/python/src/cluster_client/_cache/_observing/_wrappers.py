@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Iterable
 from types import ModuleType
 from typing import Any
 
-from .._origins import is_own_namespace
+from ..._origins import is_own_namespace
 
 #: These classes of some Python versions hold functions of `os`.
 _HOLDERS = (("pathlib", "_NormalAccessor"), ("glob", "_StringGlobber"))

@@ -12,8 +12,8 @@ import zlib
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from .._device._import_hooks import when_imported
-from .._device._state import SHARED, Call, Monitor, Uses, Watch
+from ..._device._import_hooks import when_imported
+from ..._device._state import SHARED, Call, Monitor, Uses, Watch
 from . import _accesses, _captured_output, _journal, _loaded_code, _observer, _overhead
 from ._captured_output import Output
 from ._dependencies import MAX_REMEMBERED, Dependencies

@@ -12,7 +12,7 @@ import sys
 from contextlib import suppress
 from typing import Any
 
-from .._origins import is_in_library
+from ..._origins import is_in_library
 
 _MAX_PATH_CHARACTERS = 4096
 #: Their files describe the machine or the process, and differ in each run.

@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from .._errors import ClusterError
-from .._pickling._definitions import named
-from .._pickling._modules import is_own
-from .._pickling._program import Packed
-from .._results._outcomes import SentCode
+from ..._errors import ClusterError
+from ..._pickling._definitions import named
+from ..._pickling._modules import is_own
+from ..._pickling._program import Packed
+from ..._results._outcomes import SentCode
 
 
 def names_of(code: SentCode) -> list[list[str]]:

@@ -14,19 +14,19 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from types import ModuleType
 from typing import Any, NamedTuple
 
-from .._calls._joblib import portable
-from .._device import _remote, _state
-from .._device._variables import ATOMS
-from .._errors import CannotTravel
-from .._pickling import _modules, _shared
-from .._pickling._definitions import FAILURES, Call, is_definition
-from .._pickling._libraries import Mode, Reducer
-from .._pickling._payload import Payload
-from .._pickling._pickler import Namespace, Pickler, attempt
-from .._pickling._program import Packed
-from .._pickling._source import Definition
-from .._pickling._stamp import Stamp
-from .._pickling._withheld import Withheld
+from ..._calls._joblib import portable
+from ..._device import _remote, _state
+from ..._device._variables import ATOMS
+from ..._errors import CannotTravel
+from ..._pickling import _modules, _shared
+from ..._pickling._definitions import FAILURES, Call, is_definition
+from ..._pickling._libraries import Mode, Reducer
+from ..._pickling._payload import Payload
+from ..._pickling._pickler import Namespace, Pickler, attempt
+from ..._pickling._program import Packed
+from ..._pickling._source import Definition
+from ..._pickling._stamp import Stamp
+from ..._pickling._withheld import Withheld
 
 _LARGE_BYTES = 16 << 10
 #: The modules whose objects are plain data or locks, and never a library's own global object.

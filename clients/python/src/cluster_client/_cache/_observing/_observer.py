@@ -14,8 +14,8 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from .._device._import_hooks import when_imported
-from .._origins import is_own_namespace
+from ..._device._import_hooks import when_imported
+from ..._origins import is_own_namespace
 from . import _accesses, _loaded_code, _overhead
 from ._accesses import NETWORK, PROGRAM, SHARED_MEMORY, note_entry, note_file, note_read, note_write
 from ._paths import database_file, in_directory, path_of_descriptor

@@ -11,7 +11,7 @@ import time
 from collections.abc import Hashable, Iterable, Iterator
 from types import FrameType
 
-from .._origins import is_own_namespace
+from ..._origins import is_own_namespace
 from . import _journal
 from ._paths import forget_links, paths_of
 from ._usage import EnvironmentRead, Event, Move, Read, Target, VariableRead, Write

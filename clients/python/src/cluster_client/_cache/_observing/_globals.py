@@ -10,7 +10,7 @@ import time
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any, NamedTuple
 
-from .._device._checksum import Uncomparable, checksum
+from ..._device._checksum import Uncomparable, checksum
 
 #: A process compares its globals once its calls have taken this many times as long as that would, or at once if that
 #: takes no longer than `_FREE_SECONDS`.

@@ -7,7 +7,7 @@ import threading
 from collections import Counter
 from collections.abc import Iterable
 
-from ._store import KEY_BYTES
+from .._storing._store import KEY_BYTES
 
 _lock = threading.RLock()
 _issued: set[bytes] = set()

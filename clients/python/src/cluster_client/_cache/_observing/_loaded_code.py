@@ -13,7 +13,7 @@ import time
 from collections.abc import Collection, Iterable
 from types import CodeType, FrameType, ModuleType
 
-from .._origins import is_library_path, is_own_namespace
+from ..._origins import is_library_path, is_own_namespace
 from . import _accesses
 from ._versions import CONTENT, UNKNOWN, Access, changed_at, version_of
 

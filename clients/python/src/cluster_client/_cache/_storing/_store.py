@@ -19,8 +19,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from .._support._display import write_line
-from .._support._forking import no_fork
+from ..._support._display import write_line
+from ..._support._forking import no_fork
 
 if TYPE_CHECKING:
     import sqlite3
@@ -65,7 +65,7 @@ _MIGRATIONS = (_FORMAT_1, _FORMAT_2)
 
 
 class Label(NamedTuple):
-    """The metadata of a stored result. The package's `__init__.py` defines its terms."""
+    """The metadata of a stored result. The `__init__.py` here and in `_identifying` define its terms."""
 
     scope: str
     conditions: Sequence[str]

@@ -8,7 +8,7 @@ import pickle
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
-from .._device._state import Watch
+from ..._device._state import Watch
 from . import _globals, _journal, _loaded_code
 from ._accesses import size_of
 from ._generators import States

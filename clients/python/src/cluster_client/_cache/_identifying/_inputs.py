@@ -15,14 +15,14 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from .._calls._batch_options import BatchOptions
-from .._calls._exact import ExactRequests, working_directory
-from .._pickling import _modules
-from .._pickling._program import Packed, sources
-from .._pickling._statements import Statements, dependencies
+from ..._calls._batch_options import BatchOptions
+from ..._calls._exact import ExactRequests, working_directory
+from ..._pickling import _modules
+from ..._pickling._program import Packed, sources
+from ..._pickling._statements import Statements, dependencies
+from .._observing._globals import NO_GLOBALS, MainGlobals
+from .._observing._record import RECORD_FORMAT
 from ._fingerprint import Digest, Fingerprint, Hasher, fingerprint_of
-from ._globals import NO_GLOBALS, MainGlobals
-from ._record import RECORD_FORMAT
 
 #: The job options that affect where and when a call runs, but not what it returns.
 _PLACEMENT_FIELDS = frozenset(
