@@ -193,36 +193,19 @@ def test_observed_process_can_pickle_the_functions_that_are_wrapped():
     subprocess.run([sys.executable, "-c", code], check=True)
 
 
-def test_main_process_has_no_audit_hook_and_its_wrapped_functions_behave_as_before(directory):
+def test_main_process_has_no_audit_hook_and_keeps_its_built_in_functions(directory):
     definitions = """
-        import pickle, traceback
-        from os import mkdir
+        import inspect, sqlite3
 
         hooks = []
         sys.addaudithook(lambda event, _: event == "sys.addaudithook" and hooks.append(event))
-        FUNCTIONS = [open, mkdir]
-
-        def names():
-            return [it.__name__ for it in FUNCTIONS]
     """
     body = """
         from cluster_client import ClusterExecutor
-        with ClusterExecutor(hybrid=True, resume=True), ClusterExecutor() as devices:
-            FUNCTIONS += [open, os.mkdir]
-            print(hooks, devices.submit(names).result(), pickle.loads(pickle.dumps(FUNCTIONS)) == FUNCTIONS)
-        try:
-            open("missing")
-        except OSError as error:
-            print(len(traceback.extract_tb(error.__traceback__)) if sys.version_info >= (3, 11) else 1)
+        with ClusterExecutor(hybrid=True, resume=True):
+            print(hooks, all(map(inspect.isbuiltin, [open, os.open, os.mkdir, os.rename, sqlite3.connect])))
     """
-    assert run(directory, body, definitions=definitions)[0] == [f"[] {['open', 'mkdir'] * 2} True", "1"]
-
-
-@pytest.mark.parametrize(("work", "notes"), [("sum(map(id, [0] * 3_000_000))", 1), ("sum(range(3_000_000))", 0)])
-def test_run_names_no_keep_if_observing_costs_much(directory, work, notes):
-    body = "with multiprocessing.Pool(2) as pool: pool.map(work, range(2))"
-    _, messages = run(directory, body, "--hybrid", definitions=f"def work(_): return {work}")
-    assert messages.count("--no-keep") == notes, messages
+    assert run(directory, body, definitions=definitions)[0] == ["[] True"]
 
 
 def test_reason_names_the_variable_that_a_listing_of_the_environment_would_show(directory, monkeypatch):

@@ -112,10 +112,10 @@ def test_edit_of_unused_code_costs_no_result_and_earns_no_note(directory):
 
 def test_scan_stops_at_its_time_limit_and_the_last_line_says_so(tmp_path, monkeypatch):
     (tmp_path / "data").touch()
-    journal = Journal(str(tmp_path / "store"), (str(tmp_path),), 0, 0, 0)
-    assert _project.ChangedFiles(journal, []).is_complete
+    journal = Journal(str(tmp_path / "store"), 0, 0, 0)
+    assert _project.ChangedFiles(journal, [str(tmp_path)], []).is_complete
     monkeypatch.setattr(_project, "_SCAN_SECONDS", -1)
-    assert not _project.ChangedFiles(journal, []).is_complete
+    assert not _project.ChangedFiles(journal, [str(tmp_path)], []).is_complete
     assert "cut short" in Report(calls=1, is_scan_complete=False).last_line()
 
 

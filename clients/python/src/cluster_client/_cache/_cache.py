@@ -24,7 +24,7 @@ from .._transport._api import ApiClient
 from ._identifying._fingerprint import Fingerprint, fingerprint_of
 from ._identifying._inputs import Scope, describe_part, digest_of
 from ._listings import Listings
-from ._observing import _journal, _loaded_code, _overhead, _script_writes
+from ._observing import _journal, _loaded_code
 from ._observing._journal import Journal
 from ._observing._project import ChangedFiles, project_roots
 from ._observing._record import Record
@@ -96,15 +96,6 @@ def _note_not_kept(function: str, reason: str, seconds: float) -> None:
         write_line(f"note: results of {function} are not kept for resuming. Reason: {reason}")
 
 
-def _note_overhead(min_seconds: float) -> None:
-    if _is_forked:
-        return
-    with _lock:
-        note = _overhead.note(min_seconds)
-    if note:
-        write_line(note)
-
-
 def _collect(store: Store) -> None:
     for problem in store.collect():
         _note_not_kept(*problem)
@@ -114,7 +105,6 @@ def _keep_collecting(store: Store) -> None:
     while True:
         _collect(store)
         _journal.mark_alive()
-        _note_overhead(_overhead.NOTED_SECONDS_DURING_RUN)
         time.sleep(_COLLECT_SECONDS)
 
 
@@ -157,11 +147,9 @@ class ResultCache:
         self._compared_runs: set[int] = set()
 
     def expect_local_results(self) -> Journal:
-        """Starts the journal of the files that this run writes."""
+        """Starts the journal that tells later runs when this one was alive."""
         if self.journal is None:
-            self.journal = _journal.begin(str(self.store.directory), self._program_path, self._roots)
-            _script_writes.observe()
-            atexit.register(_note_overhead, _overhead.NOTED_SECONDS_AT_END)
+            self.journal = _journal.begin(str(self.store.directory), self._program_path)
         return self.journal
 
     def remember_offer(self, server: str, offer: Offer) -> None:
@@ -265,7 +253,7 @@ class ResultCache:
                 return
             self._compared_runs.add(record.run_began)
             if self._scan is None:
-                self._scan = ChangedFiles(self.expect_local_results(), known_paths)
+                self._scan = ChangedFiles(self.expect_local_results(), self._roots, known_paths)
             report.is_scan_complete = self._scan.is_complete
             # A result that depends on more of a loaded module than its scope covers has that file among its inputs.
             checked_code = self._checked_code.union(map(os.path.realpath, _loaded_code.module_files()))

@@ -256,7 +256,7 @@ class Lookup:
             return None
         return Instructions(
             prefix=prefix,
-            journal=self.cache.journal,
+            run_began=self.cache.journal.began,
             function=name,
             scope=scope.digest,
             conditions=conditions,

@@ -12,7 +12,6 @@ from collections.abc import Hashable, Iterable, Iterator
 from types import FrameType
 
 from ..._origins import is_own_namespace
-from . import _journal
 from ._paths import forget_links, paths_of
 from ._usage import EnvironmentRead, Event, Move, Read, Target, VariableRead, Write
 from ._versions import EXAMINED, LINK, SOURCE, STAMP, version_of
@@ -22,9 +21,7 @@ PROGRAM = "program"
 NETWORK = "network"
 SHARED_MEMORY = "shared-memory"
 
-_OBSERVER_MODULES = frozenset(
-    f"{__package__}._{it}" for it in ("accesses", "observer", "loaded_code", "overhead", "wrappers")
-)
+_OBSERVER_MODULES = frozenset(f"{__package__}._{it}" for it in ("accesses", "observer", "loaded_code", "wrappers"))
 #: The packages that access files and variables only on behalf of their caller.
 _INTERMEDIARIES = frozenset(("os", "genericpath", "pathlib", "runpy", "collections", "_collections_abc"))
 #: The functions of those packages that tell no more than whether a path exists, and of which type it is.
@@ -103,7 +100,6 @@ def _version(kind: str, path: str) -> object:
 
 def note_write(name: object, *, can_create: bool, follows_link: bool = True, appends: bool = False) -> None:
     for path in _used_paths(name, follows_link=follows_link):
-        _journal.note_written(path)
         creates = can_create and not os.path.lexists(path)
         if not _is_new(Write, path, creates, appends):
             continue

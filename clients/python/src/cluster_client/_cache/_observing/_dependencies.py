@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 
 from ..._device._state import Watch
-from . import _globals, _journal, _loaded_code
+from . import _globals, _loaded_code
 from ._accesses import size_of
 from ._generators import States
 from ._paths import paths_of
@@ -30,7 +30,6 @@ from ._versions import (
     STAMP,
     VARIABLE,
     Access,
-    changed_at,
     version_of,
 )
 
@@ -94,23 +93,16 @@ class Dependencies:
         self.changers[name] = [*self.changers.get(name, ()), *keys][:MAX_REMEMBERED]
 
     def of_files(
-        self,
-        usage: Usage,
-        instructions: Instructions,
-        watch: Watch,
-        arguments: list[Any],
-        *,
-        has_imported: bool,
-        began: int,
+        self, usage: Usage, instructions: Instructions, watch: Watch, arguments: list[Any], *, has_imported: bool
     ) -> list[tuple[Access, object]]:
-        """Lists the files that the calls since the time `began` have used. A file may occur with two versions."""
+        """Lists the files that the latest calls have used. A file may occur with two versions."""
         given = _paths_in([*_strings_in(arguments, _ARGUMENT_DEPTH), *usage.mentions])
         if has_imported or instructions.scope not in self._begun_scopes:  # Libraries load their data at its first use.
             self._begun_scopes.add(instructions.scope)
             self.remember(usage, exempt=given)
         # Compiled code and other programs cannot be observed, but the files that they use are often named.
         constants = _paths_in(it for it in watch.strings if "." in it and not it.endswith(_TEXT_SUFFIXES))
-        afterwards = _named_files(given | constants, began)
+        afterwards = [(CONTENT, path) for path in given | constants if os.path.isfile(path)]
         if instructions.reads_times:
             afterwards += [(STAMP, path) for _, path in usage.inputs]
         afterwards = [(kind, path) for kind, path in afterwards if path not in usage.outputs]
@@ -155,17 +147,6 @@ class Dependencies:
 
 def _paths_in(names: Iterable[object]) -> set[str]:
     return {path for name in names for path in paths_of(name)}
-
-
-def _named_files(paths: Iterable[str], began: int) -> list[Access]:
-    found = []
-    for path in paths:
-        if not os.path.isfile(path):
-            continue
-        found.append((CONTENT, path))
-        if changed_at(os.stat(path)) >= began:  # Compiled code or another program has just written it.
-            _journal.note_written(path)
-    return found
 
 
 def _is_checked_code(access: Access, instructions: Instructions) -> bool:

@@ -16,7 +16,7 @@ from typing import Any
 
 from ..._device._import_hooks import when_imported
 from ..._origins import is_own_namespace
-from . import _accesses, _loaded_code, _overhead
+from . import _accesses, _loaded_code
 from ._accesses import NETWORK, PROGRAM, SHARED_MEMORY, note_entry, note_file, note_read, note_write
 from ._paths import database_file, in_directory, path_of_descriptor
 from ._usage import EnvironmentRead, Mention, Unobservable
@@ -64,7 +64,7 @@ def observe() -> None:
         }
     )
     with paused:
-        _overhead.add_audit_hook(_notes, _on_event)
+        sys.addaudithook(_on_event)
         _wrap_file_functions()
         _wrap_environment()
         when_imported("multiprocessing.shared_memory", _wrap_shared_memory)
@@ -73,6 +73,8 @@ def observe() -> None:
 
 
 def _on_event(event: str, arguments: tuple[Any, ...]) -> None:
+    if event not in _notes:  # Python raises events even for `id()`, so this path must be short.
+        return
     # The pool raises this event for each of its tasks, which may take only microseconds.
     if event == "pickle.find_class" and not _loaded_code.is_in_call:
         return

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from ..._calls._exact import working_directory
 from ..._origins import is_library_path
-from ._journal import Journal, Run, related_runs
+from ._journal import Journal, related_runs
 from ._versions import changed_at
 
 _SCAN_SECONDS = 1.0
@@ -42,9 +42,10 @@ class _Entry(NamedTuple):
 class ChangedFiles:
     """One scan of the project, which serves the results of all earlier runs."""
 
-    def __init__(self, journal: Journal, excluded: Iterable[str]) -> None:
+    def __init__(self, journal: Journal, roots: Sequence[str], excluded: Iterable[str]) -> None:
         """`excluded` has the files and directories that need no scan."""
         self._journal = journal
+        self._roots = roots
         self._excluded = {journal.store, *excluded}
         self._entries: list[_Entry] = []
         self._deadline = time.monotonic() + _SCAN_SECONDS
@@ -52,7 +53,7 @@ class ChangedFiles:
         self.is_complete = self._scan()
 
     def since(self, began: int, checked_code: Collection[str]) -> list[str]:
-        """Lists the paths that have changed since a run began, unless this script's runs have changed them."""
+        """Lists the paths that have changed since a run began, except while this script was running."""
         runs = related_runs(self._journal, began)
         # Editors leave and remove files beside the code.
         beside_code = {os.path.dirname(it) for it in checked_code}
@@ -60,16 +61,17 @@ class ChangedFiles:
         for entry in self._entries:
             if entry.changed_at <= began or entry.path in checked_code:
                 continue
+            if any(run.began <= entry.changed_at <= run.ended for run in runs):
+                continue
             if not entry.is_directory:
-                if not any(run.has_written(entry.path, entry.changed_at) for run in runs):
-                    changed.append(entry.path)
-            elif entry.path not in beside_code and not _is_during(runs, entry.changed_at):
+                changed.append(entry.path)
+            elif entry.path not in beside_code:
                 changed.append(entry.path + os.sep)
         return changed
 
     def _scan(self) -> bool:
         """Goes breadth first, so that a huge directory tree does not hide the files near the script."""
-        pending = deque(self._journal.roots)
+        pending = deque(self._roots)
         seen = set()
         while pending:
             directory = pending.popleft()
@@ -90,7 +92,7 @@ class ChangedFiles:
         newest = 0
         with os.scandir(directory) as listing:
             for entry in listing:
-                if entry.name in _ENVIRONMENT_MARKERS and directory not in self._journal.roots:
+                if entry.name in _ENVIRONMENT_MARKERS and directory not in self._roots:
                     return []
                 if time.monotonic() > self._deadline:
                     self._entries += files
@@ -105,7 +107,7 @@ class ChangedFiles:
                     files.append(_Entry(entry.path, time_of_change, is_directory=False))
         self._entries += files
         own_change = max(changed_at(os.stat(directory)), changed_at(os.lstat(directory)))
-        if own_change > newest + _TOGETHER_NANOSECONDS and directory not in self._journal.roots:
+        if own_change > newest + _TOGETHER_NANOSECONDS and directory not in self._roots:
             self._entries.append(_Entry(directory, own_change, is_directory=True))
         return subdirectories
 
@@ -121,7 +123,3 @@ def _time_of_change(entry: os.DirEntry[str]) -> int:
         return max(changed_at(entry.stat(follow_symlinks=False)), changed_at(entry.stat()))
     except OSError:
         return 0
-
-
-def _is_during(runs: Sequence[Run], moment: int) -> bool:
-    return any(run.began <= moment <= run.ended for run in runs)

@@ -11,7 +11,6 @@ from typing import Any, NamedTuple
 from ._captured_output import Output
 from ._generators import States
 from ._globals import MainGlobals
-from ._journal import Journal
 from ._versions import Access
 
 #: It is part of each scope, so a record is only read by a client that writes the same format. Raise it
@@ -24,7 +23,7 @@ class Instructions(NamedTuple):
 
     #: The start of each record's path.
     prefix: str
-    journal: Journal
+    run_began: int
     function: str
     scope: str
     conditions: Sequence[str]

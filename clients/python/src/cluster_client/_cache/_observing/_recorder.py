@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from ..._device._import_hooks import when_imported
 from ..._device._state import SHARED, Call, Monitor, Uses, Watch
-from . import _accesses, _captured_output, _journal, _loaded_code, _observer, _overhead
+from . import _accesses, _captured_output, _loaded_code, _observer
 from ._captured_output import Output
 from ._dependencies import MAX_REMEMBERED, Dependencies
 from ._generators import Continuation, Generators, States
@@ -93,13 +93,8 @@ class Recorder(Monitor):
         _captured_output.capture_streams()
         self._watched = calls, shared
         with paused:
-            for journal in {it.instructions.journal for it in self._planned if it.instructions}:
-                _journal.join(journal)
             # The initializer, or calls that were not recorded, have used these.
-            usage = self._take_usage()
-            _dependencies.remember(usage)
-            for path in usage.outputs:
-                _journal.note_written(path)
+            _dependencies.remember(self._take_usage())
             self._watch_again()
             _generators().take_advanced()
         self._restart()
@@ -129,7 +124,6 @@ class Recorder(Monitor):
         if self._results:
             with paused, contextlib.suppress(Exception):  # A lost record must not fail the call.
                 self._end_record(time.monotonic() - self._began)
-                _overhead.report_if_due()
             self._restart()
         return self._change
 
@@ -146,7 +140,6 @@ class Recorder(Monitor):
         self._module_count = len(sys.modules)
         self._cache_misses = self._count_cache_misses()
         self._began = time.monotonic()
-        self._began_at = time.time_ns()
 
     def _take_usage(self) -> Usage:
         usage = usage_of(_accesses.take_log())
@@ -234,13 +227,11 @@ class Recorder(Monitor):
     ) -> Record:
         assert self.watch
         has_imported = len(sys.modules) > self._module_count
-        versions = _dependencies.of_files(
-            usage, instructions, self.watch, self._arguments, has_imported=has_imported, began=self._began_at
-        )
+        versions = _dependencies.of_files(usage, instructions, self.watch, self._arguments, has_imported=has_imported)
         versions += _dependencies.of_code(instructions, self.watch, _large_globals.call_seconds).items()
         versions += _dependencies.of_process(instructions, self.watch, generators).items()
         distinct = list(dict.fromkeys(versions))
-        return Record(distinct, set(_dependencies.unobservable), results, generators, instructions.journal.began)
+        return Record(distinct, set(_dependencies.unobservable), results, generators, instructions.run_began)
 
 
 def _settle_held_records() -> list[str]:

@@ -1,4 +1,4 @@
-"""Replaces functions with ones that note each call, where Python has no audit event or its hook would cost too much."""
+"""Replaces functions with ones that note each call, where Python has no sufficient audit event."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import functools
 import os
 import sys
 import threading
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Iterable
 from types import ModuleType
 from typing import Any
 
@@ -15,8 +15,8 @@ from ..._origins import is_own_namespace
 
 #: These classes of some Python versions hold functions of `os`.
 _HOLDERS = (("pathlib", "_NormalAccessor"), ("glob", "_StringGlobber"))
-#: The import system takes its functions from these modules, and pickles of the originals refer to them.
-_NATIVE_MODULES = (os.name, "_io", "_sqlite3")
+#: The import system takes its functions from this module, and pickles of the originals refer to it.
+_NATIVE_MODULE = os.name
 
 
 class _Pause(threading.local):
@@ -83,15 +83,15 @@ def wrap(owner: Any, name: str, note: Callable[..., object], *, hides_event: boo
     setattr(owner, name, Wrapper(getattr(owner, name), note, hides_event=hides_event))
 
 
-def replace_in_modules(wrappers: Iterable[Wrapper], aliases: Collection[str] = ()) -> None:
+def replace_in_modules(wrappers: Iterable[Wrapper]) -> None:
     """Replaces functions in each module that has already imported them.
 
-    Libraries have too many globals to look at all, so only the functions' own names and `aliases` count there.
+    Libraries have too many globals to look at all, so only the functions' own names count there.
     """
     by_original = {id(it._original): it for it in wrappers}
-    names = {it._original.__name__.removeprefix("_path_") for it in by_original.values()}.union(aliases)
+    names = {it._original.__name__.removeprefix("_path_") for it in by_original.values()}
     for module_name, module in sys.modules.copy().items():
-        if type(module) is not ModuleType or module_name in _NATIVE_MODULES:
+        if type(module) is not ModuleType or module_name == _NATIVE_MODULE:
             continue
         namespace = vars(module)
         candidates = namespace.keys() & names
