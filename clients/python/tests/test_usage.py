@@ -49,3 +49,16 @@ def test_inputs_of_a_log(name):
 @pytest.mark.parametrize(("starts", "start"), [([3, 5], 3), ([3, None], None), ([None, 3], None)])
 def test_output_is_a_range_only_if_it_was_only_appended_to(starts, start):
     assert usage_of([Write(OUT, start=it) for it in starts]).outputs == {OUT: start}
+
+
+def test_renaming_a_file_does_not_look_at_the_earlier_renames():
+    comparisons = []
+
+    class Watched(str):
+        def startswith(self, prefix):
+            comparisons.append(prefix)
+            return super().startswith(prefix)
+
+    moves = [Move(f"{TABLE}{number}", Watched(f"{COPY}{number}")) for number in range(100)]
+    assert usage_of([*moves, Read(CONTENT, f"{COPY}7", 1)]).inputs == {(CONTENT, f"{TABLE}7"): 1}
+    assert len(comparisons) <= len(moves)

@@ -12,7 +12,8 @@ Writing to a path that existed, or trying to, does not make it the calls' own.
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from ._versions import CONTENT, EXAMINED, Access
@@ -148,20 +149,19 @@ class _Origins:
     def __init__(self) -> None:
         self._created: set[str] = set()
         self._moved: dict[str, str] = {}
+        #: For each directory, the paths below it that something was moved to.
+        self._targets_below = defaultdict[str, set[str]](set)
 
     def of(self, path: str) -> str | None:
         """Returns None for a path of the calls' own."""
         if not (self._created or self._moved):
             return path
-        above = path
-        while True:
+        for above in path, *_parents(path):
             if above in self._moved:
                 return self._moved[above] + path.removeprefix(above)
             if above in self._created:
                 return None
-            if os.path.dirname(above) == above:
-                return path
-            above = os.path.dirname(above)
+        return path
 
     def create(self, path: str) -> None:
         self._created.add(path)
@@ -172,6 +172,17 @@ class _Origins:
         if origin is None:
             self.create(target)
         else:
-            self._moved[target] = origin
-        for path in [it for it in self._moved if it.startswith(source + os.sep)]:
-            self._moved[target + path.removeprefix(source)] = self._moved[path]
+            self._set_origin(target, origin)
+        for path in [it for it in self._targets_below.get(source, ()) if it in self._moved]:
+            self._set_origin(target + path.removeprefix(source), self._moved[path])
+
+    def _set_origin(self, path: str, origin: str) -> None:
+        self._moved[path] = origin
+        for directory in _parents(path):
+            self._targets_below[directory].add(path)
+
+
+def _parents(path: str) -> Iterator[str]:
+    while (parent := os.path.dirname(path)) != path:
+        yield parent
+        path = parent
