@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import contextlib
+import functools
+import importlib.util
 import os
 import time
 from collections.abc import Mapping
+from importlib.machinery import PathFinder
 
 from .._errors import ClusterError
 from .._support._display import listed_paths
 from .._support._forking import no_fork
 from ._identifying import _keys
 from ._observing._record import Record
-from ._observing._variables import first_difference
-from ._observing._versions import CALL, ENVIRONMENT, HASH_SEED, INHERITED, VARIABLE, is_unchanged
+from ._observing._variables import listing_of
+from ._observing._versions import CALL, ENVIRONMENT, HASH_SEED, INHERITED, MISSING_MODULE, SESSION, VARIABLE, is_unchanged
 from ._storing._conditions import LOCAL
 from ._storing._store import Store
 
@@ -26,12 +29,17 @@ def check_record(record: Record, environment: Mapping[str, bytes], inherited: Ma
     for (kind, name), version in record.versions:
         if kind == VARIABLE:
             is_same = environment.get(name) == version
-        elif kind == ENVIRONMENT:
+        elif kind in (ENVIRONMENT, SESSION):
             assert isinstance(version, frozenset)
-            changed = first_difference(version, environment)
-            if changed is not None:
-                raise ClusterError(f"{_described(VARIABLE, changed)} has changed")
-            is_same = True
+            differences = version ^ listing_of(kind, name, environment)
+            if differences:
+                raise ClusterError(f"{_described(VARIABLE, min(differences)[0])} has changed")
+            continue
+        elif kind == MISSING_MODULE:
+            assert isinstance(version, tuple)
+            if _can_find(name, version, int(time.monotonic())):
+                raise ClusterError(f"the module {name} was added")
+            continue
         elif kind == INHERITED:
             is_same = inherited.get(name) == version
         elif kind == CALL:
@@ -42,6 +50,16 @@ def check_record(record: Record, environment: Mapping[str, bytes], inherited: Ma
         if not is_same:
             raise ClusterError(f"{_described(kind, name)} has changed")
     return files
+
+
+@functools.lru_cache(maxsize=1024)
+def _can_find(module: str, directories: tuple[str, ...], _second: int) -> bool:
+    """Searches where the call has searched, and where this process would. That imports no parent package."""
+    if PathFinder.find_spec(module.rpartition(".")[2], directories):
+        return True
+    with contextlib.suppress(ValueError):  # The script has put a module of its own making into `sys.modules`.
+        return "." not in module and importlib.util.find_spec(module) is not None
+    return False
 
 
 def unobserved(paths: set[str], store: Store, program: str, since: int) -> set[str]:

@@ -5,11 +5,12 @@
 
 from __future__ import annotations
 
+import functools
 import os
 import sys
 import time
 from collections.abc import Hashable, Iterable, Iterator
-from types import FrameType
+from types import CodeType, FrameType
 
 from ..._origins import is_own_namespace
 from ._paths import forget_links, paths_of
@@ -138,18 +139,44 @@ def size_of(path: str) -> int:
 
 def note_variable(name: str | bytes) -> None:
     """Copying the environment looks up each name that the listing has given, which is not a read by name."""
-    if _listed_names.get(id(name)) is name or not _is_new(VariableRead, os.fsdecode(name)):
+    if _listed_names.get(id(name)) is name:
         return
     name = os.fsdecode(name)
     if os.name == "nt":
         name = name.upper()
-    _log.append(VariableRead(name, is_by_program()))
+    if (VariableRead, name, True) not in _logged:
+        add(VariableRead(name, is_by_program()))
 
 
 def note_listed_variables(names: Iterable[object]) -> None:
     global _listed_names
     _listed_names = {id(it): it for it in names}
+    note_environment()
+
+
+def note_environment() -> None:
+    """Notes a use of all variables.
+
+    A library that is being imported has nothing from the program yet, so it looks for variables that its own code
+    names, as tqdm does for `TQDM_…`. `platform` starts programs that only describe the machine.
+    """
+    words: set[str] = set()
+    frame: FrameType | None = direct_caller()
+    while frame and not is_own_namespace(frame.f_globals):
+        package = str(frame.f_globals.get("__name__")).partition(".")[0]
+        if package == "platform" or frame.f_code.co_name == "_find_and_load":
+            add(EnvironmentRead(frozenset(words)))
+            return
+        if package not in sys.stdlib_module_names and package != "cluster_client":
+            words |= {package.upper(), *_words_of(frame.f_code)}
+        frame = frame.f_back
     add(EnvironmentRead())
+
+
+@functools.lru_cache(maxsize=64)
+def _words_of(code: CodeType) -> set[str]:
+    words = {it.upper().rstrip("_") for it in code.co_consts if type(it) is str and it.isidentifier()}
+    return words.union(*(_words_of(it) for it in code.co_consts if type(it) is CodeType))
 
 
 def is_by_program() -> bool:

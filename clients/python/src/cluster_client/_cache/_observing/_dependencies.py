@@ -5,7 +5,8 @@ from __future__ import annotations
 import functools
 import os
 import pickle
-from collections.abc import Collection, Iterable, Mapping
+import sys
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any
 
 from ..._device._state import Watch
@@ -15,7 +16,7 @@ from ._generators import States
 from ._paths import paths_of
 from ._record import Instructions
 from ._usage import Usage
-from ._variables import listing_of
+from ._variables import TEMPORARY, is_of_terminal, is_spelled, listing_of, session_words_in
 from ._versions import (
     CALL,
     CONTENT,
@@ -26,6 +27,7 @@ from ._versions import (
     INHERITED,
     LINK,
     NAMES,
+    SESSION,
     SOURCE,
     STAMP,
     VARIABLE,
@@ -57,6 +59,10 @@ class Dependencies:
         self.own_variables: set[str] = set()
         self._variables: set[str] = set()
         self._reads_environment = False
+        #: The words that may name variables: in the program's code, arguments and command lines, and in libraries.
+        self._own_words: set[str] = set()
+        self._library_words: set[str] = set()
+        self._uses_temporary_files = False
         #: The inputs that the process may hold in memory, and on which all its later calls therefore depend.
         self._remembered: Versions = {}
         self._begun_scopes: set[str] = set()
@@ -69,6 +75,7 @@ class Dependencies:
         self.own_variables |= usage.own_variables
         self._variables |= usage.variables
         self._reads_environment |= usage.reads_environment
+        self._library_words |= usage.library_words
 
     def remember(self, usage: Usage, exempt: Collection[str] = ()) -> None:
         """Makes all later calls depend on the files that were read, except on temporary ones and on `exempt`."""
@@ -96,7 +103,10 @@ class Dependencies:
         self, usage: Usage, instructions: Instructions, watch: Watch, arguments: list[Any], *, has_imported: bool
     ) -> list[tuple[Access, object]]:
         """Lists the files that the latest calls have used. A file may occur with two versions."""
-        given = _paths_in([*_strings_in(arguments, _ARGUMENT_DEPTH), *usage.mentions])
+        strings = [*_strings_in(arguments, _ARGUMENT_DEPTH), *usage.mentions]
+        given = _paths_in(strings)
+        if self._reads_environment or self._variables:
+            self._own_words |= session_words_in(map(str, [*strings, *watch.strings]))
         if has_imported or instructions.scope not in self._begun_scopes:  # Libraries load their data at its first use.
             self._begun_scopes.add(instructions.scope)
             self.remember(usage, exempt=given)
@@ -112,6 +122,8 @@ class Dependencies:
             afterwards.append((kind, path))
             self._remembered.pop((EXAMINED, path), None)
         found = [*self._remembered.items(), *usage.inputs.items(), *((it, version_of(*it)) for it in afterwards)]
+        if not TEMPORARY.isdisjoint(self._variables):
+            self._uses_temporary_files |= any(_is_temporary(path) for (_, path), it in found if it is not None)
         return [(access, version) for access, version in found if not _is_checked_code(access, instructions)]
 
     def of_code(self, instructions: Instructions, watch: Watch, call_seconds: float) -> Versions:
@@ -129,10 +141,9 @@ class Dependencies:
         environment = pickle.loads(instructions.environment)
         # Compiled code uses the working directory unseen. The hash seed decides the order of sets, on which the
         # processes of a pool may have to agree.
-        names = [".", "PYTHONHASHSEED", *self._variables]
+        names = [".", "PYTHONHASHSEED", *filter(self._counts, self._variables)]
         found: Versions = {(VARIABLE, name): environment.get(name) for name in names}
-        if self._reads_environment:
-            found[ENVIRONMENT, ""] = listing_of(environment)
+        found |= {(kind, words): listing_of(kind, words, environment) for kind, words in self._listings()}
         if "hash" in watch.names:
             found[INHERITED, HASH_SEED] = instructions.inherited[HASH_SEED]
         for module, origin in generators:
@@ -143,6 +154,28 @@ class Dependencies:
                 raise ValueError(f"It uses {name}, which many calls have changed")
             found |= {(CALL, key.hex()): True for key in self.changers[name]}
         return found
+
+    def _counts(self, variable: str) -> bool:
+        """Whether a variable that was read by name is an input."""
+        if variable in self.own_variables or is_spelled(variable, self._own_words):
+            return True
+        if variable in TEMPORARY:
+            return self._uses_temporary_files
+        return not is_of_terminal(variable)
+
+    def _listings(self) -> Iterator[Access]:
+        if self._reads_environment:
+            yield ENVIRONMENT, ""
+            if self._own_words:
+                yield SESSION, " ".join(sorted(self._own_words))
+        elif self._library_words:
+            yield ENVIRONMENT, " ".join(sorted(self._library_words))
+
+
+def _is_temporary(path: str) -> bool:
+    """Whether a path would be another one with another temporary directory. The project itself may be in there."""
+    directory = getattr(sys.modules.get("tempfile"), "tempdir", None)
+    return isinstance(directory, str) and path.startswith(directory + os.sep) and not path.startswith(os.getcwd())
 
 
 def _paths_in(names: Iterable[object]) -> set[str]:

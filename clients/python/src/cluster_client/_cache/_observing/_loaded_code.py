@@ -15,7 +15,7 @@ from types import CodeType, FrameType, ModuleType
 
 from ..._origins import is_library_path, is_own_namespace
 from . import _accesses
-from ._versions import CONTENT, UNKNOWN, Access, changed_at, version_of
+from ._versions import CONTENT, MISSING_MODULE, UNKNOWN, Access, changed_at, version_of
 
 _MAIN = ("__main__", "__mp_main__")
 #: A forked process inherits this time, together with the modules that were loaded after it.
@@ -29,6 +29,8 @@ is_in_call = False
 _imported: dict[str, object] = {}
 #: The program's classes and functions that calls have unpickled, by module and name.
 _unpickled: set[tuple[str, str]] = set()
+#: The modules that calls have looked for in vain, each with the directories that were searched.
+_missing: dict[Access, object] = {}
 _has_loaded_by_name = False
 
 
@@ -64,6 +66,13 @@ def note_imported_by_name(module: ModuleType) -> None:
         _has_loaded_by_name = True
 
 
+def note_missing(module: str, directories: Iterable[object] | None) -> None:
+    """`directories` are those of the parent package, if there is one."""
+    if is_in_call:
+        searched = sys.path if directories is None else directories
+        _missing[MISSING_MODULE, module] = tuple(it for it in searched if isinstance(it, str))
+
+
 def note_unpickled(module: str, name: str) -> None:
     """Is called only while `is_in_call`."""
     if module in _MAIN:
@@ -75,7 +84,7 @@ def note_unpickled(module: str, name: str) -> None:
 def versions(
     sources: Collection[str], definitions: Collection[tuple[str, str]], names: Collection[str], modules: Iterable[str]
 ) -> dict[Access, object]:
-    """Returns the source files on whose whole content the results of this process depend.
+    """Returns the source files on whose whole content the results of this process depend, and the missing modules.
 
     The scope covers the used parts of `sources`, which are the `definitions`. `names` are those that its code uses.
     `modules` are further ones that count as a whole.
@@ -86,7 +95,7 @@ def versions(
     if paths or _has_loaded_by_name or looks_up_modules:
         paths |= module_files()
     paths |= _imported.keys() - set(sources)
-    return {(CONTENT, path): _loaded_version(path) for path in paths if path}
+    return {(CONTENT, path): _loaded_version(path) for path in paths if path} | _missing
 
 
 def module_files() -> frozenset[str]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import importlib
+import importlib.util
 import os
 import sys
 from collections.abc import Callable, Iterator
@@ -19,7 +19,7 @@ from ..._origins import is_own_namespace
 from . import _accesses, _loaded_code
 from ._accesses import NETWORK, PROGRAM, SHARED_MEMORY, note_entry, note_file, note_read, note_write
 from ._paths import database_file, in_directory, path_of_descriptor
-from ._usage import EnvironmentRead, Mention, Unobservable
+from ._usage import Mention, Unobservable
 from ._versions import CONTENT, ENTRIES, EXAMINED, LINK, LOG_SUFFIX, NAMES
 from ._wrappers import Wrapper, paused, replace_in_modules, wrap
 
@@ -70,6 +70,7 @@ def observe() -> None:
         when_imported("multiprocessing.shared_memory", _wrap_shared_memory)
         when_imported("_winapi", _wrap_windows_copy)
         _wrap_import_by_name()
+        _wrap_module_search()
 
 
 def _on_event(event: str, arguments: tuple[Any, ...]) -> None:
@@ -190,7 +191,7 @@ def _note_database(database: object) -> None:
 
 
 def _note_program(args: Any, directory: Any = None) -> None:
-    _accesses.add(EnvironmentRead())
+    _accesses.note_environment()
     if isinstance(args, str | bytes | os.PathLike):
         words = os.fsdecode(args).split()
     else:
@@ -233,7 +234,7 @@ def _wrap_environment() -> None:
     environment.__iter__ = names
     wrap(environment, "__getitem__", lambda _, name: _accesses.note_variable(name))
     for method in "__len__", "__repr__":
-        wrap(environment, method, lambda _: _accesses.add(EnvironmentRead()))
+        wrap(environment, method, lambda _: _accesses.note_environment())
 
 
 def _wrap_shared_memory(module: Any) -> None:
@@ -259,3 +260,19 @@ def _wrap_import_by_name() -> None:
         return module
 
     bootstrap._gcd_import = import_by_name
+
+
+def _wrap_module_search() -> None:
+    """Wraps the function behind `import` and `importlib.util.find_spec`, which raises no event if it finds nothing."""
+    bootstrap: Any = importlib.import_module("importlib._bootstrap")
+    original = bootstrap._find_spec
+
+    @functools.wraps(original)
+    def find_spec(name: str, path: Any, target: object = None) -> Any:
+        spec = original(name, path, target)
+        if spec is None and not paused.depth:
+            with paused, contextlib.suppress(Exception):
+                _loaded_code.note_missing(name, path)
+        return spec
+
+    bootstrap._find_spec = vars(importlib.util)["_find_spec"] = find_spec

@@ -15,7 +15,7 @@ from ._versions import Access
 
 #: It is part of each scope, so a record is only read by a client that writes the same format. Raise it
 #: too if a rule of `_usage` becomes stricter, so that no record with too few inputs is reused.
-RECORD_FORMAT = 3
+RECORD_FORMAT = 4
 
 
 class Instructions(NamedTuple):

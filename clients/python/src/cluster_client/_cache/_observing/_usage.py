@@ -60,6 +60,9 @@ class VariableRead(NamedTuple):
 class EnvironmentRead(NamedTuple):
     """A listing of the environment variables, or the start of a program that inherits them."""
 
+    #: If a library has only looked for its own settings, the words with which their names may begin.
+    words: frozenset[str] | None = None
+
 
 class Unobservable(NamedTuple):
     """A use of something that has no version, such as the network."""
@@ -91,6 +94,7 @@ class Usage:
         #: Those of the variables that the program's own code has read by name.
         self.own_variables: set[str] = set()
         self.reads_environment = False
+        self.library_words: set[str] = set()
         self.unobservable: set[Access] = set()
         self.mentions: set[str] = set()
 
@@ -117,8 +121,10 @@ def usage_of(log: Iterable[Event]) -> Usage:
                 usage.variables.add(name)
                 if is_by_program:
                     usage.own_variables.add(name)
-            case EnvironmentRead():
+            case EnvironmentRead(None):
                 usage.reads_environment = True
+            case EnvironmentRead(frozenset() as words):
+                usage.library_words |= words
             case Unobservable(what):
                 usage.unobservable.add(what)
             case Mention(text):

@@ -1,41 +1,73 @@
-"""The version of the environment as a whole, for calls that have listed it."""
+"""Decides which environment variables count for calls that have not read them by name themselves.
+
+*Session variables* differ from one terminal, batch job or container to the next. Nearly all code that gets them with
+the whole environment ignores them, so they count only where the program spells out their names.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import fnmatch
+import re
+from collections.abc import Collection, Iterable, Mapping
+from itertools import accumulate
 
-# fmt: off
-#: The variables that differ from one terminal or login to the next. They count only if code reads them by name.
-SESSION_VARIABLES = frozenset(
-    (
-        # Shells
-        "_", "OLDPWD", "PWD", "SHLVL", "GPG_TTY",
-        # Terminals
-        "COLORFGBG", "COLORTERM", "TERM", "TERMCAP", "TERM_PROGRAM", "TERM_PROGRAM_VERSION", "TERM_SESSION_ID",
-        "WINDOWID", "ALACRITTY_LOG", "ALACRITTY_SOCKET", "ALACRITTY_WINDOW_ID", "GNOME_TERMINAL_SCREEN",
-        "GNOME_TERMINAL_SERVICE", "ITERM_SESSION_ID", "KITTY_PID", "KITTY_WINDOW_ID", "KONSOLE_DBUS_SERVICE",
-        "KONSOLE_DBUS_SESSION", "KONSOLE_DBUS_WINDOW", "SHELL_SESSION_ID", "VTE_VERSION", "WEZTERM_PANE",
-        "WEZTERM_UNIX_SOCKET", "WSL_INTEROP", "WT_PROFILE_ID", "WT_SESSION", "STY", "TMUX", "TMUX_PANE",
-        # Editors and notebooks
-        "JPY_PARENT_PID", "VSCODE_GIT_ASKPASS_EXTRA_ARGS", "VSCODE_GIT_ASKPASS_MAIN", "VSCODE_GIT_ASKPASS_NODE",
-        "VSCODE_GIT_IPC_HANDLE", "VSCODE_IPC_HOOK", "VSCODE_IPC_HOOK_CLI", "VSCODE_PID",
-        # Logins
-        "DBUS_SESSION_BUS_ADDRESS", "DISPLAY", "INVOCATION_ID", "JOURNAL_STREAM", "KRB5CCNAME", "MANAGERPID",
-        "SECURITYSESSIONID", "SESSIONNAME", "SESSION_MANAGER", "SSH_AGENT_PID", "SSH_AUTH_SOCK", "SSH_CLIENT",
-        "SSH_CONNECTION", "SSH_TTY", "SYSTEMD_EXEC_PID", "WAYLAND_DISPLAY", "WINDOWPATH", "XAUTHORITY", "XDG_SEAT",
-        "XDG_SESSION_CLASS", "XDG_SESSION_ID", "XDG_SESSION_TYPE", "XDG_VTNR",
-    )
-)
-# fmt: on
+from ._versions import SESSION
+
+
+def _any_of(patterns: str) -> re.Pattern[str]:
+    return re.compile("|".join(map(fnmatch.translate, patterns.split())))
+
+
+#: Those of shells, terminals, editors and logins. Libraries read them by name only to format their output.
+_TERMINAL = _any_of("""
+    _ OLDPWD PWD SHLVL PS1 LS_COLORS LESSOPEN LESSCLOSE MAIL MOTD_SHOWN GPG_TTY COLUMNS LINES COLORFGBG COLORTERM
+    TERM TERMCAP TERM_PROGRAM* TERM_SESSION_ID WINDOWID STY WINDOW TMUX TMUX_PANE ZELLIJ* ALACRITTY_* GHOSTTY_*
+    GNOME_TERMINAL_* ITERM_* KITTY_* KONSOLE_* LC_TERMINAL* SHELL_SESSION_ID VTE_VERSION WEZTERM_* WSL_INTEROP
+    WT_PROFILE_ID WT_SESSION JPY_PARENT_PID VSCODE_* DBUS_SESSION_BUS_ADDRESS DISPLAY WAYLAND_DISPLAY WINDOWPATH
+    XAUTHORITY KRB5CCNAME SECURITYSESSIONID SESSIONNAME SESSION_MANAGER SSH_AGENT_PID SSH_AUTH_SOCK SSH_CLIENT
+    SSH_CONNECTION SSH_TTY XDG_RUNTIME_DIR XDG_SEAT XDG_SESSION_* XDG_VTNR XPC_*
+""")
+#: Those that tell where a job runs: of the machine, systemd, batch systems, MPI, containers and CI, and of this client.
+_PLACEMENT = _any_of("""
+    HOST HOSTNAME COMPUTERNAME TMPDIR TEMP TMP NCPUS OMP_NUM_THREADS *_VISIBLE_DEVICES GPU_DEVICE_ORDINAL
+    ZE_AFFINITY_MASK INVOCATION_ID JOURNAL_STREAM MANAGERPID SYSTEMD_EXEC_PID
+    ENVIRONMENT SLURM_* SLURMD_* SRUN_* PBS_* LSB_* LSF_* LS_JOBPID LS_SUBCWD SGE_* JOB_ID JOB_NAME JOB_SCRIPT NHOSTS
+    NSLOTS PE_HOSTFILE QUEUE REQNAME _CONDOR_* FLUX_* OAR_* AWS_BATCH_* PMI_* PMIX_* OMPI_MCA_* HYDRA_BOOTSTRAP*
+    KUBERNETES_* POD_NAME POD_IP POD_UID NODE_NAME *_SERVICE_HOST *_SERVICE_PORT* *_PORT_*_TCP* *_PORT_*_UDP*
+    ECS_* AWS_CONTAINER_* APPTAINER_* SINGULARITY_* CLOUD_RUN_EXECUTION CLOUD_RUN_TASK_ATTEMPT
+    GITHUB_* RUNNER_* CI_JOB_* CI_PIPELINE_* CI_RUNNER_* BUILD_ID BUILD_NUMBER BUILD_TAG BUILD_URL
+    CLUSTER_HOST CLIENT_API_KEY CLUSTER_RESUME_DIR
+""")
+#: These tell a member of a job array which part of the work is its own, and so are no session variables.
+_PART_OF_WORK = _any_of("*_TASK_ID *_ARRAY_INDEX PBS_ARRAYID LSB_JOBINDEX SLURM_PROCID *_RANK")
+#: Those from which `tempfile` takes its directory.
+TEMPORARY = frozenset(("TMPDIR", "TEMP", "TMP"))
 
 #: Each variable's name with the hash of its value.
 Listing = frozenset[tuple[str, bytes]]
 
 
-def listing_of(environment: Mapping[str, bytes]) -> Listing:
-    return frozenset(it for it in environment.items() if it[0] not in SESSION_VARIABLES)
+def is_of_terminal(name: str) -> bool:
+    return bool(_TERMINAL.match(name))
 
 
-def first_difference(listing: Listing, environment: Mapping[str, bytes]) -> str | None:
-    """Names a variable that was added, changed or removed since a listing."""
-    return min((name for name, _ in listing ^ listing_of(environment)), default=None)
+def _is_of_session(name: str) -> bool:
+    return is_of_terminal(name) or bool(_PLACEMENT.match(name) and not _PART_OF_WORK.match(name))
+
+
+def session_words_in(texts: Iterable[str]) -> set[str]:
+    """Returns the words that are the name of a session variable, or the beginning of some."""
+    words = {word.rstrip("_") for text in texts for word in re.findall(r"\b[A-Z][A-Z0-9_]+\b", text)}
+    return {word for word in words if _is_of_session(word) or _is_of_session(f"{word}_")}
+
+
+def is_spelled(name: str, words: Collection[str]) -> bool:
+    beginnings = accumulate(name.upper().split("_"), lambda start, part: f"{start}_{part}")
+    return any(it in words for it in beginnings)
+
+
+def listing_of(kind: str, words: str, environment: Mapping[str, bytes]) -> Listing:
+    """Returns the version of an input of the kind `ENVIRONMENT` or `SESSION`. Without `words`, all names count."""
+    spelled = set(words.split())
+    named = (it for it in environment.items() if not spelled or is_spelled(it[0], spelled))
+    return frozenset(it for it in named if _is_of_session(it[0]) == (kind == SESSION))

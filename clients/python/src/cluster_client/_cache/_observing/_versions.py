@@ -29,8 +29,11 @@ NAMES = "names"
 ENTRIES = "entries"
 #: An environment variable, or the working directory under the name ".".
 VARIABLE = "variable"
-#: All environment variables. See `_variables.Listing`.
+#: The ordinary variables, and the session variables, whose names begin with some words. See `_variables.listing_of`.
 ENVIRONMENT = "environment"
+SESSION = "session"
+#: A module that was not found. Its version is the directories that were searched.
+MISSING_MODULE = "missing-module"
 #: An earlier call that has changed a global, by its key.
 CALL = "call"
 #: State that a process has inherited: `HASH_SEED`, or a random generator by its module.
