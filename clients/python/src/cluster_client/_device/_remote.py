@@ -20,6 +20,7 @@ import sys
 import threading
 import types
 import typing
+import weakref
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
@@ -55,6 +56,8 @@ class Scope:
         self.singletons: dict[tuple[type, str], object] = initialized.singletons if initialized else {}
         #: Classes by the `id` that they have at the caller.
         self.shared: dict[int, type] = dict(initialized.shared) if initialized else {}
+        #: The result of `__subclasses__()`, by the `id` of the class. See `_subclasses.py`.
+        self.subclasses: dict[int, list[type]] = dict(initialized.subclasses) if initialized else {}
         #: Variables that the initializer changed, as the `id` of their module or class, and their name.
         self.pinned: set[tuple[int, str]] = initialized.pinned if initialized else set()
         #: The packages that the definitions use, and those that the initializer uses and may have configured.
@@ -79,8 +82,10 @@ class Scope:
         reader = _Unpickler(io.BytesIO(payload))
         self.definitions = reader.load()
         self.classes = reader.load()
+        while not self.is_optional:
+            reader.load()
+            self.classes += reader.load()
         # Optional bindings follow until the end. A failure of the unpickler itself leaves the rest unbound.
-        self.is_optional = True
         with contextlib.suppress(Exception):
             while True:
                 reader.load()
@@ -130,6 +135,8 @@ _exporting = _active
 _shadowed: dict[str, types.ModuleType] = {}
 #: Locks and type variables by their number at the caller: definitions and arguments must get the same object.
 _unique: dict[int, Any] = {}
+#: The classes of all scopes, by their `id`.
+defined: weakref.WeakValueDictionary[int, type] = weakref.WeakValueDictionary()
 
 
 def _fingerprint(value: object) -> object:
@@ -159,6 +166,15 @@ def _tolerant(step: Callable[_P, Any]) -> Callable[_P, Any]:
 def imported(name: str) -> types.ModuleType:
     """Imports a module of the standard library or of an installed package."""
     return importlib.import_module(name)
+
+
+def active_scope() -> Scope:
+    return _active
+
+
+def begin_optional() -> None:
+    """Ends the part of a payload without which calls must not run."""
+    _active.is_optional = True
 
 
 def note_packages(names: Sequence[str]) -> None:
@@ -386,7 +402,8 @@ def define_class(identity: int, module: str, make: Callable[..., type], *argumen
     if identity not in _active.shared:
         if module not in sys.modules:  # `dataclasses` and `typing` look there.
             home(module)
-        _active.shared[identity] = make(*arguments)
+        made = _active.shared[identity] = make(*arguments)
+        defined[id(made)] = made
     return _active.shared[identity]
 
 

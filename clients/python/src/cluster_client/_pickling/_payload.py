@@ -8,13 +8,16 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from types import ModuleType
 
-from .._device import _remote
+from .._device import _remote, _subclasses
+from .._device._exports import State
+from .._errors import CannotTravel
 from . import _definitions
-from ._definitions import Call
+from ._definitions import FAILURES, Call
 from ._libraries import Mode
 from ._modules import PACKAGE
 from ._pickler import Deferred, Pickler
 from ._stamp import Stamp
+from ._subclasses import Search
 
 # Signs that code reads annotations, in which case packages that only annotations name are sent too.
 _INTROSPECTION = re.compile(r"get_type_hints|_annotations|signature|getfullargspec")
@@ -31,6 +34,8 @@ class Payload:
         self._done: set[tuple[int, str, int]] = set()
         self._classes = 0
         self._dump(list(definitions))
+        self._add_unnamed_classes(definitions)
+        self._dump(Call(_remote.begin_optional))
         #: The functions and classes that are sent to devices. A result can contain one of them by
         #: its index in this list.
         self.references: list[object] = []
@@ -85,6 +90,37 @@ class Payload:
         self.pickler.dump(value)
         added, self._classes = self.pickler.classes[self._classes :], len(self.pickler.classes)
         self.pickler.dump(added)
+
+    def _add_unnamed_classes(self, definitions: Sequence[object]) -> None:
+        """Pickles the subclasses and registries that the code may look at. Their own code may lead to further ones."""
+        pickler = self.pickler
+        done: set[object] = set()
+        searched = -1
+        while searched < len(pickler.code) + len(pickler.seen):
+            searched = len(pickler.code) + len(pickler.seen)
+            search = Search(pickler.code)
+            sent = [*definitions, *pickler.seen.values()]
+            for base, subclasses in search.families(sent):
+                pickler.has_unlisted_inputs = True
+                if id(base) not in done:
+                    done.add(id(base))
+                    self._dump_found(Call(_subclasses.assign, base, subclasses), f"{base.__name__}.__subclasses__()")
+            for registry in search.registries(sent):
+                owner, name = registry
+                pickler.has_unlisted_inputs |= not registry.content  # The program may yet define its first member.
+                if (id(owner), name) not in done and registry.has_own_classes():
+                    done.add((id(owner), name))
+                    pickler.has_unlisted_inputs = True
+                    state = registry.package, State({}, registry.content.copy())
+                    self._dump_found(
+                        Call(_remote.restore, Call(getattr, owner, name), state), f"{owner.__name__}.{name}"
+                    )
+
+    def _dump_found(self, call: Call, source: str) -> None:
+        try:
+            self._dump(call)
+        except FAILURES as error:
+            raise CannotTravel(f"it may use the classes in `{source}`, of which one cannot be sent: {error}") from None
 
     def _add(self, found: Sequence[Deferred], *, is_wanted: bool) -> bool:
         """Pickles optional bindings for the globals that are not sent yet. Returns whether there were any."""

@@ -1,0 +1,191 @@
+"""Calls that find classes without naming them: through `__subclasses__()`, or in a registry."""
+
+import os
+import textwrap
+
+import pytest
+from environment import Site
+from test_hybrid import run
+
+from cluster_client import CannotTravel
+from cluster_client._pickling._program import packed
+
+PLUGINS = """
+MADE = []
+
+class Plugin:
+    registry = {}
+
+    def __init_subclass__(cls):
+        Plugin.registry[cls.__name__] = cls
+        MADE.append(cls)
+
+    @classmethod
+    def names(cls):
+        return list(cls.registry)
+
+def made():
+    return MADE
+"""
+FINDER = """
+class Node:
+    pass
+
+def _below(kind):
+    return kind.__subclasses__()
+
+def find(kind):
+    return _below(kind)
+"""
+DEFINITIONS = """
+import abc, dataclasses, enum, gc, acme_finder, acme_plugins
+from acme_finder import Node
+from acme_plugins import Plugin
+
+class Model(abc.ABC):
+    registry = []
+
+    def __init_subclass__(cls):
+        Model.registry.append(cls)
+
+class Linear(Model):
+    weight = 2
+
+class Cubic(Model):
+    weight = 5
+
+class Spline(Cubic):
+    weight = 7
+
+class Shape:
+    @classmethod
+    def all(cls):
+        return [it for kind in cls.__subclasses__() for it in (kind, *kind.all())]
+
+@dataclasses.dataclass(slots=True)
+class Square(Shape):
+    side: int = 1
+
+class Circle(Shape): pass
+class Ring(Circle, Model): pass
+class Root(Node): pass
+class Leaf(Node): pass
+class Reader(Plugin): pass
+class Writer(Plugin):
+    @classmethod
+    def siblings(cls):
+        return [*cls.registry]
+
+class Colour(enum.Enum): pass
+class Warm(Colour):
+    RED = 1
+
+def names(classes):
+    return [it.__name__ for it in classes]
+
+def imported():
+    from acme_finder import Node as Base
+    return names(Base.__subclasses__())
+
+def extended():
+    class Local(Circle): pass
+    return names(Circle.__subclasses__())
+
+gc.collect()
+"""
+CALLS = [
+    "lambda: [it.weight for it in Model.__subclasses__() if it is not Ring]",
+    "lambda: (Cubic.weight, names(Model.__subclasses__()), names(Cubic.__subclasses__()))",
+    "lambda: names(Shape.all())",
+    "lambda: names(getattr(Shape, '__subclasses__')())",
+    "lambda: names(type.__subclasses__(Cubic))",
+    "lambda: (Cubic.__subclasses__(), Shape.__subclasses__()[0](3), isinstance(1, Model))",
+    "lambda kind=Cubic: names(kind.__subclasses__())",
+    "lambda: [list(it) for it in Colour.__subclasses__()]",
+    "lambda: (Spline.weight, names(Model.registry))",
+    "lambda: (Leaf.__name__, names(Node.__subclasses__()))",
+    "lambda: names(Node.__subclasses__())",
+    "lambda: names(acme_finder.find(Cubic))",
+    "imported",
+    "lambda: (Writer.__name__, list(Plugin.registry))",
+    "lambda: acme_plugins.Plugin.names()",
+    "lambda: names(acme_plugins.MADE)",
+    "lambda: names(acme_plugins.made())",
+    "lambda: Writer.siblings()",
+    "extended",
+]
+
+
+@pytest.fixture
+def directory(state, tmp_path, monkeypatch):
+    site = Site(tmp_path / "site-packages")
+    site.install("acme_plugins", {"acme_plugins.py": PLUGINS})
+    site.install("acme_finder", {"acme_finder.py": FINDER})
+    monkeypatch.setenv("PYTHONPATH", str(site.directory), prepend=os.pathsep)
+    monkeypatch.setenv("CLUSTER_RESUME_DIR", str(tmp_path / "store"))
+    return tmp_path
+
+
+def test_devices_find_the_same_classes_in_the_same_order(directory):
+    body = f"""
+        import site
+        from cluster_client import ClusterExecutor
+        # The test server's device installs no packages.
+        with ClusterExecutor(initializer=site.addsitedir, initargs=[{str(directory / "site-packages")!r}]) as pool:
+            for call in {", ".join(CALLS)}:
+                print(pool.submit(call).result())
+                print(call())
+    """
+    output, messages = run(directory, body, definitions=DEFINITIONS)
+    assert len(output) == 2 * len(CALLS) and output[::2] == output[1::2] and "DeviceDiffers" not in messages, messages
+
+
+def test_subclass_that_is_defined_between_two_calls_is_found(pool):
+    class Model:
+        pass
+
+    def count():
+        return len(Model.__subclasses__())
+
+    subclasses = []
+    for expected in range(3):
+        assert pool.submit(count).result() == expected
+        subclasses.append(type(f"Model{expected}", (Model,), {}))
+
+
+def test_subclasses_are_sent_only_to_code_that_lists_them():
+    class Model:
+        pass
+
+    class Confidential(Model):
+        pass
+
+    assert packed(lambda: Model()).classes == [Model]
+    assert packed(lambda: Model.__subclasses__()).classes == [Model, Confidential]
+
+
+def test_subclass_that_cannot_be_sent_is_an_error_that_names_the_cause(pool):
+    class Model:
+        pass
+
+    sourceless = type("Slotted", (Model,), {"__slots__": ()})
+    with pytest.raises(CannotTravel, match=rf"`Model.__subclasses__\(\)`.* {sourceless.__name__} is not available"):
+        pool.submit(lambda: len(Model.__subclasses__())).result()
+
+
+@pytest.mark.parametrize("options", [["--hybrid"], []], ids=["locally", "on a device"])
+def test_subclasses_are_inputs_for_resuming(directory, state, options):
+    if options:
+        state.workers = []
+    definitions = """
+        class Model: pass
+        def total(): return time.sleep(0.06) or sum(it.weight for it in Model.__subclasses__())
+    """
+    body = "with multiprocessing.Pool(1) as pool: print(pool.apply(total))"
+    outcomes = []
+    for weights in [2], [2], [3], [3, 5]:
+        subclasses = "".join(f"class Model{n}(Model): weight = {it}\n" for n, it in enumerate(weights))
+        script = textwrap.dedent(definitions) + subclasses
+        output, messages = run(directory, body, "--resume", *options, definitions=script)
+        outcomes.append((output, "Reused 1 of 1" in messages))
+    assert outcomes == [(["2"], False), (["2"], True), (["3"], False), (["8"], False)]
