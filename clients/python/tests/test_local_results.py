@@ -99,7 +99,7 @@ def test_result_is_reused_until_an_input_that_its_process_has_read_changes(direc
     first, _, _ = resume(directory, BODY, DEFINITIONS)
     second, reused, messages = resume(directory, BODY, DEFINITIONS)
     assert (second, reused) == (first, 2 * len(READERS)), messages
-    assert re.search(r"Checked: code, arguments and \d+ files. Not checked: what `cat` read", messages)
+    assert "Not checked: what `cat` read" in messages
     write_inputs("2")
     monkeypatch.setenv("OPTIONAL", "")
     third, reused, _ = resume(directory, BODY, DEFINITIONS)
@@ -130,8 +130,8 @@ def test_only_calls_whose_own_files_have_changed_run_again_and_all_output_appear
     (directory / "out/4").unlink()
     second, reused, messages = resume(directory, body, definitions)
     assert (sorted(second), len(second), reused) == (sorted(first), 12, 4), messages
-    assert f"because 2.in has changed; out{os.sep}4 has changed. " in messages
-    assert "since they were kept" not in messages and "Changed since" not in messages
+    assert f"because 2.in has changed; out{os.sep}4 has changed\n" in messages
+    assert "since they were kept" not in messages
     assert [(directory / "out" / name).read_text() for name in "24"] == ["new", "old"]
     assert (directory / "table.csv").read_text().split() == [*"01234524"]
 
@@ -206,6 +206,13 @@ def test_main_process_has_no_audit_hook_and_keeps_its_built_in_functions(directo
             print(hooks, all(map(inspect.isbuiltin, [open, os.open, os.mkdir, os.rename, sqlite3.connect])))
     """
     assert run(directory, body, definitions=definitions)[0] == ["[] True"]
+
+
+@pytest.mark.parametrize(("work", "notes"), [("copy.deepcopy([])", 1), ("copy.copy([])", 0)])
+def test_run_names_no_keep_if_observing_slows_the_calls(directory, work, notes):
+    body = "with multiprocessing.Pool(2) as pool: pool.map(work, range(2))"
+    _, messages = run(directory, body, "--hybrid", definitions=f"import copy\ndef work(_): return {work}")
+    assert messages.count("--no-keep") == notes, messages
 
 
 def test_reason_names_the_variable_that_a_listing_of_the_environment_would_show(directory, monkeypatch):

@@ -111,7 +111,8 @@ def test_results_of_a_script_that_fails_in_its_last_line_are_reused(project, sta
     assert errors.startswith("note: 3 results are kept. Run the script again with `run --resume`")
     results, errors = run(project, "# A comment.\n" + draws([0, 1, 2, 3, 4], chunksize=4), "--resume")
     assert [number for number, _ in results] == [0, 1, 2, 3, 4]
-    assert errors == "Reused 3 of 5 calls. The others were computed, because they are new, or had not succeeded\n"
+    reason = "because argument `number` of draw() has a new value\n"
+    assert errors == f"note: computing again, {reason}Reused 3 of 5 calls. The others were computed, {reason}"
     requests = len(state.requests)
     assert run(project, draws([0, 1, 2, 3, 4]), "--resume") == (results, "Reused 5 of 5 calls\n")
     assert len(state.requests) == requests
@@ -145,14 +146,16 @@ def test_changed_inputs_cause_recomputation_and_unrelated_edits_do_not(real_proj
         ("`FACTOR`", {"script": SCRIPT.replace("= 3,", "= 4,")}),
         ("`WORDS`", {"script": SCRIPT.replace('"e"', '"f"')}),
         ("`Point`", {"script": SCRIPT.replace("= 5", "= 6")}),
-        ("this code and data", {"script": SCRIPT.replace("    with multi", "    Point.weight = 6\n    with multi")}),
-        ("this code and data", {"script": SCRIPT.replace("[7]", "[8]")}),
+        ("`Point.weight`", {"script": SCRIPT.replace("    with multi", "    Point.weight = 6\n    with multi")}),
+        ("argument `value` of the initializer", {"script": SCRIPT.replace("[7]", "[8]")}),
         (f"a shared file has changed (data{os.sep}in.txt)", {"data": "y"}),
-        ("an environment variable", {"options": ("--share", "data", "--env", "MODE=b")}),
+        ("the variable MODE", {"options": ("--share", "data", "--env", "MODE=b")}),
     ]
     for reason, change in changes:
         results, errors = resumed(**change)
-        assert errors.startswith("Reused 0 of 3 calls") and reason in errors, change
+        note, summary = errors.splitlines()
+        assert note.startswith(f"note: computing again, because {reason}"), change
+        assert summary.startswith("Reused 0 of 3 calls") and reason in summary, change
         assert results[1][1:] != first[1][1:]
         assert resumed()[0] == first
 
@@ -327,7 +330,7 @@ def test_exit_with_an_error_gives_the_command_that_resumes(project):
 
 def test_seeded_chunk_is_reused_whole_or_not_at_all(project):
     run(project, draws([1, 2, 3], chunksize=2), "--seed", "1")
-    assert run(project, draws([1, 2, 3, 4], chunksize=2), "--seed", "1", "--resume")[1].startswith("Reused 2 of 4")
+    assert "Reused 2 of 4" in run(project, draws([1, 2, 3, 4], chunksize=2), "--seed", "1", "--resume")[1]
     assert "such as seed" in run(project, draws([1, 2], chunksize=2), "--seed", "2", "--resume")[1]
 
 
@@ -513,10 +516,11 @@ def test_unusable_store_gives_one_note_and_the_script_computes(project, change, 
 def test_damaged_entry_costs_one_result_once(project, damage):
     run(project, draws([1, 2, 3]))
     execute(f"UPDATE results SET {damage} WHERE id = 1")(project.parent / "store" / FILE_NAME)
-    assert [run(project, draws([1, 2, 3]), "--resume")[1][:13] for _ in range(2)] == ["Reused 2 of 3", "Reused 3 of 3"]
+    summaries = [run(project, draws([1, 2, 3]), "--resume")[1].splitlines()[-1] for _ in range(2)]
+    assert [it[:13] for it in summaries] == ["Reused 2 of 3", "Reused 3 of 3"]
 
 
-@pytest.mark.parametrize("release", ["3b9cbd2", "1792720", "03b54c8"])
+@pytest.mark.parametrize("release", ["3b9cbd2", "1792720", "03b54c8", "5653f41"])
 def test_released_store_keeps_its_results_and_the_run_says_why_it_computes(project, release):
     with tarfile.open(Path(__file__).with_name(f"resume-{release}.tar.gz")) as archive:
         files = {Path(it.name).name: archive.extractfile(it).read() for it in archive if it.isfile()}
@@ -545,7 +549,7 @@ def test_large_result_is_reused_unless_its_file_is_damaged_or_missing(project):
     damaged.write_bytes(damaged.read_bytes().replace(b"aa", b"bb"))
     missing.unlink()
     second, errors = run(project, script, "--resume")
-    assert errors.startswith("Reused 1 of 3 calls")
+    assert errors.splitlines()[-1].startswith("Reused 1 of 3 calls")
     assert [one == other for one, other in zip(first, second)] == [False, False, True]
 
 

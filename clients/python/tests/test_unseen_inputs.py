@@ -12,7 +12,6 @@ from test_local_results import resume
 
 from cluster_client._cache._observing import _project
 from cluster_client._cache._observing._journal import Journal
-from cluster_client._cache._report import Report
 
 FORK = 'multiprocessing.get_context("fork")'
 
@@ -61,7 +60,6 @@ def test_changed_files_are_named_before_a_result_is_reused_unless_the_run_wrote_
     names = "data/a.h5, parts/, summary.txt".replace("/", os.sep)
     assert reused == 3 and messages.count("note: results are reused") == 1
     assert messages.index(f"since they were kept: {names}. ") < messages.index("call\n")
-    assert f"Changed since the results were kept: {names}\n" in messages
 
 
 def test_commit_that_is_only_in_the_write_ahead_log_is_a_change(directory):
@@ -110,13 +108,38 @@ def test_edit_of_unused_code_costs_no_result_and_earns_no_note(directory):
     assert (output, reused) == (["[0, 2]"], 2) and "changed" not in messages.lower(), messages
 
 
-def test_scan_stops_at_its_time_limit_and_the_last_line_says_so(tmp_path, monkeypatch):
+def test_scan_stops_at_its_time_limit(tmp_path, monkeypatch):
     (tmp_path / "data").touch()
-    journal = Journal(str(tmp_path / "store"), 0, 0, 0)
-    assert _project.ChangedFiles(journal, [str(tmp_path)], []).is_complete
+    journal = Journal(str(tmp_path / "store"), 0, 0, 2**63)
+    assert _project.ChangedFiles(journal, [str(tmp_path)], []).since(0, []) == [str(tmp_path / "data")]
     monkeypatch.setattr(_project, "_SCAN_SECONDS", -1)
-    assert not _project.ChangedFiles(journal, [str(tmp_path)], []).is_complete
-    assert "cut short" in Report(calls=1, is_scan_complete=False).last_line()
+    assert _project.ChangedFiles(journal, [str(tmp_path)], []).since(0, []) == []
+
+
+def test_module_that_was_not_found_is_an_input(directory):
+    searches = [
+        "importlib.import_module(name)",
+        "__import__(name)",
+        "importlib.util.find_spec(name).name",
+        "importlib.import_module(f'package.{name}')",
+        "sys.path.append('../private') or importlib.import_module(name)",
+    ]
+    definitions = "import contextlib, importlib.util\nsys.path.append('../plugins')\n"
+    for number, search in enumerate(searches):
+        definitions += f"def find_{number}(name):\n    time.sleep(0.06)\n"
+        definitions += f"    with contextlib.suppress(AttributeError, ImportError): return bool({search})\n"
+    body = """
+        for number in range(5):
+            with multiprocessing.Pool(1) as pool:
+                print(pool.apply(globals()[f"find_{number}"], [f"site_{number}"]))
+    """
+    for name in "plugins/package", "private":
+        (directory.parent / name).mkdir(parents=True)
+    assert [resume(directory, body, definitions)[:2] for _ in range(2)] == [(["None"] * 5, 0), (["None"] * 5, 5)]
+    for name in "plugins/site_0", "plugins/site_1", "plugins/site_2", "plugins/package/site_3", "private/site_4":
+        (directory.parent / f"{name}.py").touch()
+    output, reused, messages = resume(directory, body, definitions)
+    assert (output, reused) == (["True"] * 5, 0) and "because the module site_0 was added" in messages
 
 
 @pytest.mark.posix

@@ -20,4 +20,11 @@ def _set_tree_state(tree: Any, state: tuple[Any, ...]) -> None:
 
 
 _registry.STATE_COPIERS.add("sklearn.base")
-ADAPTER = Adapter(holders=["sklearn.Bunch"], importable=["sklearn.utils"], is_numeric=True, reduce=_reduce)
+ADAPTER = Adapter(
+    holders=["sklearn.Bunch"],
+    importable=["sklearn.utils"],
+    is_numeric=True,
+    reduce=_reduce,
+    # Since 1.9, the tasks of a search carry a context for callbacks, and the search itself, even without any callback.
+    volatile=frozenset(("root_uuid", "init_time", "refit_time_")),
+)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import atexit
 import contextlib
 import enum
+import functools
 import json
 import os
 import sys
@@ -21,7 +22,8 @@ from .._pickling._statements import Statements
 from .._results._reading import ExactReader
 from .._support._display import write_line
 from .._transport._api import ApiClient
-from ._identifying._fingerprint import Fingerprint, fingerprint_of
+from ._arguments import Arguments
+from ._identifying._fingerprint import Digest, Fingerprint, fingerprint_of
 from ._identifying._inputs import Scope, describe_part, digest_of
 from ._listings import Listings
 from ._observing import _journal, _loaded_code
@@ -55,6 +57,8 @@ _lock = threading.RLock()
 _stores: dict[Path, Store] = {}
 #: The jobs that killed runs of this program have left on a server, keyed by the result database and the server's URL.
 _left_jobs: dict[tuple[Store, str], LeftJobs] = {}
+#: The arguments of this process's calls, by their store and scope.
+_arguments: dict[tuple[Store, str], Arguments] = {}
 #: The stores whose records a thread collects, and the time of each function's calls that could not be kept.
 _collected: set[Store] = set()
 _lost_seconds = defaultdict[str, float](float)
@@ -94,6 +98,11 @@ def _note_not_kept(function: str, reason: str, seconds: float) -> None:
     _lost_seconds[function] += seconds
     if before < _NOTED_SECONDS <= before + seconds:
         write_line(f"note: results of {function} are not kept for resuming. Reason: {reason}")
+
+
+@functools.cache
+def note_slow_copies() -> None:
+    write_line("note: watching local calls slows copy.deepcopy. To avoid that, pass --no-keep or leave out resume=")
 
 
 def _collect(store: Store) -> None:
@@ -141,6 +150,8 @@ class ResultCache:
         self._report = Report()
         self._begun_scopes: set[str] = set()
         self._stored_functions: set[str] = set()
+        #: The functions of which some calls got no key, so that the others' positions differ from run to run.
+        self._skipped_functions: set[str] = set()
         self._checked_code = {self._program_path}
         #: The scan of the project since the last report, and the earlier runs that it was compared with.
         self._scan: ChangedFiles | None = None
@@ -201,16 +212,31 @@ class ResultCache:
         if index:
             self._stored_functions.add(function)
         elif scope.digest not in self.left_jobs.scopes and self._report.takes_reasons:
-            self.explain(self._reason_for_no_results(function, scope))
+            self._explain_no_results(function, scope)
 
-    def _reason_for_no_results(self, function: str, scope: Scope) -> str:
+    def _explain_no_results(self, function: str, scope: Scope) -> None:
         earlier = self.store.earlier_parts(self._program_path, function, or_other_program=True)
         if earlier is None:
-            return f"no results of {function} were kept"
-        for name, digest in scope.parts.items():
-            if earlier.get(name) != digest:
-                return f"{describe_part(name)} has changed"
-        return f"no results of {function} were kept for this code and data"
+            self.explain(f"no results of {function} were kept", is_announced=False)
+            return
+        changed = [name for name in (*scope.parts, *earlier) if earlier.get(name) != scope.parts.get(name)]
+        if changed:
+            self.explain(f"{describe_part(changed[0])} has changed")
+        else:
+            self.explain(f"no results of {function} were kept for this code and data")
+
+    def compare_arguments(self, function: str, scope: Scope, call: Digest, key: bytes) -> None:
+        """Is called for each call, in the order of submission. Names the arguments for which it has no result."""
+        if function in self._skipped_functions:
+            return
+        with _lock:
+            place = self.store, scope.digest
+            if place not in _arguments:
+                _arguments[place] = Arguments(self.store, self._program_path, scope.digest)
+            names = _arguments[place].add(call.arguments)
+        if function in self._stored_functions and key not in self.index:
+            for name in names:
+                self.explain(f"argument {name} of {function} has a new value")
 
     def has_results(self, function: str) -> bool:
         return function in self._stored_functions and bool(self.index)
@@ -218,6 +244,7 @@ class ResultCache:
     def skip(self, function: str, calls: int, seconds: float) -> None:
         """Counts calls that are too short to keep. They earn a note only after a minute, as it is rarely a loss."""
         self.count(calls, 0)
+        self._skipped_functions.add(function)
         self.note_not_kept(function, "Its calls are too short. Give each more work", calls * seconds / 60)
 
     def inbox(self) -> str | None:
@@ -230,40 +257,39 @@ class ResultCache:
                 ).start()
         return self.store.inbox
 
-    def explain(self, reason: str) -> None:
-        """Records a reason why calls are computed instead of reused, for the report."""
-        if self._report.takes_reasons:
-            self._report.reasons[reason] = None
+    def explain(self, reason: str, *, is_announced: bool = True) -> None:
+        """Records why calls will be computed instead of reused, for the last line, and tells the user at once."""
+        with _lock:
+            if not self._report.takes_reasons or reason in self._report.reasons:
+                return
+            self._report.reasons[reason] = is_announced
+        if is_announced:
+            write_line(printable(f"note: computing again, because {reason}"))
 
     def note_not_kept(self, function: str, reason: str, seconds: float = _NOTED_SECONDS) -> None:
-        self.explain(f"the results of {function} cannot be kept")
+        self.explain(f"the results of {function} cannot be kept", is_announced=False)
         _note_not_kept(function, reason, seconds)
 
-    def note_reused_record(self, record: Record, checked_files: set[str], known_paths: Sequence[str]) -> None:
+    def note_reused_record(self, record: Record, known_paths: Sequence[str]) -> None:
         """Is called before a local result is reused. Tells the user of changed files that it may depend on unseen.
 
         `known_paths` are those of `share`, whose content was compared, and of `outputs`.
         """
         with _lock:
-            report = self._report
-            report.has_local_results = True
-            report.checked_files |= checked_files
-            report.unchecked.update(record.unchecked)
-            if record.run_began in self._compared_runs:
+            self._report.unchecked.update(record.unchecked)
+            if record.run_began in self._compared_runs or self._report.has_named_changed_files:
                 return
             self._compared_runs.add(record.run_began)
             if self._scan is None:
                 self._scan = ChangedFiles(self.expect_local_results(), self._roots, known_paths)
-            report.is_scan_complete = self._scan.is_complete
             # A result that depends on more of a loaded module than its scope covers has that file among its inputs.
             checked_code = self._checked_code.union(map(os.path.realpath, _loaded_code.module_files()))
-            changed = set(self._scan.since(record.run_began, checked_code)) - checked_files
+            changed = set(self._scan.since(record.run_began, checked_code))
             # A file that another call was seen to read is compared for that call, and so is no news.
-            changed = unobserved(changed, self.store, self._program_path, record.run_began)
-            is_first = not report.changed_files
-            report.changed_files |= changed
-        if changed and is_first:
-            write_line(printable(note_on_changed_files(changed, is_scan_complete=report.is_scan_complete)))
+            changed = unobserved(changed, self.store, self._program_path)
+            self._report.has_named_changed_files = bool(changed)
+        if changed:
+            write_line(printable(note_on_changed_files(changed)))
 
     def count(self, calls: int, reused_calls: int) -> None:
         if not self.reuses:
@@ -282,6 +308,8 @@ class ResultCache:
         self.before_report()
         _collect(self.store)
         with _lock:
+            for arguments in _arguments.values():
+                arguments.save()
             report = self._report
             self._report = Report()
             self._scan = None

@@ -22,7 +22,7 @@ from .._support._display import listed_paths
 from .._support._forking import no_fork
 from .._support._task import Outcome, Part
 from .._transport._results import Line
-from ._cache import ResultCache
+from ._cache import ResultCache, note_slow_copies
 from ._identifying import _keys
 from ._identifying._fingerprint import Digest
 from ._identifying._inputs import Initializer, Scope, digest_of, environment, scope_of
@@ -109,6 +109,7 @@ class Lookup:
                 entry.append(None, NO_KEY)
             else:
                 entry.append(scope, _keys.issue(scope.digest, salt + call.hash))
+                self.cache.compare_arguments(name, scope, call, entry.keys[-1])
         self.cache.count(len(calls), 0)
         if problem:
             self.cache.note_not_kept(name, str(problem))
@@ -153,14 +154,12 @@ class Lookup:
         sharing = self.requests.files.sharing
         return [str(it.real) for it in (*sharing.roots, *sharing.outputs.roots)]
 
-    def accepts(self, name: str, scope: Scope, conditions: Sequence[str]) -> bool:
-        """Whether this run may reuse a result with these conditions. If not, the cache learns the reason."""
+    def rejection(self, name: str, scope: Scope, conditions: Sequence[str]) -> str | None:
+        """Returns the reason why this run must not reuse a result with these conditions, if there is one."""
         reason = self._changed_condition(scope, conditions)
         if reason is None and LOCAL not in conditions:
-            reason = self._distrust(name, scope, conditions)
-        if reason:
-            self.cache.explain(reason)
-        return reason is None
+            return self._distrust(name, scope, conditions)
+        return reason
 
     def _distrust(self, name: str, scope: Scope, conditions: Sequence[str]) -> str | None:
         """Returns the reason why this run would not accept a device's result that was obtained in this way."""
@@ -229,8 +228,8 @@ class Lookup:
         return reader.read_again(message, calls, wanted, is_batch=BATCH in label.conditions, is_strict=is_strict)
 
     def _replay(self, record: Record, wanted: set[int]) -> dict[int, Reused]:
-        files = check_record(record, self._environment, self._inherited)
-        self.cache.note_reused_record(record, files, self._shared_and_output_paths())
+        check_record(record, self._environment, self._inherited)
+        self.cache.note_reused_record(record, self._shared_and_output_paths())
         with no_fork():
             _captured_output.replay([piece for position in sorted(wanted) for piece in record.results[position][1]])
         return {position: Reused(record.results[position][0], record.generators) for position in wanted}
@@ -247,6 +246,8 @@ class Lookup:
         prefix = self.cache.inbox()
         if not (prefix and self.cache.journal):
             return None
+        if scope.copies_deeply:
+            note_slow_copies()
         names = [LOCAL_PACKAGES]
         if self.requests.pool.sharing.roots:
             names.append(SHARED_FILES)
@@ -331,24 +332,30 @@ class Entry:
         missing = self.select([n for n in range(len(self.keys)) if n not in found])
         if not missing.keys or missing.scopes[0] is None:
             return None
-        return cache.left_jobs.claim(missing.keys, functools.partial(self.lookup.accepts, self.name, missing.scopes[0]))
+        rejection = functools.partial(self.lookup.rejection, self.name, missing.scopes[0])
+        return cache.left_jobs.claim(missing.keys, lambda conditions: rejection(conditions) is None)
 
     def _places(self) -> Places:
         index = self.lookup.cache.index
         places: Places = defaultdict(dict)
         if not index:
             return places
-        verdicts: dict[Hashable, bool] = {}
+        rejections: dict[Hashable, str | None] = {}
         for position, scope in enumerate(self.scopes):
             if scope is None:
                 continue
+            first_reason = None
             for row, position_in_row, conditions in index.pop(self.keys[position], ()):
                 kind = scope.digest, conditions
-                if kind not in verdicts:
-                    verdicts[kind] = self.lookup.accepts(self.name, scope, conditions)
-                if verdicts[kind]:
+                if kind not in rejections:
+                    rejections[kind] = self.lookup.rejection(self.name, scope, conditions)
+                if rejections[kind] is None:
                     places[row][position_in_row] = position
                     break
+                first_reason = first_reason or rejections[kind]
+            else:
+                if first_reason:
+                    self.lookup.cache.explain(first_reason)
         return places
 
     def _read(self, places: Places) -> dict[int, Reused]:

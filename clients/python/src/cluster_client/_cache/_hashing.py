@@ -6,7 +6,6 @@ import hashlib
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from .._calls._joblib import portable
 from .._calls._packing import Packer
 from .._calls._request import Request
 from .._calls._seeds import RandomStream
@@ -49,7 +48,7 @@ class HashingPacker:
     def _tag_of_call(self, arguments: tuple[Any, ...], named: Mapping[str, Any]) -> _Tag:
         try:
             if self._callee_digest is None:
-                self._callee_digest = self._hasher.of(portable(self._function))
+                self._callee_digest = self._hasher.of_callee(self._function)
             return _Tag(self._hasher.of_calls([(None, arguments, named)], self._callee_digest), None)
         except Exception as error:
             return _Tag([error], None)

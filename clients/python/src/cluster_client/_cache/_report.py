@@ -10,7 +10,6 @@ from ._observing._accesses import PROGRAM
 from ._observing._versions import Access
 
 _MAX_REASONS = 3
-_CUT_SHORT = "The search for changed files was cut short, because the project has too many"
 
 
 @dataclass
@@ -19,44 +18,32 @@ class Report:
 
     calls: int = 0
     reused_calls: int = 0
-    #: Why calls were computed instead of reused.
-    reasons: dict[str, None] = field(default_factory=dict)
-    #: The remaining fields describe the local results that were reused.
-    has_local_results: bool = False
-    checked_files: set[str] = field(default_factory=set)
+    #: Why calls were computed instead of reused, and whether a note has said so.
+    reasons: dict[str, bool] = field(default_factory=dict)
+    #: The inputs of reused local results that could not be observed.
     unchecked: set[Access] = field(default_factory=set)
-    changed_files: set[str] = field(default_factory=set)
-    is_scan_complete: bool = True
+    has_named_changed_files: bool = False
 
     @property
     def takes_reasons(self) -> bool:
-        return len(self.reasons) < _MAX_REASONS
+        return sum(self.reasons.values()) < _MAX_REASONS
 
     def last_line(self) -> str:
         sentences = [f"Reused {self.reused_calls:,} of {counted(self.calls, 'call')}"]
         if self.reused_calls < self.calls:
-            reasons = "; ".join(self.reasons) or "they are new, or had not succeeded"
+            reasons = "; ".join([*self.reasons][:_MAX_REASONS]) or "they are new, or had not succeeded"
             sentences.append(f"The others were computed, because {reasons}")
-        if self.has_local_results:
-            sentences.append(f"Checked: code, arguments and {counted(len(self.checked_files), 'file')}")
         if self.unchecked:
             inputs = sorted(map(_described, self.unchecked))
             sentences.append(f"Not checked: {', '.join(inputs[:_MAX_REASONS])}")
-        if self.changed_files:
-            sentences.append(f"Changed since the results were kept: {listed_paths(self.changed_files)}")
-        if not self.is_scan_complete:
-            sentences.append(_CUT_SHORT)
         return ". ".join(sentences)
 
 
-def note_on_changed_files(paths: Collection[str], *, is_scan_complete: bool) -> str:
-    note = (
+def note_on_changed_files(paths: Collection[str]) -> str:
+    return (
         f"note: results are reused, although these have changed since they were kept: {listed_paths(paths)}. "
         "If calls read one of them through compiled code or another program, run again without resuming"
     )
-    if is_scan_complete:
-        return note
-    return f"{note}. {_CUT_SHORT}"
 
 
 def _described(unchecked: Access) -> str:

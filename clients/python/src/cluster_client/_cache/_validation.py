@@ -6,50 +6,62 @@ import contextlib
 import functools
 import importlib.util
 import os
+import pickle
 import time
 from collections.abc import Mapping
 from importlib.machinery import PathFinder
 
 from .._errors import ClusterError
 from .._support._display import listed_paths
-from .._support._forking import no_fork
 from ._identifying import _keys
 from ._observing._record import Record
 from ._observing._variables import listing_of
-from ._observing._versions import CALL, ENVIRONMENT, HASH_SEED, INHERITED, MISSING_MODULE, SESSION, VARIABLE, is_unchanged
+from ._observing._versions import (
+    CALL,
+    ENVIRONMENT,
+    HASH_SEED,
+    INHERITED,
+    MISSING_MODULE,
+    SESSION,
+    VARIABLE,
+    is_unchanged,
+)
 from ._storing._conditions import LOCAL
 from ._storing._store import Store
 
 _SEARCH_SECONDS = 1.0
 
 
-def check_record(record: Record, environment: Mapping[str, bytes], inherited: Mapping[str, object]) -> set[str]:
-    """Returns the files that were compared. Raises `ClusterError`, with the reason, if an input has changed."""
-    files = set()
+def check_record(record: Record, environment: Mapping[str, bytes], inherited: Mapping[str, object]) -> None:
+    """Raises `ClusterError`, with the reason, if an input has changed."""
     for (kind, name), version in record.versions:
         if kind == VARIABLE:
-            is_same = environment.get(name) == version
+            _require(environment.get(name) == version, _described(name))
         elif kind in (ENVIRONMENT, SESSION):
             assert isinstance(version, frozenset)
-            differences = version ^ listing_of(kind, name, environment)
-            if differences:
-                raise ClusterError(f"{_described(VARIABLE, min(differences)[0])} has changed")
-            continue
+            for variable, _ in sorted(version ^ listing_of(kind, name, environment)):
+                raise ClusterError(f"{_described(variable)} has changed")
         elif kind == MISSING_MODULE:
             assert isinstance(version, tuple)
             if _can_find(name, version, int(time.monotonic())):
                 raise ClusterError(f"the module {name} was added")
-            continue
         elif kind == INHERITED:
-            is_same = inherited.get(name) == version
+            _require(inherited.get(name) == version, "the hash seed" if name == HASH_SEED else f"the seed of {name}")
         elif kind == CALL:
-            is_same = _keys.is_issued(bytes.fromhex(name))
-        else:
-            is_same = is_unchanged(kind, name, version)
-            files.add(name)
-        if not is_same:
-            raise ClusterError(f"{_described(kind, name)} has changed")
-    return files
+            _require(_keys.is_issued(bytes.fromhex(name)), "an earlier call that sets a variable")
+        elif not is_unchanged(kind, name, version):
+            raise ClusterError(f"{listed_paths([name])} has changed")
+
+
+def _require(is_same: bool, subject: str) -> None:
+    if not is_same:
+        raise ClusterError(f"{subject} has changed")
+
+
+def _described(variable: str) -> str:
+    if variable == ".":
+        return "the working directory"
+    return f"the variable {variable}"
 
 
 @functools.lru_cache(maxsize=1024)
@@ -62,41 +74,15 @@ def _can_find(module: str, directories: tuple[str, ...], _second: int) -> bool:
     return False
 
 
-def unobserved(paths: set[str], store: Store, program: str, since: int) -> set[str]:
-    """Returns the paths that no local record of the runs `since` that time has among its inputs.
-
-    A directory ends with a separator. After `_SEARCH_SECONDS`, the remaining paths count as unobserved.
-    """
-    if not paths:
-        return paths
-    remaining = {path.removesuffix(os.sep): path for path in paths}
+def unobserved(paths: set[str], store: Store, program: str) -> set[str]:
+    """Returns the paths that no local record of a program mentions, as far as `_SEARCH_SECONDS` tell."""
+    # A record is searched as a pickle, in which each string ends so. Loading it would also build its results.
+    remaining = {path: path.removesuffix(os.sep).encode(errors="surrogatepass") + pickle.MEMOIZE for path in paths}
     deadline = time.monotonic() + _SEARCH_SECONDS
     for row in store.rows_of(program):
         if not remaining or time.monotonic() > deadline:
             break
         stored = store.message(row)
-        if stored is None or LOCAL not in stored[0].conditions:
-            continue
-        # Unpickling also builds the results, so skip the records that cannot have one of these paths.
-        if not any(name.encode(errors="surrogatepass") in stored[1] for name in remaining):
-            continue
-        with contextlib.suppress(Exception), no_fork():  # Its results may be of a class that no longer exists.
-            record = Record.unpickled(stored[1])
-            if record.run_began >= since:
-                for (_, name), _ in record.versions:
-                    remaining.pop(name, None)
-    return set(remaining.values())
-
-
-def _described(kind: str, name: str) -> str:
-    if (kind, name) == (VARIABLE, "."):
-        return "the working directory"
-    if kind == VARIABLE:
-        return f"the variable {name}"
-    if (kind, name) == (INHERITED, HASH_SEED):
-        return "the hash seed"
-    if kind == INHERITED:
-        return f"the seed of {name}"
-    if kind == CALL:
-        return "an earlier call that sets a variable"
-    return listed_paths([name])
+        if stored and LOCAL in stored[0].conditions:
+            remaining = {path: it for path, it in remaining.items() if it not in stored[1]}
+    return set(remaining)

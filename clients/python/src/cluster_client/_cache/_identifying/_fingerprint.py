@@ -11,10 +11,11 @@ import marshal
 import pickle
 import sys
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from types import ModuleType
+from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any, NamedTuple
 
 from ..._calls._joblib import portable
+from ..._codec import _registry
 from ..._device import _remote, _state
 from ..._device._variables import ATOMS
 from ..._errors import CannotTravel
@@ -39,6 +40,10 @@ class Digest(NamedTuple):
     hash: bytes
     definitions: tuple[object, ...] = ()
     imports: frozenset[str] = frozenset()
+    #: For a call or its function: the hash of each argument so far, by the name or number that messages give it.
+    arguments: Mapping[str, bytes] = {}
+    #: For a function: the names of its remaining positional parameters.
+    parameters: Sequence[str] = ()
 
 
 class Hasher(pickle.Pickler):
@@ -53,26 +58,24 @@ class Hasher(pickle.Pickler):
 
     def of_calls(self, calls: Iterable[_state.Call], callee: Digest | None = None) -> list[Digest]:
         """Hashes calls, and each object that several of them have only once. `callee` stands for their function."""
-        known: dict[int, tuple[object, Digest]] = {}
+        known: dict[tuple[int, object], tuple[object, Digest]] = {}
 
-        def of(value: object, prepare: Callable[[Any], object] = lambda it: it) -> Digest:
-            if id(value) not in known:
-                known[id(value)] = value, self.of(prepare(value))
-            return known[id(value)][1]
+        def once(value: object, hashed: Callable[[Any], Digest] = self.of) -> Digest:
+            if (id(value), hashed) not in known:
+                known[id(value), hashed] = value, hashed(value)
+            return known[id(value), hashed][1]
 
-        digests = []
-        for function, args, kwargs in calls:
-            content, definitions, imports = callee or of(function, portable)
-            for value in (*args, *kwargs.values()):
-                if type(value) in (int, float):
-                    content += marshal.dumps(value, 2)
-                    continue
-                part = of(value)
-                content += part.hash
-                definitions += part.definitions
-                imports |= part.imports
-            digests.append(Digest(content + " ".join(kwargs).encode(), definitions, imports))
-        return digests
+        return [_applied(callee or once(it, self.of_callee), args, kwargs, once) for it, args, kwargs in calls]
+
+    def of_callee(self, function: Any) -> Digest:
+        if type(function) is functools.partial:
+            return self.of_calls([(function.func, function.args, function.keywords)])[0]
+        digest = self.of(portable(function))
+        code = getattr(getattr(function, "__wrapped__", function), "__code__", None)
+        names = code.co_varnames[: code.co_argcount] if isinstance(code, CodeType) else ()
+        if isinstance(function, MethodType):
+            names = names[1:]
+        return digest._replace(arguments={"`self`": digest.hash}, parameters=names)
 
     def of(self, value: object) -> Digest:
         self._hash = hashlib.sha256()
@@ -111,9 +114,42 @@ class Hasher(pickle.Pickler):
                 return str, ("a lock",)
             raise CannotTravel(f"It uses {shared.partition(',')[0]}, through which calls may change state")
         try:
-            return self._libraries.reduce(value)
+            return _without_volatile(value) or self._libraries.reduce(value)
         except FAILURES:  # Only devices cannot have this value.
             return NotImplemented
+
+
+def _applied(callee: Digest, args: Sequence[Any], kwargs: Mapping[str, Any], of: Callable[[Any], Digest]) -> Digest:
+    content, definitions, imports, bound, parameters = callee
+    arguments = dict(bound)
+    names = [f"`{name}`" for name in parameters[: len(args)]]
+    names += [str(len(bound) + position) for position in range(len(names), len(args))]
+    names += [f"`{name}`" for name in kwargs]
+    for name, value in zip(names, (*args, *kwargs.values())):
+        if type(value) in (int, float):
+            arguments[name] = marshal.dumps(value, 2)
+        else:
+            part = of(value)
+            arguments[name] = part.hash
+            definitions += part.definitions
+            imports |= part.imports
+        content += arguments[name]
+    return Digest(content + " ".join(kwargs).encode() + b";", definitions, imports, arguments, parameters[len(args) :])
+
+
+def _without_volatile(value: Any) -> Any:
+    """Reduces a library's object without the attributes that differ in each run. Returns None if it has none."""
+    kind: type = type(value)
+    volatile = _volatile_attributes(kind)
+    if not volatile or volatile.isdisjoint(getattr(value, "__dict__", ())):
+        return None
+    make, arguments, state, *members = value.__reduce_ex__(5)
+    return make, arguments, {name: it for name, it in state.items() if name not in volatile}, *members
+
+
+@functools.lru_cache(maxsize=1024)
+def _volatile_attributes(kind: type) -> frozenset[str]:
+    return _registry.of_bases(kind).volatile
 
 
 class Fingerprint(NamedTuple):
@@ -161,13 +197,33 @@ class _StablePickler(Pickler):
         if isinstance(value, Call) and value.reduced[0] in (_remote.define_class, _remote.detached):
             function, (address, *others) = value.reduced
             return function, (self._numbers.setdefault(address, len(self._numbers)), *others)
-        reduced = super().reducer_override(value)
+        reduced = _without_volatile(value) or super().reducer_override(value)
+        if isinstance(value, type | FunctionType) and is_definition(value) and not self.is_code_only:
+            self._add_parts_of_state(value, reduced)
         if hasattr(type(value), "cache_info") and is_definition(value) and value.cache_info().currsize:
             # A process inherits the content of a cache, and is then not seen to read the files that it came from.
             content = [it for it in gc.get_referents(value) if not callable(it) and it is not vars(value)]
             with contextlib.suppress(*FAILURES):
                 return reduced[0], (*reduced[1], Hasher().of(content).hash), *reduced[2:]
         return reduced
+
+    def _add_parts_of_state(self, definition: Any, reduced: Any) -> None:
+        """Lets messages name a class attribute, a default or a variable of a closure."""
+        match reduced:
+            case (_, _, {"attributes": attributes, "free": free}, *_):
+                for name, value in (attributes | free).items():
+                    if name in ("__defaults__", "__kwdefaults__", "__doc__") or not name.startswith("__"):
+                        self._add_part(f"{definition.__module__}.{definition.__qualname__}.{name}", value)
+
+    def _add_part(self, name: str, value: object) -> Digest | None:
+        """Returns the hash of a value, or None if it is code or has no hash."""
+        with contextlib.suppress(*FAILURES):
+            if not (isinstance(value, Call | ModuleType) or is_definition(value)):
+                if id(value) not in self._digests:
+                    self._digests[id(value)] = value, Hasher().of(value)
+                self.parts[name] = self._digests[id(value)][1].hash.hex()
+                return self._digests[id(value)][1]
+        return None
 
     def _source(self, definition: Definition) -> _remote.Source:
         return "", 0, _normalized(definition.text), definition.is_future
@@ -177,20 +233,16 @@ class _StablePickler(Pickler):
             return super()._bindings(namespace, uses)
         hashed = {}
         for name, value in uses.items():
-            if isinstance(value, Call | ModuleType) or is_definition(value):
+            digest = self._add_part(_qualified(namespace, name), value)
+            if digest is None:
                 continue
-            with contextlib.suppress(*FAILURES):
-                if id(value) not in self._digests:
-                    self._digests[id(value)] = value, Hasher().of(value)
-                digest = self._digests[id(value)][1]
-                module = type(value).__module__
-                self.parts[_qualified(namespace, name)] = digest.hash.hex()
-                # The base class resolves the cycles between a registry and the definitions in it.
-                is_data = module.partition(".")[0] in _DATA_MODULES and not digest.definitions
-                if is_data or _modules.is_own(module):
-                    hashed[name] = Call(_remote.first, digest.hash, *digest.definitions)
-                    for imported in digest.imports:
-                        self.needs.note(imported, name)
+            module = type(value).__module__
+            # The base class resolves the cycles between a registry and the definitions in it.
+            is_data = module.partition(".")[0] in _DATA_MODULES and not digest.definitions
+            if is_data or _modules.is_own(module):
+                hashed[name] = Call(_remote.first, digest.hash, *digest.definitions)
+                for imported in digest.imports:
+                    self.needs.note(imported, name)
         return super()._bindings(namespace, uses | hashed)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import contextlib
 import functools
 import hashlib
@@ -30,23 +31,31 @@ _PLACEMENT_FIELDS = frozenset(
 )
 _TRUST_FIELDS = frozenset(("group", "verifyOn", "redundancy", "quorum", "checkRate"))
 _FACTS_OF_PROCESS = ("parent", "generation", "has_more_arguments", "arguments")
+#: These differ between the machines of a batch system, and count only for code that has such a word.
+_FACTS_OF_MACHINE = {"cores": "cpu_count", "has_default_locale": "setlocale"}
 #: The modules whose settings affect code that does not import them.
 _AMBIENT = {"os", "builtins", "sys", "time", "warnings"}
 
-#: The keys of `Scope.parts`, which are stored and must keep their spelling. The last two are followed by a name.
+#: The keys of `Scope.parts`, which are stored and must keep their spelling. The last four are followed by a name.
 _CLIENT = "client"
 _CONFIGURATION = "configuration"
 _ARGUMENTS = "arguments"
 _OPTIONS = "options"
 _CODE = "code"
 _SETTING = "setting"
+_VARIABLE = "variable"
+_INITIALIZER = "initializer"
 _PART_DESCRIPTIONS = {
     _CLIENT: "the version of cluster-client",
     _CONFIGURATION: "the configuration of a library",
     _ARGUMENTS: "the command line",
     _OPTIONS: "an option such as seed or files",
 }
-_SETTING_DESCRIPTIONS = {"os": "an environment variable", "builtins": "the version or locale of Python"}
+_SETTING_DESCRIPTIONS = {
+    "builtins": "the version or locale of Python",
+    "cores": "the number of CPU cores",
+    "time": "the time zone",
+}
 
 #: The hashes of a pool's initializer with its arguments, and of their code, or the error that prevents them.
 Initializer = tuple[Digest, Fingerprint] | Exception | None
@@ -59,6 +68,8 @@ class Scope(NamedTuple):
     #: The code of the calls, and that of their initializer.
     codes: Sequence[Packed]
     local_packages: str
+    #: Whether the code names `copy.deepcopy`, which observation slows by over a half.
+    copies_deeply: bool
     #: Whether the program has configured a library that the code uses, in a way that does not reach devices.
     is_configured: bool
     reads_times: bool
@@ -94,12 +105,15 @@ def scope_of(
     packages = _with_dependencies(frozenset(name for it in codes for name in it.needs.imports | it.needs.optional))
     configuration = found.affecting(codes)
     reads_arguments = re.search(r"\bargv\b|parse_\w*args", text)
+    unused_facts = tuple(name for name, word in _FACTS_OF_MACHINE.items() if word not in text)
     settings = {
-        **_settings(requests.state.payload, packages),
+        **_settings(requests.state.payload, packages, unused_facts),
         _CONFIGURATION: digest_of(configuration),
         _ARGUMENTS: digest_of(reads_arguments and sys.argv[1:]),
         _OPTIONS: _options_digest(requests.batch_options),
     }
+    if initializer:
+        settings |= {f"{_INITIALIZER}:{name}": digest_of(it) for name, it in initializer[0].arguments.items()}
     code_parts = {f"{_CODE}:{name}": it for fingerprint in fingerprints for name, it in fingerprint.parts.items()}
     keys = [it.key for it in codes]
     whole = [_client_digest(), settings, keys, initializer and initializer[0].hash, _process_identity()]
@@ -108,6 +122,7 @@ def scope_of(
         parts={_CLIENT: _client_digest(), **code_parts, **settings},
         codes=codes,
         local_packages=_installation(packages),
+        copies_deeply="deepcopy" in text,
         is_configured=bool(configuration),
         reads_times=bool(re.search("[mc]time", text)),
         sources=_files_of(codes),
@@ -121,6 +136,10 @@ def describe_part(name: str) -> str:
     kind, _, subject = name.partition(":")
     if kind == _CODE:
         return f"`{subject.removeprefix('__main__.')}`"
+    if kind == _VARIABLE:
+        return f"the variable {subject}"
+    if kind == _INITIALIZER:
+        return f"argument {subject} of the initializer"
     if kind == _SETTING:
         return _SETTING_DESCRIPTIONS.get(subject, f"a setting of {subject}")
     return _PART_DESCRIPTIONS[kind]
@@ -186,11 +205,20 @@ def _installation(packages: frozenset[str]) -> str:
     """Identifies packages by their files, which also covers those without a version, such as a compiled module."""
     found = {}
     for name in packages - sys.stdlib_module_names - {_modules.PACKAGE}:
-        with contextlib.suppress(AttributeError, ImportError, TypeError, ValueError):
+        with contextlib.suppress(AttributeError, ImportError, OSError, TypeError, ValueError):
             origin = Path(importlib.util.find_spec(name).origin)  # type: ignore[arg-type, union-attr]
-            releases = sorted(it.name for it in origin.parents[1].glob(f"{name}-*.dist-info"))
-            found[name] = _modules.is_own(name) or releases or _size_and_time(origin)
+            found[name] = _modules.is_own(name) or _releases(name, origin) or _size_and_time(origin)
     return digest_of(found)
+
+
+def _releases(package: str, origin: Path) -> list[str]:
+    """Names the distributions that have installed a package. Unlike its times, they are equal in a new container."""
+    root = origin.parents[1] if origin.stem == "__init__" else origin.parent
+    releases = [*root.glob(f"{package}-*.dist-info")]
+    if not releases:  # The distribution has another name, as that of `sklearn` has.
+        entry = os.fsencode(f"\n{origin.relative_to(root).as_posix()},")
+        releases = [it.parent for it in root.glob("*.dist-info/RECORD") if entry in b"\n" + it.read_bytes()]
+    return sorted(it.name for it in releases)
 
 
 def _size_and_time(path: Path) -> tuple[int, int] | None:
@@ -202,14 +230,19 @@ def _size_and_time(path: Path) -> tuple[int, int] | None:
 
 
 @functools.lru_cache(maxsize=16)
-def _settings(payload: bytes, packages: Collection[str]) -> dict[str, str]:
+def _settings(payload: bytes, packages: Collection[str], unused_facts: Collection[str]) -> dict[str, str]:
     """Hashes the settings that can affect code with these packages."""
     settings = {name: it for name, it in pickle.loads(payload).items() if name in packages or name in _AMBIENT}
     facts = settings["builtins"]
-    settings["builtins"] = {name: it for name, it in facts.items() if name not in _FACTS_OF_PROCESS}
-    settings["os"] = sorted(settings["os"].items()), facts["arguments"][1:]
+    facts["encoding"] = codecs.lookup(facts["encoding"]).name  # Its spelling depends on `LANG`.
+    variables = settings.pop("os")
+    if "sys.argv" in variables:
+        variables["sys.argv"] = facts["arguments"][1:]
+    facts = {name: it for name, it in facts.items() if name not in (*_FACTS_OF_PROCESS, *unused_facts)}
+    settings |= {"cores": facts.pop("cores", None), "builtins": facts}
     # Libraries add filters and loggers of their own when they are imported.
     settings["warnings"] = [it for it in settings.get("warnings", ()) if it[0] == "error"]
     if "logging" in settings:
         settings["logging"] = [it for it in settings["logging"].items() if not it[0][0] or _modules.is_own(it[0][0])]
-    return {f"{_SETTING}:{name}": digest_of(repr(it)) for name, it in settings.items()}
+    parts = {f"{_SETTING}:{name}": digest_of(repr(it)) for name, it in settings.items()}
+    return parts | {f"{_VARIABLE}:{name}": digest_of(it) for name, it in variables.items()}

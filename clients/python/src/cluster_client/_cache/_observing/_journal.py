@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import atexit
 import contextlib
-import math
 import os
 import sys
 import time
@@ -37,13 +36,6 @@ class Journal(NamedTuple):
         return os.path.join(self.store, DIRECTORY, f"{self.program}-{self.arguments}-{self.began}")
 
 
-class Run(NamedTuple):
-    """Times are in nanoseconds since the epoch."""
-
-    began: int
-    ended: float
-
-
 #: This run's journals, each with the process that has begun it, and ends it.
 _owners: dict[Journal, int] = {}
 
@@ -70,16 +62,16 @@ def mark_alive() -> None:
             os.utime(journal.path)
 
 
-def related_runs(current: Journal, began: int) -> list[Run]:
-    """Returns the run that began at `began`, and the later runs with `current`'s command line."""
-    runs = [Run(current.began, math.inf)]
+def related_runs(current: Journal, began: int) -> list[range]:
+    """Returns the lifetimes of the run that began at `began`, and of the later runs with `current`'s command line."""
+    runs = [range(current.began, time.time_ns())]
     with contextlib.suppress(OSError):
         for entry in [*os.scandir(os.path.dirname(current.path))]:
             with contextlib.suppress(OSError, ValueError):
                 other = Journal(current.store, *map(int, entry.name.split("-", 2)))
                 is_repetition = (other.program, other.arguments) == (current.program, current.arguments)
                 if other.began == began or (is_repetition and other.began > began):
-                    runs.append(Run(other.began, _end_of(other)))
+                    runs.append(range(other.began, _end_of(other)))
     return runs
 
 

@@ -60,15 +60,17 @@ def _is_importing(frame: FrameType) -> bool:
     return False
 
 
-def note_imported_by_name(module: ModuleType) -> None:
+def note_imported_by_name(module: ModuleType, *_: object) -> None:
     global _has_loaded_by_name
     if is_in_call and _file_of(module):
         _has_loaded_by_name = True
 
 
-def note_missing(module: str, directories: Iterable[object] | None) -> None:
+def note_searched(spec: object, module: str, directories: Iterable[object] | None, *_: object) -> None:
     """`directories` are those of the parent package, if there is one."""
-    if is_in_call:
+    if spec is not None:  # The call may have built the module, or extended `sys.path`, and tried again.
+        _missing.pop((MISSING_MODULE, module), None)
+    elif is_in_call:
         searched = sys.path if directories is None else directories
         _missing[MISSING_MODULE, module] = tuple(it for it in searched if isinstance(it, str))
 

@@ -69,8 +69,7 @@ def observe() -> None:
         _wrap_environment()
         when_imported("multiprocessing.shared_memory", _wrap_shared_memory)
         when_imported("_winapi", _wrap_windows_copy)
-        _wrap_import_by_name()
-        _wrap_module_search()
+        _wrap_imports()
 
 
 def _on_event(event: str, arguments: tuple[Any, ...]) -> None:
@@ -246,33 +245,23 @@ def _wrap_windows_copy(winapi: Any) -> None:
         wrap(winapi, "CopyFile2", _note_copy, hides_event=True)
 
 
-def _wrap_import_by_name() -> None:
-    """Wraps the function behind `importlib.import_module`, which raises no event for a module that is loaded."""
+def _wrap_imports() -> None:
+    """Python raises no event if `importlib.import_module` gets a loaded module, or if a search finds nothing."""
     bootstrap: Any = importlib.import_module("importlib._bootstrap")
-    original = bootstrap._gcd_import
+    bootstrap._gcd_import = _noting_result(bootstrap._gcd_import, _loaded_code.note_imported_by_name)
+    bootstrap._find_spec = _noting_result(bootstrap._find_spec, _loaded_code.note_searched)
+    vars(importlib.util)["_find_spec"] = bootstrap._find_spec
+
+
+def _noting_result(original: Callable[..., Any], note: Callable[..., object]) -> Callable[..., Any]:
+    """`note` gets the result, and then the positional arguments."""
 
     @functools.wraps(original)
-    def import_by_name(*args: Any, **kwargs: Any) -> Any:
-        module = original(*args, **kwargs)
+    def wrapper(*args: Any, **kwargs: Any) -> Any:
+        result = original(*args, **kwargs)
         if not paused.depth:
             with paused, contextlib.suppress(Exception):
-                _loaded_code.note_imported_by_name(module)
-        return module
+                note(result, *args)
+        return result
 
-    bootstrap._gcd_import = import_by_name
-
-
-def _wrap_module_search() -> None:
-    """Wraps the function behind `import` and `importlib.util.find_spec`, which raises no event if it finds nothing."""
-    bootstrap: Any = importlib.import_module("importlib._bootstrap")
-    original = bootstrap._find_spec
-
-    @functools.wraps(original)
-    def find_spec(name: str, path: Any, target: object = None) -> Any:
-        spec = original(name, path, target)
-        if spec is None and not paused.depth:
-            with paused, contextlib.suppress(Exception):
-                _loaded_code.note_missing(name, path)
-        return spec
-
-    bootstrap._find_spec = vars(importlib.util)["_find_spec"] = find_spec
+    return wrapper

@@ -8,7 +8,6 @@ import sys
 import time
 from collections import deque
 from collections.abc import Collection, Iterable, Sequence
-from typing import NamedTuple
 
 from ..._calls._exact import working_directory
 from ..._origins import is_library_path
@@ -32,13 +31,6 @@ def project_roots() -> tuple[str, ...]:
     return tuple(dict.fromkeys(roots))
 
 
-class _Entry(NamedTuple):
-    path: str
-    changed_at: int
-    #: A directory is listed only if none of its entries explains its last change, as when a file was deleted.
-    is_directory: bool
-
-
 class ChangedFiles:
     """One scan of the project, which serves the results of all earlier runs."""
 
@@ -47,33 +39,25 @@ class ChangedFiles:
         self._journal = journal
         self._roots = roots
         self._excluded = {journal.store, *excluded}
-        self._entries: list[_Entry] = []
+        #: When each file last changed. A directory ends with a separator, and is listed only if none of its entries
+        #: explains its last change, as when a file was deleted.
+        self._times: dict[str, int] = {}
         self._deadline = time.monotonic() + _SCAN_SECONDS
-        #: Whether the scan has seen the whole project within its time limit.
-        self.is_complete = self._scan()
+        self._scan()
 
     def since(self, began: int, checked_code: Collection[str]) -> list[str]:
         """Lists the paths that have changed since a run began, except while this script was running."""
         runs = related_runs(self._journal, began)
         # Editors leave and remove files beside the code.
-        beside_code = {os.path.dirname(it) for it in checked_code}
-        changed = []
-        for entry in self._entries:
-            if entry.changed_at <= began or entry.path in checked_code:
-                continue
-            if any(run.began <= entry.changed_at <= run.ended for run in runs):
-                continue
-            if not entry.is_directory:
-                changed.append(entry.path)
-            elif entry.path not in beside_code:
-                changed.append(entry.path + os.sep)
-        return changed
+        ignored = {os.path.dirname(it) + os.sep for it in checked_code}.union(checked_code)
+        changed = {path: moment for path, moment in self._times.items() if moment > began and path not in ignored}
+        return [path for path, moment in changed.items() if not any(moment in run for run in runs)]
 
-    def _scan(self) -> bool:
+    def _scan(self) -> None:
         """Goes breadth first, so that a huge directory tree does not hide the files near the script."""
         pending = deque(self._roots)
         seen = set()
-        while pending:
+        while pending and time.monotonic() <= self._deadline:
             directory = pending.popleft()
             real = os.path.realpath(directory)
             if real in seen or real in self._excluded or is_library_path(real):
@@ -81,13 +65,10 @@ class ChangedFiles:
             seen.add(real)
             with contextlib.suppress(OSError):
                 pending += self._scan_directory(directory)
-            if time.monotonic() > self._deadline:
-                return False
-        return True
 
     def _scan_directory(self, directory: str) -> list[str]:
         """Adds a directory's files to the entries, and returns its subdirectories."""
-        files: list[_Entry] = []
+        files: dict[str, int] = {}
         subdirectories = []
         newest = 0
         with os.scandir(directory) as listing:
@@ -95,7 +76,7 @@ class ChangedFiles:
                 if entry.name in _ENVIRONMENT_MARKERS and directory not in self._roots:
                     return []
                 if time.monotonic() > self._deadline:
-                    self._entries += files
+                    self._times |= files
                     return []
                 time_of_change = _time_of_change(entry)
                 newest = max(newest, time_of_change)
@@ -104,11 +85,11 @@ class ChangedFiles:
                 if entry.is_dir():
                     subdirectories.append(entry.path)
                 else:
-                    files.append(_Entry(entry.path, time_of_change, is_directory=False))
-        self._entries += files
+                    files[entry.path] = time_of_change
+        self._times |= files
         own_change = max(changed_at(os.stat(directory)), changed_at(os.lstat(directory)))
         if own_change > newest + _TOGETHER_NANOSECONDS and directory not in self._roots:
-            self._entries.append(_Entry(directory, own_change, is_directory=True))
+            self._times[directory + os.sep] = own_change
         return subdirectories
 
 

@@ -42,6 +42,8 @@ _PLACEMENT = _any_of("""
 _PART_OF_WORK = _any_of("*_TASK_ID *_ARRAY_INDEX PBS_ARRAYID LSB_JOBINDEX SLURM_PROCID *_RANK")
 #: Those from which `tempfile` takes its directory.
 TEMPORARY = frozenset(("TMPDIR", "TEMP", "TMP"))
+#: A longer string is data, of which only the beginning is searched for names.
+_MAX_TEXT = 10_000
 
 #: Each variable's name with the hash of its value.
 Listing = frozenset[tuple[str, bytes]]
@@ -57,7 +59,7 @@ def _is_of_session(name: str) -> bool:
 
 def session_words_in(texts: Iterable[str]) -> set[str]:
     """Returns the words that are the name of a session variable, or the beginning of some."""
-    words = {word.rstrip("_") for text in texts for word in re.findall(r"\b[A-Z][A-Z0-9_]+\b", text)}
+    words = {word.rstrip("_") for text in texts for word in re.findall(r"\b[A-Z][A-Z0-9_]+\b", text[:_MAX_TEXT])}
     return {word for word in words if _is_of_session(word) or _is_of_session(f"{word}_")}
 
 

@@ -15,8 +15,6 @@ from ..._origins import is_own_namespace
 
 #: These classes of some Python versions hold functions of `os`.
 _HOLDERS = (("pathlib", "_NormalAccessor"), ("glob", "_StringGlobber"))
-#: The import system takes its functions from this module, and pickles of the originals refer to it.
-_NATIVE_MODULE = os.name
 
 
 class _Pause(threading.local):
@@ -59,12 +57,12 @@ class Wrapper:
             raise
 
     def __get__(self, instance: object, _: object = None) -> Any:
-        if instance is None or isinstance(self._original, Wrapper) or not hasattr(self._original, "__get__"):
+        if instance is None or not hasattr(self._original, "__get__"):
             return self
         return functools.partial(self, instance)
 
     def __eq__(self, other: object) -> bool:
-        return other is self or other is self._original or (type(self._original) is Wrapper and self._original == other)
+        return other is self or other is self._original
 
     def __hash__(self) -> int:
         return hash(self._original)
@@ -91,7 +89,8 @@ def replace_in_modules(wrappers: Iterable[Wrapper]) -> None:
     by_original = {id(it._original): it for it in wrappers}
     names = {it._original.__name__.removeprefix("_path_") for it in by_original.values()}
     for module_name, module in sys.modules.copy().items():
-        if type(module) is not ModuleType or module_name == _NATIVE_MODULE:
+        # The import system takes its functions from `posix` or `nt`, and pickles of the originals refer to that.
+        if type(module) is not ModuleType or module_name == os.name:
             continue
         namespace = vars(module)
         candidates = namespace.keys() & names

@@ -207,7 +207,7 @@ class Store:
         with self._reporting_errors(), self._open_database as database:
             database.execute(
                 "INSERT INTO scopes VALUES (?, ?, ?, ?, ?) "
-                "ON CONFLICT (scope) DO UPDATE SET used_at = excluded.used_at",
+                "ON CONFLICT (scope) DO UPDATE SET parts = excluded.parts, used_at = excluded.used_at",
                 [scope, program, function, json.dumps(parts), time.time()],
             )
             self._delete_superseded(database, [scope])

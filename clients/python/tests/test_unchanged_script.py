@@ -1,0 +1,171 @@
+"""The promise of resuming: an unchanged script loses no result in another session, and says why it computes again."""
+
+import os
+import shutil
+import textwrap
+
+import pytest
+from environment import Site
+from test_hybrid import run
+from test_local_results import resume
+
+#: A library that reads the environment as tqdm, rich and pydantic-settings do.
+LIBRARY = """
+import os
+
+OPTIONS = {name: value for name, value in os.environ.items() if name.startswith("ACME_")}
+AT_IMPORT = dict(os.environ)
+
+def colour():
+    return AT_IMPORT.get("PALETTE"), bool(os.environ.get("TERM"))
+
+def setting(name):
+    return dict(os.environ).get(name)
+"""
+#: Calls that use a library's own settings, and those that use nothing of the session.
+SETTINGS = {"__import__('acme').OPTIONS", "__import__('acme').colour()"}
+INDIFFERENT = {"platform.platform()", "tempfile.TemporaryDirectory().cleanup()", "subprocess.check_output(['echo'])"}
+OF_SESSION = {
+    "tempfile.mkdtemp()",
+    "subprocess.check_output('echo $SLURM_JOB_ID', shell=True)",
+    "__import__('acme').setting('HOSTNAME')",
+    "sorted(it for it in os.environ.items() if it[0].startswith('PBS_'))",
+    "os.environ['TERM']",
+    "os.cpu_count()",
+}
+READERS = sorted(SETTINGS | INDIFFERENT | OF_SESSION)
+DEFINITIONS = """
+import platform, subprocess, tempfile
+from cluster_client._calls import _facts
+
+vars(_facts)["_CORES"] = int(os.environ["SLURM_CPUS_ON_NODE"])
+
+def begin(number):
+    os.write(2, b"computed %d\\n" % number)
+    time.sleep(0.06)
+    tempfile.tempdir = None
+""" + "".join(f"\ndef call_{n}(): return begin({n}) or {text}" for n, text in enumerate(READERS))
+BODY = f"""
+    for number in range({len(READERS)}):
+        with multiprocessing.get_context("fork").Pool(1) as pool:
+            pool.apply(globals()[f"call_{{number}}"])
+"""
+
+
+@pytest.fixture
+def directory(state, tmp_path, monkeypatch):
+    state.workers = []
+    monkeypatch.setenv("CLUSTER_RESUME_DIR", str(tmp_path / "store"))
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path / "site-packages"), prepend=os.pathsep)
+    (project := tmp_path / "project").mkdir()
+    return project
+
+
+@pytest.mark.posix
+def test_only_calls_that_use_a_variable_of_the_new_session_are_computed_again(directory, monkeypatch):
+    def computed_after(**variables):
+        for name, value in variables.items():
+            monkeypatch.setenv(name, value)
+        messages = resume(directory, BODY, DEFINITIONS)[2]
+        return {text for number, text in enumerate(READERS) if f"computed {number}\n" in messages}
+
+    def session(number):
+        (temporary := directory.parent / f"job-{number}").mkdir()
+        names = "SLURM_JOB_ID", "SLURM_CPUS_ON_NODE", "PBS_JOBID", "HOSTNAME", "TERM", "DB_SERVICE_HOST", "POD_NAME"
+        return dict.fromkeys(names, str(number)) | {"TMPDIR": str(temporary)}
+
+    Site(directory.parent / "site-packages").install("acme", {"acme.py": LIBRARY})
+    assert computed_after(**session(1)) == set(READERS)
+    assert computed_after(**session(2)) == OF_SESSION
+    # A program, or a copy of the environment that a call has asked for, may use any ordinary variable.
+    whole = {text for text in READERS if "subprocess" in text or "setting" in text or "items" in text}
+    assert computed_after(UNKNOWN_SCHEDULER_ID="2") == whole
+    assert computed_after(SLURM_ARRAY_TASK_ID="2") == whole
+    assert computed_after(ACME_WIDTH="2") == computed_after(PALETTE="2") == whole | SETTINGS
+
+
+@pytest.mark.posix
+def test_batch_job_without_a_locale_reuses_the_results_of_a_terminal(directory, monkeypatch):
+    body = "with multiprocessing.Pool(1) as pool: pool.apply(pause)"
+    reused = []
+    for locale in "C.UTF-8", "C":
+        monkeypatch.setenv("LC_ALL", locale)
+        reused.append(resume(directory, body, "")[1])
+    assert reused == [0, 1]
+
+
+def test_package_that_is_installed_again_is_unchanged(directory):
+    site = Site(directory.parent / "site-packages")
+    definitions = "import acme\ndef work(): return time.sleep(0.06) or acme.NAME"
+    body = "with multiprocessing.Pool(1) as pool: pool.apply(work)"
+    reused = []
+    for version in "1", "1", "2":
+        shutil.rmtree(site.directory, ignore_errors=True)
+        site.install("python_acme", {"acme/__init__.py": "NAME = 'acme'"}, version=version)
+        reused.append(resume(directory, body, definitions)[1])
+    assert reused == [0, 1, 0]
+
+
+@pytest.mark.slow
+def test_grid_search_is_reused_although_its_tasks_carry_ids_and_times(directory):
+    pytest.importorskip("sklearn")
+    definitions = """
+        import datetime, uuid
+        from sklearn.dummy import DummyClassifier
+        from sklearn.model_selection import GridSearchCV
+
+        def score(model, rows, labels):
+            return time.sleep(0.11) or model.score(rows, labels)
+    """
+    body = """
+        grid = {"strategy": ["prior", "most_frequent"]}
+        search = GridSearchCV(DummyClassifier(), grid, scoring=score, cv=2, n_jobs=2)
+        for labels in [0, 0, 1, 1], [1, 1, 0, 0]:  # The second time, the search has the time of its first refit.
+            search.fit([[0]] * 4, labels)
+        # Releases without callbacks attach neither of these.
+        search.root_uuid, search.init_time = uuid.uuid4(), datetime.datetime.now()
+        with multiprocessing.Pool(1) as pool:
+            pool.apply(score, [search, [[0]], [0]])
+    """
+    resume(directory, body, definitions)
+    assert "Reused 9 of 9 calls" in resume(directory, body, definitions)[2]
+
+
+@pytest.mark.parametrize(
+    ("call", "reason"),
+    [
+        ("pool.starmap(work, [(1, mark), (2, mark)])", "argument `label` of work() has a new value"),
+        ("pool.map(functools.partial(work, label=mark), [1, 2])", "argument `label` of work() has a new value"),
+        ("pool.apply(work, [1, 2, mark])", "argument 3 of work() has a new value"),
+        ("pool.map(Study(mark).work, [1])", "argument `self` of Study.work() has a new value"),
+        ("pool.map(with_default, [1])", "`with_default.__defaults__` has changed"),
+        ("pool.map(with_global, [1])", "`mark` has changed"),
+    ],
+)
+def test_reason_comes_before_the_calls_and_names_what_differs(directory, call, reason):
+    definitions = """
+        import functools
+
+        def work(number, label=None, *others):
+            print("computing", file=sys.stderr)
+            time.sleep(0.06)
+
+        def with_default(number, label=mark): work(number)
+        def with_global(number): work(mark)
+
+        class Study:
+            def __init__(self, label): self.label = label
+            def work(self, number): work(number)
+    """
+    body = f"with multiprocessing.Pool(1) as pool: {call}"
+    for mark in "first", "second":
+        messages = resume(directory, body, f"mark = {mark!r}\n{textwrap.dedent(definitions)}")[2]
+    assert messages.count("computing again") == 1, messages
+    assert messages.index(f"note: computing again, because {reason}\n") < messages.index("computing\n")
+
+
+def test_calls_that_an_interrupted_run_did_not_reach_need_no_note(directory):
+    body = "with multiprocessing.Pool(1) as pool: [pool.apply(square, [it]) for it in range({})]"
+    run(directory, body.format(2), "--hybrid")
+    _, reused, messages = resume(directory, body.format(4), "")
+    assert reused == 2 and "computing again" not in messages and "they are new, or had not succeeded" in messages
