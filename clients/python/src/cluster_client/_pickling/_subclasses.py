@@ -48,10 +48,13 @@ class Registry(NamedTuple):
         return str(module).partition(".")[0]
 
     def has_own_classes(self) -> bool:
+        """A container that also has other objects than classes and their names is taken for a library's cache."""
         members = list(self.content)
         if type(self.content) is dict:
             members += self.content.values()
-        return any(_is_class(it) and _definitions.is_own_class(it) for it in members)
+        if not all(_is_class(it) or type(it) in (str, int) for it in members):
+            return False
+        return any(_is_class(it) and _modules.is_own(str(it.__module__)) for it in members)
 
 
 class Search:
