@@ -145,7 +145,7 @@ def test_changed_inputs_cause_recomputation_and_unrelated_edits_do_not(real_proj
         ("`model.OFFSET`", {"model": MODEL.replace("= 1", "= 2")}),
         ("`FACTOR`", {"script": SCRIPT.replace("= 3,", "= 4,")}),
         ("`WORDS`", {"script": SCRIPT.replace('"e"', '"f"')}),
-        ("`Point`", {"script": SCRIPT.replace("= 5", "= 6")}),
+        ("`Point.weight`", {"script": SCRIPT.replace("= 5", "= 6")}),
         ("`Point.weight`", {"script": SCRIPT.replace("    with multi", "    Point.weight = 6\n    with multi")}),
         ("argument `value` of the initializer", {"script": SCRIPT.replace("[7]", "[8]")}),
         (f"a shared file has changed (data{os.sep}in.txt)", {"data": "y"}),

@@ -124,6 +124,7 @@ def test_grid_search_is_reused_although_its_tasks_carry_ids_and_times(directory)
             search.fit([[0]] * 4, labels)
         # Releases without callbacks attach neither of these.
         search.root_uuid, search.init_time = uuid.uuid4(), datetime.datetime.now()
+        search.cv_results_["mean_fit_time"] += time.time()
         with multiprocessing.Pool(1) as pool:
             pool.apply(score, [search, [[0]], [0]])
     """
@@ -169,3 +170,10 @@ def test_calls_that_an_interrupted_run_did_not_reach_need_no_note(directory):
     run(directory, body.format(2), "--hybrid")
     _, reused, messages = resume(directory, body.format(4), "")
     assert reused == 2 and "computing again" not in messages and "they are new, or had not succeeded" in messages
+
+
+def test_argument_is_named_for_each_of_several_library_functions(directory):
+    body = "with multiprocessing.Pool(1) as pool: pool.apply(os.system, ['exit 0']), pool.apply(time.sleep, [{}])"
+    for seconds in 0.06, 0.07:
+        messages = resume(directory, body.format(seconds), "")[2]
+    assert "computing again, because argument 1 of sleep() has a new value" in messages

@@ -5,6 +5,10 @@ from typing import Any
 from .._codec import _registry
 from .._codec._registry import Adapter
 
+#: In newer releases, each task of a search carries a context for callbacks, and the search itself.
+_CONTEXT_MARKS = ("root_uuid", "init_time")
+_SEARCH_TIMES = ("refit_time_", "mean_fit_time", "std_fit_time", "mean_score_time", "std_score_time")
+
 
 def _reduce(value: Any) -> Any:
     """The state of a neighbour tree has indices of this machine's width, which a device would reject."""
@@ -25,6 +29,5 @@ ADAPTER = Adapter(
     importable=["sklearn.utils"],
     is_numeric=True,
     reduce=_reduce,
-    # Since 1.9, the tasks of a search carry a context for callbacks, and the search itself, even without any callback.
-    volatile=frozenset(("root_uuid", "init_time", "refit_time_")),
+    volatile=frozenset(_CONTEXT_MARKS + _SEARCH_TIMES),
 )

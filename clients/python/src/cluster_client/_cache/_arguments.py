@@ -1,4 +1,4 @@
-"""Remembers the arguments of a scope's first calls, so that a later run can name one that differs.
+"""Remembers the arguments of a function's first calls in a scope, so that a later run can name one that differs.
 
 A key has only one hash of them all. The hashes of single arguments are a scope to which no results belong.
 """
@@ -19,10 +19,10 @@ _MAX_CALLS = 1_000
 
 
 class Arguments:
-    def __init__(self, store: Store, program: str, scope: str) -> None:
+    def __init__(self, store: Store, program: str, scope: str, function: str) -> None:
         self._store = store
         self._program = program
-        self._record = digest_of([_RECORD_NAME, scope])
+        self._record = digest_of([_RECORD_NAME, scope, function])
         earlier = store.parts_of(self._record) or {}
         self._earlier_calls = int(earlier.pop(_CALLS, 0))
         self._earlier = {name: set(hashes.split()) for name, hashes in earlier.items()}

@@ -57,8 +57,8 @@ _lock = threading.RLock()
 _stores: dict[Path, Store] = {}
 #: The jobs that killed runs of this program have left on a server, keyed by the result database and the server's URL.
 _left_jobs: dict[tuple[Store, str], LeftJobs] = {}
-#: The arguments of this process's calls, by their store and scope.
-_arguments: dict[tuple[Store, str], Arguments] = {}
+#: The arguments of this process's calls, by their store, scope and function.
+_arguments: dict[tuple[Store, str, str], Arguments] = {}
 #: The stores whose records a thread collects, and the time of each function's calls that could not be kept.
 _collected: set[Store] = set()
 _lost_seconds = defaultdict[str, float](float)
@@ -230,11 +230,11 @@ class ResultCache:
         if function in self._skipped_functions:
             return
         with _lock:
-            place = self.store, scope.digest
+            place = self.store, scope.digest, function
             if place not in _arguments:
-                _arguments[place] = Arguments(self.store, self._program_path, scope.digest)
+                _arguments[place] = Arguments(self.store, self._program_path, scope.digest, function)
             names = _arguments[place].add(call.arguments)
-        if function in self._stored_functions and key not in self.index:
+        if self.reuses and key not in self.index:
             for name in names:
                 self.explain(f"argument {name} of {function} has a new value")
 

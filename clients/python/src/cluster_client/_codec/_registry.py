@@ -61,7 +61,8 @@ class Adapter(NamedTuple):
     #: Takes a submitted function and its arguments. Returns others, and a function that converts their result.
     rewrite: Callable[[Any, Any], Any] = _nothing
     setting: Setting | None = None
-    #: Attributes of its objects, such as random ids and timings, that `--resume` ignores when it compares calls.
+    #: Attributes of its objects, such as random ids and timings, that `--resume` ignores when it compares calls. If
+    #: an object has one, they are also ignored as keys of its dicts.
     volatile: frozenset[str] = frozenset()
 
 

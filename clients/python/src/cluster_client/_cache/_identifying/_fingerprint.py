@@ -144,7 +144,10 @@ def _without_volatile(value: Any) -> Any:
     if not volatile or volatile.isdisjoint(getattr(value, "__dict__", ())):
         return None
     make, arguments, state, *members = value.__reduce_ex__(5)
-    return make, arguments, {name: it for name, it in state.items() if name not in volatile}, *members
+    kept = {name: it for name, it in state.items() if name not in volatile}
+    for name in [name for name, it in kept.items() if type(it) is dict]:
+        kept[name] = {key: it for key, it in kept[name].items() if key not in volatile}
+    return make, arguments, kept, *members
 
 
 @functools.lru_cache(maxsize=1024)
