@@ -172,7 +172,7 @@ async fn listen(config: &Config) -> anyhow::Result<TcpListener> {
 async fn introduce(server: &Server, secrets: &ServerSecrets) -> anyhow::Result<()> {
     let introduction = Banner {
         local_url: server.local_url(),
-        network_url: server.network_url(),
+        network_urls: server.network_urls(),
         secrets: &secrets.secrets,
         kept_in: secrets.kept_in.as_deref(),
         invite_url: server.first_invite_url().await?,

@@ -93,14 +93,16 @@ impl Server {
         self.app.domain_url().unwrap_or_else(by_address)
     }
 
-    /// As [`Self::url`], for other devices; `None` if that is unknown, or a domain serves all.
-    pub fn network_url(&self) -> Option<String> {
+    /// As [`Self::url`], for other devices, the likeliest first. Empty if none is known, or a domain serves all.
+    pub fn network_urls(&self) -> Vec<String> {
         if let Some(url) = self.app.public_url() {
-            return Some(url);
+            return vec![url];
         }
-        let address = reach::in_network(self.address).into_iter().next()?;
-        let has_no_domain = self.app.domain_url().is_none();
-        has_no_domain.then(|| self.app.url_at(address))
+        if self.app.domain_url().is_some() {
+            return Vec::new();
+        }
+        let addresses = reach::in_network(self.address).into_iter();
+        addresses.map(|it| self.app.url_at(it)).collect()
     }
 
     /// Issues the server's first invite, and returns its shortest link. Returns `None` if any invite was issued before,
@@ -116,7 +118,8 @@ impl Server {
             ..InviteTerms::default()
         };
         let issued = app.invites.issue(now, terms).await?;
-        let base = self.network_url().unwrap_or_else(|| self.local_url());
+        let base = self.network_urls().into_iter().next();
+        let base = base.unwrap_or_else(|| self.local_url());
         Ok(Some(issued.urls(&base).shortest().to_owned()))
     }
 

@@ -249,6 +249,8 @@ pub struct InviteView {
     pub max_uses: Option<u32>,
     pub group: Option<GroupName>,
     pub network: Option<NetworkLinks>,
+    #[serde(default)]
+    pub other_networks: Vec<NetworkLinks>,
 }
 
 /// Omits the links and the phrase, which are credentials.

@@ -13,8 +13,8 @@ const ONLY_HERE: &str = "             It opens only on this machine. For other d
 pub struct Banner<'a> {
     /// The base URL as this machine reaches it.
     pub local_url: String,
-    /// The base URL as other devices on the network reach it, if known.
-    pub network_url: Option<String>,
+    /// The base URLs at which other devices may reach it, the likeliest first.
+    pub network_urls: Vec<String>,
     pub secrets: &'a Secrets,
     /// The file that stores the generated secrets, if any.
     pub kept_in: Option<&'a Path>,
@@ -26,7 +26,7 @@ impl Banner<'_> {
     /// Renders the banner, which contains secrets.
     pub fn to_lines(&self) -> String {
         let mut lines = vec![format!("Dashboard:   {}/client", self.local_url)];
-        let elsewhere = self.network_url.iter();
+        let elsewhere = self.network_urls.iter();
         lines.extend(elsewhere.map(|url| format!("             {url}/client, from other devices")));
         lines.push(format!("API key:     {}", self.secrets.client_api_key));
         if let Some(words) = self.secrets.client_key_mnemonic() {
@@ -38,6 +38,7 @@ impl Banner<'_> {
         match &self.invite_url {
             Some(url) => {
                 lines.push(format!("Invite:      {url}"));
+                lines.extend(self.alternatives_to(url));
                 match url.parse().is_ok_and(|url: Host| url.is_here()) {
                     true => lines.push(ONLY_HERE.into()),
                     false => lines.extend(qr::terminal(url)),
@@ -46,6 +47,13 @@ impl Banner<'_> {
             None => lines.push("Invite:      press \"Add devices\" on the dashboard".into()),
         }
         lines.join("\n") + "\n"
+    }
+
+    /// Returns a line for the invite at each of the other addresses.
+    fn alternatives_to(&self, invite_url: &str) -> impl Iterator<Item = String> {
+        let mut bases = self.network_urls.iter();
+        let path = bases.next().and_then(|it| invite_url.strip_prefix(it));
+        bases.filter_map(move |base| Some(format!("         or  {base}{}", path?)))
     }
 }
 
@@ -63,7 +71,7 @@ mod tests {
         };
         let mut introduction = Banner {
             local_url: "http://127.0.0.1:8080/grid".into(),
-            network_url: None,
+            network_urls: Vec::new(),
             secrets: &secrets,
             kept_in: Some(Path::new("data/secrets.env")),
             invite_url: None,
@@ -76,7 +84,7 @@ mod tests {
              Secrets:     data/secrets.env\n\
              Invite:      press \"Add devices\" on the dashboard\n"
         );
-        introduction.network_url = Some("http://192.168.1.5:8080/grid".into());
+        introduction.network_urls = vec!["http://192.168.1.5:8080/grid".into()];
         let second_line = introduction.to_lines().lines().nth(1).map(str::to_owned);
         assert_eq!(
             second_line.unwrap(),
@@ -88,6 +96,10 @@ mod tests {
         let expected = format!("Invite:      {link}\n{}\n", qr::terminal(link).unwrap());
         assert!(lines.ends_with(&expected), "{lines}");
         assert!(!lines.contains("kept to itself"));
+        let second_network = "http://10.0.0.5:8080/grid";
+        introduction.network_urls.push(second_network.into());
+        let expected = format!("{link}\n         or  {second_network}/j/k7m2xqa\n");
+        assert!(introduction.to_lines().contains(&expected));
         introduction.invite_url = Some("http://127.0.0.1:8080/grid/j/k7m2xqa".into());
         assert!(introduction.to_lines().trim_end().ends_with(ONLY_HERE));
     }

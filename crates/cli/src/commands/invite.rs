@@ -124,6 +124,10 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
         )),
         url => output::note(&format!("the link to share is {}", output::one_line(url))),
     }
+    for other in &invite.other_networks {
+        let url = output::one_line(shortest_url(other));
+        output::note(&format!("if that link does not open, try {url}"));
+    }
     if args.qr == Some(true) {
         output::picture(&terminal_qr(scanned)?);
     }
@@ -162,7 +166,7 @@ fn request(args: &InviteArgs) -> Result<Request<'_>, Failure> {
 }
 
 /// Returns the invite's shortest link, whose QR code has the largest modules and is easiest to scan.
-fn shortest_url(links: &NetworkLinks) -> &str {
+pub(super) fn shortest_url(links: &NetworkLinks) -> &str {
     let short = links.short_invite_url.as_deref();
     let short = short.or(links.phrase_invite_url.as_deref());
     short.unwrap_or(&links.invite_url)

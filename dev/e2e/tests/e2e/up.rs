@@ -3,6 +3,7 @@
 mod awake;
 mod guides;
 mod keys;
+mod networks;
 mod restarts;
 mod tunnel;
 

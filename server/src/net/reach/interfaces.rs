@@ -41,6 +41,17 @@ const VIRTUAL: [&str; 33] = [
     "zerotier",
     "zt",
 ];
+/// Name prefix of Hyper-V's adapters, whose switches may be internal or external.
+const HYPER_V: &str = "vethernet";
+/// Hardware address prefixes of VPN adapters that pose as Ethernet on Windows, with names such as "Ethernet 2": those of
+/// Cisco, Palo Alto and Fortinet, and OpenVPN's TAP driver.
+const VPN_HARDWARE: [&[u8]; 5] = [
+    &[0x00, 0x05, 0x9a, 0x3c],
+    &[0x02, 0x50, 0x41, 0x00, 0x00],
+    &[0x00, 0x09, 0x0f, 0xaa, 0x00],
+    &[0x00, 0x09, 0x0f, 0xfe, 0x00],
+    &[0x00, 0xff],
+];
 /// Files that indicate a container.
 const CONTAINER_MARKS: [&str; 2] = ["/.dockerenv", "/run/.containerenv"];
 
@@ -51,6 +62,8 @@ struct Interface {
     address: Ipv4Addr,
     /// A point-to-point link, as most tunnels are.
     has_peer: bool,
+    has_default_route: bool,
+    hardware_address: Option<[u8; 6]>,
 }
 
 impl Interface {
@@ -58,9 +71,18 @@ impl Interface {
     /// container or WSL, whose inner network is hidden from them.
     fn is_reachable(&self, is_guest: bool) -> bool {
         let name = self.name.to_ascii_lowercase();
-        let is_virtual = self.has_peer || VIRTUAL.iter().any(|start| name.starts_with(start));
+        let is_virtual = match name.starts_with(HYPER_V) {
+            // An external switch takes over the real adapter's address, and with it the default route.
+            true => !self.has_default_route,
+            false => self.has_peer || VIRTUAL.iter().any(|start| name.starts_with(start)),
+        };
         let is_hidden = is_guest && is_inner(self.address);
         !(is_virtual || is_hidden || self.address.is_link_local())
+    }
+
+    fn resembles_vpn(&self) -> bool {
+        self.hardware_address
+            .is_some_and(|it| VPN_HARDWARE.iter().any(|start| it.starts_with(start)))
     }
 }
 
@@ -75,10 +97,9 @@ fn is_inner(address: Ipv4Addr) -> bool {
 
 /// Returns the addresses at which other devices on the network can probably reach this computer, the likeliest first.
 pub(super) fn reachable() -> Vec<IpAddr> {
-    let outward = outward_address();
     match interfaces() {
-        Some(interfaces) => ranked(&interfaces, outward, is_guest()),
-        None => outward.map(IpAddr::V4).into_iter().collect(),
+        Some(interfaces) => ranked(interfaces, is_guest()),
+        None => outward_address().map(IpAddr::V4).into_iter().collect(),
     }
 }
 
@@ -100,16 +121,16 @@ pub(super) fn is_own(address: IpAddr) -> bool {
             .any(|it| IpAddr::V4(it.address) == address)
 }
 
-fn ranked(interfaces: &[Interface], outward: Option<Ipv4Addr>, is_guest: bool) -> Vec<IpAddr> {
-    let reachable = interfaces.iter().filter(|it| it.is_reachable(is_guest));
-    let mut addresses: Vec<Ipv4Addr> = reachable.map(|it| it.address).collect();
-    addresses.sort_by_key(|address| Some(*address) != outward);
-    addresses.dedup();
-    addresses.into_iter().map(IpAddr::V4).collect()
+fn ranked(mut interfaces: Vec<Interface>, is_guest: bool) -> Vec<IpAddr> {
+    interfaces.retain(|it| it.is_reachable(is_guest));
+    interfaces.sort_by_key(|it| (it.resembles_vpn(), !it.has_default_route));
+    interfaces.dedup_by_key(|it| it.address);
+    interfaces.iter().map(|it| it.address.into()).collect()
 }
 
 /// Lists the active, non-loopback IPv4 interfaces; `None` if the system call fails.
 fn interfaces() -> Option<Vec<Interface>> {
+    let outward = outward_address();
     let found = if_addrs::get_if_addrs().ok()?.into_iter().filter_map(|it| {
         let IpAddr::V4(address) = it.ip() else {
             return None;
@@ -117,6 +138,8 @@ fn interfaces() -> Option<Vec<Interface>> {
         let is_up = it.is_oper_up() && !address.is_loopback();
         is_up.then_some(Interface {
             has_peer: it.is_p2p,
+            has_default_route: Some(address) == outward,
+            hardware_address: it.mac_addr.map(|it| it.octets()),
             name: it.name,
             address,
         })
@@ -152,9 +175,15 @@ mod tests {
                 name: (*name).to_owned(),
                 address: address.parse().unwrap(),
                 has_peer: *name == "work",
+                has_default_route: *address == outward,
+                hardware_address: Some(match *name {
+                    "Ethernet 2" => [0x00, 0x05, 0x9a, 0x3c, 0x7a, 0x00],
+                    "Ethernet 3" => [0x02, 0x50, 0x41, 0x00, 0x00, 0x01],
+                    _ => [0x00, 0x15, 0x5d, 0x01, 0x02, 0x03],
+                }),
             })
             .collect();
-        let ranked = ranked(&interfaces, outward.parse().ok(), is_guest);
+        let ranked = ranked(interfaces, is_guest);
         ranked.iter().map(ToString::to_string).collect()
     }
 
@@ -170,7 +199,7 @@ mod tests {
             ("br-3f2a9c1d77aa", "172.18.0.1"),
             ("virbr0", "192.168.122.1"),
             ("vEthernet", "169.254.3.4"),
-            ("vEthernet (WSL)", "172.27.80.1"),
+            ("veth0", "10.200.0.1"),
             ("VMware Network Adapter VMnet8", "192.168.40.1"),
         ] {
             let all = [virtual_one, ("wlp3s0", "192.168.1.5")];
@@ -187,6 +216,25 @@ mod tests {
         ];
         let expected = ["192.168.7.5", "10.1.0.5", "192.168.1.5"];
         assert_eq!(shown(&all, "192.168.7.5", false), expected);
+    }
+
+    #[test]
+    fn hyper_v_adapter_is_kept_only_with_the_default_route() {
+        let all = [
+            ("vEthernet (WSL)", "172.27.80.1"),
+            ("vEthernet (Default Switch)", "172.20.16.1"),
+            ("vEthernet (External)", "192.168.1.5"),
+        ];
+        assert_eq!(shown(&all, "192.168.1.5", false), ["192.168.1.5"]);
+    }
+
+    #[test]
+    fn vpn_that_poses_as_ethernet_comes_last_despite_the_default_route() {
+        for vpn in ["Ethernet 2", "Ethernet 3"] {
+            let all = [(vpn, "10.52.0.7"), ("Wi-Fi", "192.168.1.5")];
+            let expected = ["192.168.1.5", "10.52.0.7"];
+            assert_eq!(shown(&all, "10.52.0.7", false), expected);
+        }
     }
 
     #[test]

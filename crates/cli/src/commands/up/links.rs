@@ -5,7 +5,7 @@ use serde_json::json;
 use shared::api::{InviteCreated, InviteRequest};
 use shared::qr;
 
-use crate::commands::invite::is_loopback_url;
+use crate::commands::invite::{is_loopback_url, shortest_url};
 use crate::local::local_cluster::Server;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
@@ -25,6 +25,8 @@ pub(super) struct Links {
 /// The invite for other devices.
 pub(super) struct Invite {
     link: String,
+    /// The same invite at this machine's other addresses, in case the likeliest one is on the wrong network.
+    alternatives: Vec<String>,
     pub(super) is_for_this_network: bool,
     left_sec: u64,
 }
@@ -46,6 +48,8 @@ impl Links {
             Some(code) => format!("j/{code}"),
             None => format!("worker?invite={}", invite.invite_token),
         };
+        let other_networks = invite.other_networks.iter().filter(|_| tunnel.is_none());
+        let alternatives = other_networks.map(|it| shortest_url(it).into()).collect();
         let (link, is_for_this_network) = match (tunnel, invite.network) {
             // The server may not have read the tunnel's address yet.
             (Some(url), _) => (format!("{url}{}/{path}", server.host.base_path()), false),
@@ -58,6 +62,7 @@ impl Links {
             local_invite: format!("{}/{path}", server.host),
             invite: (tunnel.is_some() || !is_loopback_url(&link)).then_some(Invite {
                 link,
+                alternatives,
                 is_for_this_network,
                 left_sec: invite.ttl_sec,
             }),
@@ -66,7 +71,7 @@ impl Links {
 }
 
 impl Invite {
-    /// Prints the QR code and the link.
+    /// Prints the QR code and the links.
     pub(super) fn print(&self) {
         let devices = match self.is_for_this_network {
             true => "devices on this network",
@@ -79,6 +84,11 @@ impl Invite {
         };
         output::picture(&qr::terminal(&self.link).unwrap_or_default());
         output::out(&format!("Invite:    {} (for {devices}, {left})", self.link));
+        for link in &self.alternatives {
+            output::out(&format!(
+                "       or  {link} (if the link above does not open)"
+            ));
+        }
     }
 }
 
