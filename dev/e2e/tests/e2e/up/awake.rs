@@ -15,9 +15,13 @@ use super::{Home, LIMIT, Up};
 const START_JOB: &str =
     "run p.js --units 100000 --units-per-shard 1 --reducer first --name hunt --detach";
 const OUTLAST_A_POLL: &str = "run-js --code await(new(Promise)((go)=>setTimeout(go,3000)))";
-/// As the real program, it runs the command that follows its three options. It records them meanwhile.
-const GNOME_SESSION_INHIBIT: &str =
-    "#!/bin/sh\necho \"$5 $6\" > gnome-lock; shift 6; \"$@\"; rm gnome-lock\n";
+/// As the real program, it runs the command that follows its three options. It records them meanwhile. As version
+/// 49.0, it fails if that command has options.
+const GNOME_SESSION_INHIBIT: &str = r#"#!/bin/sh
+lock="$5 $6"; shift 6
+case " $*" in *" -"*) exit 1; esac
+echo "$lock" > gnome-lock; "$@"; rm gnome-lock
+"#;
 
 struct Logind {
     _process: OwnedProcess,

@@ -1,14 +1,15 @@
 //! Inhibitor locks on Linux, taken by the system's own programs. Each holds its lock while a command runs, and ours
 //! runs until its standard input closes, which happens however this process ends.
 
-use std::io::Read;
+use std::io::{Read, Write};
 use std::process::{Child, Command, Stdio};
 
 use crate::local::children;
 
 const REASON: &str = "A job is running";
-/// The command that runs under a lock. Its line of output shows that the lock was granted.
-const HOLD: [&str; 3] = ["/bin/sh", "-c", "echo; read -r _"];
+/// The command that runs under a lock. Its echo of a line shows that the lock was granted. It must have no options,
+/// because `gnome-session-inhibit` 49.0 takes them for its own.
+const HOLD: &str = "cat";
 /// Parts of the errors of a service that exists and refuses. All other errors mean that there is no such service, as in
 /// a container, and such a machine does not sleep.
 const REFUSALS: [&str; 3] = ["denied", "authentication", "not permitted"];
@@ -66,7 +67,7 @@ impl Holder {
     /// Returns `None` if this machine lacks the program or its service, and an error if the service refuses.
     fn start(program: &str, flags: &[&str]) -> Result<Option<Self>, String> {
         let mut command = Command::new(program);
-        command.args(flags).args(HOLD).env("LC_ALL", "C");
+        command.args(flags).arg(HOLD).env("LC_ALL", "C");
         command
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -75,8 +76,9 @@ impl Holder {
         let Ok(mut child) = command.spawn() else {
             return Ok(None);
         };
+        let input = child.stdin.as_mut().expect("stdin is piped");
         let output = child.stdout.as_mut().expect("stdout is piped");
-        if output.read_exact(&mut [0]).is_ok() {
+        if input.write_all(b"\n").is_ok() && output.read_exact(&mut [0]).is_ok() {
             return Ok(Some(Self(child)));
         }
         let error = child
