@@ -1,5 +1,6 @@
 //! `cluster keys`: lists, creates and revokes client keys.
 
+mod gradebook;
 mod key_file;
 mod name_list;
 

@@ -1,8 +1,8 @@
 //! A list of names as people save it: lines of text, or a column of a CSV file or workbook.
 //!
 //! The readers' own search for a header tells it from data by types, and names have none. So all rows are read as data
-//! here. A row is left out only under a known heading, and always with a note: a spare key does less harm than a
-//! student without one.
+//! here. A row is left out only for a known heading or label, and always with a note: a spare key does less harm than
+//! a student without one.
 
 use std::fs::File;
 use std::path::Path;
@@ -11,6 +11,7 @@ use datasets::{DatasetError, Header, Options};
 use serde_json::Value;
 use shared::api::{ColumnType, DataFormat, DatasetSummary};
 
+use super::gradebook;
 use crate::job::advice;
 use crate::job::input::local_table;
 use crate::terminal::failure::Failure;
@@ -80,21 +81,35 @@ impl NameListArgs {
             let parts = columns.iter().map(|at| row[*at].as_str());
             Vec::from_iter(parts).join(" ").trim().to_owned()
         };
-        if let Some(at) = headings {
+        let heading_row = headings.map(|at| &rows[at]);
+        if let Some(row) = heading_row {
             notes.push(format!(
                 "the names are those below the heading '{}'",
-                name_in(&rows[at])
+                name_in(row)
             ));
         }
+        let is_no_student = |name: &str, row: &Row| {
+            let others = heading_row.into_iter().flatten().zip(row).enumerate();
+            let others = others.filter(|(at, _)| !columns.contains(at));
+            let others = others.map(|(_, (heading, cell))| (heading.as_str(), cell.as_str()));
+            heading_row == Some(row) || gradebook::is_label(name, &Vec::from_iter(others))
+        };
         let mut names = Vec::new();
-        for row in &rows[headings.map_or(0, |at| at + 1)..] {
-            match name_in(row) {
-                name if name.is_empty() => notes.push(format!(
-                    "this row has no name, and is left out: {}",
-                    shown(row)
-                )),
-                name => names.push(name),
-            }
+        for (at, row) in rows.iter().enumerate() {
+            let reason = match name_in(row) {
+                _ if Some(at) == headings => continue,
+                _ if Some(at) < headings => "is above the heading",
+                name if name.is_empty() => "has no name",
+                name if is_no_student(&name, row) => "names no student",
+                name => {
+                    names.push(name);
+                    continue;
+                }
+            };
+            notes.push(format!(
+                "this row {reason}, and is left out: {}",
+                shown(row)
+            ));
         }
         match names.is_empty() {
             true => Err("there are none".into()),
@@ -263,13 +278,65 @@ mod tests {
     use super::*;
 
     fn names(content: &[u8], columns: &[&str]) -> Result<String, String> {
+        Ok(names_and_notes(content, columns)?.0.join("/"))
+    }
+
+    fn names_and_notes(
+        content: &[u8],
+        columns: &[&str],
+    ) -> Result<(Vec<String>, Vec<String>), String> {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, content).unwrap();
         let args = NameListArgs {
             column: columns.iter().map(|it| (*it).into()).collect(),
             ..NameListArgs::default()
         };
-        Ok(args.names(file.path())?.0.join("/"))
+        args.names(file.path())
+    }
+
+    #[test]
+    fn rows_that_are_no_students_are_left_out_and_listed() {
+        for (content, columns, students, left_out) in [
+            (
+                "Student,ID,Lab 1\n    Points Possible,,10\n\"Berg, Mia\",11,9\nDate,12,8\n\"Student, Test\",13,\n",
+                &[][..],
+                "Berg, Mia/Date",
+                &["Points Possible", "Student, Test"][..],
+            ),
+            (
+                "Last Name,First Name,Email,Lab\nDate,,,10-Sep\nPoints,,,100\nClass average,,,88\nDate,Aya,,90\n",
+                &["First Name", "Last Name"],
+                "Aya Date",
+                &["Date", "Points", "Class average"],
+            ),
+            (
+                "Last Name,First Name,Lab\nDate,,10-Sep\nMean,Sok,90\n",
+                &["Last Name"],
+                "Mean",
+                &["Date"],
+            ),
+            (
+                "Class 7b\nName,Score\nMax,9\nName,Score\nLi,7\nAverage (2 students):,8\n",
+                &[],
+                "Max/Li",
+                &["Class 7b", "Name", "Average"],
+            ),
+            (
+                "Date\nPoints Possible\nLi\n",
+                &[],
+                "Date/Li",
+                &["Points Possible"],
+            ),
+        ] {
+            let (names, notes) = names_and_notes(content.as_bytes(), columns).unwrap();
+            assert_eq!(names.join("/"), students);
+            let rows = notes.iter().filter_map(|it| it.split_once("left out: "));
+            let rows = Vec::from_iter(rows.map(|(_, row)| row));
+            assert_eq!(rows.len(), left_out.len(), "{notes:?}");
+            for (row, start) in rows.iter().zip(left_out) {
+                assert!(row.starts_with(start), "{notes:?}");
+            }
+        }
     }
 
     #[test]
