@@ -6,7 +6,7 @@ mod data;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use shared::api::{AuthCheck, InviteCreated, InviteRequest, Members};
+use shared::api::{AuthCheck, InviteCreated, InviteRequest, JobList, Members, SessionList};
 use shared::ids::JobId;
 use wasm_bindgen::JsCast;
 use web_sys::{Blob, Response};
@@ -154,7 +154,7 @@ pub(crate) async fn lines<T: DeserializeOwned>(key: &Key, path: &str) -> Result<
 pub(crate) async fn job_page(key: Key, limit: usize, address: String) -> Result<Page, CallError> {
     let [search, status, after] =
         ["q", "status", "after"].map(|it| browser::parameter(&address, it));
-    let query = |status, after| {
+    let query = |status: &str, after: &str| {
         browser::query(&[
             ("limit", &limit.to_string()),
             ("q", search.trim()),
@@ -169,16 +169,24 @@ pub(crate) async fn job_page(key: Key, limit: usize, address: String) -> Result<
         &status
     };
     let (after_job, after_script) = cursors(&after);
-    let jobs = get(
-        &key,
-        &format!("api/jobs{}&session=none", query(job_status, after_job)),
-    )
-    .await?;
-    let scripts = get(
-        &key,
-        &format!("api/sessions{}", query(&status, after_script)),
-    )
-    .await?;
+    let jobs_after = |after: &str| format!("api/jobs{}&session=none", query(job_status, after));
+    let scripts_after = |after: &str| format!("api/sessions{}", query(&status, after));
+    // One request examines a bounded number of rows, so a search goes on until it has a page or the list ends.
+    let is_search = !search.trim().is_empty() || !status.is_empty();
+    let goes_on =
+        |found: usize, next: &Option<String>| next.clone().filter(|_| is_search && found < limit);
+    let mut jobs: JobList = get(&key, &jobs_after(after_job)).await?;
+    while let Some(after) = goes_on(jobs.jobs.len(), &jobs.next) {
+        let older: JobList = get(&key, &jobs_after(&after)).await?;
+        jobs.jobs.extend(older.jobs);
+        jobs.next = older.next;
+    }
+    let mut scripts: SessionList = get(&key, &scripts_after(after_script)).await?;
+    while let Some(after) = goes_on(scripts.sessions.len(), &scripts.next) {
+        let older: SessionList = get(&key, &scripts_after(&after)).await?;
+        scripts.sessions.extend(older.sessions);
+        scripts.next = older.next;
+    }
     Ok(Page::merge(
         &jobs,
         &scripts,

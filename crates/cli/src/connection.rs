@@ -5,5 +5,6 @@ pub(crate) mod connection_file;
 pub(crate) mod groups;
 pub(crate) mod job_names;
 pub(crate) mod outage;
+pub(crate) mod search;
 pub(crate) mod settings;
 pub(crate) mod upload;

@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use shared::api::{
     AuthCheck, ClusterMetrics, Controlled, DeviceNaming, DeviceSelection, DevicesPaused, GroupList,
     InviteCreated, InviteList, InviteRequest, InviteRevoked, JobCreated, JobState, KeyCreated,
-    KeyList, KeyRequest, KeyRole, MissingFiles, PackageList, RunJsRequest, RunRequest,
-    ScriptReport, SessionList, SessionView, Stopped, WorkerControlled,
+    KeyList, KeyRequest, KeyRole, MissingFiles, PackageList, RunJsRequest, RunRequest, SessionList,
+    SessionView, Stopped, WorkerControlled,
 };
 use shared::ids::ClientSessionId;
 use shared::job::Operands;
@@ -227,15 +227,13 @@ impl Client {
     }
 
     /// Lists the newest scripts; none for an earlier release. Call another route first, which finds the base path.
-    pub fn sessions(&self, filters: &[(&str, &str)]) -> Result<Vec<ScriptReport>, CallError> {
+    pub fn sessions(&self, filters: &[(&str, &str)]) -> Result<SessionList, CallError> {
         let response = self.ask(
             Method::GET,
             &format!("/api/sessions?{}", query(filters)),
             None,
         )?;
-        Ok(if_found::<SessionList>(self.read(response))?
-            .unwrap_or_default()
-            .sessions)
+        Ok(if_found(self.read(response))?.unwrap_or_default())
     }
 
     pub fn session(&self, id: ClientSessionId) -> Result<Option<SessionView>, CallError> {

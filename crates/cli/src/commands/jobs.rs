@@ -4,9 +4,10 @@ use std::io::IsTerminal;
 
 use sdk::views::{JobMetricsView, JobView};
 use sdk::{CallError, JobAction};
-use shared::api::{IsoTime, JobCondition, JobOutcome, ScriptReport, SessionStatus};
+use shared::api::{IsoTime, JobCondition, JobOutcome, ScriptReport, SessionList, SessionStatus};
 
 use crate::connection::job_names::{JobArgs, Namesakes};
+use crate::connection::search;
 use crate::connection::settings::ServerArgs;
 use crate::flags;
 use crate::job::waiting::{self, Wait};
@@ -55,8 +56,8 @@ pub(super) fn list(args: &JobsArgs) -> Result<(), Failure> {
         .filter_map(|(name, value)| Some((name, value.as_deref()?)))
         .collect();
     let list_scripts = || match args.list.is_json() {
-        true => Ok(Vec::new()),
-        false => client.sessions(&filters),
+        true => Ok(SessionList::default()),
+        false => search::scripts(&client, &filters),
     };
     // Programs that read the list still get every job.
     let is_folded = |all: &[ScriptReport], job: &str| {
@@ -70,7 +71,7 @@ pub(super) fn list(args: &JobsArgs) -> Result<(), Failure> {
         }
     };
     let (scripts, keys) = if filters.is_empty() {
-        let (mut metrics, scripts) = (client.job_metrics()?, list_scripts()?);
+        let (mut metrics, scripts) = (client.job_metrics()?, list_scripts()?.sessions);
         let jobs = &mut metrics.parsed.runtime.jobs;
         jobs.retain(|it| !is_folded(&scripts, &it.job_id));
         let keys = KeyColumn::of(jobs.iter().map(|it| &it.key), &scripts);
@@ -78,13 +79,15 @@ pub(super) fn list(args: &JobsArgs) -> Result<(), Failure> {
         listing::show(&args.list, noun(&scripts), &metrics.json, jobs, columns);
         (scripts, keys)
     } else {
-        let (mut list, scripts) = (client.jobs(&filters)?, list_scripts()?);
+        let (mut list, scripts) = (search::jobs(&client, &filters)?, list_scripts()?);
+        let has_older = list.parsed.next.is_some() || scripts.next.is_some();
+        let scripts = scripts.sessions;
         let jobs = &mut list.parsed.jobs;
         jobs.retain(|it| !is_folded(&scripts, &it.job_id));
         let keys = KeyColumn::of(jobs.iter().map(|it| &it.key), &scripts);
         let columns = |job: &JobView| list_columns(job, keys);
         listing::show(&args.list, noun(&scripts), &list.json, jobs, columns);
-        if list.parsed.next.is_some() {
+        if has_older {
             output::err("Note: only the newest are listed; --status and --search narrow them down");
         }
         (scripts, keys)

@@ -29,7 +29,7 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
             Ok((
                 client.metrics()?,
                 client.jobs(&FILTERS)?.parsed.jobs,
-                client.sessions(&FILTERS)?,
+                client.sessions(&FILTERS)?.sessions,
             ))
         })?;
         let (now, done) = (Instant::now(), metrics.workers.totals.completed_jobs);

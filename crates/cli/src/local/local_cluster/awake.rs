@@ -57,7 +57,7 @@ fn activity(client: &Client) -> Result<Activity, CallError> {
     Ok(if conditions().any(has_busy_devices) {
         Activity::Running
     } else if conditions().any(|it| it.waits_for != Some(WaitReason::Resume))
-        || !client.sessions(&unfinished)?.is_empty()
+        || !client.sessions(&unfinished)?.sessions.is_empty()
     {
         Activity::Waiting
     } else {
