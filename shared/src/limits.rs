@@ -138,3 +138,22 @@ pub const RECONNECT_MS: (u64, u64) = (500, 10_000);
 
 /// Size of a checkpoint as it is stored, in bytes: 16 MiB and the sandbox's header.
 pub const MAX_CHECKPOINT_BYTES: usize = (16 << 20) + 64;
+
+/// Size of a JavaScript or Python program that is a stored file, in bytes. The server and every worker keep it in memory
+/// while the job runs.
+pub const MAX_PROGRAM_BYTES: u64 = 4 << 20;
+
+/// Different files that one dataset refers to, because each is a row in a single transaction.
+pub const MAX_DATASET_FILES: usize = 100_000;
+
+/// Size of an XLSX file that becomes a dataset, in bytes.
+pub const MAX_WORKBOOK_BYTES: u64 = 64 << 20;
+
+/// Items in one archive of results, whose ZIP index stays in memory until the end.
+pub const MAX_ARCHIVE_ITEMS: u64 = 200_000;
+
+/// Columns of a table of results. Spreadsheets show no more.
+pub const MAX_TABLE_COLUMNS: usize = 16_384;
+
+/// Rows of an XLSX sheet, including its header.
+pub const MAX_SHEET_ROWS: u64 = 1_048_576;

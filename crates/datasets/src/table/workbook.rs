@@ -4,13 +4,13 @@ use std::fs::File;
 use std::io::{self, Cursor, Read, Seek, SeekFrom, Write};
 
 use calamine::{DataRef, ExcelDateTime, Reader, SheetType, SheetVisible, Xlsx, XlsxError};
+use shared::limits::MAX_WORKBOOK_BYTES;
 use zip::ZipArchive;
 use zip::result::ZipError;
 
 use super::row::{Cell, Kind, Row, Source, Visit};
 use crate::error::DatasetError;
 
-const MAX_COMPRESSED_BYTES: u64 = 64 * 1024 * 1024;
 const MAX_BYTES: u64 = 1024 * 1024 * 1024;
 /// Limit on the expanded size of a sheet's cells: many can share one long string, and one cell in the last column makes
 /// a row of thousands.
@@ -39,7 +39,7 @@ pub(super) struct Workbook {
 impl Workbook {
     /// Opens a workbook, after checking its unpacked size against zip bombs.
     pub(super) fn open(mut file: &File, max_bytes: usize) -> Result<Self, DatasetError> {
-        if file.metadata()?.len() > MAX_COMPRESSED_BYTES {
+        if file.metadata()?.len() > MAX_WORKBOOK_BYTES {
             return Err(DatasetError::WorkbookTooLarge { limit: "64 MiB" });
         }
         file.seek(SeekFrom::Start(0))?;

@@ -9,6 +9,7 @@ use memchr::memmem::Finder;
 use serde_json::Value;
 use shared::api::{DatasetItems, DatasetList, DatasetSummary, DatasetView};
 use shared::ids::{DatasetId, Digest32};
+use shared::limits::MAX_DATASET_FILES;
 use tempfile::TempDir;
 
 use super::access::Reader;
@@ -26,8 +27,6 @@ use crate::{
 
 /// The JSON field by which an item refers to a file.
 const FILE_FIELD: &str = "$file";
-/// The limit on files that one dataset refers to, because each is a row in a single transaction.
-const MAX_FILES: usize = 100_000;
 /// Datasets loaded per query while listing. Kept small because each row includes its sample.
 const LOADED_AT_ONCE: u32 = 8;
 /// A page of the dataset list ends once its JSON reaches this size.
@@ -261,8 +260,10 @@ impl Reading {
                 cause,
             })?;
             collect_files(&item, &mut self.files);
-            if self.files.len() > MAX_FILES {
-                return Err(BlobError::TooManyFiles { max: MAX_FILES });
+            if self.files.len() > MAX_DATASET_FILES {
+                return Err(BlobError::TooManyFiles {
+                    max: MAX_DATASET_FILES,
+                });
             }
         }
         self.count += 1;

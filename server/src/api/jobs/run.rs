@@ -6,6 +6,7 @@ use axum::http::StatusCode;
 use serde_json::Value;
 use shared::api::{ControlState, JobCreated, Language};
 use shared::job::{Found, JobSpec, ProgramRequest, Source};
+use shared::limits::MAX_PROGRAM_BYTES;
 use store::blobs::{ReadableFile, ReadableFiles, Reader};
 use store::random;
 
@@ -16,9 +17,6 @@ use crate::api::idempotency::{Origin, Submission};
 use crate::api::packages;
 use crate::app::App;
 use crate::http::problem::ApiError;
-
-/// Size limit of a program given as a stored file. The server and every worker keep it in memory while the job runs.
-const MAX_PROGRAM_BYTES: u64 = 4 * 1024 * 1024;
 
 /// `POST /api/jobs/run`
 pub(crate) async fn submit_program(

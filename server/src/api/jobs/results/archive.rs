@@ -9,6 +9,7 @@ use axum::body::Bytes;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use shared::ids::Digest32;
+use shared::limits::MAX_ARCHIVE_ITEMS;
 use shared::outputs::{Layout, MAX_RESULT_BYTES, NameTemplate, Piece, Placement};
 use store::StoreError;
 use store::blobs::ReadableFiles;
@@ -19,8 +20,6 @@ use zip::{CompressionMethod, ZipWriter};
 use super::source::{self, Entry, Source};
 use crate::http::problem::ApiError;
 
-/// Maximum items in one archive, whose ZIP index stays in memory until the end.
-const MAX_ITEMS: u64 = 200_000;
 /// Memory limit of the ZIP index, and the size of an entry without its name.
 const MAX_INDEX_BYTES: usize = 128 << 20;
 const INDEX_ENTRY_BYTES: usize = 400;
@@ -34,9 +33,9 @@ pub(super) async fn check(
     range: Range<u64>,
 ) -> Result<Option<NameTemplate>, ApiError> {
     let count = range.end.saturating_sub(range.start);
-    if count > MAX_ITEMS {
+    if count > MAX_ARCHIVE_ITEMS {
         return Err(ApiError::BadRequest(format!(
-            "An archive holds {MAX_ITEMS} items, not {count}; use format=ndjson, or request a range with from and limit."
+            "An archive holds {MAX_ARCHIVE_ITEMS} items, not {count}; use format=ndjson, or request a range with from and limit."
         )));
     }
     let Some(name) = name.filter(|name| !name.is_empty()) else {

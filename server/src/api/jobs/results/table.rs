@@ -17,14 +17,13 @@ use std::sync::Arc;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
+use shared::limits::MAX_TABLE_COLUMNS;
 use shared::outputs::RowCursor;
 use store::StoreError;
 
 use super::source::{Entry, Source};
 use crate::http::problem::ApiError;
 
-/// Spreadsheets show no more columns than this.
-const MAX_COLUMNS: usize = 16_384;
 /// Size limits of one column name, which must fit a spreadsheet cell, and of all names together.
 const MAX_NAME_BYTES: usize = 32_767;
 const MAX_NAMES_BYTES: usize = 4 << 20;
@@ -132,9 +131,9 @@ impl Table {
                     Some(Ok(value)) => of_results.note(value, RESULT),
                 }
             }
-            if of_items.names.len() + of_results.names.len() > MAX_COLUMNS {
+            if of_items.names.len() + of_results.names.len() > MAX_TABLE_COLUMNS {
                 return Err(ApiError::BadRequest(format!(
-                    "The results have more than {MAX_COLUMNS} columns; use format=ndjson."
+                    "The results have more than {MAX_TABLE_COLUMNS} columns; use format=ndjson."
                 )));
             }
             if of_items.are_too_long() || of_results.are_too_long() {

@@ -6,14 +6,13 @@ use std::io::{self, Seek, SeekFrom};
 
 use rust_xlsxwriter::{ExcelDateTime, Format, Workbook, XlsxError};
 use shared::api::{Column, ColumnType};
+use shared::limits::MAX_SHEET_ROWS;
 use store::blobs::BlobError;
 use tempfile::TempDir;
 
 use super::{Cell, Page, Table, blocking};
 use crate::http::problem::ApiError;
 
-/// Row limit of an XLSX sheet, including the header.
-const MAX_ROWS: u64 = 1_048_576;
 /// Significant digits that spreadsheet programs keep.
 const MAX_DIGITS: usize = 15;
 /// Estimated size of a cell in the ZIP file, excluding its text.
@@ -100,13 +99,13 @@ impl Sheet {
         let [day, time] =
             ["yyyy-mm-dd", "yyyy-mm-dd hh:mm:ss"].map(|it| Format::new().set_num_format(it));
         for cells in self.table.cells(page) {
-            if self.rows == MAX_ROWS {
+            if self.rows == MAX_SHEET_ROWS {
                 return Err(ApiError::BadRequest(format!(
                     "The results exceed the {} rows of an XLSX sheet; use format=csv, or request a range with from and limit.",
-                    MAX_ROWS - 1
+                    MAX_SHEET_ROWS - 1
                 )));
             }
-            let row = u32::try_from(self.rows).expect("MAX_ROWS fits in u32");
+            let row = u32::try_from(self.rows).expect("MAX_SHEET_ROWS fits in u32");
             for (column, cell) in (0..).zip(&cells) {
                 let written = match value(cell) {
                     Value::None => continue,
