@@ -10,6 +10,8 @@ import { counted, make, put } from '{{sibling:dom.js}}';
 const PARALLEL_UPLOADS = 4;
 /** The server's limit for the files of one dataset. */
 const MAX_FILES = 100000;
+/** The start of a file that tells it from most others of its size. */
+const HEAD_BYTES = 1024;
 const RATE_LIMIT_PAUSE_MS = 2000;
 
 /** @param {string} name */
@@ -53,6 +55,35 @@ const upload = async (host, file, state) => {
   }
 };
 
+/**
+ * Says why the server would refuse these files, if their sizes show that.
+ * @param {Host} host
+ * @param {string} directory
+ * @param {Entry[]} entries
+ * @returns {Promise<string | undefined>}
+ */
+const sizeProblem = async (host, directory, entries) => {
+  // If this request fails, so does the first upload, which then says why.
+  const { maxFileBytes, maxStorageBytes } = await ask(host, 'public-config').then((it) => it.json()).catch(() => ({}));
+  const large = entries.find(({ file }) => file.size > maxFileBytes);
+  if (large) {
+    return `${large.name} has ${counted(large.file.size, 'byte')}, and the limit for a file is ${maxFileBytes.toLocaleString('en')}. `
+      + "Split it, or raise the server's UPLOAD_MAX_BYTES.";
+  }
+  if (!(entries.reduce((sum, { file }) => sum + file.size, 0) > maxStorageBytes)) return undefined;
+  // The server stores equal files once, so only those count that differ in their size or their first bytes.
+  const sizes = new Map();
+  for (const { file } of entries) {
+    if (host.signal.aborted) return undefined;
+    const head = await file.slice(0, HEAD_BYTES).arrayBuffer().catch(() => new ArrayBuffer(0));
+    sizes.set(`${file.size} ${String.fromCharCode(...new Uint8Array(head))}`, file.size);
+  }
+  const bytes = [...sizes.values()].reduce((sum, size) => sum + size, 0);
+  if (bytes <= maxStorageBytes) return undefined;
+  return `${directory}/ has ${counted(bytes, 'byte')}, and the server's whole storage quota is ${maxStorageBytes.toLocaleString('en')}. `
+    + "Choose a smaller directory, or raise the server's STORAGE_MAX_BYTES.";
+};
+
 /** Aborts the upload of the directory that was chosen before. */
 let current = new AbortController();
 
@@ -82,6 +113,9 @@ const chooseDirectory = async (host, directory, all) => {
   if (entries.length > MAX_FILES) {
     return put(state, `${directory}/ has ${counted(entries.length, 'file')}, and the limit is ${MAX_FILES.toLocaleString('en')}. Choose a smaller directory.`);
   }
+  const problem = await sizeProblem({ ...host, signal: own.signal }, directory, entries);
+  if (own.signal.aborted) return undefined;
+  if (problem) return put(state, problem);
   /** @type {string[]} */
   const items = [];
   const queue = entries.entries();

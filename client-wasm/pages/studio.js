@@ -3,7 +3,7 @@
 /** @type {[() => Promise<any>, ...string[]][]} */
 const MODULES = [
   [() => import('{{later:editor.js}}'), 'edit'],
-  [() => import('{{later:trial.js}}'), 'checkCode', 'runShard', 'withKnown', 'withLocalSettings'],
+  [() => import('{{later:trial.js}}'), 'checkCode', 'runShard', 'unknownTimeZone', 'withKnown', 'withLocalSettings'],
   [() => import('{{later:packages.js}}'), 'withPackages'],
   [() => import('{{later:copy-result.js}}'), 'copyResult'],
   [() => import('{{later:blobs.js}}'), 'readBlob'],

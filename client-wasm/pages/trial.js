@@ -233,6 +233,21 @@ export const withLocalSettings = (body) => {
   return `${body.slice(0, -1)}${missing.map(([name, value]) => `,"${name}":"${value}"`).join('')}}`;
 };
 
+/**
+ * Returns null, unless a body of `POST /api/jobs/run` names a time zone that this browser does not know. Then it returns
+ * that name and the known ones, each on a line.
+ * @param {any} request a text or an object
+ */
+export const unknownTimeZone = (request) => {
+  const { timeZone } = typeof request === 'string' ? JSON.parse(request) : request;
+  try {
+    new Intl.DateTimeFormat('en', { timeZone: timeZone ?? undefined }).format(0);
+    return null;
+  } catch {
+    return [timeZone, ...(/** @type {any} */ (Intl).supportedValuesOf?.('timeZone') ?? [])].join('\n');
+  }
+};
+
 /** This browser's defaults for a job. Only JavaScript programs have a locale. */
 const localSettings = ({ language = 'javascript' }) => {
   const { timeZone, locale } = Intl.DateTimeFormat().resolvedOptions();

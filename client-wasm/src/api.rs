@@ -13,7 +13,9 @@ use web_sys::{Blob, Response};
 
 pub(crate) use bytes::Bytes;
 pub(crate) use call::{CallError, Caller, server_time};
-pub(crate) use data::{create_grid, dataset, grid_axes, items, results, upload_chunk, upload_file};
+pub(crate) use data::{
+    create_grid, dataset, grid_axes, items, results, upload_file, upload_program,
+};
 
 use call::{Body, fetch_text, parse_response, send};
 

@@ -151,6 +151,15 @@ fn tenths(tenths: u64) -> String {
     format!("{}.{}", tenths / 10, tenths % 10)
 }
 
+/// Makes a word fit for the start of a sentence or a heading.
+pub fn capitalized(word: &str) -> String {
+    let mut word = word.to_owned();
+    if let Some(first) = word.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
+    word
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -3,9 +3,11 @@
 use serde::Serialize;
 use shared::api::RunEnvelope;
 use shared::ids::JobId;
+use shared::time_zone;
 use wasm_bindgen::JsValue;
 
 use crate::api::{self, CallError};
+use crate::format::capitalized;
 use crate::json;
 use crate::lazy::call_lazy;
 use crate::state::Key;
@@ -36,6 +38,7 @@ pub(crate) async fn run_shard(
         key: &key.0,
     })
     .map_err(|_| NO_SANDBOX)?;
+    check_time_zone(&request).await?;
     let run = run("runShard", &[request, arguments]).await;
     let run = run.ok_or(NO_SANDBOX)?;
     match &run.error {
@@ -90,6 +93,21 @@ pub(crate) async fn with_known(body: String) -> String {
 pub(crate) async fn with_local_settings(body: String) -> String {
     let completed = call_lazy("withLocalSettings", &[body.as_str().into()]).await;
     completed.and_then(|it| it.as_string()).unwrap_or(body)
+}
+
+/// Fails if a job's body, as a text or an object, names a time zone that this browser does not know.
+pub(crate) async fn check_time_zone(request: &JsValue) -> Result<(), String> {
+    let unknown = call_lazy("unknownTimeZone", std::slice::from_ref(request)).await;
+    let Some(lines) = unknown.and_then(|it| it.as_string()) else {
+        return Ok(());
+    };
+    let mut lines = lines.split('\n');
+    let typed = lines.next().unwrap_or_default();
+    let advice = time_zone::advice(typed, lines);
+    Err(format!(
+        "The earlier job's time zone \"{typed}\" does not exist. {}",
+        capitalized(&advice)
+    ))
 }
 
 /// Adds the server's packages that a Python program imports to its job's body.

@@ -41,6 +41,7 @@ pub(crate) mod submit;
 mod text;
 mod time;
 mod timeline;
+mod upload_limits;
 mod workers;
 
 pub use crate::features::Feature;
@@ -103,6 +104,7 @@ pub use time::{IsoTime, NotIsoTime};
 pub use timeline::{
     Loss, LossCause, Span, SpanKind, Timeline, TimelineDevice, Verdict, device_label,
 };
+pub use upload_limits::{UploadLimits, size_remedy};
 pub use workers::{
     BannedWorker, WorkerActivity, WorkerCondition, WorkerControlled, WorkerList, WorkerRow,
     WorkerState,

@@ -35,4 +35,5 @@ pub mod sse;
 pub mod task;
 pub mod throughput;
 pub mod time;
+pub mod time_zone;
 pub mod wire;

@@ -4,11 +4,13 @@ use std::cell::Cell;
 
 use js_sys::{Date, Error, Object, Reflect};
 use serde::de::DeserializeOwned;
+use shared::api::size_remedy;
 use shared::time::UnixMillis;
 use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{AbortSignal, RequestInit, Response};
 
+use crate::format::capitalized;
 use crate::lazy::try_lazy;
 use crate::state::Key;
 
@@ -37,7 +39,11 @@ pub(crate) enum CallError {
 impl CallError {
     pub(crate) fn message(self) -> String {
         match self {
-            Self::Unauthorized(text) | Self::Rejected { text, .. } => text,
+            Self::Unauthorized(text) => text,
+            Self::Rejected { text, .. } => match size_remedy(&text) {
+                Some(remedy) => format!("{text} {}.", capitalized(remedy)),
+                None => text,
+            },
             Self::Unreachable => "The server cannot be reached.".to_owned(),
             Self::InvalidResponse => {
                 "The server's response is invalid. Reload the page.".to_owned()

@@ -1,6 +1,8 @@
 //! File uploads and result downloads.
 
-use shared::api::{DatasetItems, DatasetView, FilePieces, FileStored, PIECES_CONTENT_TYPE};
+use shared::api::{
+    DatasetItems, DatasetView, FilePieces, FileStored, PIECES_CONTENT_TYPE, UploadLimits,
+};
 use shared::ids::JobId;
 use web_sys::{Blob, File, Response};
 
@@ -26,6 +28,11 @@ pub(crate) async fn upload_file(
     let body = if size <= CHUNK_BYTES {
         bytes(file)
     } else {
+        let is_workbook = file.name().to_ascii_lowercase().ends_with(".xlsx");
+        check_size(key, file, |limits, bytes| {
+            limits.check_table(bytes, is_workbook)
+        })
+        .await?;
         let mut files = Vec::new();
         let mut from = 0.0;
         while from < size {
@@ -49,8 +56,27 @@ pub(crate) async fn upload_file(
     parse_response(&fetch_text(key.into(), &path, Some(body)).await?)
 }
 
+/// Stores a compiled program on the server. Returns its hash.
+pub(crate) async fn upload_program(key: &Key, file: &File) -> Result<String, CallError> {
+    check_size(key, file, UploadLimits::check_file).await?;
+    upload_chunk(key, file).await
+}
+
+/// Rejects a file as the server would after its upload.
+async fn check_size(
+    key: &Key,
+    file: &File,
+    check: impl FnOnce(&UploadLimits, u64) -> Result<(), String>,
+) -> Result<(), CallError> {
+    let limits = parse_response(&fetch_text(key.into(), "api/public-config", None).await?)?;
+    check(&limits, file.size() as u64).map_err(|problem| CallError::Rejected {
+        status: 413,
+        text: format!("{} {problem}.", file.name()),
+    })
+}
+
 /// Stores a blob on the server, retrying on network errors. Returns its hash.
-pub(crate) async fn upload_chunk(key: &Key, chunk: &Blob) -> Result<String, CallError> {
+async fn upload_chunk(key: &Key, chunk: &Blob) -> Result<String, CallError> {
     let mut backoff = Backoff::default();
     let mut tries = 1;
     loop {

@@ -26,7 +26,7 @@ pub(crate) fn program_file(
         program.set(String::new());
         fields.errors.clear();
         spawn_local(async move {
-            let uploaded = api::upload_chunk(&key, &file).await;
+            let uploaded = api::upload_program(&key, &file).await;
             if browser::chosen_file(id).is_some_and(|latest| latest != file) {
                 return;
             }

@@ -9,7 +9,9 @@ use crate::browser;
 use crate::components::field::Fields;
 use crate::form::{Field, FieldError, PROGRAMS};
 use crate::inputs::Inputs;
-use crate::local_run::{compile_error, with_known, with_local_settings, with_packages};
+use crate::local_run::{
+    check_time_zone, compile_error, with_known, with_local_settings, with_packages,
+};
 use crate::navigation;
 use crate::store::Store;
 
@@ -47,6 +49,15 @@ pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: Rw
             is_busy.try_set(false);
             browser::focus(field.id());
             return errors.set_field(FieldError { field, text });
+        }
+        if path == PROGRAMS
+            && let Err(text) = check_time_zone(&body.as_str().into()).await
+        {
+            is_busy.try_set(false);
+            let kept = typed.kept_without_time_zone();
+            fields.typed.field(Field::Kept).try_set(kept);
+            let text = format!("{text} If you run the job again, it gets your own time zone.");
+            return errors.set_general(Some(text));
         }
         let body = match what {
             Submission::Script => with_known(body).await,

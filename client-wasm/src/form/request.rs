@@ -168,6 +168,13 @@ impl Draft {
         kept.to_json()
     }
 
+    /// Returns [`Field::Kept`] without the time zone of the earlier job, which has no field of its own.
+    pub fn kept_without_time_zone(&self) -> String {
+        let mut kept = self.kept_fields().unwrap_or(RawFields(BTreeMap::new()));
+        kept.0.remove("timeZone");
+        kept.to_json()
+    }
+
     fn kept_fields(&self) -> Option<RawFields> {
         RawFields::of(&format!("{{{}}}", self[Field::Kept]))
     }

@@ -6,6 +6,7 @@ import { type RunningJob, type Uses, callableOf, sourceOf } from './functions.js
 import { confirmGroups, restrictions, withRequiredGroup } from './groups.js';
 import { Http } from './http.js';
 import { Job, type Abortable, type AccessOptions, type JobOptions, type Reducer, submit } from './jobs.js';
+import { checkSize, checkTimeZone } from './limits.js';
 import { type Items, mapped } from './mapping.js';
 import { openFile } from './platform.js';
 import { Draft, type Files, nameOf, reducerOf } from './programs.js';
@@ -183,6 +184,7 @@ export class Cluster {
   }
 
   async #run<Value>(program: unknown, { grid, ...options }: RunOptions): Promise<Job<Value>> {
+    checkTimeZone(options.timeZone);
     await confirmGroups(this.#http, options, options.signal);
     if (grid !== undefined) {
       if (options.items !== undefined) throw new TypeError('Pass either items or grid, not both');
@@ -217,7 +219,10 @@ export class Cluster {
     { signal = this.#options.signal, ...reading }: Reading & Abortable = {},
   ): Promise<Dataset> {
     if (typeof content === 'string' || content instanceof URL) content = await openFile(content);
-    if (content instanceof Blob) return createDataset(this.#http, content, reading, signal);
+    if (content instanceof Blob) {
+      await checkSize(this.#http, 'dataset', 'The dataset', content.size, signal);
+      return createDataset(this.#http, content, reading, signal);
+    }
     if (!isItems(content)) throw new TypeError('Items must be the path of a file, a Blob, or a list');
     return createDataset(this.#http, ndjson(content), { ...reading, format: 'ndjson' }, signal);
   }
@@ -246,6 +251,7 @@ export class Cluster {
 
   async #draftOf(fn: AnyFunction, options: CallOptions, call: 'arguments' | 'item' | 'itemWithJob'): Promise<Draft> {
     const { files = {}, signal, uses = {}, ...fields } = options;
+    checkTimeZone(fields.timeZone);
     await confirmGroups(this.#http, fields, signal);
     const source = await sourceOf(fn, uses, call, isSeeded(options));
     const seeding = isSeeded(options) ? { seedByItem: true } : {};

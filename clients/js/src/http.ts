@@ -4,7 +4,7 @@
  * Every request can be repeated safely, because each POST carries an `Idempotency-Key`.
  */
 
-import { ClusterError } from './errors.js';
+import { ClusterError, withSetting } from './errors.js';
 import { WaitNotices } from './notices.js';
 import { SecretFilter } from './secrets.js';
 import { Backoff, Semaphore, LinkedAbort, sleep, throwIfAborted } from './waiting.js';
@@ -49,7 +49,7 @@ export class RefusedError extends ClusterError {
     readonly retryAfterMs: number | undefined,
   ) {
     const advice = status === 401 ? ' Set CLIENT_API_KEY to a key of this server, or pass it as { key }.' : '';
-    super(refusal.error + advice, { status });
+    super(withSetting(refusal.error) + advice, { status });
   }
 }
 

@@ -5,6 +5,7 @@
 import { type Source, type Uses, sourceOf } from './functions.js';
 import type { Http } from './http.js';
 import type { JobOptions, Reducer, Submission } from './jobs.js';
+import { checkProgramSize, checkSize } from './limits.js';
 import { openFile } from './platform.js';
 import { storeAll } from './storage.js';
 import { encode } from './values.js';
@@ -53,7 +54,13 @@ export class Draft {
   }
 
   async addFiles(files: Files): Promise<void> {
-    for (const [name, content] of Object.entries(files)) await this.#addFile(name, await bytesOf(content, name));
+    const opened = new Map<string, FileContent>();
+    for (const [name, given] of Object.entries(files)) {
+      const content = typeof given === 'string' || given instanceof URL ? await openFile(given) : given;
+      await checkSize(this.#http, 'file', `files['${name}']`, sizeOf(content), this.#signal);
+      opened.set(name, content);
+    }
+    for (const [name, content] of opened) await this.#addFile(name, await bytesOf(content, name));
   }
 
   async #addFile(name: string, bytes: Bytes): Promise<void> {
@@ -74,6 +81,7 @@ export class Draft {
 
   async #setCode(code: string): Promise<void> {
     const bytes = new TextEncoder().encode(code);
+    checkProgramSize(bytes.length);
     if (bytes.length > MAX_INLINE_BYTES) this.#fields['program'] = await this.#store(bytes);
     else this.#fields['code'] = code;
   }
@@ -111,6 +119,7 @@ export class Draft {
     this.#fields['language'] ??= language;
     this.#fields['name'] ??= path.split(/[/\\]/).at(-1)?.slice(-MAX_NAME_LENGTH);
     const content = await openFile(program);
+    await checkSize(this.#http, 'file', path, content.size, this.#signal);
     if (language !== 'wasm') return { code: await content.text(), language };
     this.#fields['program'] = await this.#store(new Uint8Array(await content.arrayBuffer()));
     return { code: null, language };
@@ -141,6 +150,12 @@ function languageOf(path: string): Language {
 /** Returns the default name of a job that runs a function. */
 export function nameOf(fn: { readonly name: string }): string {
   return fn.name === '' ? 'function' : fn.name.slice(0, MAX_NAME_LENGTH);
+}
+
+/** Returns 0 for a value that `bytesOf` rejects. */
+function sizeOf(content: unknown): number {
+  if (content instanceof Blob) return content.size;
+  return content instanceof ArrayBuffer || content instanceof Uint8Array ? content.byteLength : 0;
 }
 
 export async function bytesOf(content: FileContent, name: string): Promise<Bytes> {

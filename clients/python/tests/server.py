@@ -208,7 +208,8 @@ class Handler(BaseHTTPRequestHandler):
     def _done(self, body):
         state, path = self.state, self.path.partition("?")[0]
         if path == "/api/public-config":
-            return 200, {"customJobLimits": {"maxCodeBytes": 32768, "maxArgsBytes": 32768}, "maxFileBytes": 256 << 20}
+            limits = {"maxCodeBytes": 32768, "maxArgsBytes": 32768}
+            return 200, {"customJobLimits": limits, "maxFileBytes": 256 << 20, "maxStorageBytes": 10 << 30}
         if path == "/api/packages":
             return 200, {"packages": state.packages}
         if path == "/api/groups" and state.groups is not None:

@@ -38,8 +38,8 @@ pub enum DatasetError {
     )]
     Encoding { line: u64, encoding: &'static str },
     #[error(
-        "The item in line {line} is larger than {max} bytes, which is the limit; split it, or put large \
-         parts into files of their own."
+        "The item in line {line} is larger than {max} bytes, which is the limit; split it, put large \
+         parts into files of their own, or raise the server's DATASET_MAX_ITEM_BYTES."
     )]
     ItemTooLarge { line: u64, max: usize },
 

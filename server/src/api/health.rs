@@ -52,6 +52,7 @@ pub(crate) async fn public_config(State(app): State<App>) -> Json<PublicConfig> 
         job_signing_key_announcement: app.gateway.announcement.clone(),
         signed_job_ttl_sec: app.signed_job_ttl_sec,
         max_file_bytes: Some(app.storage.max_file_bytes()),
+        max_storage_bytes: Some(app.storage.max_total_bytes()),
         custom_job_limits: CustomJobLimits {
             max_code_bytes: jobs.max_code_bytes,
             max_args_bytes: jobs.max_args_bytes,

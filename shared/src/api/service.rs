@@ -56,6 +56,9 @@ pub struct PublicConfig {
     /// Maximum size of one uploaded file. Earlier releases omit it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_file_bytes: Option<u64>,
+    /// The storage quota of all keys together. Earlier releases omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_storage_bytes: Option<u64>,
     /// Limits of scripts.
     pub custom_job_limits: CustomJobLimits,
 }
@@ -160,6 +163,7 @@ mod tests {
             job_signing_key_announcement: None,
             signed_job_ttl_sec: 120,
             max_file_bytes: None,
+            max_storage_bytes: None,
             custom_job_limits: CustomJobLimits {
                 max_code_bytes: 32_768,
                 max_args_bytes: 32_768,

@@ -182,7 +182,8 @@ impl Program {
     }
 }
 
-/// Whether `name` has the form of an IANA time zone. Only devices know whether it exists.
+/// Whether `name` has the form of an IANA time zone. The server asks no more, because clients send their
+/// machine's zone by default, and an unknown one fails only the programs that use local time.
 pub fn is_zone_name(name: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"/_+-:".contains(&byte);
     (1..=64).contains(&name.len()) && name.bytes().all(is_allowed)

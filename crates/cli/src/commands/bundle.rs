@@ -38,7 +38,7 @@ pub(crate) struct BundleArgs {
 pub(super) fn run(args: BundleArgs) -> Result<(), Failure> {
     let mut given = ProgramArgs::of(args.program, args.args_json, args.file);
     given.options.gpu = args.gpu;
-    let mut program = Program::read(&given, 0)?;
+    let mut program = Program::read(&given, &args.server, 0)?;
     let client = args.server.checked_client()?;
     discovery::add_library_files(&args.server, &client, &mut program, || {
         let dataset = args.items.as_deref();

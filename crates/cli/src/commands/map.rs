@@ -13,7 +13,7 @@ use crate::job::input::{self, Input, InputArgs};
 use crate::job::outcome::{self, OutputOptions};
 use crate::job::program::{Program, ProgramArgs};
 use crate::job::resume::Bookmark;
-use crate::job::{late_files, trial};
+use crate::job::{late_files, limits, trial};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::{interrupt, output};
 
@@ -55,7 +55,7 @@ impl MapArgs {
 
 pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     args.find_program();
-    let mut program = Program::read(&args.program, args.input.stdin_count())?;
+    let mut program = Program::read(&args.program, &args.server, args.input.stdin_count())?;
     let command = &args.program.command;
     let templates = [command.arguments(), args.output.output_name.as_slice()].concat();
     let mut input = Input::read(&args.input, command.needs_file(), templates)?;
@@ -67,6 +67,8 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
     }
     input.check_output(destination.path())?;
     let client = args.server.checked_client()?;
+    let limits = limits::of(&client)?;
+    program.check(&limits, true)?;
     groups::confirm(&client, &args.program.options.access())?;
     program.add_python_needs(&args.program, &client)?;
     let incremental = args
@@ -74,7 +76,11 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
         .then(|| Incremental::new(&client, &mut program, &mut input, &destination));
     let mut incremental = incremental.transpose()?;
     interrupt::end_with("No job was submitted yet. The same command resumes the upload".into())?;
-    let uploaded = input.upload(&client, &destination)?;
+    let uploaded = input.upload(&client, &limits, &destination)?;
+    if program.keeps_results() {
+        (destination.check_capacity(uploaded.items, uploaded.columns))
+            .inspect_err(|_| input::discard(&client, uploaded.dataset))?;
+    }
     let renames = incremental
         .as_mut()
         .map(|it| it.read_items(&client, uploaded.dataset, &mut program, &destination));

@@ -9,7 +9,7 @@ use crate::job::delivery::{Destination, OutputArgs, Screening};
 use crate::job::outcome::{self, OutputOptions};
 use crate::job::program::{Program, ProgramArgs};
 use crate::job::resume::Bookmark;
-use crate::job::{discovery, trial};
+use crate::job::{discovery, limits, trial};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -36,7 +36,7 @@ pub(super) fn run(mut args: RunArgs) -> Result<(), Failure> {
     if args.program.program.is_none() {
         args.program.program = args.program.command.take_program();
     }
-    let mut program = Program::read(&args.program, 0)?;
+    let mut program = Program::read(&args.program, &args.server, 0)?;
     program.request.units = args.units;
     program.request.units_per_shard = args.units_per_shard;
     let destination = match args.units {
@@ -60,7 +60,11 @@ pub(super) fn run(mut args: RunArgs) -> Result<(), Failure> {
     } else if !has_results {
         destination.check_single_result()?;
     }
+    if let (true, Some(units), Some(size @ 1..)) = (has_results, args.units, args.units_per_shard) {
+        destination.check_capacity(units.div_ceil(size), 0)?;
+    }
     let client = args.server.checked_client()?;
+    program.check(&limits::of(&client)?, false)?;
     groups::confirm(&client, &args.program.options.access())?;
     program.add_python_needs(&args.program, &client)?;
     discovery::add_library_files(&args.server, &client, &mut program, || Ok(None))?;

@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 
 use sdk::{CallError, Client, FileDigest, PIECE_BYTES};
+use shared::api::size_remedy;
 use shared::ids::Digest32;
 
 use crate::connection::outage::Outage;
@@ -60,6 +61,12 @@ impl<'s> Uploader<'s> {
                         ),
                     }))
                 }
+                // Packs, library files and fetched wheels are not known when the other files are checked.
+                Err(CallError::Rejected { text, .. }) if size_remedy(&text).is_some() => {
+                    Ok(Err(FileError {
+                        reason: format!("{text} The server's UPLOAD_MAX_BYTES sets that limit"),
+                    }))
+                }
                 Err(error) => rejection(error).map(Err),
             },
         })
@@ -75,6 +82,13 @@ pub(crate) struct FileError {
 }
 
 impl FileError {
+    /// `problem` is an error of [`shared::api::UploadLimits`].
+    pub(crate) fn too_large(problem: &str) -> Self {
+        Self {
+            reason: format!("it {problem}"),
+        }
+    }
+
     pub(crate) fn describe(&self, path: &Path) -> String {
         output::one_line(&format!("Cannot read {}: {}", path.display(), self.reason))
     }

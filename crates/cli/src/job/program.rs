@@ -1,6 +1,7 @@
 //! The program of `run` and `map`: its flags, its files, and its submission.
 
 mod args;
+mod check;
 mod command;
 mod job_files;
 mod locale;
@@ -22,11 +23,12 @@ use shared::mnemonic::to_base64url;
 use tempfile::NamedTempFile;
 
 use crate::connection::outage::Outage;
+use crate::connection::settings::ServerArgs;
 use crate::connection::upload::{Uploader, unreadable};
 use crate::flags;
 use crate::job::job_options::JobOptions;
 use crate::job::project::Project;
-use crate::job::text_file;
+use crate::job::{limits, text_file};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
@@ -113,7 +115,11 @@ pub(crate) struct Program {
 
 impl Program {
     /// Reads the program and hashes its files. `stdin_inputs` counts the `--input -` arguments.
-    pub(crate) fn read(args: &ProgramArgs, stdin_inputs: usize) -> Result<Self, Failure> {
+    pub(crate) fn read(
+        args: &ProgramArgs,
+        server: &ServerArgs,
+        stdin_inputs: usize,
+    ) -> Result<Self, Failure> {
         let path = args.program.as_deref().ok_or_else(|| {
             Failure::usage("Missing PROGRAM, the file with your code, such as score.js")
         })?;
@@ -127,7 +133,10 @@ impl Program {
             request: RunRequest {
                 args: args::read(args_json, &args.arg)?,
                 timeout_ms: args.timeout_ms,
-                time_zone: Some(args.time_zone.clone().unwrap_or_else(time_zone::local)),
+                time_zone: Some(match &args.time_zone {
+                    Some(text) => time_zone::read(text)?,
+                    None => time_zone::local(),
+                }),
                 tolerance: args.tolerance,
                 deterministic: args.deterministic.then_some(true),
                 reducer: args.reducer.as_deref().map(reducer::read).transpose()?,
@@ -147,6 +156,10 @@ impl Program {
             &mut program.request,
         )?;
         args.options.apply(&mut program.request)?;
+        let files = job_files::listed(&args.file)?;
+        let wheels = args.package.iter().filter(|it| is_wheel(it)).map(Path::new);
+        let paths = files.iter().map(|(_, path)| path.as_path()).chain(wheels);
+        limits::check_before_reading(server, &Vec::from_iter(paths.chain([Path::new(path)])))?;
         program.read_code(path)?;
         program.request.locale = match &args.locale {
             Some(text) => Some(locale::read(text)?),
@@ -154,10 +167,11 @@ impl Program {
             None => None,
         };
         args.command.apply(&mut program.request)?;
-        program.read_files(&args.file)?;
+        for (name, path) in files {
+            program.add_file(name, &path)?;
+        }
         for package in &args.package {
-            let is_wheel = Path::new(package).extension().is_some_and(|it| it == "whl");
-            let package = if is_wheel {
+            let package = if is_wheel(package) {
                 program.named_file(Path::new(package))?
             } else {
                 package.to_owned()
@@ -260,6 +274,10 @@ impl Program {
             client.host()
         )))
     }
+}
+
+fn is_wheel(package: &str) -> bool {
+    Path::new(package).extension().is_some_and(|it| it == "whl")
 }
 
 /// A file is read once for its hash and again for its upload, which a pipe does not allow.

@@ -1,6 +1,7 @@
 //! The error type of all commands.
 
 use sdk::{CallError, HostError};
+use shared::api::size_remedy;
 
 use crate::terminal::output;
 
@@ -80,7 +81,10 @@ impl From<CallError> for Failure {
                 let hint = "the server has nothing at this address; `cluster doctor` with the same --host shows why";
                 Self::Message(text + &output::hint(hint))
             }
-            CallError::Rejected { .. } | CallError::InvalidResponse { .. } => Self::Message(text),
+            CallError::Rejected { .. } | CallError::InvalidResponse { .. } => {
+                let hint = size_remedy(&text).map(output::hint);
+                Self::Message(text + &hint.unwrap_or_default())
+            }
         }
     }
 }

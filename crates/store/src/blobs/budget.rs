@@ -19,7 +19,7 @@ const BARE_DATABASE_BYTES: u64 = 1 << 20;
 /// The storage quota and its current use.
 #[derive(Debug)]
 pub(super) struct Budget {
-    max: u64,
+    pub(super) max: u64,
     taken: Mutex<u64>,
     /// Blobs that other nodes have received, and of which this node has no copy.
     elsewhere: Mutex<Held>,

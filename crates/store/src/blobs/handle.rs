@@ -156,6 +156,11 @@ impl BlobStore {
         self.settings.max_file_bytes
     }
 
+    /// The storage quota of all keys together.
+    pub const fn max_total_bytes(&self) -> u64 {
+        self.budget.max
+    }
+
     /// Returns the size limit of one dataset item.
     pub const fn max_item_bytes(&self) -> usize {
         self.settings.max_item_bytes

@@ -128,6 +128,8 @@ class Cluster(BaseExecutor):
         language = _LANGUAGES.get(path.suffix.lower())
         if language is None:
             raise ClusterError(f"{path} is not a program: the file name must end with .js, .py or .wasm")
+        contents = expanded(files or {})
+        self._uploads.check_job(path, contents.values(), args)
         if grid is not None:
             if items is not None:
                 raise ValueError("Pass either items or grid, not both")
@@ -147,7 +149,7 @@ class Cluster(BaseExecutor):
             "units": units,
             "unitsPerShard": units_per_shard,
             "args": args,
-            "files": {it: add(content) for it, content in expanded(files or {}).items()} or None,
+            "files": {it: add(content) for it, content in contents.items()} or None,
             "packages": [*found.names, *map(add, found.wheels)] or None,
             "reducer": _reducer(reducer) if isinstance(reducer, str) else reducer,
             "maxFailures": max_failures,

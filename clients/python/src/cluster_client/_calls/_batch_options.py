@@ -147,7 +147,9 @@ class BatchOptions:
             )
         return self._for_attempts[key]
 
-    def files(self) -> dict[str, Blob]:
+    def files(self, *, will_upload: bool = False) -> dict[str, Blob]:
         """Returns the blobs for `files=`, with their current content."""
         files = expanded(self.options.files)
+        if will_upload:
+            self.uploads.check_files(files.values())
         return {name: self._fixed.get(name) or self.uploads.blob(it) for name, it in files.items()}

@@ -137,7 +137,8 @@ class Batch:
         batch_options, options = self.batch_options, self.batch_options.options
         found, packages = batch_options.finder.for_devices(options.packages, self._needs)
         wheels = [batch_options.uploads.blob(path) for path in found.wheels]
-        files = batch_options.files() | {f"cluster-client/{it.key}": Blob(it.key, it.payload) for it in self._in_files}
+        files = batch_options.files(will_upload=True)
+        files |= {f"cluster-client/{it.key}": Blob(it.key, it.payload) for it in self._in_files}
         files[SOURCES_FILE] = _sources_blob()
         variables = self._variables if self._needs.modules else ()
         self.offers_modules = bool(packages.get("offered"))

@@ -20,13 +20,15 @@ from urllib.parse import urlencode
 from .._errors import ClusterError, Refused
 from .._support._task import Blob
 from .._support._values import to_json
-from ._api import ApiClient
+from ._api import SIZE_REMEDIES, ApiClient
 from ._secrets import Scan, Secrets
 
 _T = TypeVar("_T")
 
 # Large input is uploaded in parts of this size, so that a broken connection repeats only one part.
 PART_BYTES = 8 << 20
+# The server's limit on a JavaScript or Python program.
+_MAX_PROGRAM_BYTES = 4 << 20
 # The timeout for creating a dataset. The server parses all of it before it responds, at 80 MB/s or more.
 _READ_SECONDS = 3600
 # Small files are limited by round trips, and large ones by memory.
@@ -118,6 +120,23 @@ class Uploads:
             advice = "Split it, or raise the server's UPLOAD_MAX_BYTES"
             raise Refused(f"{path} has {size:,} bytes, and the limit for a file is {limit:,}. {advice}", 413)
 
+    def check_files(self, contents: Iterable[bytes | str | Path]) -> None:
+        """Checks the size of each content that is a path, before any is hashed."""
+        for path in contents:
+            if isinstance(path, str | Path):
+                self.check_size(Path(path), _size_of(path))
+
+    def check_job(self, program: Path, files: Iterable[bytes | str | Path], args: Any) -> None:
+        """Raises what the server would for the sizes of a job's parts, none of which is read for that."""
+        if program.suffix.lower() != ".wasm" and (size := _size_of(program)) > _MAX_PROGRAM_BYTES:
+            problem = f"{program} has {size:,} bytes, and the limit for a program is {_MAX_PROGRAM_BYTES:,}"
+            raise Refused(f"{problem}. Pass large data as files", 400)
+        self.check_files((program, *files))
+        # The server measures its own form of the JSON, in which a number may be shorter, as 1e-7 is.
+        text = json.dumps(args, ensure_ascii=False, separators=(",", ":")).replace("e-0", "e-").replace("e+", "e")
+        if (size := len(text.encode())) > (limit := self._api.limits["maxArgsBytes"]):
+            raise Refused(f"args has {size:,} bytes, and the limit is {limit:,}. {SIZE_REMEDIES['args']}", 400)
+
     def submit(
         self,
         job: str,
@@ -174,6 +193,9 @@ class Uploads:
         if not isinstance(source, str | Path):
             lines = (f"{to_json(item, f'item {number}')}\n".encode() for number, item in enumerate(source))
             return _store_data(self._api, self._screened_parts(_parts(lines)), {"format": "ndjson"})
+        if (size := _size_of(source)) > (limit := self._api.limits["maxStorageBytes"]):
+            problem = f"{source} has {size:,} bytes, and the server's whole storage quota is {limit:,}"
+            raise Refused(f"{problem}. Split it, or raise the server's STORAGE_MAX_BYTES", 507)
         try:
             with Path(source).open("rb") as file:
                 return _store_data(self._api, self._screened_parts(iter(lambda: file.read(PART_BYTES), b"")), reading)
@@ -306,6 +328,14 @@ class Uploads:
                     raise
                 self._sent -= missing
                 self._send([unsent.pop(digest) for digest in missing])
+
+
+def _size_of(path: str | Path) -> int:
+    """Returns 0 for a file whose error is reported when it is read."""
+    try:
+        return Path(path).stat().st_size
+    except OSError:
+        return 0
 
 
 def _digest(chunks: Iterable[bytes]) -> str:

@@ -75,6 +75,7 @@ mod tests {
             job_signing_key_announcement: None,
             signed_job_ttl_sec: 120,
             max_file_bytes: None,
+            max_storage_bytes: None,
             custom_job_limits: CustomJobLimits {
                 max_code_bytes: 1,
                 max_args_bytes: 1,

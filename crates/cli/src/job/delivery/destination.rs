@@ -2,7 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use indicatif::HumanCount;
 use shared::api::RESULT_FORMATS;
+use shared::limits::{MAX_ARCHIVE_ITEMS, MAX_SHEET_ROWS, MAX_TABLE_COLUMNS};
 use shared::outputs::{Layout, NameTemplate};
 
 use super::csv::CsvOptions;
@@ -125,6 +127,36 @@ impl Destination {
         };
         let name = template.name(0, first()?.as_deref().unwrap_or("null"));
         name.map(drop).map_err(invalid_name)
+    }
+
+    /// Fails if the format cannot hold this many results, beside this many columns of the input.
+    pub(crate) fn check_capacity(&self, results: u64, columns: usize) -> Result<(), Failure> {
+        let is_archive = self.has_files() && !matches!(self, Self::Directory(..));
+        if is_archive && results > MAX_ARCHIVE_ITEMS {
+            return Err(Failure::usage(format!(
+                "The job would have {} results, and the limit for a ZIP archive is {}; use --output with a directory, \
+                 or with results.ndjson",
+                HumanCount(results),
+                HumanCount(MAX_ARCHIVE_ITEMS)
+            )));
+        }
+        if self.is_table() && columns > MAX_TABLE_COLUMNS {
+            return Err(Failure::usage(format!(
+                "The input has {} columns, and the limit for a table of results is {}; use --output results.ndjson",
+                HumanCount(columns as u64),
+                HumanCount(MAX_TABLE_COLUMNS as u64)
+            )));
+        }
+        // This is not certain, because a generator may yield no row for an item.
+        if self.table_format() == Some("xlsx") && results >= MAX_SHEET_ROWS {
+            output::err(&format!(
+                "Note: an XLSX sheet holds {} rows, and the job has {} results; unless it yields fewer rows, use \
+                 --output results.csv",
+                HumanCount(MAX_SHEET_ROWS - 1),
+                HumanCount(results)
+            ));
+        }
+        Ok(())
     }
 
     /// Returns the path that the bytes of an item's result would get; `None` unless results go to a directory.

@@ -7,6 +7,7 @@ use std::path::{self, Component, Path, PathBuf};
 use glob::Pattern;
 use sdk::Client;
 use serde_json::json;
+use shared::api::UploadLimits;
 use shared::ids::Digest32;
 
 use super::directory::{files_in, name_in};
@@ -53,6 +54,7 @@ pub(super) enum NamesFrom {
 /// Uploads the files among and below `paths`. Returns the pieces of the list of items, and the number of files that failed.
 pub(super) fn upload(
     client: &Client,
+    limits: &UploadLimits,
     progress: &Progress,
     paths: &[PathBuf],
     (origin, earlier): (NamesFrom, &[PathBuf]),
@@ -82,7 +84,7 @@ pub(super) fn upload(
         NamesFrom::CommonParent => files.as_slice(),
     };
     let mut list = ItemList::new(client, progress, destination, protected);
-    let hashes = upload_files(client, progress, &files)?;
+    let hashes = upload_files(client, limits, progress, &files)?;
     for ((name, path), hash) in names.iter().zip(&files).zip(hashes) {
         match hash {
             Ok(hash) => {

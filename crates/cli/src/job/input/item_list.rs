@@ -7,12 +7,13 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::thread;
 
 use sdk::{Client, FileDigest};
-use shared::api::FileList;
+use shared::api::{FileList, UploadLimits};
 use shared::ids::Digest32;
 use ureq::http::Method;
 
 use crate::connection::upload::{FileError, Pieces, Uploader};
 use crate::job::delivery::Destination;
+use crate::job::limits;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
@@ -76,12 +77,14 @@ impl<'a> ItemList<'a> {
 /// Uploads the files that the server lacks. Returns the hash or error of each, in order.
 pub(super) fn upload_files(
     client: &Client,
+    limits: &UploadLimits,
     progress: &Progress,
     files: &[PathBuf],
 ) -> Result<Vec<Result<Digest32, FileError>>, Failure> {
+    limits::check_item_files(limits, files.iter().map(PathBuf::as_path))?;
     let pages = files.len() / FILES_PER_PAGE;
     let stored = stored_files(client, pages);
-    let mut hashes = upload_others(client, progress, files, &stored)?;
+    let mut hashes = upload_others(client, limits, progress, files, &stored)?;
     let is_in = |set: &BTreeSet<Digest32>, hash: &Result<Digest32, FileError>| {
         hash.as_ref().is_ok_and(|it| set.contains(it))
     };
@@ -91,7 +94,7 @@ pub(super) fn upload_files(
         let gone = &stored - &stored_files(client, pages);
         let indices = Vec::from_iter((0..files.len()).filter(|at| is_in(&gone, &hashes[*at])));
         let paths = Vec::from_iter(indices.iter().map(|at| files[*at].clone()));
-        let again = upload_others(client, progress, &paths, &BTreeSet::new())?;
+        let again = upload_others(client, limits, progress, &paths, &BTreeSet::new())?;
         for (at, hash) in indices.into_iter().zip(again) {
             hashes[at] = hash;
         }
@@ -117,6 +120,7 @@ fn stored_files(client: &Client, pages: usize) -> BTreeSet<Digest32> {
 /// Hashes files in parallel, and uploads those that are not `stored`.
 fn upload_others(
     client: &Client,
+    limits: &UploadLimits,
     progress: &Progress,
     files: &[PathBuf],
     stored: &BTreeSet<Digest32>,
@@ -130,7 +134,9 @@ fn upload_others(
             let Some(path) = files.get(index) else {
                 return Ok(results);
             };
-            let result = match File::open(path).and_then(FileDigest::of) {
+            let size = limits.check_file(limits::size_of(path));
+            let size = size.map_err(|problem| FileError::too_large(&problem));
+            let result = match size.and_then(|()| Ok(File::open(path).and_then(FileDigest::of)?)) {
                 Ok(digest) if stored.contains(&digest.hash) => Ok(digest.hash),
                 Ok(digest) => {
                     // A failure that is not about this file stops the other threads too.
@@ -139,7 +145,7 @@ fn upload_others(
                         .inspect_err(|_| next.store(files.len(), Ordering::Relaxed));
                     sent?.map(|()| digest.hash)
                 }
-                Err(error) => Err(error.into()),
+                Err(error) => Err(error),
             };
             results.push((index, result));
             progress.count(

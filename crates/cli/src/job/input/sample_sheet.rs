@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use datasets::DatasetError;
 use sdk::{Client, ReadOptions};
 use serde_json::json;
-use shared::api::{ColumnType, DatasetSummary};
+use shared::api::{ColumnType, DatasetSummary, UploadLimits};
 use shared::ids::Digest32;
 
 use super::item_list::{ItemList, upload_files};
@@ -106,6 +106,7 @@ impl<'a> Sheets<'a> {
     pub(super) fn upload(
         self,
         client: &Client,
+        limits: &UploadLimits,
         progress: &Progress,
         destination: &Destination,
     ) -> Result<(Vec<Digest32>, u64), Failure> {
@@ -117,7 +118,7 @@ impl<'a> Sheets<'a> {
             .filter(|it| !is_special(it))
             .collect();
         let mut list = ItemList::new(client, progress, destination, &files);
-        let hashes = upload_files(client, progress, &files)?;
+        let hashes = upload_files(client, limits, progress, &files)?;
         let hashes: BTreeMap<_, _> = files.iter().zip(hashes).collect();
         progress.clear();
         let (mut failed, mut left_out) = (BTreeSet::new(), 0);

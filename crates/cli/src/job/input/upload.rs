@@ -5,7 +5,7 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use sdk::{CallError, Client, ReadOptions};
-use shared::api::{Column, DataFormat, DatasetItems, DatasetView};
+use shared::api::{Column, DataFormat, DatasetItems, DatasetView, UploadLimits};
 use shared::ids::{DatasetId, Digest32};
 use ureq::http::Method;
 
@@ -13,9 +13,9 @@ use super::kind::{Kind, options_for};
 use super::report::{note_partition, report, report_items};
 use super::sample_sheet::Sheets;
 use super::{CHUNK_BYTES, Input, STDIN, files, local_table, parquet_parts, placeholders};
-use crate::connection::upload::{FileResult, Pieces, Uploader, rejection};
-use crate::job::advice;
+use crate::connection::upload::{FileError, FileResult, Pieces, Uploader, rejection};
 use crate::job::delivery::Destination;
+use crate::job::{advice, limits};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
@@ -31,6 +31,21 @@ pub(crate) struct Uploaded {
     pub(crate) fingerprint: String,
     /// The number of files that were left out because of an error.
     pub(crate) failed_files: u64,
+    pub(crate) items: u64,
+    /// The number of columns, if the input is one table.
+    pub(crate) columns: usize,
+}
+
+impl Uploaded {
+    fn new(dataset: &DatasetView, fingerprint: String, failed_files: u64) -> Self {
+        Self {
+            dataset: dataset.dataset,
+            fingerprint,
+            failed_files,
+            items: dataset.items,
+            columns: dataset.columns.len(),
+        }
+    }
 }
 
 impl Input {
@@ -38,12 +53,14 @@ impl Input {
     pub(crate) fn upload(
         &self,
         client: &Client,
+        limits: &UploadLimits,
         destination: &Destination,
     ) -> Result<Uploaded, Failure> {
         let progress = Progress::of("files");
         let (pieces, failed_files) = match (&self.kind, self.paths.as_slice()) {
             (Kind::Files(origin), paths) => files::upload(
                 client,
+                limits,
                 &progress,
                 paths,
                 (*origin, &self.origins),
@@ -51,7 +68,7 @@ impl Input {
             )?,
             (Kind::SampleSheet(columns), _) => {
                 let (sheets, failed_sheets) = self.read_sheets(columns)?;
-                let (pieces, failed) = sheets.upload(client, &progress, destination)?;
+                let (pieces, failed) = sheets.upload(client, limits, &progress, destination)?;
                 (pieces, failed_sheets + failed)
             }
             (Kind::ParquetParts, paths) => {
@@ -87,25 +104,17 @@ impl Input {
                 let dataset =
                     dataset?.map_err(|error| Failure::usage(output::one_line(&error.reason)))?;
                 report(&dataset, "");
-                return Ok(Uploaded {
-                    dataset: dataset.dataset,
-                    fingerprint: text.clone(),
-                    failed_files: 0,
-                });
+                return Ok(Uploaded::new(&dataset, text.clone(), 0));
             }
             (Kind::Rows, [path]) => {
-                let read = self.read_file(client, path)?;
+                let read = self.read_file(client, limits, path)?;
                 let (dataset, fingerprint) =
                     read.map_err(|error| Failure::message(error.describe(path)))?;
                 report(&dataset, "");
                 note_partition(path, &dataset);
-                return Ok(Uploaded {
-                    dataset: dataset.dataset,
-                    fingerprint,
-                    failed_files: 0,
-                });
+                return Ok(Uploaded::new(&dataset, fingerprint, 0));
             }
-            (Kind::Rows, _) => self.concatenate(client, &progress)?,
+            (Kind::Rows, _) => self.concatenate(client, limits, &progress)?,
         };
         let options = ReadOptions {
             format: Some(DataFormat::Ndjson),
@@ -121,11 +130,7 @@ impl Input {
         } else if self.paths.len() > 1 {
             output::err(&format!("Read {} in total", count("item")));
         }
-        Ok(Uploaded {
-            dataset: dataset.dataset,
-            fingerprint: format!("{pieces:?}"),
-            failed_files,
-        })
+        Ok(Uploaded::new(&dataset, format!("{pieces:?}"), failed_files))
     }
 
     /// Reads tables with file columns. Also returns the number of tables that failed.
@@ -160,13 +165,28 @@ impl Input {
     }
 
     /// Makes a dataset of one file. Also returns its fingerprint.
-    fn read_file(&self, client: &Client, path: &Path) -> FileResult<(DatasetView, String)> {
+    fn read_file(
+        &self,
+        client: &Client,
+        limits: &UploadLimits,
+        path: &Path,
+    ) -> FileResult<(DatasetView, String)> {
+        let options = options_for(path, &self.options);
+        let is_workbook = options.format.map_or_else(
+            || {
+                path.extension()
+                    .is_some_and(|it| it.eq_ignore_ascii_case("xlsx"))
+            },
+            |format| format == DataFormat::Xlsx,
+        );
+        if let Err(problem) = limits.check_table(limits::size_of(path), is_workbook) {
+            return Ok(Err(FileError::too_large(&problem)));
+        }
         let progress = Progress::of("files");
         let pieces = match upload_file(client, &progress, path)? {
             Ok(pieces) => pieces,
             Err(error) => return Ok(Err(error)),
         };
-        let options = options_for(path, &self.options);
         let create = || {
             client
                 .create_dataset(&pieces, &options)
@@ -191,13 +211,14 @@ impl Input {
     fn concatenate(
         &self,
         client: &Client,
+        limits: &UploadLimits,
         progress: &Progress,
     ) -> Result<(Vec<Digest32>, u64), Failure> {
         let mut uploader = Uploader::new(client, progress);
         let mut all = Pieces::new(Uploader::new(client, progress));
         let (mut first, mut failed) = (None, 0);
         for path in &self.paths {
-            let dataset = match self.read_file(client, path)? {
+            let dataset = match self.read_file(client, limits, path)? {
                 Ok((dataset, _)) => dataset,
                 Err(error) => {
                     output::err(&error.describe(path));

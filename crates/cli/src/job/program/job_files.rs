@@ -70,27 +70,7 @@ impl Program {
         Ok(hash)
     }
 
-    /// Adds the files of all `--file` flags. They are counted before any is read.
-    pub(super) fn read_files(&mut self, flags: &[String]) -> Result<(), Failure> {
-        let mut files = Vec::new();
-        for typed in flags {
-            files.extend(files_of_flag(typed)?);
-            if files.len() > MAX_FILES {
-                return Err(Failure::usage(output::one_line(&format!(
-                    "--file {typed} brings the job to {} files, and the limit is {}; name only the directories that the \
-                     program needs, or pass data with --input",
-                    HumanCount(files.len() as u64),
-                    HumanCount(MAX_FILES as u64)
-                ))));
-            }
-        }
-        for (name, path) in files {
-            self.add_file(name, &path)?;
-        }
-        Ok(())
-    }
-
-    fn add_file(&mut self, name: String, path: &Path) -> Result<(), Failure> {
+    pub(super) fn add_file(&mut self, name: String, path: &Path) -> Result<(), Failure> {
         let hash = self.named_file(path)?;
         let is_aliased = self.request.language.is_none() && !is_listable(&name);
         let names = if is_aliased {
@@ -151,6 +131,23 @@ impl Program {
         let (path, _) = self.files.get(hash)?;
         Some((path, self.temporary.iter().any(|it| it.path() == path)))
     }
+}
+
+/// Returns the names and paths of the files of all `--file` flags, without reading any.
+pub(super) fn listed(flags: &[String]) -> Result<Vec<(String, PathBuf)>, Failure> {
+    let mut files = Vec::new();
+    for typed in flags {
+        files.extend(files_of_flag(typed)?);
+        if files.len() > MAX_FILES {
+            return Err(Failure::usage(output::one_line(&format!(
+                "--file {typed} brings the job to {} files, and the limit is {}; name only the directories that the \
+                 program needs, or pass data with --input",
+                HumanCount(files.len() as u64),
+                HumanCount(MAX_FILES as u64)
+            ))));
+        }
+    }
+    Ok(files)
 }
 
 /// Returns the names and paths of a `--file`: `NAME=PATH`, or a path or glob pattern whose last part is the name.

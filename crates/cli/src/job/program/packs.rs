@@ -20,7 +20,7 @@ use crate::terminal::failure::Failure;
 
 const PACK_PREFIX: &str = ".cluster/packs/";
 /// The server's limits on the files that a request lists, and on their names.
-const MAX_LISTED_FILES: usize = 1000;
+pub(super) const MAX_LISTED_FILES: usize = 1000;
 const MAX_NAME_BYTES: usize = 200;
 /// Up to this many files of this size stay out of packs, so that jobs share them on the server and on devices.
 const MAX_SEPARATE_FILES: usize = 400;
@@ -39,7 +39,7 @@ pub(super) fn is_listable(name: &str) -> bool {
 }
 
 /// Other names stay in the request, for the server to reject.
-fn is_packable(name: &str) -> bool {
+pub(super) fn is_packable(name: &str) -> bool {
     let is_normal = |part: &str| !matches!(part, "" | "." | "..");
     !name.starts_with(':') && !name.starts_with(PACK_PREFIX) && name.split('/').all(is_normal)
 }
