@@ -164,7 +164,7 @@ fn job_row(job: &JobState, now: UnixMillis) -> Row {
     );
     let (condition, state) = (job.condition(), job.word());
     let counts = shards.map(|it| {
-        let all = counted(it.total, if has_items { "item" } else { "shard" });
+        let all = counted(it.total, job.unit());
         format!(
             "{} of {all}{}",
             grouped(completed.saturating_sub(failed)),

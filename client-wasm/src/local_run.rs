@@ -1,7 +1,7 @@
 //! Trial runs of a program in this tab's sandbox.
 
 use serde::Serialize;
-use shared::api::RunEnvelope;
+use shared::api::{RunEnvelope, without_sandbox_frames};
 use shared::ids::JobId;
 use shared::time_zone;
 use wasm_bindgen::JsValue;
@@ -40,7 +40,11 @@ pub(crate) async fn run_shard(
     .map_err(|_| NO_SANDBOX)?;
     check_time_zone(&request).await?;
     let run = run("runShard", &[request, arguments]).await;
-    let run = run.ok_or(NO_SANDBOX)?;
+    let mut run = run.ok_or(NO_SANDBOX)?;
+    if let Some(error) = &mut run.error {
+        let own = error.stack.as_deref().map(without_sandbox_frames);
+        error.stack = own.filter(|it| !it.is_empty());
+    }
     match &run.error {
         Some(error) if run.exit_code == NOT_RUN => Err(error.message.clone()),
         Some(_) | None => Ok(run),

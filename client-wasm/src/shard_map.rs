@@ -2,11 +2,11 @@
 
 use std::ops::Range;
 
-use shared::api::{JobShards, ShardError, ShardStatistics};
+use shared::api::{JobShards, ShardError, ShardFailure, ShardStatistics};
 use shared::ids::WorkerId;
 
 use crate::chart::Cells;
-use crate::format::{counted, duration, grouped};
+use crate::format::{capitalized, counted, duration, grouped};
 
 /// The kinds of area, in the order in which they are painted.
 pub const LAYERS: [&str; 4] = ["waiting", "running", "done", "failed"];
@@ -17,6 +17,8 @@ const MOST_SPACED_COLUMNS: usize = 70;
 #[derive(Debug)]
 pub struct ShardGrid<'a> {
     pub job: &'a JobShards,
+    /// The word for a shard.
+    pub unit: &'static str,
     pub statistics: &'a ShardStatistics,
     /// The shard whose error ended the job.
     pub fatal: Option<u64>,
@@ -89,7 +91,7 @@ impl ShardGrid<'_> {
         format!(
             "{} of {} done, {} failed. Use the arrow keys to inspect each cell.",
             grouped(shards.completed),
-            counted(shards.total, "shard"),
+            counted(shards.total, self.unit),
             grouped(shards.failed)
         )
     }
@@ -108,7 +110,8 @@ impl ShardGrid<'_> {
                 String::new()
             };
             return format!(
-                "Shards {} to {}: {} done{failures}{mean}.",
+                "{}s {} to {}: {} done{failures}{mean}.",
+                capitalized(self.unit),
                 grouped(start),
                 grouped(end - 1),
                 grouped(done)
@@ -144,7 +147,7 @@ impl ShardGrid<'_> {
         } else {
             format!("is {}", self.idle_word())
         };
-        format!("Shard {} {state}.", grouped(start))
+        format!("{} {} {state}.", capitalized(self.unit), grouped(start))
     }
 
     fn shards(&self, cell: usize) -> Range<u64> {
@@ -168,17 +171,13 @@ impl ShardGrid<'_> {
 
 /// Finds the shard that a job's error blames. The statistics lack it, because it was never completed.
 pub fn fatal_error(job_error: &str) -> Option<ShardError> {
-    let (shard, rest) = job_error.split_once("Shard ")?.1.split_once(' ')?;
-    let (cause, message) = rest.split_once(": ")?;
-    let error = ShardError {
-        message: message.into(),
+    // The shard that reaches the failure limit is completed.
+    let failure = ShardFailure::in_job_error(job_error).filter(|it| it.failure_limit.is_none())?;
+    Some(ShardError {
+        message: failure.message.into(),
         line: None,
         count: 1,
-        first_shard: shard.parse().ok()?,
+        first_shard: failure.shard,
         worker_id: None,
-    };
-    ["had failed with exit code ", "failed after "]
-        .iter()
-        .any(|it| cause.starts_with(it))
-        .then_some(error)
+    })
 }

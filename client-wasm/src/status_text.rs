@@ -2,7 +2,7 @@
 
 use shared::api::{
     CallCounts, Checked, ControlState, JobCondition, JobOutcome, JobStatus, RunEnvelope,
-    SessionStatus, ShardCounts, WaitReason,
+    SessionStatus, ShardCounts, ShardFailure, WaitReason,
 };
 use shared::ids::{Digest32, WorkerId};
 
@@ -38,7 +38,7 @@ pub fn status(job: &FollowedJob) -> String {
         return "Submitted.".to_owned();
     };
     let condition = state.condition();
-    let unit = if job.has_items() { "item" } else { "shard" };
+    let unit = state.unit();
     match state.status {
         JobStatus::Queued | JobStatus::Running => {
             let running = match job.shards().is_some_and(|it| it.completed == 0) {
@@ -108,7 +108,7 @@ fn unfinished(condition: JobCondition, details: Option<&str>, running: &str) -> 
     }
     match (condition.waits_for, condition.held_up_by()) {
         (Some(WaitReason::Resume), _) => {
-            sentences.insert(0, "Paused: no new shards are assigned.".into())
+            sentences.insert(0, "Paused: no new work is assigned.".into())
         }
         (_, Some(WaitReason::Device)) => {
             sentences.push(waiting(WaitReason::Device, None) + ". Add one to start the job.");
@@ -194,14 +194,14 @@ pub fn nothing_returned(run: &RunEnvelope) -> Option<&'static str> {
 }
 
 /// Summarises the redundancy checks of a job.
-pub fn checks(checked: &Checked) -> String {
+pub fn checks(checked: &Checked, unit: &str) -> String {
     let number = format::grouped;
     if checked.is_unrepeatable {
         return "The results are no longer verified.".to_owned();
     }
     let mut text = format!(
         "{} confirmed by other devices",
-        format::counted(checked.checked, "shard")
+        format::counted(checked.checked, unit)
     );
     if checked.waiting > 0 {
         text.push_str(&format!(", {} waiting for that", number(checked.waiting)));
@@ -244,26 +244,20 @@ pub fn link(link: Link) -> Option<&'static str> {
 }
 
 /// Turns a job's `error` field into a message; `None` if the status text already says it.
-pub fn job_error(error: &str) -> Option<String> {
+pub fn job_error(error: &str, unit: &str) -> Option<String> {
     if error == "stopped_by_client" {
         return None;
     }
+    if let Some(failure) = ShardFailure::in_job_error(error) {
+        return Some(failure.describe(unit));
+    }
     Some(match error.strip_prefix("reducer_error:") {
         Some(why) => {
-            program_error(why).unwrap_or_else(|| format!("The results could not be reduced: {why}"))
+            let why = why.replacen(" Shard ", &format!(" {} ", format::capitalized(unit)), 1);
+            format!("The results could not be reduced: {why}")
         }
         None => error.to_owned(),
     })
-}
-
-/// Extracts the error of the failed shard that caused a reducer's error.
-fn program_error(reducer_error: &str) -> Option<String> {
-    let (before, after) = reducer_error.split_once(" had failed with exit code ")?;
-    let shard: u64 = before.rsplit(' ').next()?.parse().ok()?;
-    let (_, message) = after.split_once(": ")?;
-    Some(format!(
-        "{message}\nThis error in shard {shard} ended the job."
-    ))
 }
 
 /// Names the key that is signed in, and its role.
@@ -348,9 +342,12 @@ mod tests {
             }),
             ..Checked::default()
         };
-        assert!(!checks(&checked).contains("wrong"), "nothing is known yet");
+        assert!(
+            !checks(&checked, "shard").contains("wrong"),
+            "nothing is known yet"
+        );
         checked.checked = 40;
-        let summary = checks(&checked);
+        let summary = checks(&checked, "shard");
         assert!(
             summary.ends_with(": 0.5 on average, no more than 3.1 in 19 of 20 jobs."),
             "{summary}"
@@ -410,18 +407,22 @@ mod tests {
 
     #[test]
     fn job_error_codes_become_messages() {
-        assert_eq!(job_error("stopped_by_client"), None);
+        assert_eq!(job_error("stopped_by_client", "shard"), None);
         let typo = "reducer_error:field 'x' must be numeric. Shard 4 had failed with exit code 1: ReferenceError: y (line 2)";
         assert_eq!(
-            job_error(typo).unwrap(),
+            job_error(typo, "shard").unwrap(),
             "ReferenceError: y (line 2)\nThis error in shard 4 ended the job."
         );
         assert_eq!(
-            job_error("reducer_error:sum reducer field 'x' must be numeric.").unwrap(),
+            job_error(
+                "reducer_error:sum reducer field 'x' must be numeric.",
+                "shard"
+            )
+            .unwrap(),
             "The results could not be reduced: sum reducer field 'x' must be numeric."
         );
         assert_eq!(
-            job_error("worker lost while running it").unwrap(),
+            job_error("worker lost while running it", "shard").unwrap(),
             "worker lost while running it"
         );
     }

@@ -173,6 +173,7 @@ pub fn describe(
     period: Period,
     [width, scale]: [f64; 2],
     [x, y]: [f64; 2],
+    unit: &str,
 ) -> Option<String> {
     let row = rows(timeline, scale).into_iter().find(|it| y < it.bottom)?;
     let is_hit = |it: &Bar<'_>| {
@@ -186,7 +187,7 @@ pub fn describe(
         .max_by_key(|it| it.span.kind)?
         .span;
     let shards = match span.attempts {
-        0 | 1 => format!("shard {}", format::grouped(span.shard)),
+        0 | 1 => format!("{unit} {}", format::grouped(span.shard)),
         attempts => format!("the sum of {}", format::counted(attempts, "attempt")),
     };
     let [at, ms] = [span.at, span.ms].map(|it| format::duration(it as u64));
@@ -208,7 +209,7 @@ pub fn job_name<'a>(timeline: &'a Timeline, span: &Span) -> &'a str {
 /// Returns the text for the name of a [use](Span::use_name).
 pub fn label(name: &'static str) -> &'static str {
     match name {
-        "copy" => "copy of a late shard",
+        "copy" => "copy of a late attempt",
         "overtaken" => "overtaken or stopped",
         "lost" => "device lost",
         "preempted" => "preempted for another key",
@@ -278,7 +279,7 @@ mod tests {
             row.outline(&row.bars(period, 100.0), "computing"),
             "M0.00 0.0h19.00v21.0H0.00z"
         );
-        let at = |point| describe(&timeline, period, [100.0, 1.0], point);
+        let at = |point| describe(&timeline, period, [100.0, 1.0], point, "shard");
         assert_eq!(
             at([98.0, 50.0]).unwrap(),
             "PC 1: failed, 0 ms from 1.0 s · shard 7 · fit()"

@@ -36,6 +36,7 @@ mod schema;
 mod selected;
 mod service;
 mod sessions;
+mod shard_failure;
 mod shards;
 pub(crate) mod submit;
 mod text;
@@ -65,7 +66,7 @@ pub use invite::{
 };
 pub use job::{
     AddCreated, Controlled, JobCreated, JobList, JobState, RunJsTask, ShardConfig, ShardCounts,
-    Stopped, TaskView,
+    Stopped, TaskView, unit_name,
 };
 pub use job_status::{ControlState, JobStatus};
 pub use key_names::{InvalidKeyName, parse_key_name};
@@ -85,7 +86,9 @@ pub use reduced::{
     AggregateObject, AggregateValue, AggregateView, DerivedRatios, ReducedResult, ReducerView,
 };
 pub use refusals::{Refusal, RefusalReason};
-pub use results::{ItemError, ItemsResult, RESULT_FORMATS, ResultLine, ResultsEnd};
+pub use results::{
+    ItemError, ItemsResult, RESULT_FORMATS, ResultLine, ResultsEnd, without_sandbox_frames,
+};
 pub use run::{KnownRow, PackageList, PackageView, RedundancyName, Requires, Reuse, RunRequest};
 pub use selected::Selected;
 pub use service::{
@@ -95,6 +98,7 @@ pub use sessions::{
     CallCounts, CallException, FunctionCalls, MAX_EXCEPTION_JOBS, MAX_SESSION_ENTRIES,
     ScriptReport, SessionList, SessionReport, SessionReported, SessionStatus, SessionView,
 };
+pub use shard_failure::ShardFailure;
 pub use shards::{
     JobShards, ShardError, ShardHistory, ShardMap, ShardPoint, ShardRun, ShardStatistics,
     ShardWorker,

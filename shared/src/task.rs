@@ -213,6 +213,11 @@ impl JobSpec {
             + items.map_or(0, |it| it.0.len())
     }
 
+    /// Returns whether the job's shards are the items of a dataset.
+    pub fn has_dataset(&self) -> bool {
+        self.program().is_some_and(|program| program.data.is_some())
+    }
+
     /// Returns whether the job came from `POST /api/calls`.
     pub fn is_calls(&self) -> bool {
         self.program()

@@ -27,7 +27,7 @@ struct Log {
     last_seq: u64,
 }
 
-pub(crate) fn console(id: JobId) -> Element {
+pub(crate) fn console(id: JobId, unit: &'static str) -> Element {
     let is_over =
         expect_context::<Store>().select(|state| state.job.as_ref()?.is_over().then(String::new));
     let late_polls = Cell::new(0_u8);
@@ -43,8 +43,8 @@ pub(crate) fn console(id: JobId) -> Element {
             ON_DEMAND
         }
     };
-    let log =
-        Polled::with(move |key, earlier| extended(key, id, earlier), delay).following(is_over);
+    let log = Polled::with(move |key, earlier| extended(key, id, unit, earlier), delay)
+        .following(is_over);
     let content = text(move || Some(log.get()?.lines.join("\n")));
     let is_at_end = StoredValue::new(true);
     Effect::new(move |_| {
@@ -71,7 +71,12 @@ pub(crate) fn console(id: JobId) -> Element {
         .child(more.shown_if(move || count() == MAX_LINES))
 }
 
-async fn extended(key: Key, id: JobId, earlier: Option<Arc<Log>>) -> Result<Log, CallError> {
+async fn extended(
+    key: Key,
+    id: JobId,
+    unit: &str,
+    earlier: Option<Arc<Log>>,
+) -> Result<Log, CallError> {
     let mut log = earlier.map(Arc::unwrap_or_clone).unwrap_or_default();
     for LogLine { seq, shard, line } in
         api::lines(&key, &format!("api/jobs/{id}/logs?after={}", log.last_seq)).await?
@@ -80,7 +85,7 @@ async fn extended(key: Key, id: JobId, earlier: Option<Arc<Log>>) -> Result<Log,
         // Each part names its shard, so that a device cannot forge another's line.
         log.lines.extend(
             line.lines()
-                .map(|part| format!("shard {shard}: {}", part.replace(is_control, "\u{fffd}"))),
+                .map(|part| format!("{unit} {shard}: {}", part.replace(is_control, "\u{fffd}"))),
         );
     }
     log.lines.drain(..log.lines.len().saturating_sub(MAX_LINES));

@@ -33,14 +33,13 @@ pub(crate) fn run_view(run: &RunEnvelope, position: Position) -> AnyView {
     } else {
         failure(run)
     };
-    let console = (!run.output.text.is_empty()).then(|| {
+    let console = (!run.logs.is_empty()).then(|| {
         let cut = run
-            .output
-            .truncated
-            .then(|| hint("The output was truncated.".to_owned()));
+            .dropped_logs_note()
+            .map(|note| hint(format!("Note: {note}.")));
         view! {
             <h3 prop:textContent="Console"></h3>
-            {block("console", "Console output", run.output.text.clone())}
+            {block("console", "Console output", run.logs.join("\n"))}
             {cut}
         }
         .into_any()
@@ -58,7 +57,9 @@ fn failure(run: &RunEnvelope) -> AnyView {
     let title = format!("The script {}", status_text::exit(run));
     let error = run.error.clone();
     let message = error.as_ref().map(ToString::to_string);
-    let stack = error.and_then(|error| error.stack);
+    let stack = error
+        .and_then(|error| error.stack)
+        .filter(|it| !it.is_empty());
     view! {
         <h3 prop:textContent=title></h3>
         <p class="error run-error" prop:textContent=message></p>

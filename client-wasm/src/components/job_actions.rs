@@ -75,6 +75,8 @@ pub(crate) fn JobActions() -> impl IntoView {
         };
         Some(label.to_owned())
     });
+    let retry_label =
+        store.select(|state| Some(format!("Retry failed {}s", state.job.as_ref()?.unit())));
     let label = |label: &'static str| text(move || Some(label.to_owned()));
     let buttons: Vec<AnyView> = [
         ("pause", label("Pause"), Action::Job(JobAction::Pause)),
@@ -82,7 +84,7 @@ pub(crate) fn JobActions() -> impl IntoView {
         ("stop", cancel_label, Action::Job(JobAction::Cancel)),
         (
             "retry",
-            label("Retry failed shards"),
+            retry_label,
             Action::Job(JobAction::Retry),
         ),
         ("copy", copy_label, Action::Copy),

@@ -70,8 +70,8 @@ fn ActiveJob() -> impl IntoView {
     let store = expect_context::<Store>();
     let status = store.select(|state| state.job.as_ref().map(status_text::status));
     let error = store.select(|state| {
-        let error = state.job.as_ref()?.state.as_ref()?.error.as_ref()?;
-        status_text::job_error(error)
+        let job = state.job.as_ref()?.state.as_ref()?;
+        status_text::job_error(job.error.as_ref()?, job.unit())
     });
     let notes =
         store.select(|state| status_text::notes(&state.job.as_ref()?.state.as_ref()?.notes));
@@ -155,7 +155,7 @@ fn controls() -> Element {
         }))
         .child(hint("job-checks", |state| {
             let state = state.job.as_ref()?.state.as_ref()?;
-            Some(status_text::checks(state.checks.as_deref()?))
+            Some(status_text::checks(state.checks.as_deref()?, state.unit()))
         }))
         .child(hint("job-link", |state| {
             status_text::link(state.job.as_ref()?.link).map(str::to_owned)
@@ -205,6 +205,7 @@ fn Progress() -> impl IntoView {
     let figure = move |part: fn(&JobStats) -> String| {
         text(move || figures.with(|figures| figures.as_ref().map(part)))
     };
+    let units = store.select(|state| Some(format::capitalized(state.job.as_ref()?.unit()) + "s"));
     let done = text(move || figures.with(|it| Some(it.as_ref()?.done?.to_string())));
     view! {
         <progress
@@ -215,7 +216,7 @@ fn Progress() -> impl IntoView {
         ></progress>
         <dl class="figures">
             <div hidden=is_whole>
-                <dt prop:textContent="Shards"></dt>
+                <dt prop:textContent=units></dt>
                 <dd id="job-shards" prop:textContent={figure(shards_done)}></dd>
             </div>
             <div hidden=has_no_speed>

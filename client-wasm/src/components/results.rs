@@ -16,7 +16,7 @@ use crate::components::figures::figures;
 use crate::components::part::part_with_id;
 use crate::components::polled::{OFTEN, ON_DEMAND, Polled};
 use crate::download;
-use crate::format::{counted, grouped};
+use crate::format::{capitalized, counted, grouped};
 use crate::headline::BestRow;
 use crate::results::{Cell, Entry, ResultTable};
 use crate::state::{Key, State};
@@ -177,7 +177,7 @@ fn best_row(state: &State) -> Option<BestRow> {
 
 fn selection(state: &State) -> Option<Arc<ResultTable>> {
     let job = state.job.as_ref()?;
-    let unit = if job.has_items() { "Item" } else { "Shard" };
+    let unit = &capitalized(job.unit());
     Some(Arc::new(ResultTable::of(
         &job.selected(),
         unit,

@@ -35,7 +35,8 @@ pub(crate) fn poll(subject: &str, is_over: Text) -> Polled<Timeline> {
     Polled::new(format!("api/{subject}/timeline"), delay).following(is_over)
 }
 
-pub(crate) fn section(subject: String, timeline: Polled<Timeline>) -> Element {
+/// `unit` is the word for a shard.
+pub(crate) fn section(subject: String, timeline: Polled<Timeline>, unit: &'static str) -> Element {
     let (store, errors) = (expect_context::<Store>(), FormErrors::default());
     let is_table = RwSignal::new(false);
     let is_empty = flag(move || timeline.get().is_none_or(|it| it.devices.is_empty()));
@@ -61,7 +62,7 @@ pub(crate) fn section(subject: String, timeline: Polled<Timeline>) -> Element {
         }));
     let content = dynamic(move || match is_table.get() {
         true => Some(totals(timeline).view()),
-        false => Some(plot::plot(timeline).view()),
+        false => Some(plot::plot(timeline, unit).view()),
     });
     el("section#timeline")
         .set("aria-labelledby", "timeline-title")

@@ -18,7 +18,7 @@ use crate::components::outcome::collected_results;
 use crate::components::polled::{OFTEN, Polled, SLOWLY};
 use crate::components::results::{all_results, selected_results};
 use crate::components::timeline;
-use crate::state::{Event, JobEvent, Outcome};
+use crate::state::{Event, FollowedJob, JobEvent, Outcome};
 use crate::store::Store;
 
 pub(super) fn page(id: JobId) -> AnyView {
@@ -46,10 +46,12 @@ fn details(store: Store, id: JobId) -> AnyView {
     let subject = format!("jobs/{id}");
     let is_over = store.select(|state| state.job.as_ref()?.is_over().then(String::new));
     let timeline = timeline::poll(&subject, is_over);
+    let unit = store.peek(|state| state.job.as_ref().map_or("shard", FollowedJob::unit));
     let shards = store
         .peek(|state| state.job.as_ref()?.shards())
         .map(|_| Shards {
             id,
+            unit,
             timeline,
             polled: Polled::new(format!("api/{subject}/shards"), move || {
                 is_over.get().map_or(OFTEN, |_| SLOWLY)
@@ -106,9 +108,9 @@ fn details(store: Store, id: JobId) -> AnyView {
         Some(collected_results()),
         Some(when(
             move || is_run.with(Option::is_none),
-            move || console(id),
+            move || console(id, unit),
         )),
-        Some(timeline::section(subject, timeline).view()),
+        Some(timeline::section(subject, timeline, unit).view()),
         shards.map(|it| it.drawings().view()),
     ];
     Vec::from_iter(sections.into_iter().flatten()).into_any()

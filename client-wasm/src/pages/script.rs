@@ -47,7 +47,14 @@ pub(super) fn page(id: ClientSessionId) -> AnyView {
     });
     let timeline = dynamic(move || {
         is_known.get()?;
-        Some(timeline::section(subject.clone(), timeline::poll(&subject, resting_at)).view())
+        Some(
+            timeline::section(
+                subject.clone(),
+                timeline::poll(&subject, resting_at),
+                "shard",
+            )
+            .view(),
+        )
     });
     el("main#script")
         .child(panel(id, script))

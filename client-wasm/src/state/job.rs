@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use shared::api::{
     ControlState, JobCondition, JobState, JobStatus, Members, ReducedResult, ResultLine, RunJsTask,
-    ShardCounts, TaskView, WaitReason,
+    ShardCounts, TaskView, WaitReason, unit_name,
 };
 use shared::ids::JobId;
 use shared::throughput::{Estimate, PARTS, Throughput};
@@ -310,6 +310,11 @@ impl FollowedJob {
 
     pub fn has_items(&self) -> bool {
         self.task().is_some_and(|task| task.items.is_some())
+    }
+
+    /// The word for its shards, which are items in a job over a dataset.
+    pub fn unit(&self) -> &'static str {
+        unit_name(self.has_items())
     }
 
     /// Whether the job keeps each shard's result (the `collect` reducer).

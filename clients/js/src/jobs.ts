@@ -117,6 +117,8 @@ export interface JobStatus {
   };
   /** The reason why the job failed, or null. */
   readonly error: string | null;
+  /** If a shard's failure ended the job, the same reason for people: it begins with the program's own error. */
+  readonly errorMessage?: string;
   /** What the job is doing, or how it ended. Servers of earlier releases omit it. */
   readonly condition?: JobCondition;
   /** The reason why the job is waiting, in words for people. */
@@ -287,7 +289,7 @@ interface Ended extends JobStatus {
   readonly result: { readonly reducer?: { readonly type: string }; readonly aggregate?: unknown } | null;
 }
 
-function failure(job: string, { controlState, error }: Pick<JobStatus, 'controlState' | 'error'>): ClusterError {
+function failure(job: string, { controlState, error, errorMessage }: Pick<JobStatus, 'controlState' | 'error' | 'errorMessage'>): ClusterError {
   if (controlState === 'cancelled') return new ClusterError(`Job ${job} was cancelled`);
-  return new ClusterError(`Job ${job} failed: ${error ?? 'the server gave no reason'}`);
+  return new ClusterError(`Job ${job} failed: ${errorMessage ?? error ?? 'the server gave no reason'}`);
 }

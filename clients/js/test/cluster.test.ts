@@ -113,7 +113,7 @@ void test('a grid is swept, and a job fails at its limit', real, async () => {
   const [cluster, grid] = [new Cluster(), { shape: ['1', 'a,b'], x: '0..0.3..0.1' }];
   const sweep = cluster.run('return { lift: item.shape.length + item.x, raw: Uint8Array.of(7) }', { grid, reducer: 'top:lift,1' });
   assert.deepEqual(await sweep.result(), [{ index: 7, item: { shape: 'a,b', x: 0.3 }, value: { lift: 3.3, raw: Uint8Array.of(7) } }]);
-  await assert.rejects(cluster.run('throw new Error("typo")', { grid, maxFailures: 2 }).result(), /limit of 2.*typo/);
+  await assert.rejects(cluster.run('throw new Error("typo")', { grid, maxFailures: 2 }).result(), /failed: Error: typo\n.*limit of 2/);
 });
 
 void test('a quorum job reports its checks', real, async () => {

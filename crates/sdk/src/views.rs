@@ -83,6 +83,8 @@ impl JobView {
 pub struct TaskSummary {
     pub name: Option<String>,
     pub shards: Option<ShardCounts>,
+    /// The id of the job's dataset.
+    pub items: Option<String>,
 }
 
 impl WithJson<JobView> {

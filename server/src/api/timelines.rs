@@ -91,14 +91,18 @@ pub(crate) async fn session_trace(
 
 async fn job(app: App, client: &ApiClient, id: Id, format: Format) -> Result<Response, ApiError> {
     let job = lookup::visible_job(&app, client, id).await?;
-    let present = match lookup::find(&app, job).await? {
-        Found::Live(live) => present_of(&live),
+    let (present, has_items) = match lookup::find(&app, job).await? {
+        Found::Live(live) => (present_of(&live), live.spec.has_dataset()),
         Found::Stored(stored) => {
             let condition = job_status::condition_of_stored(&stored, false);
-            Present::of(condition, None).or_else(|| stored.hit().map(|_| Present::Hit))
+            let hit = || stored.hit().map(|_| Present::Hit);
+            (
+                Present::of(condition, None).or_else(hit),
+                stored.spec.has_dataset(),
+            )
         }
     };
-    respond(app, TimelineSubject::Job(job), format, present).await
+    respond(app, TimelineSubject::Job(job), format, present, has_items).await
 }
 
 fn present_of(live: &LiveJob) -> Option<Present> {
@@ -120,7 +124,14 @@ async fn session(
     let id = sessions::visible(&app, client, sessions::id_of(id)?)
         .await?
         .id;
-    let response = respond(app.clone(), TimelineSubject::Session(id), format, None).await?;
+    let response = respond(
+        app.clone(),
+        TimelineSubject::Session(id),
+        format,
+        None,
+        false,
+    )
+    .await?;
     // The parts that were just stored may have the session's first private job.
     sessions::visible(&app, client, id).await?;
     Ok(response)
@@ -131,6 +142,7 @@ async fn respond(
     subject: TimelineSubject,
     format: Format,
     present: Option<Present>,
+    has_items: bool,
 ) -> Result<Response, ApiError> {
     let request = RpcRequest::SaveTimeline(subject);
     tokio::join!(
@@ -143,6 +155,7 @@ async fn respond(
         let parts = stored.iter().filter_map(|it| Part::decode(it)).collect();
         let merged = Part::merged(parts, matches!(subject, TimelineSubject::Session(_)));
         let mut part = merged.unwrap_or_else(|| Part::new(app.clock.wall(), false));
+        part.has_items = has_items;
         part.name_devices(|it| app.devices.name(it));
         let mut timeline = timeline::view(&part, format != Format::Totals, present);
         if stored.len() == MAX_TIMELINE_PARTS {

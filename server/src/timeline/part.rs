@@ -29,6 +29,9 @@ pub(crate) struct Part {
     pub is_running: bool,
     /// The shards hold a client's calls.
     pub(super) is_calls: bool,
+    /// The shards are the items of a dataset. The job says so when the timeline is read.
+    #[serde(skip)]
+    pub has_items: bool,
     pub(super) fleet: FleetTime,
     /// The sums over all devices, including those that did not fit.
     pub(super) times: Times,

@@ -146,6 +146,18 @@ fn in_sequence(peak_shards: u64, attempts: &[(Option<SpanKind>, u64, u64)]) -> P
 }
 
 #[test]
+fn verdict_on_a_map_speaks_of_items() {
+    let mut part = part(0, (2, 1), 1);
+    (part.is_calls, part.has_items) = (false, true);
+    let verdict = view(&part, false, Some(Present::WithoutResult)).verdict;
+    assert!(
+        verdict.text.contains("item") && !verdict.text.contains("shard"),
+        "{}",
+        verdict.text
+    );
+}
+
+#[test]
 fn search_that_stopped_at_its_hit_does_not_lack_shards() {
     let part = in_sequence(1_000, &[(Some(SpanKind::Computing), 8, 1)]);
     let verdict = view(&part, false, Some(Present::Hit)).verdict;

@@ -2,6 +2,7 @@
 
 use shared::api::{
     JobCondition, JobOutcome, Loss, LossCause, SpanKind, Verdict, WaitReason, device_label,
+    unit_name,
 };
 use shared::ids::WorkerId;
 
@@ -88,7 +89,7 @@ pub(super) fn verdict(part: &Part, present: Option<Present>) -> Verdict {
         (Some(Present::Stalled), _) => format!("{usage} However, {}.", JobCondition::STALLED),
         (Some(Present::KeyRemoved), _) => format!("{usage} The job's key was removed, so it gets only the slots that no other key needs."),
         (Some(Present::Failed), _) => format!("{usage} The job has failed, so fix its error first."),
-        (Some(Present::WithoutResult), None) => format!("{usage} No shard has finished yet."),
+        (Some(Present::WithoutResult), None) => format!("{usage} No {} has finished yet.", unit(part)),
         (None | Some(Present::Hit), None) => format!("{usage} Little was lost, so only more devices or faster code would help."),
         (None | Some(Present::WithoutResult | Present::Hit), Some(loss)) => {
             let (reason, remedy) = explanation(part, loss.cause, straggler.as_ref());
@@ -203,7 +204,7 @@ fn explanation(
     cause: LossCause,
     straggler: Option<&Straggler<'_>>,
 ) -> (String, String) {
-    let unit = if part.is_calls { "call" } else { "shard" };
+    let unit = unit(part);
     let fixed = |reason: &str, remedy: &str| (reason.to_owned(), remedy.to_owned());
     let device = straggler.map_or("a device", |straggler| &straggler.device);
     let took = straggler.map_or_else(String::new, |it| {
@@ -241,9 +242,11 @@ fn explanation(
             "transferring inputs and results".into(),
             format!("send and return less data, or give each {unit} more to compute"),
         ),
-        LossCause::LongCall if straggler.is_none() => fixed(
-            "the end of the search, which drops the shards after its hit and waits for those before it",
-            "shorter shards would end it sooner",
+        LossCause::LongCall if straggler.is_none() => (
+            format!(
+                "the end of the search, which drops the {unit}s after its hit and waits for those before it"
+            ),
+            format!("shorter {unit}s would end it sooner"),
         ),
         LossCause::LongCall => {
             let which = straggler.map_or_else(String::new, |it| {
@@ -306,6 +309,13 @@ fn explanation(
             "devices that were too slow to help, or declined the work",
             "submit more at a time, and check their limits with `cluster workers`",
         ),
+    }
+}
+
+const fn unit(part: &Part) -> &'static str {
+    match part.is_calls {
+        true => "call",
+        false => unit_name(part.has_items),
     }
 }
 

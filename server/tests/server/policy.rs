@@ -80,4 +80,7 @@ async fn fail_policy_fails_the_job_on_shard_error() {
     let text = state["error"].as_str().unwrap();
     let ends = [3, 7].map(|shard| format!("Shard {shard} failed after 3/3 attempts: boom"));
     assert!(ends.contains(&text.to_owned()), "{text}");
+    let for_people =
+        [3, 7].map(|shard| json!(format!("boom\nThis error in shard {shard} ended the job.")));
+    assert!(for_people.contains(&state["errorMessage"]), "{state}");
 }

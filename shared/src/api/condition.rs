@@ -189,7 +189,7 @@ impl WaitReason {
             Self::OtherDevice => "another device",
             Self::Group => "a device of its group",
             Self::OtherBrowser => "a device with another browser",
-            Self::Retry => "a device that retries a failed shard",
+            Self::Retry => "a device that retries failed work",
             Self::Reconnection => "devices to reconnect after a restart of the server",
             Self::Verifiers => "a device of the group that checks its results",
             Self::Confirmation => "another device to confirm results",

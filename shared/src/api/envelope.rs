@@ -5,8 +5,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use super::results::{COMPILE_ERROR_PREFIX, compile_error_position};
-use crate::limits::MAX_OUTPUT_CHARS;
+use super::results::{COMPILE_ERROR_PREFIX, compile_error_position, without_sandbox_frames};
+use crate::limits::{MAX_LOG_LINES, MAX_OUTPUT_CHARS};
 use crate::wire::{ErrorText, ResultDetails, ResultStatus, ShardResult};
 
 /// One script run.
@@ -74,7 +74,7 @@ impl From<ErrorText> for ScriptError {
         Self {
             name,
             message,
-            stack,
+            stack: stack.as_deref().map(without_sandbox_frames),
         }
     }
 }
@@ -139,6 +139,21 @@ impl RunEnvelope {
             error: details.error.clone().map(ScriptError::from),
             notes: details.notes.clone(),
             stats: stats(result.status, value, details),
+        }
+    }
+
+    /// Says which console lines are missing from [`Self::logs`], if any may be.
+    pub fn dropped_logs_note(&self) -> Option<String> {
+        let kept = self.logs.len();
+        match self.stats.map(|it| it.dropped_logs) {
+            Some(0) => None,
+            Some(dropped) => Some(format!(
+                "{dropped} of the lines of output were dropped; the last {kept} are kept"
+            )),
+            // A run that was stopped reports no count.
+            None => (kept >= MAX_LOG_LINES).then(|| {
+                format!("earlier lines of output may have been dropped; the last {kept} are kept")
+            }),
         }
     }
 }
@@ -377,6 +392,26 @@ mod tests {
         for (text, stack) in [("Error: a text was thrown", None), ("no name: x", Some(""))] {
             let other = error(text, stack);
             assert_eq!((other.name.as_deref(), &*other.message), (None, text));
+        }
+    }
+
+    #[test]
+    fn stack_has_no_frames_of_the_sandbox() {
+        for (stack, own) in [
+            (
+                "Error: not in the sandbox\n    at f (job.js:1:2)\n    at async work (sandbox:8:9)\n    at sandbox:3:4",
+                "Error: not in the sandbox\n    at f (job.js:1:2)",
+            ),
+            (
+                "sandbox@job.js:1:2\nf@my-sandbox:5:6\nasync*work@sandbox:8:9\nsandbox:3:4\n",
+                "sandbox@job.js:1:2\nf@my-sandbox:5:6",
+            ),
+        ] {
+            let error = ScriptError::from(ErrorText {
+                message: "Error: not in the sandbox".into(),
+                stack: Some(stack.into()),
+            });
+            assert_eq!(error.stack.as_deref(), Some(own));
         }
     }
 

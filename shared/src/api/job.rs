@@ -101,6 +101,9 @@ pub struct JobState {
     pub result: Option<Box<RawValue>>,
     /// The reason for its failure.
     pub error: Option<String>,
+    /// If a shard's failure ended the job, the same reason for people: it begins with the program's own error.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error_message: Option<String>,
     /// The reduced result of the shards completed so far; only for an unfinished or failed sharded job, and not with
     /// `collect`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -164,7 +167,17 @@ pub struct JobList {
     pub next: Option<String>,
 }
 
+/// Returns the word that messages use for a job's shards. Each item of a dataset is one shard.
+pub const fn unit_name(has_items: bool) -> &'static str {
+    if has_items { "item" } else { "shard" }
+}
+
 impl JobState {
+    /// See [`unit_name`].
+    pub fn unit(&self) -> &'static str {
+        unit_name(matches!(&self.task, TaskView::RunJs(task) if task.items.is_some()))
+    }
+
     pub fn condition(&self) -> JobCondition {
         self.condition.unwrap_or_else(|| {
             let (waiting, is_loading) = (self.waiting.as_deref(), self.loading.is_some());
@@ -475,6 +488,7 @@ mod tests {
             task: TaskView::new(spec, ControlState::Running, 4, 1),
             result: None,
             error: None,
+            error_message: None,
             partial: None,
             condition: None,
             waiting: None,

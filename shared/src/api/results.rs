@@ -130,10 +130,8 @@ impl ItemError {
             .next()
             .unwrap_or_default();
         let (line, column) = numbers(position);
-        let mut own: Vec<&str> = stack
-            .lines()
-            .filter(|line| !is_sandbox_frame(line))
-            .collect();
+        let own = without_sandbox_frames(stack);
+        let mut own: Vec<&str> = own.lines().collect();
         // The Python and WASI runtimes append the source position as a last line, which is not a frame.
         if own.len() > 1
             && JOB_FILES[1..]
@@ -181,10 +179,22 @@ fn numbers(text: &str) -> (Option<u32>, Option<u32>) {
     (numbers.next().flatten(), numbers.next().flatten())
 }
 
-/// Returns whether a stack frame belongs to the sandbox rather than the user's code.
+/// Returns a stack trace with only the frames of the user's code.
+pub fn without_sandbox_frames(stack: &str) -> String {
+    let own = stack.lines().filter(|line| !is_sandbox_frame(line));
+    Vec::from_iter(own).join("\n")
+}
+
+/// Recognises `at NAME (sandbox:1:2)`, `at sandbox:1:2` and `NAME@sandbox:1:2`. Other lines may be part of the message.
 fn is_sandbox_frame(line: &str) -> bool {
     let is_position_char = |it: char| it.is_ascii_digit() || matches!(it, ':' | ')');
-    line.trim_end_matches(is_position_char).ends_with("sandbox")
+    let name = line
+        .trim_end_matches(is_position_char)
+        .strip_suffix("sandbox");
+    name.is_some_and(|name| {
+        let is_indented = name.starts_with("    at ") && name.ends_with(['(', ' ']);
+        is_indented || name.is_empty() || name.ends_with('@')
+    })
 }
 
 /// The final status of a job whose results were followed.

@@ -37,13 +37,15 @@ struct Plot {
     timeline: Polled<Timeline>,
     viewport: RwSignal<Viewport>,
     selected: RwSignal<String>,
+    unit: &'static str,
 }
 
-pub(super) fn plot(timeline: Polled<Timeline>) -> Element {
+pub(super) fn plot(timeline: Polled<Timeline>, unit: &'static str) -> Element {
     let plot = Plot {
         timeline,
         viewport: RwSignal::default(),
         selected: RwSignal::new(HINT.to_owned()),
+        unit,
     };
     Effect::new(move |_| {
         timeline.get();
@@ -119,10 +121,15 @@ impl Plot {
 
     fn select(self, event: &MouseEvent) {
         let Viewport { width, scale, .. } = self.viewport.get();
-        let found = self
-            .timeline
-            .get()
-            .and_then(|it| timeline::describe(&it, self.period(), [width, scale], point_of(event)));
+        let found = self.timeline.get().and_then(|it| {
+            timeline::describe(
+                &it,
+                self.period(),
+                [width, scale],
+                point_of(event),
+                self.unit,
+            )
+        });
         self.selected.set(found.unwrap_or_else(|| HINT.to_owned()));
     }
 

@@ -12,7 +12,7 @@ use crate::components::charts::{axis, cursor, drawing, explorable, line_plot};
 use crate::components::elements::{Element, alert, block, button, card, el, keyed, option, when};
 use crate::components::field::{FormErrors, Text, dynamic, text, truth};
 use crate::components::polled::Polled;
-use crate::format::{brief, counted, duration, grouped, undirected};
+use crate::format::{brief, capitalized, counted, duration, grouped, undirected};
 use crate::local_run;
 use crate::shard_map::{self, LAYERS, ShardGrid, fatal_error};
 use crate::store::Store;
@@ -22,6 +22,8 @@ const PI_ESTIMATE: &str = "piEstimate";
 #[derive(Clone, Copy)]
 pub(super) struct Shards {
     pub(super) id: JobId,
+    /// `shard`, or `item` for a job over a dataset.
+    pub(super) unit: &'static str,
     pub(super) polled: Polled<JobShards>,
     /// The source of the devices' names.
     pub(super) timeline: Polled<Timeline>,
@@ -56,7 +58,7 @@ impl Shards {
         });
         let others = text(move || {
             let count = self.polled.get()?.tally.as_ref()?.other_errors;
-            (count > 0).then(|| format!("and {} for other reasons", counted(count, "shard")))
+            (count > 0).then(|| format!("and {} for other reasons", counted(count, self.unit)))
         });
         card("errors", "Errors", None)
             .shown_if(move || {
@@ -114,6 +116,7 @@ impl Shards {
         let job = self.polled.get()?;
         Some(read(&ShardGrid {
             job: &job,
+            unit: self.unit,
             statistics: job.tally.as_ref()?,
             fatal: self.fatal().map(|it| it.first_shard),
         }))
@@ -141,10 +144,10 @@ impl Shards {
                 .map(|it| format!(" on {}", self.name_of(&it)))
                 .unwrap_or_default();
             Some(match error.count {
-                1 => format!("Shard {}{device}", grouped(shard)),
+                1 => format!("{} {}{device}", capitalized(self.unit), grouped(shard)),
                 count => format!(
                     "{}, the first is {}{device}",
-                    counted(count, "shard"),
+                    counted(count, self.unit),
                     grouped(shard)
                 ),
             })
@@ -153,7 +156,7 @@ impl Shards {
         let (is_busy, report) = (RwSignal::new(false), RwSignal::new(None));
         let run = button(
             "button",
-            &format!("Run shard {} here", grouped(shard)),
+            &format!("Run {} {} here", self.unit, grouped(shard)),
             move || {
                 let Some(key) = store.key() else { return };
                 errors.attempt(store, is_busy, async move {
@@ -204,7 +207,7 @@ impl Shards {
             );
         let description = text(move || match selected.get() {
             Some(cell) => self.with_grid(|it| it.describe(cell, &|worker| self.name_of(worker))),
-            None => Some("Select a cell to see its shards.".into()),
+            None => Some(format!("Select a cell to see its {}s.", self.unit)),
         });
         let entry = |kind: &str, label: Element| {
             el("span").child(el("i").set("data-is", kind)).child(label)
@@ -226,11 +229,11 @@ impl Shards {
         let scale = (per_cell > 1).then(|| {
             el("p.hint").text(format!(
                 "Each cell stands for {}.",
-                counted(per_cell, "shard")
+                counted(per_cell, self.unit)
             ))
         });
         Some(
-            card("map", "Shards", None)
+            card("map", &(capitalized(self.unit) + "s"), None)
                 .child(map)
                 .child(
                     el("p#shard-told.hint")

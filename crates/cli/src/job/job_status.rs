@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::thread;
 
 use sdk::Client;
-use shared::api::{ControlState, ItemError, JobShards, JobState, JobStatus, TaskView};
+use shared::api::{
+    ControlState, ItemError, JobShards, JobState, JobStatus, ShardFailure, TaskView,
+};
 
 use crate::connection::outage::POLL_FOREVER;
 use crate::connection::settings;
@@ -43,10 +45,8 @@ pub(crate) fn check_status(state: &JobState) -> Result<(), Failure> {
         let text = format!("Job {} was cancelled", state.job_id);
         return Err(Failure::WithReason(Reason::Cancelled, text));
     }
-    let why = output::one_line(state.error.as_deref().unwrap_or("unknown"));
-    let hint = match why.contains(" reducer field '")
-        && !why.contains(" had failed with exit code ")
-    {
+    let why = state.error.as_deref().unwrap_or("unknown");
+    let hint = match why.contains(" reducer field '") && ShardFailure::in_job_error(why).is_none() {
         true if why.contains(":top ") || why.contains(":bottom ") => {
             "\nNote: name a number that the program returns, like `--reducer top:FIELD`"
         }
@@ -58,8 +58,20 @@ pub(crate) fn check_status(state: &JobState) -> Result<(), Failure> {
     };
     Err(Failure::WithReason(
         Reason::JobFailed,
-        format!("Job failed: {why}{hint}"),
+        failed(why, state.unit()) + hint,
     ))
+}
+
+/// Words a job's `error`, beginning with the program's own if that ended the job.
+pub(super) fn failed(error: &str, unit: &str) -> String {
+    match ShardFailure::in_job_error(error) {
+        Some(failure) => format!(
+            "Job failed: {}\nNote: {}",
+            output::one_line(failure.message),
+            failure.consequence(unit)
+        ),
+        None => format!("Job failed: {}", output::one_line(error)),
+    }
 }
 
 /// Formats an item's error on one line.

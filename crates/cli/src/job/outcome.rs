@@ -5,7 +5,7 @@ use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 use shared::api::{
     AggregateView, ControlState, JobState, ReducedResult, RunEnvelope, TaskView, is_preview,
-    long_integer,
+    long_integer, without_sandbox_frames,
 };
 
 use crate::connection::settings;
@@ -122,23 +122,21 @@ fn fetch_results(
     if state.control_state != ControlState::Cancelled {
         let logged = LoggedNotes::read(client, &state);
         logged.all().try_for_each(|it| screening.check(it))?;
-        let unit = match &state.task {
-            TaskView::RunJs(task) if task.items.is_some() => "item",
-            TaskView::RunJs(_) | TaskView::Add { .. } => "shard",
-        };
-        delivery::print_notes(&logged.notes, unit);
+        delivery::print_notes(&logged.notes, state.unit());
     }
     verification::report(&state);
     run_notes::print(&state.notes);
     if has_failed_shards(&state) {
         run_notes::print_example(client, job);
     }
-    let mut run = state.envelope();
-    if let Some(run) = &mut run {
-        run.output.text = live.rest_of(&run.output.text);
-    }
+    let run = state.envelope();
     let returned = job_status::check_status(&state);
-    let returned = returned.and_then(|()| run.as_ref().map(self::returned).transpose());
+    let returned = returned.and_then(|()| {
+        let value = run
+            .as_ref()
+            .map(|run| self::returned(run, &live.rest_of(&console_of(run))));
+        value.transpose()
+    });
     let is_complete = state
         .reduced()
         .as_ref()
@@ -285,11 +283,21 @@ fn aggregate_of(state: &JobState) -> String {
     printed(state.result.as_deref().unwrap_or(RawValue::NULL))
 }
 
-/// Returns a single run's return value, or its error as a failure. Prints its console output and notes on stderr.
-pub(crate) fn returned(run: &RunEnvelope) -> Result<&RawValue, Failure> {
-    if !run.output.text.is_empty() {
-        output::err(&run.output.text);
+/// Returns all console lines that a run's result has kept. Its `output` may have only the first of them.
+pub(crate) fn console_of(run: &RunEnvelope) -> String {
+    match run.output.truncated {
+        true => run.logs.join("\n"),
+        false => run.output.text.clone(),
     }
+}
+
+/// Returns a single run's return value, or its error as a failure. Prints its notes on stderr, after `console`: those
+/// of its lines that have not been shown yet.
+pub(crate) fn returned<'r>(run: &'r RunEnvelope, console: &str) -> Result<&'r RawValue, Failure> {
+    if !console.is_empty() {
+        output::err(console);
+    }
+    run_notes::print(run.dropped_logs_note().as_slice());
     for note in &run.notes {
         output::err(&format!("Note: {}", output::one_line(note)));
     }
@@ -309,11 +317,13 @@ pub(crate) fn returned(run: &RunEnvelope) -> Result<&RawValue, Failure> {
         return Err(Failure::WithReason(reason, output::one_line(&text)));
     }
     let line = output::one_line(&error.to_string());
-    let text = match &error.stack {
+    // A trial run and earlier servers leave the sandbox's frames in.
+    let stack = error.stack.as_deref().map(without_sandbox_frames);
+    let text = match stack.filter(|it| !it.is_empty()) {
         // A compile error's stack is only its position, which the message already has.
         Some(stack) if stack.starts_with("job.") => line,
         // Some engines start the stack with the message.
-        Some(stack) if stack.starts_with(&line) => stack.clone(),
+        Some(stack) if stack.starts_with(&line) => stack,
         Some(stack) => format!("{line}\n{stack}"),
         None => line,
     };

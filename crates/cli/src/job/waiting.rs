@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use sdk::views::{CreatedView, JobView, RunView, WithJson};
 use sdk::{Client, PollOptions};
-use shared::api::{ControlState, ExecutionModel, JobStatus};
+use shared::api::{ControlState, ExecutionModel, JobStatus, unit_name};
 
 use crate::connection::outage::FOREVER;
 use crate::connection::settings;
 use crate::flags;
 use crate::job::blocked::BlockedNotice;
 use crate::job::polling::{self, OnOutage};
-use crate::job::run_notes;
+use crate::job::{job_status, run_notes};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::progress::Progress;
 use crate::terminal::{interrupt, output};
@@ -155,8 +155,8 @@ pub(crate) fn follow(client: &Client, job: &str, wait: Wait) -> Result<(), Failu
 }
 
 fn failed(state: &JobView) -> String {
-    let why = output::one_line(state.error.as_deref().unwrap_or("unknown"));
-    format!("Job failed: {why}")
+    let unit = unit_name(state.task.items.is_some());
+    job_status::failed(state.error.as_deref().unwrap_or("unknown"), unit)
 }
 
 /// Converts a failed job or script into a failure with a detailed exit code.

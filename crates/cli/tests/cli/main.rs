@@ -5,6 +5,7 @@
 mod bench;
 mod cluster;
 mod doctor;
+mod limits;
 mod programs;
 mod routes;
 mod scripts;

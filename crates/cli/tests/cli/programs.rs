@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::routes::{Reply, Request, Routes};
 use serde_json::{Value, json};
 
-const JOB: &str = "0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013";
+pub(crate) const JOB: &str = "0b1e7c52-6f0a-4d3b-9a41-2c5d8e7f9013";
 const DATASET: &str = "000102030405060708090a0b0c0d0e0f";
 
 fn command(directory: &Path, args: &[&str]) -> Command {
@@ -25,7 +25,7 @@ fn command(directory: &Path, args: &[&str]) -> Command {
     command
 }
 
-fn cluster(server: &Routes, directory: &Path, args: &[&str]) -> Output {
+pub(crate) fn cluster(server: &Routes, directory: &Path, args: &[&str]) -> Output {
     let server = ["--host", &server.host, "--client-token", "key"];
     command(directory, &[args, &server].concat())
         .output()
@@ -42,11 +42,11 @@ fn count_entries(directory: &Path) -> usize {
         .count()
 }
 
-fn stderr(output: &Output) -> String {
+pub(crate) fn stderr(output: &Output) -> String {
     String::from_utf8(output.stderr.clone()).unwrap()
 }
 
-fn job(status: &str, shards: Value, reducer: &Value, result: Value) -> Reply {
+pub(crate) fn job(status: &str, shards: Value, reducer: &Value, result: Value) -> Reply {
     let is_sharded = !shards.is_null();
     let model = if is_sharded { "sharded" } else { "single" };
     let mut task = json!({
@@ -66,7 +66,7 @@ fn job(status: &str, shards: Value, reducer: &Value, result: Value) -> Reply {
 }
 
 /// Handles the routes that all these mock servers share: the key check, uploads, datasets and submissions.
-fn common_routes(request: &Request) -> Reply {
+pub(crate) fn common_routes(request: &Request) -> Reply {
     let (method, path) = request.line.split_once(' ').unwrap();
     match (method, path.split('?').next().unwrap()) {
         ("get", "/api/auth/check") => Reply::Json(200, r#"{"ok":true}"#.into()),

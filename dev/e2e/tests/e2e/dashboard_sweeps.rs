@@ -167,6 +167,11 @@ mod side_paths {
         page.click("#run-items").await?;
         shows(&page, "#job-status", "Failed.").await?;
         shows(&page, "#result", "no luck").await?;
+        shows(&page, "#job-errors button", "Run item").await?;
+        shows(&page, "#map", "Items").await?;
+        assert!(page.text("#job-error").await?.starts_with("Error: no luck"));
+        let shown = page.text("#job").await?;
+        assert!(!shown.to_lowercase().contains("shard"), "{shown}");
 
         cluster.api().post(
             "/api/jobs/run",

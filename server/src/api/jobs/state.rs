@@ -4,7 +4,7 @@ use scheduler::{Ending, JobProgress};
 use serde_json::value::{RawValue, to_raw_value};
 use shared::api::{
     Checked, ControlState, ItemsResult, JobCondition, JobState, JobStatus, ReducedResult,
-    RunEnvelope, TaskView, hints,
+    RunEnvelope, ShardFailure, TaskView, hints, unit_name,
 };
 use shared::browser::Incompatibility;
 use shared::ids::JobId;
@@ -131,18 +131,19 @@ pub(super) fn of_stored(stored: &StoredJob, keys: &ClientKeys, detail: Detail) -
 
 /// Builds [`JobState::notes`]. A job that keeps rows, or asks to skip failed shards, needs none about them.
 fn notes(spec: &JobSpec, incompatible: &[Incompatibility], failed: u64) -> Vec<String> {
+    let unit = unit_name(spec.has_dataset());
     let is_folded = spec.policy().on_shard_error == OnShardError::Fold
         && spec
             .reducer()
             .is_some_and(|it| !it.keeps_rows() && !it.selects());
     let folded = (is_folded && failed > 0).then(|| {
         let total = spec.plan().total_shards();
-        format!("the aggregate is incomplete: {failed} of {total} shards failed, and were folded in without a value")
+        format!("the aggregate is incomplete: {failed} of {total} {unit}s failed, and were folded in without a value")
     });
     let selects = spec.reducer().is_some_and(Reducer::selects);
     let left_out = (failed > 0 && selects).then(|| match failed {
-        1 => "the answer may be in the shard that failed".to_owned(),
-        _ => format!("the answer may be among the {failed} shards that failed"),
+        1 => format!("the answer may be in the {unit} that failed"),
+        _ => format!("the answer may be among the {failed} {unit}s that failed"),
     });
     let browsers = incompatible.iter().map(ToString::to_string);
     browsers.chain(folded).chain(left_out).collect()
@@ -201,6 +202,7 @@ fn without_result(state: &mut JobState, stored: &StoredJob, error: &str) {
         ..
     } = &stored.progress;
     state.error = Some(error.into());
+    state.error_message = ShardFailure::in_job_error(error).map(|it| it.describe(state.unit()));
     state.partial = reducer_state
         .as_ref()
         .and_then(|folded| partial(&stored.spec, folded, *completed));
@@ -221,6 +223,7 @@ fn unfinished(
         task: TaskView::new(spec, control_state, completed, failed),
         result: None,
         error: None,
+        error_message: None,
         partial: None,
         condition: None,
         waiting: None,

@@ -16,7 +16,7 @@ const FULL: &str = "storage space for more results; delete jobs, files or datase
 const REFUSED: &str = "a worker that does not refuse the job; connect another device, or cancel the job and check whether it runs out of memory";
 const LOST: &str = "another worker: those connected were lost while running it; connect another device, or cancel the job and check whether it runs out of memory";
 const BROWSER: &str = "a device with another browser: the program has failed on those that are free; connect one with a current browser, or cancel the job";
-const ATTEMPT: &str = "a device that has not answered yet: it is trying a shard that has failed on others; disconnect it if it is stuck, or cancel the job";
+const ATTEMPT: &str = "a device that has not answered yet: it is trying work that has failed on others; disconnect it if it is stuck, or cancel the job";
 const UNAVAILABLE: &str = "an available worker: those connected have paused, or are leaving; resume one, or connect another device";
 
 /// Returns the reason why an unfinished job is blocked. Its `view` adds the results or the error.
@@ -110,7 +110,7 @@ fn other_keys(seconds: Option<u64>) -> String {
     let when = match seconds {
         Some(seconds @ ..=60) => format!("in about {seconds} seconds"),
         Some(seconds) => format!("in about {} minutes", seconds / 60),
-        None => "when one of their shards ends".to_owned(),
+        None => "when one of them becomes free".to_owned(),
     };
     format!("a slot: jobs of other API keys hold them, and this key gets one {when}")
 }

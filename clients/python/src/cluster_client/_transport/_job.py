@@ -94,7 +94,7 @@ class Job:
         if response["status"] == "failed":
             if _status(response) == "cancelled":
                 raise CancelledError(f"The job {self.id} was cancelled")
-            raise _failure(response.get("error"), is_python=is_python)
+            raise _failure(response.get("errorMessage") or response.get("error"), is_python=is_python)
         return self._value(Restorer(self._api, is_aggregate=True).value(response["result"]), is_python=is_python)
 
     def wait(self, timeout: float | None = None) -> None:
