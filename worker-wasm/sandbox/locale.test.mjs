@@ -46,12 +46,19 @@ for (const [locale, line] of [['en-US', ''], ['sv-SE', 'locale sv-SE\n'], ['tr-T
 }
 
 test('a device with the zone and the locale of the job keeps the functions of its engine', () => {
-  const functions = `[Date.now, Date.parse, Date.prototype.getDay, Date.prototype.toLocaleDateString, ''.localeCompare, (1).toLocaleString, Intl.Collator]`;
+  const functions = `[Date.now, Date.parse, Date.prototype.getDay, Date.prototype.toLocaleDateString, ''.localeCompare, (1).toLocaleString]`;
   const natives = `${functions}.filter((it) => /^function \\w+\\(\\) { \\[native/.test(Function.prototype.toString.call(it))).length`;
-  assert.equal(run('de-DE', 'Europe/Berlin', 'zone Europe/Berlin\nlocale de-DE\n', natives), 7);
-  assert.equal(run('de-DE', 'Asia/Calcutta', 'zone Asia/Kolkata\nlocale de-DE\n', natives), 7);
+  assert.equal(run('de-DE', 'Europe/Berlin', 'zone Europe/Berlin\nlocale de-DE\n', natives), 6);
+  assert.equal(run('de-DE', 'Asia/Calcutta', 'zone Asia/Kolkata\nlocale de-DE\n', natives), 6);
   const expected = run('de-DE', 'Europe/Berlin', null, `(${observe})()`);
   assert.deepEqual(run('de-DE', 'Europe/Berlin', 'zone Europe/Berlin\nlocale de-DE\n', `(${observe})()`), expected);
+});
+
+test('case mapping follows the language of the job, also on a device that has it', () => {
+  for (const device of ['tr-TR', 'en-US']) {
+    assert.deepEqual(run(device, 'UTC', 'locale tr-TR\n', '["izmir".toLocaleUpperCase(), "ISPARTA".toLocaleLowerCase()]'), ['İZMİR', 'ısparta']);
+  }
+  assert.equal(run('el-GR', 'UTC', 'locale el-GR\n', '"Αθήνα".toLocaleUpperCase()'), 'ΑΘΗΝΑ');
 });
 
 test('every device rejects an invalid locale after the first one of a case mapping', () => {

@@ -8,21 +8,32 @@ import { NativeDateTimeFormat, zoneNames } from './zone-rules.js';
 export const DEFAULT_LOCALE = 'en-US';
 const MAX_CACHED_LOCALES = 100;
 
+/** @typedef {Record<string, (locales: any) => string>} Choosers The `localeChooser` of each constructor of `Intl`. */
+
 /**
- * Must be called before any job code runs, and after `installTimeZone`.
+ * Needed on every device, because `resolvedOptions` names the engine's default locale differently from the same one as
+ * an argument. Must be called before any job code runs, and after `installTimeZone`.
  * @param {string} jobLocale
+ * @returns {Choosers}
  */
-export function installLocale(jobLocale) {
+export function localiseServices(jobLocale) {
   /** @type {Record<string, any>} */
   const services = Intl;
-  /** @type {Record<string, (locales: any) => string>} */
+  /** @type {Choosers} */
   const choosers = {};
   for (const name of Object.getOwnPropertyNames(Intl)) {
     if (services[name].supportedLocalesOf === undefined) continue;
     choosers[name] = localeChooser(services[name], jobLocale);
     services[name] = services[name].prototype.constructor = localisedService(services[name], choosers[name]);
   }
+  return choosers;
+}
 
+/**
+ * Replaces the methods that format and compare, on a device with another locale than the job's.
+ * @param {Choosers} choosers
+ */
+export function localiseMethods(choosers) {
   for (const { prototype } of [Number, BigInt]) localiseMethod(prototype, 'toLocaleString', choosers.NumberFormat);
   for (const name of ['toLocaleString', 'toLocaleDateString', 'toLocaleTimeString']) localiseMethod(NativeDate.prototype, name, choosers.DateTimeFormat);
   const temporal = Reflect.get(globalThis, 'Temporal') ?? {};
@@ -34,12 +45,12 @@ export function installLocale(jobLocale) {
 
 /**
  * Case mapping takes the first locale, even one that the engine has no data for. V8 alone ignores invalid further ones,
- * so this is needed on every device.
- * @param {string | undefined} fallback The job's locale, unless the device has it.
+ * and without an argument it ignores the rules of its own language. So this is needed on every device.
+ * @param {string} jobLocale
  */
-export function localiseCaseMapping(fallback) {
+export function localiseCaseMapping(jobLocale) {
   const { getCanonicalLocales } = Intl;
-  const firstLocale = (/** @type {any} */ locales) => (locales === undefined ? fallback : getCanonicalLocales(locales)[0] ?? fallback);
+  const firstLocale = (/** @type {any} */ locales) => (locales === undefined ? jobLocale : getCanonicalLocales(locales)[0] ?? jobLocale);
   for (const name of ['toLocaleLowerCase', 'toLocaleUpperCase']) localiseMethod(String.prototype, name, firstLocale);
 }
 
@@ -98,7 +109,7 @@ function localisedService(service, choose) {
   });
 }
 
-/** @type {(owner: any, name: string, choose: (locales: any) => string | undefined) => void} */
+/** @type {(owner: any, name: string, choose: (locales: any) => string) => void} */
 function localiseMethod(owner, name, choose) {
   const method = Function.prototype.call.bind(owner[name]);
   replaceMethods(owner, {

@@ -2,7 +2,7 @@
 // The job's time zone and locale. Only what differs from the device's is replaced, since replacements are slower.
 
 import { NativeDate, replaceDateConstructor, replaceMethods } from './date-constructor.js';
-import { DEFAULT_LOCALE, installLocale, localiseCaseMapping, localiseDateText } from './locale.js';
+import { DEFAULT_LOCALE, localiseCaseMapping, localiseDateText, localiseMethods, localiseServices } from './locale.js';
 import { installTimeZone } from './time-zone.js';
 import { NativeDateTimeFormat } from './zone-rules.js';
 
@@ -30,8 +30,9 @@ export function installRegion(timeZone, locale, clock) {
   const localTime = timeZone === undefined || device === null ? null : installTimeZone(timeZone, device.timeZone);
   if (locale !== null) {
     const isDeviceLocale = locale === (device ?? new Intl.NumberFormat().resolvedOptions()).locale;
-    if (!isDeviceLocale) installLocale(locale);
-    localiseCaseMapping(isDeviceLocale ? undefined : locale);
+    const choosers = localiseServices(locale);
+    if (!isDeviceLocale) localiseMethods(choosers);
+    localiseCaseMapping(locale);
     localiseDateText(timeZone, locale);
   }
   if (clock !== null) replaceMethods(NativeDate, { now: () => clock() });
