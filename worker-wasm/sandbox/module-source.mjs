@@ -12,4 +12,4 @@ export function sourceOf(...names) {
 }
 
 /** The modules behind `installRegion`, which import nothing else. */
-export const REGION_SOURCE = sourceOf(...['date-constructor', 'zone-rules', 'time-zone', 'locale', 'region'].map((name) => `environment/${name}`));
+export const REGION_SOURCE = sourceOf(...['date-constructor', 'date-range', 'zone-rules', 'time-zone', 'locale', 'region'].map((name) => `environment/${name}`));

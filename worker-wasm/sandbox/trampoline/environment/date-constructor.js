@@ -5,7 +5,7 @@
 
 /**
  * The conversions from local time to an instant, in milliseconds since the epoch.
- * @typedef {{ parse: (text: string) => number, instantOf: (local: number) => number }} LocalTime
+ * @typedef {{ parse: (text: string) => number, instantOf: (local: number) => number, ofFields: (fields: any) => number }} LocalTime
  */
 
 export const NativeDate = Date;
@@ -49,7 +49,7 @@ function primitiveOrTime(value) {
 export function replaceDateConstructor(localTime, clock) {
   const { apply, construct } = Reflect;
   const { toString } = NativeDate.prototype;
-  const { UTC, now } = NativeDate;
+  const { now } = NativeDate;
 
   /** @param {unknown} first */
   function constructDate(first) {
@@ -57,7 +57,7 @@ export function replaceDateConstructor(localTime, clock) {
     const target = new.target === constructDate ? NativeDate : new.target;
     if (arguments.length === 0 && clock !== null) return construct(NativeDate, [clock()], target);
     if (arguments.length === 0 || localTime === null) return construct(NativeDate, arguments, target);
-    if (arguments.length > 1) return construct(NativeDate, [localTime.instantOf(apply(UTC, undefined, arguments))], target);
+    if (arguments.length > 1) return construct(NativeDate, [localTime.ofFields(arguments)], target);
     const value = typeof first === 'object' || typeof first === 'function' ? primitiveOrTime(first) : first;
     return construct(NativeDate, [typeof value === 'string' ? localTime.parse(value) : value], target);
   }

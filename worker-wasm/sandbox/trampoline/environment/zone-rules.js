@@ -1,10 +1,11 @@
 // @ts-check
 // A time zone's offsets and names by instant. They are read from `Intl`, which is slow, and cached.
 
+import { MAX_TIME_MS } from './date-range.js';
+
 export const DAY_MS = 864e5;
 const WEEK_MS = 7 * DAY_MS;
 const WEEKDAYS_FROM_EPOCH = ['Thu', 'Fri', 'Sat', 'Sun', 'Mon', 'Tue', 'Wed'];
-const MAX_TIME_MS = 864e13;
 /** A zone is taken not to change and change back within this time. The shortest summer times have lasted a week. */
 const STEADY_MS = 6 * DAY_MS;
 const MAX_CACHED_PERIODS = 100_000;
