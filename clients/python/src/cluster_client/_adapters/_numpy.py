@@ -6,7 +6,7 @@ import datetime
 import math
 import re
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from importlib import import_module
 from typing import Any
 
@@ -125,7 +125,35 @@ def array_node(encoder: Any, array: Any) -> Any:
     if array.dtype.kind == "T" and not hasattr(array.dtype, "na_object"):
         return ["np.strings", shape, *array.ravel().tolist()]
     order = "F" if array.flags.f_contiguous and not array.flags.c_contiguous else "C"
-    return ["np.array", _whole_dtype_node(array.dtype), shape, order, encoder.buffer(array.tobytes(order))]
+    dtype, content = _whole_dtype_node(array.dtype), array.tobytes(order)
+    if encoder.is_result:
+        content = _without_nan_signs(content, array.dtype)
+    return ["np.array", dtype, shape, order, encoder.buffer(content)]
+
+
+def _float_bits(array: Any) -> Iterator[Any]:
+    """Yields views of all floats in an array, as unsigned integers."""
+    for name in array.dtype.names or ():
+        yield from _float_bits(array[name])
+    if array.dtype.kind == "c":
+        yield from _float_bits(array.real)
+        yield from _float_bits(array.imag)
+    elif array.dtype.kind == "f":
+        yield array.view(array.dtype.str.replace("f", "u"))
+
+
+def _without_nan_signs(content: bytes, dtype: Any) -> bytes:
+    """Clears the sign of each computed NaN in an array's bytes. Copies them only if they have one."""
+
+    def is_signed(bits: Any) -> Any:
+        return bits == bits.dtype.type(_format.COMPUTED_NANS[bits.itemsize].signed)
+
+    if not any(is_signed(bits).any() for bits in _float_bits(np.frombuffer(content, dtype))):
+        return content
+    copy = bytearray(content)
+    for bits in _float_bits(np.frombuffer(copy, dtype)):
+        bits[is_signed(bits)] = bits.dtype.type(_format.COMPUTED_NANS[bits.itemsize].unsigned)
+    return bytes(copy)
 
 
 def _array(decoder: Any, dtype: Any, shape: Any, order: str, length: int) -> Any:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import array
 import sys
 from importlib import import_module
 from typing import Any
 
-from .._codec._format import Unsupported
+from .._codec._format import COMPUTED_NANS, Unsupported
 from .._codec._registry import Adapter
 
 #: Pillow's modes, with the bits of a pixel.
@@ -19,10 +20,21 @@ def _encode(encoder: Any, image: Any) -> Any:
         return None
     if image.mode not in _MODES or getattr(image, "n_frames", 1) > 1 or not (image.width and image.height):
         raise Unsupported(f"is an image in mode {image.mode}, with several frames or none: save it to an io.BytesIO")
-    pixels = encoder.part(image.tobytes())
+    content = image.tobytes()
+    if encoder.is_result and image.mode == "F":
+        content = _without_nan_signs(content)
+    pixels = encoder.part(content)
     colours = image.palette.mode if image.mode in ("P", "PA") and image.palette else None
     palette = colours and encoder.part(bytes(image.getpalette(colours)))
     return ["PIL.Image", image.mode, *image.size, pixels, colours, palette, encoder.part(image.info, ".info")]
+
+
+def _without_nan_signs(content: bytes) -> bytes:
+    signed, unsigned = COMPUTED_NANS[4]
+    pixels = array.array("I", content)
+    if signed not in pixels:
+        return content
+    return array.array("I", (unsigned if it == signed else it for it in pixels)).tobytes()
 
 
 def _image(decoder: Any, mode: Any, width: Any, height: Any, pixels: Any, colours: Any, palette: Any, info: Any) -> Any:

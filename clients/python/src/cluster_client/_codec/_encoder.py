@@ -33,9 +33,9 @@ _MAX_PADDED_WORK = 320 << 20
 _MAX_TUPLE_MEMBERS = 1 << 27
 
 
-def dumps(value: object, classes: Sequence[type] | None = None) -> bytes:
+def dumps(value: object, classes: Sequence[type] | None = None, *, is_result: bool = False) -> bytes:
     """Encodes `value` as a message, or raises `Unsupported`. Without `classes`, library classes are unsupported too."""
-    encoder = Encoder(classes or ())
+    encoder = Encoder(classes or (), is_result=is_result)
     encoder.names_classes = classes is not None
     return encoder.message(encoder.attempt(value))
 
@@ -120,13 +120,21 @@ class Encoder:
     is_for_sandbox = False
 
     def __init__(
-        self, classes: Sequence[type] = (), admitted: Collection[str] = (), references: Sequence[object] = ()
+        self,
+        classes: Sequence[type] = (),
+        admitted: Collection[str] = (),
+        references: Sequence[object] = (),
+        *,
+        is_result: bool = False,
     ) -> None:
         """`references` lists the functions and classes that the message's receiver sent with its call.
 
         The encoder writes each of them as its index in that list.
         """
         self.references = {id(value): number for number, value in enumerate(references)}
+        #: Whether the message is a device's result, whose bytes must not depend on the processor. Its buffers then have
+        #: no computed NaN with a sign (`_format.COMPUTED_NANS`).
+        self.is_result = is_result
         #: How many times a function or class from `references` has been encoded so far.
         self.written_references = 0
         #: The qualified names of the caller's `result_types`.
@@ -407,6 +415,8 @@ def _list(encoder: Encoder, values: list[Any]) -> Any:
     if len(values) >= _PACKED_FLOATS:
         kinds = set(map(type, values))
         if kinds == {float}:
+            if encoder.is_result and math.isnan(sum(values)):
+                values = [math.nan if math.isnan(it) else it for it in values]
             return ["floats", encoder.buffer(struct.pack(f"<{len(values)}d", *values))]
         if kinds <= _VERBATIM or (kinds == {int} and min(values) >= -(2**63) and max(values) < 2**63):
             return ["list", *values]

@@ -7,7 +7,7 @@ import contextlib
 import sys
 import types
 from collections.abc import Container, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from .._origins import is_library_path
 from . import _registry
@@ -19,6 +19,20 @@ FREE_WORK, WORK_PER_BYTE = 4 << 20, 32
 
 #: Array libraries read the memory that a dict in this attribute describes, at any address.
 ARRAY_INTERFACE = "__array_interface__"
+
+
+class NanBits(NamedTuple):
+    signed: int
+    unsigned: int
+
+
+#: The NaN that an operation such as 0 / 0 gives, by the float's size in bytes. x86 sets its sign bit, and ARM does not.
+#: A NaN with other bits is the program's own data.
+COMPUTED_NANS = {
+    2: NanBits(0xFE00, 0x7E00),
+    4: NanBits(0xFFC0_0000, 0x7FC0_0000),
+    8: NanBits(0xFFF8 << 48, 0x7FF8 << 48),
+}
 
 #: Permitted values of `defaultdict.default_factory`.
 FACTORIES: dict[str, Any] = {

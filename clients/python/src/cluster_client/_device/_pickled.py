@@ -24,7 +24,7 @@ class _Pickler(pickle.Pickler):
 def packed(value: object, classes: Sequence[type], references: Sequence[object]) -> tuple[str, bytes]:
     """The format and the bytes of a result. Plain data keeps the closed format, which no library version affects."""
     try:
-        return "closed", dumps(value)
+        return "closed", dumps(value, is_result=True)
     except Unsupported:
         return pickled(value, classes, references)
 

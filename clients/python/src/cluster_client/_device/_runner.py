@@ -235,8 +235,8 @@ def _run_calls(
             raise
         for own in notices[1:]:
             own += notices[0]
-        return Encoder(), values, dict.fromkeys(range(len(calls)), (stage, error, _traceback(error)))
-    encoder = Encoder(classes, item.args.get("types", ()), references)
+        return Encoder(is_result=True), values, dict.fromkeys(range(len(calls)), (stage, error, _traceback(error)))
+    encoder = Encoder(classes, item.args.get("types", ()), references, is_result=True)
     failures: dict[int, Any] = dict.fromkeys(range(len(calls)))
     chunk = ItemCalls(calls, item.args)
     for position, call in chunk:
