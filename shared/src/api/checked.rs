@@ -17,7 +17,7 @@ pub struct Checked {
     /// An example of two differing results.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub difference: Option<String>,
-    /// An example of two differing results from devices whose browsers or settings differ. These earn no strike.
+    /// An example of two differing results from devices whose browsers, processors or settings differ. These earn no strike.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub browser_difference: Option<String>,
     /// Results that were outvoted by devices of the same numeric class.
@@ -60,7 +60,7 @@ impl WrongResults {
 
 impl Checked {
     /// The advice for a [`Self::browser_difference`].
-    pub const REMEDY: &str = "for the last digits of numbers, use Math.pow instead of **, or set or raise `tolerance` (as in --tolerance 1e-9); for numbers and dates that were formatted as text, return the plain values; for local times, set `timeZone`; or use devices with the same browser";
+    pub const REMEDY: &str = "for the last digits of numbers, use Math.pow instead of **, or set or raise `tolerance` (as in --tolerance 1e-9); for numbers and dates that were formatted as text, return the plain values; for local times, set `timeZone`; for a NaN, whose sign depends on the processor (ARM or x86), neither print that sign nor return its raw bytes; or use devices with the same browser and processor";
 
     /// Returns the note of a job whose checks have stopped, because its program is not reproducible.
     pub fn stop_note(&self) -> Option<String> {

@@ -14,6 +14,9 @@ use crate::event::DeviceIdentity;
 const MAX_KEPT_BYTES: usize = 4 << 20;
 /// The characters of a long value that are shown on each side of the first difference.
 const CONTEXT_CHARS: usize = EXCERPT_CHARS / 2;
+/// The starts of binary data in a result: base64, and the hash of a stored file. Neither tells a reader anything.
+const BINARY_TAGS: [&str; 2] = [r#"{"$bytes":""#, r#"{"$file":""#];
+const BINARY_PLACEHOLDER: &str = "<binary data>";
 
 #[derive(Debug)]
 struct KeptValue {
@@ -27,6 +30,26 @@ struct Example {
     text: String,
     /// The text shows the place at which the values differ.
     is_exact: bool,
+}
+
+/// What can be shown of two values that differ.
+enum Contrast {
+    /// A part of each, in which they differ.
+    Texts([String; 2]),
+    /// They differ within binary data.
+    Binary,
+    /// Only their common start is known.
+    Start(String),
+}
+
+impl Contrast {
+    fn of_texts(texts: [String; 2]) -> Self {
+        let [one, other] = texts.map(|it| with_visible_spaces(&it));
+        match one == other {
+            true => Self::Start(one),
+            false => Self::Texts([one, other]),
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -65,8 +88,13 @@ impl Differences {
         if first.digest != vote.digest {
             let devices = [first.device, vote.device];
             let values = [&*first.value, value].map(|it| wanted.comparable(it));
-            let [one, other] = around_difference(&values[0], &values[1]);
-            self.note(devices, [&one, &other]);
+            let shown = values.each_ref().map(|it| without_binary_data(it));
+            if shown[0] == shown[1] && values[0] != values[1] {
+                self.note(devices, Contrast::Binary);
+            } else {
+                let excerpts = around_difference(&shown[0], &shown[1]);
+                self.note(devices, Contrast::of_texts(excerpts));
+            }
         }
     }
 
@@ -78,7 +106,12 @@ impl Differences {
         for (position, vote) in vote_set.iter().enumerate() {
             let earlier = vote_set[..position].iter();
             for other in earlier.filter(|it| it.digest != vote.digest) {
-                self.note([other.device, vote.device], [&other.excerpt, &vote.excerpt]);
+                let shown = [other, vote].map(|it| without_binary_data(&it.excerpt));
+                let contrast = match shown[0] == shown[1] && other.excerpt != vote.excerpt {
+                    true => Contrast::Binary,
+                    false => Contrast::of_texts(shown),
+                };
+                self.note([other.device, vote.device], contrast);
             }
         }
     }
@@ -90,25 +123,45 @@ impl Differences {
         }
     }
 
-    fn note(&mut self, devices: [DeviceIdentity; 2], texts: [&str; 2]) {
+    fn note(&mut self, devices: [DeviceIdentity; 2], contrast: Contrast) {
         let example = match devices[0].is_like(devices[1]) {
             true => &mut self.within_class,
             false => &mut self.across_classes,
         };
-        let is_exact = texts[0] != texts[1];
+        let is_exact = !matches!(contrast, Contrast::Start(_));
         if example.as_ref().is_some_and(|it| it.is_exact || !is_exact) {
             return;
         }
-        let [one, other] = texts.map(with_visible_spaces);
-        let text = match devices.map(|it| it.browser) {
-            _ if !is_exact => format!("two values that start with {one}"),
-            [Some(first), Some(second)] if first != second => {
+        let browsers = match devices.map(|it| it.browser) {
+            [Some(first), Some(second)] if first != second => Some((first, second)),
+            _ => None,
+        };
+        let text = match (contrast, browsers) {
+            (Contrast::Start(start), _) => format!("two values that start with {start}"),
+            (Contrast::Binary, Some((first, second))) => {
+                format!("two values whose binary data differs ({first} and {second})")
+            }
+            (Contrast::Binary, None) => "two values whose binary data differs".to_owned(),
+            (Contrast::Texts([one, other]), Some((first, second))) => {
                 format!("{one} ({first}) and {other} ({second})")
             }
-            _ => format!("{one} and {other}"),
+            (Contrast::Texts([one, other]), None) => format!("{one} and {other}"),
         };
         *example = Some(Example { text, is_exact });
     }
+}
+
+/// Replaces each piece of binary data in a JSON text, which may be cut off, with a placeholder.
+fn without_binary_data(json: &str) -> String {
+    BINARY_TAGS.iter().fold(json.to_owned(), |text, tag| {
+        let mut pieces = text.split(tag);
+        let mut shown = pieces.next().unwrap_or_default().to_owned();
+        for piece in pieces {
+            shown.push_str(BINARY_PLACEHOLDER);
+            shown.push_str(piece.split_once('}').map_or("…", |(_, after)| after));
+        }
+        shown
+    })
 }
 
 /// Escapes the spaces that look like a plain one. Browsers differ in them, for example before the `PM` of a time.
@@ -154,6 +207,21 @@ mod tests {
     #[test]
     fn unusual_spaces_are_escaped() {
         assert_eq!(with_visible_spaces("ä 2:07\u{202f}PM"), r"ä 2:07\u202fPM");
+    }
+
+    #[test]
+    fn binary_data_is_replaced() {
+        for (json, expected) in [
+            (r#"{"$bytes":"AAD4/w=="}"#, "<binary data>"),
+            (r#"{"$file":"ab12","json":true}"#, "<binary data>"),
+            (
+                r#"[{"$file":"ab12"},1,{"$bytes":"AAD4…"#,
+                "[<binary data>,1,<binary data>…",
+            ),
+            (r#""{\"$bytes\":\"x\"}""#, r#""{\"$bytes\":\"x\"}""#),
+        ] {
+            assert_eq!(without_binary_data(json), expected);
+        }
     }
 
     #[test]

@@ -156,7 +156,7 @@ fn difference_note(checked: Option<&Checked>) -> Option<String> {
         false => " The majority decides, and outvoted devices leave the job without a strike.",
     };
     Some(format!(
-        "devices with different browser engines or settings returned different results, such as {example}.{consequence} To make them agree: {}",
+        "devices with different browser engines, processors or settings returned different results, such as {example}.{consequence} To make them agree: {}",
         Checked::REMEDY
     ))
 }

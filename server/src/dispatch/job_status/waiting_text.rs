@@ -121,7 +121,7 @@ fn disagreement(devices: &str, checked: Option<&Checked>) -> String {
     let reason = format!("{devices} to decide between results that differ");
     match checked.map(|it| (&it.browser_difference, &it.difference)) {
         Some((Some(example), _)) => format!(
-            "{reason}, such as {example}. The devices have different browser engines or settings: {}. Also, {CLOCK}",
+            "{reason}, such as {example}. The devices have different browser engines, processors or settings: {}. Also, {CLOCK}",
             Checked::REMEDY
         ),
         Some((None, Some(example))) => format!("{reason}, such as {example}; {CLOCK}"),

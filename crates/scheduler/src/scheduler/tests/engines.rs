@@ -41,6 +41,13 @@ impl Fleet {
 
     /// Lets each worker return one shard a round. `digit` takes a class and a shard, and gives the end of a long value.
     fn run(&mut self, ms: u64, digit: impl Fn(u64, u64) -> u64) {
+        self.run_with_values(ms, |class, shard| {
+            let (start, digit) = ("0.25,".repeat(50), digit(class, shard));
+            format!(r#"{{"hits":1,"x":[{start}0.1{digit},2]}}"#)
+        });
+    }
+
+    fn run_with_values(&mut self, ms: u64, value: impl Fn(u64, u64) -> String) {
         let until = self.bench.now + ms;
         while self.end.is_none() && self.bench.now < until {
             self.bench.wait(ROUND_MS);
@@ -49,10 +56,8 @@ impl Fleet {
                 if self.bench.scheduler.sessions.contains_key(&session(name))
                     && let Some(given) = self.bench.held(session(name)).first().copied()
                 {
-                    let (start, digit) = ("0.25,".repeat(50), digit(class, given.shard));
-                    let value = Some(format!(r#"{{"hits":1,"x":[{start}0.1{digit},2]}}"#));
                     let returned = ShardResult {
-                        value,
+                        value: Some(value(class, given.shard)),
                         ..result(0, ResultStatus::Returned)
                     };
                     self.bench.step(results_of(session(name), given, returned));
@@ -108,6 +113,27 @@ fn two_engines_report_both_values_while_they_still_compute() {
         assert_eq!(fleet.view().progress.blocked_reason, None);
         fleet.run(600_000, by_class);
         assert!(!fleet.finished().is_unrepeatable);
+    }
+}
+
+#[test]
+fn a_difference_shows_no_binary_data() {
+    const BINARY: &str = "two values whose binary data differs (Chromium 10";
+    let long = "AAAA".repeat(100);
+    for (template, expected) in [
+        (r#"{"$bytes":"AAA#"}"#.to_owned(), BINARY),
+        (format!(r#"{{"$bytes":"{long}AAA#"}}"#), BINARY),
+        (format!(r#"{{"$file":"{}#"}}"#, "A".repeat(63)), BINARY),
+        (format!(r#"[{{"$bytes":"{long}"}},"nan#"]"#), r#"…"nan1"…"#),
+    ] {
+        let mut fleet = Fleet::of(&[1, 2], 1, CheckRule::Quorum(2));
+        fleet.run_with_values(10_000, |class, _| {
+            let value = template.replace('#', &class.to_string());
+            format!(r#"{{"hits":1,"x":{value}}}"#)
+        });
+        let example = fleet.view().checked.unwrap().browser_difference.unwrap();
+        assert!(example.contains(expected), "{example}");
+        assert!(!example.contains("AAA"), "{example}");
     }
 }
 
