@@ -136,6 +136,8 @@ async function cachePut(key, blob) {
 }
 
 const SNAPSHOT_PREFIX = 'snapshot:';
+// The start of the key of a snapshot that holds uploaded wheels, and so serves few jobs (`src/runtime/turns.rs`).
+const UPLOADS_PREFIX = `${SNAPSHOT_PREFIX}uploads:`;
 // Snapshots are large and can be taken again, so they get this share of the cache, and displace each other beyond it.
 const SNAPSHOT_SHARE = 0.4;
 
@@ -159,8 +161,10 @@ async function snapshotPut(key, parts) {
   const evicting = cacheTransaction(async (blobs, entries) => {
     /** @type {CacheEntry[]} */
     const all = await requestResult(entries.index('usedAt').getAll());
+    const hasUploads = (/** @type {CacheEntry} */ entry) => entry.key.startsWith(UPLOADS_PREFIX);
+    const newestFirst = all.reverse().filter((it) => it.key.startsWith(SNAPSHOT_PREFIX));
     let freed = 0;
-    for (const entry of all.reverse().filter((it) => it.key.startsWith(SNAPSHOT_PREFIX))) {
+    for (const entry of [...newestFirst.filter((it) => !hasUploads(it)), ...newestFirst.filter(hasUploads)]) {
       if (entry.key !== SNAPSHOT_PREFIX + key && (room -= entry.size) >= 0) continue;
       blobs.delete(entry.key);
       entries.delete(entry.key);

@@ -54,6 +54,14 @@ test('snapshots displace each other beyond their share, and leave files alone', 
   assert.equal(await cached(later, 'f'), 'f');
 });
 
+test('snapshots with uploads are evicted before the common ones', async () => {
+  const storage = new IDBFactory();
+  const cache = tab(storage, withQuota(200));
+  const keys = ['a', 'uploads:b', 'uploads:c', 'uploads:d', 'uploads:e'];
+  for (const key of keys) await cache.snapshotPut(key, [bytes(13)]);
+  assert.equal(await cached({ cacheGet: tab(storage).snapshotGet }, keys), 'auploads:duploads:e');
+});
+
 test('waiting executors get a snapshot at once, also if the storage fails', async () => {
   const cache = tab(undefined);
   const storing = cache.snapshotPut('a', [bytes(3)]);

@@ -142,11 +142,15 @@ export async function startOn(device, first, members = {}) {
   /** @type {string[]} */
   const events = [];
   let key = '';
-  await executor.runtime.preload(first, async (/** @type {string} */ recipe) => {
-    const covered = device.coversUploads ? /^:wheels\// : /^:wheels\/.{1,63}\.whl$/;
-    key = recipe + Object.entries(first.files).flatMap(([name, { hash }]) => (covered.test(name) ? name + hash : []));
+  await executor.runtime.preload(first, async (/** @type {string} */ recipe, /** @type {boolean} */ defersUploads) => {
+    const keyOf = (/** @type {RegExp} */ covered) => recipe + Object.entries(first.files).flatMap(([name, { hash }]) => (covered.test(name) ? name + hash : []));
+    const [own, common] = [keyOf(/^:wheels\//), keyOf(/^:wheels\/.{1,63}\.whl$/)];
+    const isCommon = device.coversUploads && defersUploads && !(own in device.snapshots);
+    key = isCommon || !device.coversUploads ? common : own;
     return {
       coversUploads: device.coversUploads,
+      isCommon,
+      useUploads: () => (key = own),
       snapshot: device.snapshots[key] && storedFile(device.snapshots[key]),
       maxSnapshotBytes: device.maxSnapshotBytes,
       cache(/** @type {Record<string, Uint8Array>} */ entries) {

@@ -190,6 +190,49 @@ test('a snapshot holds uploaded wheels, and only jobs with the same ones get it'
   assert.deepEqual(runs[3].lines, ['mine', 'imported']);
 });
 
+test('jobs whose early imports need no upload share the common snapshot, which holds nothing of an upload', async () => {
+  const device = newDevice();
+  const code = (name) => `import own\nprint()\nimport ${name}, importlib.metadata as it\ndef run(): return [${name}.n, it.version("${name}"), own.n]`;
+  const withUpload = (name, n) => own(code(name), { [UPLOADED]: wheel({
+    [`${name}.py`]: `n = ${n}  # private text`,
+    [`${name}-${n}.dist-info/METADATA`]: `Name: ${name}\nVersion: ${n}`,
+    [`${name}-${n}.data/data/share/man/${name}.1`]: '',
+  }) });
+  const runs = [];
+  for (const loaded of [withUpload('private_a', 1), withUpload('private_b', 2), own(OF_OWN)]) runs.push(await runOn(device, loaded));
+  assert.deepEqual(runs.map((it) => [it.result, it.derived]), [[[1, '1', 0], ['bytecode', 'snapshot']], [[2, '2', 0], []], [[null, 0, 'bc'], []]]);
+  assert.deepEqual(Object.keys(device.snapshots), [runs[2].key]);
+  assert.ok(!/private_a|private text/.test(device.snapshots[runs[2].key].toString('latin1')));
+});
+
+test('an upload that early imports can notice takes part in them, and never reaches the common snapshot', async () => {
+  const server = { ':wheels/host.whl': wheel({
+    'host/__init__.py': `import importlib.metadata as metadata, importlib.util, pathlib
+seen = [it.load() for it in metadata.entry_points(group="host")]
+seen += pathlib.Path(__file__).with_name("settings.txt").read_text().split()
+if importlib.util.find_spec("probed"): seen.append("probed")
+try: seen.append(metadata.version("Some.Extra"))
+except ImportError: pass`,
+    'host/settings.txt': '',
+  }) };
+  const code = 'import host\ndef run(): return host.seen';
+  const device = newDevice();
+  const plugin = { 'plugin.py': 'name = "plugin"', 'plugin-1.dist-info/METADATA': 'Name: plugin', 'plugin-1.dist-info/entry_points.txt': '[host]\na = plugin:name' };
+  // The device lacks the common snapshot at first, and then has it.
+  for (const [members, expected] of [
+    [plugin, ['plugin']],
+    [undefined, []],
+    [{ 'probed/__init__.py': '' }, ['probed']],
+    [{ 'some_extra-7.dist-info/METADATA': 'Name: some-extra\nVersion: 7' }, ['7']],
+    [{ './host/settings.txt': 'replaced' }, ['replaced']],
+  ]) {
+    const loaded = job(code, { files: members ? { ...server, [UPLOADED]: wheel(members) } : server });
+    const runs = [await runOn(device, loaded), await runOn(device, loaded)];
+    assert.deepEqual(runs.map((it) => [it.result, it.derived.includes('snapshot')]), [[expected, true], [expected, false]]);
+  }
+  assert.deepEqual((await runOn(device, job(code, { files: server }))).result, []);
+});
+
 test('an uploaded wheel with compiled libraries is restored', async () => {
   const loaded = job('import numpy.linalg\nnumpy.linalg.solve([[2.0]], [6.0]).tolist()', { files: { [UPLOADED]: wheels('numpy')[':wheels/numpy.whl'] } });
   const device = newDevice();

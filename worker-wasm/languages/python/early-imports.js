@@ -112,12 +112,11 @@ function leadingImports({ code, files }) {
 }
 
 /**
- * Returns what the job's files offer to imports: the names of top-level modules and of distributions, and `*` if there
+ * Returns what files offer to imports: the names of top-level modules and of distributions, and `*` if there
  * are entry points.
- * @param {JobFiles} files
+ * @param {string[]} paths relative to a directory on `sys.path`
  */
-function suppliedNames(files) {
-  const paths = Object.keys(files);
+function suppliedNames(paths) {
   const names = paths.flatMap((path) => {
     const [, module, distribution] = /^(\w+)(?:\/|\.pyc?$|\.([\w-]+\.)?so$)/.exec(path)?.slice(0, 2) ?? /^()(\w+)-[^/]*-info\//.exec(path) ?? [];
     return module || distribution?.toLowerCase() || [];

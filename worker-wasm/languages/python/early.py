@@ -51,6 +51,33 @@ class _Counter:
         del self._read
 
 
+def _distribution_name(context: Any) -> str:
+    """The name that a search for distributions asks for, or `*` for all."""
+    return re.sub(r'[-_.]+', '_', context.name).lower() if context.name else '*'
+
+
+class _DeferredUploads:
+    """The first finder in `sys.meta_path`. It finds nothing, but mounts the uploaded wheels once they are needed."""
+
+    def __init__(self, mount_if_uploaded: Callable[[str], bool]) -> None:
+        self._mount_if_uploaded = mount_if_uploaded
+
+    def find_spec(self, name: str, path: Any, target: ModuleType | None = None) -> None:  # noqa: ARG002
+        self._prepare(name.partition('.')[0])
+
+    def find_distributions(self, context: Any) -> Iterable[Any]:
+        self._prepare(_distribution_name(context))
+        return ()
+
+    def _prepare(self, name: str) -> None:
+        if self._mount_if_uploaded(name):
+            importlib.invalidate_caches()
+
+    def close(self) -> None:
+        # See `_Counter.close`. A library may have kept a copy of `sys.meta_path`.
+        self._mount_if_uploaded = lambda _: False
+
+
 class _Watcher:
     """The last finder in `sys.meta_path`, and a wrapper around the execution of modules."""
 
@@ -71,7 +98,7 @@ class _Watcher:
         not_found.append((name, list(dict.fromkeys(it.partition('.')[0] for it in modules))))
 
     def find_distributions(self, context: Any) -> Iterable[Any]:
-        self.sought.add(re.sub(r'[-_.]+', '_', context.name).lower() if context.name else '*')
+        self.sought.add(_distribution_name(context))
         return ()
 
     def load(self, spec: ModuleSpec) -> ModuleType:
@@ -137,16 +164,24 @@ def _noting_variables(watcher: _Watcher) -> Iterator[None]:
         os.environ.__class__ = usual
 
 
-def run(names: str, uploaded: str, drawn_bytes: Callable[[], int], clock_reads: Callable[[], int]) -> str:
+def run(
+    names: str,
+    uploaded: str,
+    mount_if_uploaded: Callable[[str], bool],
+    drawn_bytes: Callable[[], int],
+    clock_reads: Callable[[], int],
+) -> str:
     """Imports modules, and returns the JSON of `ImportRecord` in `launch.js`.
 
     `uploaded` has the modules of uploaded wheels. In both lists, names are separated by spaces.
     """
     watcher = _Watcher(set(uploaded.split()), _Counter(drawn_bytes), _Counter(clock_reads))
-    del drawn_bytes, clock_reads  # See `_Counter.close`.
+    uploads = _DeferredUploads(mount_if_uploaded)
+    del mount_if_uploaded, drawn_bytes, clock_reads  # See `_Counter.close`.
     sys.stdout, sys.stderr = (it.text() for it in streams.OUTPUT)
     seeding.reseed(0)
     imports.install(watcher.load)
+    sys.meta_path.insert(0, uploads)
     sys.meta_path.append(watcher)
     failure = None
     try:
@@ -158,8 +193,10 @@ def run(names: str, uploaded: str, drawn_bytes: Callable[[], int], clock_reads: 
         if re.search('MemoryError|out of memory|allocat', ''.join(traceback.format_exception(error))):
             raise MemoryError from error
         failure = f'an import has raised {type(error).__name__}'
+    sys.meta_path.remove(uploads)
     sys.meta_path.remove(watcher)
     imports.install()
+    uploads.close()
     watcher.close()
     problem = failure or watcher.problem()
     # A collection would call into most libraries, and so make a restored interpreter load them.

@@ -6,18 +6,22 @@
 // 1. `begin` writes bytecode. It runs no code of a wheel, and so restores no snapshot either.
 // 2. `importEarly` runs the wheels' code, and writes the snapshot. That code can get hold of every object that this step
 //    passes to a built-in function, so a `Launch` keeps nothing of its job but the wheels and the recipe.
+//    Uploaded wheels stay out of the interpreter until an import looks for something of theirs. If none does, the
+//    snapshot is the common one, which also serves jobs with other uploads or none.
 // 3. `finish` looks at the job again, when the device accepts nothing more.
 
 /** @typedef {(randomByte: () => number, restore?: (module: any) => unknown) => Promise<Pyodide>} Boot */
 /**
  * @typedef {object} Turn An executor's turn to derive data from a job's wheels. Others with those wheels wait.
  * @property {boolean} [coversUploads] whether the key of the snapshot includes uploaded wheels; not on pages of earlier releases
+ * @property {boolean} [isCommon] whether `snapshot`, and one that is written before `useUploads`, are those of all jobs with these wheels of the server
+ * @property {() => void} [useUploads]
  * @property {StoredFile | undefined} snapshot what `importEarly` has written for the same recipe
  * @property {number} maxSnapshotBytes
  * @property {(bytecode: Record<string, Uint8Array>) => void} cache
  * @property {() => void} end
  */
-/** @typedef {(recipe: string) => Promise<Turn>} TakeTurn */
+/** @typedef {(recipe: string, defersUploads: boolean) => Promise<Turn>} TakeTurn */
 /**
  * @typedef {object} ImportRecord What early imports have shown about themselves.
  * @property {string[]} sought the top-level modules and distributions that they used or looked for; `*` for all distributions
@@ -62,7 +66,7 @@ class Entropy {
  * @param {JobFiles} files
  */
 function fitsJob({ problem, sought }, files) {
-  const supplied = suppliedNames(files);
+  const supplied = suppliedNames(Object.keys(files));
   return problem === null && !sought.some((name) => supplied.has(name));
 }
 
@@ -70,12 +74,14 @@ function fitsJob({ problem, sought }, files) {
  * Reads what the device has for a job. Returns `undefined` for a missing file, or one whose header is damaged or forged.
  * @param {StoredFile | undefined} stored
  * @param {JobFiles} files
+ * @param {Set<string>} deferred the names that deferred uploads supply; a snapshot whose imports sought one counts as missing
  */
-function inspectSnapshot(stored, files) {
+function inspectSnapshot(stored, files, deferred) {
   if (stored === undefined) return undefined;
   try {
     const file = new SnapshotReader(stored);
     const { record, state, isFallback, neededBytes = Infinity } = file.header;
+    if (record.sought.some((name) => deferred.has(name))) return undefined;
     return { file, fits: fitsJob(record, files), hasState: state !== undefined, isFallback, neededBytes: Number(neededBytes) };
   } catch {
     return undefined;
@@ -100,6 +106,10 @@ class Launch {
   maxSnapshotBytes;
   /** Whether the device lacks something that `importEarly` could write. */
   isWanted = false;
+  /** The names that the uploaded wheels supply, for as long as those are deferred. @type {Set<string>} */
+  deferredNames = new Set();
+  /** @type {Turn['useUploads']} */
+  reportUploads;
 
   /**
    * @param {Boot} boot
@@ -141,7 +151,9 @@ class Launch {
   async begin(variant, host, job, takeTurn) {
     const { wheels } = this;
     const recipe = JSON.stringify([variant, this.timeZone, this.hidesTime, this.early.fallback, this.early.names]);
-    const turn = wheels.sources.size > 0 || this.names.length > 0 ? await takeTurn?.(recipe) : undefined;
+    const mayDefer = wheels.hasUploads && this.early.fallback.length === this.early.names.length && wheels.areUploadsPassive;
+    const turn = wheels.sources.size > 0 || this.names.length > 0 ? await takeTurn?.(recipe, mayDefer) : undefined;
+    if (mayDefer && turn?.isCommon) this.deferUploads(turn);
     if (turn !== undefined) wheels.useBytecode((name) => host.cached(name));
     this.maxSnapshotBytes = turn?.maxSnapshotBytes;
     this.mayShare = turn !== undefined && (turn.coversUploads === true || !wheels.hasUploads);
@@ -169,13 +181,28 @@ class Launch {
     return undefined;
   }
 
+  /** @param {Turn} turn */
+  deferUploads(turn) {
+    this.wheels.defersUploads = true;
+    this.deferredNames = suppliedNames([...this.wheels.uploaded.keys()]);
+    this.reportUploads = turn.useUploads;
+  }
+
+  /** Lets the uploaded wheels be mounted. The device learns of that first, and then keeps no common snapshot of this executor. */
+  admitUploads() {
+    if (!this.wheels.defersUploads) return;
+    this.reportUploads?.();
+    this.wheels.defersUploads = false;
+    this.deferredNames = new Set();
+  }
+
   /**
    * Decides whether to restore the device's snapshot, to write one, or to do without early imports.
    * @param {StoredFile | undefined} stored
    * @param {JobFiles} files
    */
   planSnapshot(stored, files) {
-    const found = inspectSnapshot(stored, files);
+    const found = inspectSnapshot(stored, files, this.deferredNames);
     if (found === undefined) {
       this.isWanted = true;
     } else if (found.fits) {
@@ -234,7 +261,7 @@ class Launch {
     this.python = undefined;
     this.wheels.mount(python);
     recorder.noteFiles();
-    const record = this.runImports(python);
+    const record = this.runImports(python, recorder);
     recorder.stop();
     this.wheels.release();
     if (record.problem !== null && this.early.fallback.length > 0 && this.early.fallback.length < this.names.length) {
@@ -269,10 +296,18 @@ class Launch {
   /**
    * The imports have their own random numbers and hidden clock, since a restored interpreter uses up none of the job's.
    * @param {Pyodide} python
+   * @param {SnapshotRecorder} recorder
    * @returns {ImportRecord}
    */
-  runImports(python) {
-    const { entropy } = this;
+  runImports(python, recorder) {
+    const { entropy, wheels } = this;
+    /** @param {string} name */
+    const mountIfUploaded = (name) => {
+      if (!this.deferredNames.has(name)) return false;
+      this.admitUploads();
+      recorder.noteFilesOf(() => wheels.mount(python));
+      return true;
+    };
     const [dateNow, performanceNow] = [Date.now, performance.now];
     const random = fixedRandom();
     let [clockReads, hasSoughtData] = [0, false];
@@ -288,8 +323,10 @@ class Launch {
     const stopWatching = watchMissingRoots(python, (name) => (hasSoughtData ||= name === 'data'));
     this.restartClock();
     try {
-      const uploaded = [...this.wheels.moduleNames('uploaded')].join(' ');
-      const record = JSON.parse(python.pyimport('_cluster.early').run(this.names.join(' '), uploaded, () => entropy.drawn, () => clockReads));
+      // Not even the names of deferred uploads may get into the interpreter's memory.
+      const uploaded = wheels.defersUploads ? '' : [...wheels.moduleNames('uploaded')].join(' ');
+      const counters = [() => entropy.drawn, () => clockReads];
+      const record = JSON.parse(python.pyimport('_cluster.early').run(this.names.join(' '), uploaded, mountIfUploaded, ...counters));
       return hasSoughtData ? { ...record, problem: "an import has looked for the job's files" } : record;
     } finally {
       stopWatching();
@@ -304,6 +341,7 @@ class Launch {
    */
   async finish(job) {
     await this.importEarly();
+    this.admitUploads();
     if (this.record !== undefined && !fitsJob(this.record, job.files)) this.python = undefined;
     return this.python ?? this.startBare();
   }

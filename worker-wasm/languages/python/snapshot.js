@@ -69,6 +69,16 @@ class SnapshotRecorder {
     for (const [path, node] of nodesBelow(this.python.FS.root)) this.times.set(path, node.mtime);
   }
 
+  /**
+   * Leaves the files that `add` creates out of the snapshot, like those from before the imports.
+   * @param {() => void} add
+   */
+  noteFilesOf(add) {
+    const before = nodesBelow(this.python.FS.root);
+    add();
+    for (const [path, node] of nodesBelow(this.python.FS.root)) if (!before.has(path)) this.times.set(path, node.mtime);
+  }
+
   stop() {
     this.python._module.onClosure = this.python._module.onLibrary = undefined;
   }

@@ -27,6 +27,8 @@ class Wheels {
   uploaded = new Map();
   /** @type {WeakMap<Pyodide, Set<Wheel>>} */
   installed = new WeakMap();
+  /** While this is set, `mount` leaves out the uploaded wheels. */
+  defersUploads = false;
 
   /**
    * Reads the directories of the wheels among `files` that are new.
@@ -59,6 +61,18 @@ class Wheels {
 
   get hasUploads() {
     return [...this.all.values()].some((it) => it.isUploaded);
+  }
+
+  /**
+   * Whether the uploaded wheels can affect the server's only through an import or a search for a distribution: they
+   * replace no file, and run no code at the start.
+   */
+  get areUploadsPassive() {
+    const topOf = (/** @type {string} */ path) => path.split('/', 1)[0];
+    const taken = new Set(['', '.', '..', ...[...this.sources.keys(), ...this.others.keys()].map(topOf)]);
+    /** @param {WheelMember} member */
+    const isPassive = ({ path, isData }) => (isData ? topOf(path) === 'share' : !taken.has(topOf(path)) && !path.endsWith('.pth'));
+    return [...this.all.values()].every((it) => !it.isUploaded || it.members.every(isPassive));
   }
 
   /**
@@ -137,7 +151,7 @@ class Wheels {
     const installed = this.installed.get(python) ?? new Set();
     this.installed.set(python, installed);
     const site = directoryAt(python, SITE_PACKAGES);
-    const wheels = [...this.all.values()].filter((it) => !installed.has(it));
+    const wheels = [...this.all.values()].filter((it) => !installed.has(it) && !(it.isUploaded && this.defersUploads));
     // Uploaded wheels come last, so that they replace the server's files on every path.
     for (const wheel of wheels.sort((a, b) => +a.isUploaded - +b.isUploaded)) {
       for (const member of wheel.members) {

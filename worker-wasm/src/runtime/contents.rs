@@ -14,6 +14,7 @@ use web_sys::{
 use super::event::{Emit, Event, File};
 use super::pool::ExecutorId;
 use super::traffic::Allowance;
+use super::turns::SnapshotKey;
 use crate::bearer::request;
 
 /// Blobs are hashed in chunks of this size, so that the event loop stays responsive and WASM memory, which never
@@ -225,23 +226,33 @@ pub(super) fn store_derived(hash: Digest32, buffer: ArrayBuffer, as_buffer: bool
     }
 }
 
-pub(super) fn store_snapshot(key: Digest32, parts: &[Blob]) {
+pub(super) fn store_snapshot(key: SnapshotKey, parts: &[Blob]) {
     let parts: Array = parts.iter().collect();
     snapshot_put(&key.to_string(), &parts);
 }
 
-/// Emits the snapshot with this key for an executor.
-pub(super) fn find_snapshot(id: ExecutorId, key: Digest32, as_buffer: bool, emit: &Emit) {
+/// Emits for an executor the first of these snapshots that the device has.
+pub(super) fn find_snapshot(id: ExecutorId, keys: Vec<SnapshotKey>, as_buffer: bool, emit: &Emit) {
     let emit = Rc::clone(emit);
     spawn_local(async move {
-        let found = JsFuture::from(snapshot_get(&key.to_string())).await;
-        let snapshot = match found.and_then(JsCast::dyn_into) {
-            Ok(blob) => for_executors(blob, as_buffer).await,
-            Err(_) => None,
-        };
-        let snapshot = snapshot.unwrap_or(JsValue::NULL);
-        emit(Event::SnapshotFound { id, snapshot });
+        let (mut snapshot, mut has_uploads) = (JsValue::NULL, false);
+        for key in keys {
+            if let Some(found) = stored_snapshot(key, as_buffer).await {
+                (snapshot, has_uploads) = (found, key.has_uploads);
+                break;
+            }
+        }
+        emit(Event::SnapshotFound {
+            id,
+            snapshot,
+            has_uploads,
+        });
     });
+}
+
+async fn stored_snapshot(key: SnapshotKey, as_buffer: bool) -> Option<JsValue> {
+    let found = JsFuture::from(snapshot_get(&key.to_string())).await.ok()?;
+    for_executors(found.dyn_into().ok()?, as_buffer).await
 }
 
 fn derived_key(hash: Digest32) -> String {

@@ -218,7 +218,11 @@ impl Runtime {
             }
             Event::CheckpointSent { attempt, is_new } => self.checkpoint_sent(attempt, is_new),
             Event::CheckpointFetched { attempt, data } => self.checkpoint_fetched(attempt, data),
-            Event::SnapshotFound { id, snapshot } => self.announce_turn(id, snapshot),
+            Event::SnapshotFound {
+                id,
+                snapshot,
+                has_uploads,
+            } => self.announce_turn(id, snapshot, has_uploads),
             Event::Unsupported(language) => {
                 self.features = self.features.without_language(language)
             }

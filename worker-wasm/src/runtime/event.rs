@@ -52,6 +52,8 @@ pub(super) enum Event {
     SnapshotFound {
         id: ExecutorId,
         snapshot: JsValue,
+        /// Whether it is a snapshot with uploaded wheels.
+        has_uploads: bool,
     },
     /// An earlier visit found that this language cannot run here.
     Unsupported(Language),

@@ -4,8 +4,11 @@
 //! another with the same wheels has its turn, and then gets what the device has by now.
 //!
 //! Jobs of all keys share that data, and an uploaded wheel is untrusted code. So bytecode is kept only for the server's
-//! wheels, and only until a wheel's code runs. The key of a snapshot is computed here, from all of the job's wheels, and
-//! is fixed by then too. A wheel's code can thus neither affect nor delay a job that does not name that wheel.
+//! wheels, and only until a wheel's code runs. The key of a snapshot is computed here. It is the common one, of the
+//! server's wheels alone, until the job's uploads take part in the executor. From then on it covers those too, and
+//! nothing changes it back. A wheel's code can thus neither affect nor delay a job that does not name that wheel.
+
+use std::fmt;
 
 use shared::ids::Digest32;
 use shared::job::{RUNTIME_FILE, WHEELS, read_file_list};
@@ -30,6 +33,22 @@ pub(crate) fn is_servers_wheel(name: &str) -> bool {
     stem.is_some_and(|it| it.parse::<Digest32>().is_err())
 }
 
+/// The name of a snapshot in the device's cache.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct SnapshotKey {
+    /// Of the runtime, the wheels and the recipe.
+    digest: Digest32,
+    pub(crate) has_uploads: bool,
+}
+
+impl fmt::Display for SnapshotKey {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // `pages/file-cache.js` evicts the snapshots with this prefix first.
+        let prefix = if self.has_uploads { "uploads:" } else { "" };
+        write!(formatter, "{prefix}{}", self.digest)
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
     Waiting,
@@ -45,9 +64,11 @@ struct Asker<Part> {
     sources: Digest32,
     /// The digest of the runtime and all wheels. It equals `sources` unless some are uploaded.
     wheels: Digest32,
-    key: Digest32,
+    recipe: Digest32,
     stage: Stage,
     has_compiled: bool,
+    /// Whether uploaded wheels take part in the executor.
+    has_uploads: bool,
     /// The bytes that its snapshot may still take.
     room: u64,
     /// `None` once the snapshot is complete or too large.
@@ -55,9 +76,29 @@ struct Asker<Part> {
 }
 
 impl<Part> Asker<Part> {
+    fn key(&self, has_uploads: bool) -> SnapshotKey {
+        let wheels = if has_uploads {
+            self.wheels
+        } else {
+            self.sources
+        };
+        let digest = Digest32::of(format!("{wheels}{}", self.recipe).as_bytes());
+        SnapshotKey {
+            digest,
+            has_uploads,
+        }
+    }
+
+    /// The snapshots that it may restore, in the order of preference.
+    fn candidates(&self) -> Vec<SnapshotKey> {
+        let own = (self.wheels != self.sources).then(|| self.key(true));
+        let common = (!self.has_uploads).then(|| self.key(false));
+        own.into_iter().chain(common).collect()
+    }
+
     /// Whether this executor is deriving data that `other` needs.
     fn blocks(&self, other: &Self) -> bool {
-        let may_run_uploads = self.has_compiled && self.wheels != self.sources;
+        let may_run_uploads = self.has_compiled && self.has_uploads;
         let is_needed = if may_run_uploads {
             self.wheels == other.wheels
         } else {
@@ -92,14 +133,14 @@ impl<Part> Turns<Part> {
         if self.find(id).is_some() {
             return None;
         }
-        let wheels = digest_of(file_list, |name| name.starts_with(WHEELS));
         self.0.push(Asker {
             id,
             sources: digest_of(file_list, is_servers_wheel),
-            wheels,
-            key: Digest32::of(format!("{wheels}{recipe}").as_bytes()),
+            wheels: digest_of(file_list, |name| name.starts_with(WHEELS)),
+            recipe: Digest32::of(recipe.as_bytes()),
             stage: Stage::Waiting,
             has_compiled: false,
+            has_uploads: false,
             room: Self::RECORD_BYTES,
             parts: Some(Vec::new()),
         });
@@ -113,15 +154,15 @@ impl<Part> Turns<Part> {
         waiting.map(|it| it.id).collect()
     }
 
-    /// Begins a turn that is due. Returns its executor, and the key of the snapshot.
-    pub(crate) fn begin_next(&mut self) -> Option<(ExecutorId, Digest32)> {
+    /// Begins a turn that is due. Returns its executor, and the snapshots to look for.
+    pub(crate) fn begin_next(&mut self) -> Option<(ExecutorId, Vec<SnapshotKey>)> {
         let is_due = |it: &Asker<Part>| {
             it.stage == Stage::Waiting && !self.0.iter().any(|other| other.blocks(it))
         };
         let index = self.0.iter().position(is_due)?;
         let next = &mut self.0[index];
         next.stage = Stage::Holding;
-        Some((next.id, next.key))
+        Some((next.id, next.candidates()))
     }
 
     pub(crate) fn is_waiting(&self, id: ExecutorId) -> bool {
@@ -155,6 +196,18 @@ impl<Part> Turns<Part> {
         }
     }
 
+    /// Notes that the job's uploaded wheels, if it has any, take part in this executor from now on.
+    pub(crate) fn note_uploads(&mut self, id: ExecutorId) {
+        if let Some(asker) = self.find(id) {
+            asker.has_uploads = asker.wheels != asker.sources;
+        }
+    }
+
+    /// Whether this executor's snapshot would be the one that all jobs with the same wheels of the server get.
+    pub(crate) fn is_common(&self, id: ExecutorId) -> bool {
+        self.0.iter().any(|it| it.id == id && !it.has_uploads)
+    }
+
     /// Adds a part to an executor's snapshot. The snapshot is dropped if it gets too large, or `part` is missing.
     pub(crate) fn add_part(&mut self, id: ExecutorId, bytes: u64, part: Option<Part>) {
         let Some(asker) = self.find(id) else {
@@ -170,9 +223,9 @@ impl<Part> Turns<Part> {
     }
 
     /// Returns the key and the parts of an executor's snapshot, once.
-    pub(crate) fn take_snapshot(&mut self, id: ExecutorId) -> Option<(Digest32, Vec<Part>)> {
+    pub(crate) fn take_snapshot(&mut self, id: ExecutorId) -> Option<(SnapshotKey, Vec<Part>)> {
         let asker = self.find(id)?;
-        Some((asker.key, asker.parts.take()?))
+        Some((asker.key(asker.has_uploads), asker.parts.take()?))
     }
 
     fn find(&mut self, id: ExecutorId) -> Option<&mut Asker<Part>> {
@@ -198,10 +251,12 @@ mod tests {
         files.iter().map(line).collect::<Vec<_>>().join("\n")
     }
 
-    fn key(files: &[(&str, &str)], recipe: &str) -> Digest32 {
+    /// The key of a snapshot in which all wheels have taken part.
+    fn key(files: &[(&str, &str)], recipe: &str) -> SnapshotKey {
         let mut turns = Turns::<()>::new();
         turns.ask(A, &list(files), recipe).unwrap();
-        turns.begin_next().unwrap().1
+        turns.note_uploads(A);
+        turns.take_snapshot(A).unwrap().0
     }
 
     fn begun(turns: &mut Turns<u8>) -> Vec<ExecutorId> {
@@ -249,6 +304,8 @@ mod tests {
         turns.ask(C, &list(&[RUNTIME, NUMPY]), "").unwrap();
         assert_eq!(begun(&mut turns), [A]);
         turns.note_compiled(A);
+        assert_eq!(begun(&mut turns), []);
+        turns.note_uploads(A);
         assert_eq!(begun(&mut turns), [C]);
         turns.end(C);
         assert_eq!(begun(&mut turns), []);
@@ -271,6 +328,33 @@ mod tests {
         ] {
             assert_ne!(other, usual);
         }
+    }
+
+    #[test]
+    fn a_snapshot_is_the_common_one_until_uploads_take_part() {
+        let name = uploaded("own");
+        let with_upload = [RUNTIME, NUMPY, (&name, "own")];
+        let (own, common) = (key(&with_upload, "a"), key(&[RUNTIME, NUMPY], "a"));
+        assert!(own.to_string().starts_with("uploads:") && !common.has_uploads);
+        let mut turns = Turns::<u8>::new();
+        for id in [A, B, C] {
+            turns.ask(id, &list(&with_upload), "a").unwrap();
+        }
+
+        assert_eq!(turns.begin_next(), Some((A, vec![own, common])));
+        assert!(turns.is_common(A));
+        assert_eq!(turns.take_snapshot(A), Some((common, vec![])));
+        turns.end(A);
+
+        assert_eq!(turns.begin_next(), Some((B, vec![own, common])));
+        turns.note_uploads(B);
+        assert_eq!(turns.ask(B, &list(&with_upload), "a"), None);
+        assert!(!turns.is_common(B));
+        assert_eq!(turns.take_snapshot(B), Some((own, vec![])));
+        turns.end(B);
+
+        turns.note_uploads(C);
+        assert_eq!(turns.begin_next(), Some((C, vec![own])));
     }
 
     #[test]

@@ -52,24 +52,23 @@ async fn snapshot(kind: BrowserKind) -> Result<()> {
     let _tab = net.join().await?;
     let directory = tempfile::tempdir()?;
     let main = directory.path().join("main.py");
-    fs::write(&main, DRAWS)?;
     let path = main.to_str().context("UTF-8")?;
     let wheel = artifacts::python_wheels()?.join("six-1.17.0-py2.py3-none-any.whl");
     let upload = ["--package", wheel.to_str().context("UTF-8")?];
     let mut results = Vec::new();
-    // A job with an uploaded wheel has a snapshot too, but not that of other jobs.
-    for packages in [&[][..], &upload[..]] {
-        for is_restored in [false, true] {
-            let run = [
-                &["run", path, "--deterministic", "--seed", "5"][..],
-                packages,
-            ]
-            .concat();
-            let ran = cluster(&net.server, &run).await?;
-            let mut result: Vec<Value> = serde_json::from_str(&ran.stdout).context(ran.stderr)?;
-            assert_eq!(result.remove(0), is_restored);
-            results.push(result);
-        }
+    // An upload that is not imported early leaves the snapshot the common one. Otherwise the job has its own.
+    for (imports, packages, is_restored) in [
+        ("", &upload[..], false),
+        ("", &[][..], true),
+        ("import six\n", &upload[..], false),
+        ("import six\n", &upload[..], true),
+    ] {
+        fs::write(&main, [imports, DRAWS].concat())?;
+        let run = ["run", path, "--deterministic", "--seed", "5"];
+        let ran = cluster(&net.server, &[&run[..], packages].concat()).await?;
+        let mut result: Vec<Value> = serde_json::from_str(&ran.stdout).context(ran.stderr)?;
+        assert_eq!(result.remove(0), is_restored);
+        results.push(result);
     }
     assert!(results.iter().all(|it| *it == results[0]), "{results:?}");
     net.close().await
