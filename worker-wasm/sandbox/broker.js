@@ -12,6 +12,8 @@
   const KEEP_COMPILED_MS = 300_000;
   // Time for the browser to report a blocked script, in milliseconds.
   const VIOLATION_LIMIT_MS = 3000;
+  // The size that the garbage collector is shown for a terminated executor, in bytes.
+  const BALLAST_BYTES = 4 << 20;
   const executors = new Map();
   let control = null;
   let compiled = null;
@@ -60,8 +62,20 @@
     }
   }
 
+  // A terminated worker's object holds copies of its address and its connections to other processes, until it is collected.
+  // Chromium does not count those, and this frame allocates so little that thousands of workers would pile up. It does
+  // count a buffer, whose pages take no memory as long as nothing touches them.
+  function terminate(worker) {
+    worker.terminate();
+    try {
+      worker.ballast = new ArrayBuffer(BALLAST_BYTES);
+    } catch {
+      // The engine has collected all garbage before it gave up.
+    }
+  }
+
   function kill({ id }) {
-    executors.get(id)?.terminate();
+    if (executors.has(id)) terminate(executors.get(id));
     executors.delete(id);
     clearTimeout(release);
     release = setTimeout(() => (compiled = null), KEEP_COMPILED_MS);

@@ -222,6 +222,11 @@ impl Browser {
         Ok(self.process.group_cpu_time()?)
     }
 
+    /// Returns the resident memory of the browser's live processes in bytes, without mapped files.
+    pub fn anonymous_bytes(&self) -> Result<u64> {
+        Ok(self.process.group_anonymous_bytes()?)
+    }
+
     /// Measures the average CPU usage of the browser's live processes over `window`, as a fraction of one core.
     pub async fn cpu_share(&self, window: Duration) -> Result<f64> {
         let (before, started) = (self.process.group_cpu_time()?, Instant::now());

@@ -115,6 +115,21 @@ impl OwnedProcess {
         Ok(Duration::from_millis(ticks * TICK_MS))
     }
 
+    /// Returns the resident memory of the group's live processes in bytes, without mapped files.
+    pub fn group_anonymous_bytes(&self) -> io::Result<u64> {
+        let is_member = |pid: &u32| {
+            let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+            ticks_in_group(&stat, self.id()).is_some()
+        };
+        let entries = std::fs::read_dir("/proc")?.flatten();
+        let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+        // A process may exit during the scan.
+        let sizes = pids
+            .filter(is_member)
+            .flat_map(crate::process_stat::anonymous_bytes);
+        Ok(sizes.sum())
+    }
+
     /// Kills the whole group (SIGKILL) and reaps the leader.
     pub fn kill(&mut self) -> io::Result<ExitStatus> {
         // This fails only if the whole group has already exited.

@@ -41,6 +41,11 @@ pub fn resident_bytes(pid: u32) -> Result<u64> {
     status(pid, "VmRSS:")
 }
 
+/// Returns the resident memory of process `pid`, without mapped files.
+pub fn anonymous_bytes(pid: u32) -> Result<u64> {
+    status(pid, "RssAnon:")
+}
+
 /// Returns the peak resident memory of process `pid` since [`reset_peak`].
 pub fn peak_bytes(pid: u32) -> Result<u64> {
     status(pid, "VmHWM:")

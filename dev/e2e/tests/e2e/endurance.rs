@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use testkit::WorkerTab;
 
 use crate::cable::{Cable, Old};
-use crate::cluster::{AWAY, Cluster, INVITE_SECRET, JOB_LIMIT, invite_that_ends_in, text};
+use crate::cluster::{AWAY, Cluster, INVITE_SECRET, JOB_LIMIT, invite_that_ends_in, single, text};
 use crate::memory_use::MemoryUse;
 
 /// The default minimum duration. The test also runs until each event has occurred once.
@@ -91,6 +91,26 @@ async fn unattended_tabs_lose_no_results_and_leak_no_memory() -> Result<()> {
     for tab in &tabs {
         tab.check_console(AWAY)?;
     }
+    cluster.close().await
+}
+
+/// Each job has a new executor. Unlike [`MemoryUse`], this measurement forces no garbage collection.
+#[tokio::test(flavor = "multi_thread")]
+async fn many_small_jobs_leave_the_browsers_memory_level() -> Result<()> {
+    // If terminated executors pile up, 400 of them hold about 160 MB.
+    const MAX_GROWTH_BYTES: u64 = 60 << 20;
+    let cluster = Cluster::start().await?;
+    let _tab = cluster.join().await?;
+    let mut sizes = Vec::new();
+    for jobs in [100, 400] {
+        for _ in 0..jobs {
+            let job = cluster.api().run_js(&single("return 1"))?;
+            cluster.api().result(&job, JOB_LIMIT).await?;
+        }
+        sizes.push(cluster.browser.anonymous_bytes()?);
+    }
+    println!("the browser's memory in bytes: {sizes:?}");
+    ensure!(sizes[1] < sizes[0] + MAX_GROWTH_BYTES, "{sizes:?}");
     cluster.close().await
 }
 
