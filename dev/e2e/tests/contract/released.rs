@@ -12,18 +12,19 @@ use testkit::{Browser, BrowserKind, ServerSetup, WorkerTab, artifacts};
 #[tokio::test(flavor = "multi_thread")]
 async fn a_released_job_resumes_from_its_checkpoint() -> Result<()> {
     let browser = Browser::launch(BrowserKind::Chromium).await?;
-    for release in [
-        "data-1322653",
-        "data-1b98fd6",
-        "data-6d065a5",
-        "data-3b9cbd2",
-    ] {
-        resume(&browser, release).await.context(release)?;
+    let mut resumed = 0;
+    for entry in std::fs::read_dir(artifacts::root().join("server/tests/released"))? {
+        let name = entry?.file_name().to_string_lossy().into_owned();
+        if let Some(release) = name.strip_suffix(".tar.gz") {
+            resumed += u32::from(resume(&browser, release).await.context(name.clone())?);
+        }
     }
+    ensure!(resumed > 0, "no archive has a running job");
     browser.close().await
 }
 
-async fn resume(browser: &Browser, release: &str) -> Result<()> {
+/// Returns false for a release from before checkpoints.
+async fn resume(browser: &Browser, release: &str) -> Result<bool> {
     let directory = tempfile::tempdir()?;
     let archive = artifacts::root().join(format!("server/tests/released/{release}.tar.gz"));
     let mut tar = Command::new("tar");
@@ -31,6 +32,9 @@ async fn resume(browser: &Browser, release: &str) -> Result<()> {
     ensure!(tar.status()?.success(), "cannot unpack the archive");
     let home = directory.path().join(release);
     let expected: Value = serde_json::from_slice(&std::fs::read(home.join("must-be-found.json"))?)?;
+    if expected.get("resumes").is_none() {
+        return Ok(false);
+    }
     let text = |pointer| expected.pointer(pointer).unwrap().as_str().unwrap();
 
     let program = artifacts::program("cluster-server")?;
@@ -45,5 +49,5 @@ async fn resume(browser: &Browser, release: &str) -> Result<()> {
         result.to_string().contains(text("/resumes/contains")),
         "{result}"
     );
-    Ok(())
+    Ok(true)
 }
