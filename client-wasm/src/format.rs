@@ -1,5 +1,7 @@
 //! Formatting of numbers, durations, rates and sizes.
 
+pub use shared::byte_size::bytes;
+
 const SECOND: u64 = 1_000;
 const MINUTE: u64 = 60 * SECOND;
 const HOUR: u64 = 60 * MINUTE;
@@ -136,16 +138,6 @@ pub fn rate(per_second: f64) -> String {
     }
 }
 
-/// `812 bytes`, `1.2 kB`, `34.0 MB`.
-pub fn bytes(number: u64) -> String {
-    match number {
-        0..1_000 => counted(number, "byte"),
-        1_000..1_000_000 => format!("{} kB", tenths(number / 100)),
-        1_000_000..1_000_000_000 => format!("{} MB", tenths(number / 100_000)),
-        1_000_000_000.. => format!("{} GB", tenths(number / 100_000_000)),
-    }
-}
-
 /// Formats 123 as `12.3`.
 fn tenths(tenths: u64) -> String {
     format!("{}.{}", tenths / 10, tenths % 10)
@@ -239,18 +231,6 @@ mod tests {
             (0.000_1, "0.4/h"),
         ] {
             assert_eq!(rate(per_second), text);
-        }
-    }
-
-    #[test]
-    fn byte_sizes_use_decimal_units() {
-        for (number, text) in [
-            (1, "1 byte"),
-            (812, "812 bytes"),
-            (1_234, "1.2 kB"),
-            (34_000_000, "34.0 MB"),
-        ] {
-            assert_eq!(bytes(number), text);
         }
     }
 }

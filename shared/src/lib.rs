@@ -7,6 +7,7 @@
 pub mod api;
 pub mod browser;
 pub mod browser_support;
+pub mod byte_size;
 pub mod caption;
 pub mod cores;
 pub mod ellipsis;
