@@ -32,6 +32,7 @@ export const sendRequest = async (key, path, init = {}) => {
   if (response.ok) return response;
   const { error, hint } = await response.json().catch(() => ({}));
   if (response.status === 401) throw new ApiError(401, hint ?? 'This key is not accepted.');
+  if (response.status === 404 && hint) throw new ApiError(404, `${error} ${hint}`);
   throw new ApiError(response.status, error ?? `The server responded with status ${response.status}.`);
 };
 

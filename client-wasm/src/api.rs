@@ -42,6 +42,15 @@ pub(crate) async fn job_request(key: &Key, id: JobId) -> Result<String, CallErro
     fetch_text(key.into(), &format!("api/jobs/{id}/request"), None).await
 }
 
+/// Returns the server's description of the job's inputs that have expired or were deleted, if there are any.
+pub(crate) async fn missing_inputs(key: &Key, id: JobId) -> Option<String> {
+    match fetch_text(key.into(), &format!("api/jobs/{id}/request?check=1"), None).await {
+        Err(CallError::Rejected { status: 410, text }) => Some(text),
+        // The submission reports them, too.
+        Ok(_) | Err(_) => None,
+    }
+}
+
 /// The kinds of job that the forms submit.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Submission {

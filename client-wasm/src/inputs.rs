@@ -23,6 +23,8 @@ pub(crate) struct Inputs {
     pub(crate) is_cloned: RwSignal<bool>,
     /// The reason why that job could not be loaded.
     pub(crate) clone_error: RwSignal<Option<String>>,
+    /// Says which inputs of that job are gone, until the user chooses another input.
+    pub(crate) missing_inputs: RwSignal<Option<String>>,
     /// Generation counter of file selections. An upload that finishes for an older one is ignored.
     choices: RwSignal<u32>,
     fields: [RwSignal<String>; Field::ALL.len()],
@@ -39,6 +41,7 @@ impl Default for Inputs {
             upload_status: RwSignal::default(),
             is_cloned: RwSignal::new(false),
             clone_error: RwSignal::new(None),
+            missing_inputs: RwSignal::new(None),
             choices: RwSignal::new(0),
             fields: Field::ALL.map(|field| RwSignal::new(draft[field].clone())),
         }
@@ -87,6 +90,7 @@ impl Inputs {
     pub(crate) fn clear_input(self) {
         self.choices.update(|count| *count += 1);
         self.table.set(None);
+        self.missing_inputs.set(None);
         self.file.set(None);
         self.upload_status.set(String::new());
     }

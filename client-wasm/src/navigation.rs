@@ -131,6 +131,7 @@ fn show(store: Store, id: JobId) {
 async fn fill(store: Store, typed: Inputs, id: JobId, is_wanted: impl Fn() -> bool) {
     let Some(key) = store.key() else { return };
     let request = api::job_request(&key, id).await;
+    let missing_inputs = api::missing_inputs(&key, id).await;
     if !is_wanted() {
         return;
     }
@@ -139,7 +140,9 @@ async fn fill(store: Store, typed: Inputs, id: JobId, is_wanted: impl Fn() -> bo
         Ok(request) => request,
         Err(error) => return typed.clone_error.set(store.failed(error)),
     };
-    let Some(Source { dataset, file }) = typed.load_request(&request) else {
+    let source = typed.load_request(&request);
+    typed.missing_inputs.set(missing_inputs);
+    let Some(Source { dataset, file }) = source else {
         return;
     };
     let table = stored_input(&key, id, &dataset, &file).await;
@@ -155,7 +158,7 @@ async fn fill(store: Store, typed: Inputs, id: JobId, is_wanted: impl Fn() -> bo
             typed.table.set(Some(Arc::new(table)));
         }
         Err(CallError::Rejected { status: 404, .. }) => {
-            let gone = "The dataset of that job was deleted. Choose it again.";
+            let gone = "The dataset of that job is gone. Choose it again.";
             typed.upload_status.set(gone.to_owned());
         }
         Err(error) => typed

@@ -30,6 +30,7 @@ mod redirect;
 mod refusals;
 pub(crate) mod response_budget;
 pub(crate) mod result_files;
+mod retention;
 mod route;
 pub(crate) mod router;
 mod routes;

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::net::SocketAddr;
 use std::ops::Deref;
 use std::sync::{Arc, LazyLock, Mutex};
+use std::time::Duration;
 
 use axum::body::Bytes;
 use axum::extract::FromRef;
@@ -63,6 +64,8 @@ pub(crate) struct AppParts {
     /// Per-address rate limits.
     pub limits: Limits,
     pub jobs: JobSettings,
+    /// How long a finished job is kept; `None` keeps it forever.
+    pub job_retention: Option<Duration>,
     pub scheduler: SchedulerConfig,
     /// Lifetime of an assignment, in seconds.
     pub signed_job_ttl_sec: u64,

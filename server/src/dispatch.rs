@@ -184,6 +184,12 @@ impl Dispatch {
         self.ask(|reply| Message::Forget(ended, reply)).await
     }
 
+    /// Replaces the counts of finished jobs. Returns whether that changed them.
+    pub(crate) async fn recount(&self, ended: store::EndedJobs) -> Result<bool, Overloaded> {
+        self.ask(|reply| Message::Recount(Box::new(ended), reply))
+            .await
+    }
+
     /// Frees a job's events, which hold copies of its results.
     pub(crate) async fn drop_events(&self, job: JobId) {
         let _ = self.mailbox.send(Message::DropEvents(job)).await;

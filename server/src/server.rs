@@ -4,6 +4,7 @@ mod abandoned_calls;
 pub(crate) mod banner;
 #[cfg(unix)]
 pub(crate) mod core_dumps;
+mod expired_jobs;
 pub mod health_check;
 mod long_shards;
 pub(crate) mod node_sync;
@@ -71,7 +72,6 @@ pub struct Server {
     dispatch_task: JoinHandle<()>,
     reputation: ReputationKeeper,
     shutdown_grace: Duration,
-    retention: Option<Duration>,
     notifications: NotificationSettings,
 }
 
@@ -140,7 +140,6 @@ impl Server {
             mut dispatch_task,
             reputation,
             shutdown_grace,
-            retention,
             notifications,
             ..
         } = self;
@@ -156,11 +155,12 @@ impl Server {
             last_results.clone(),
         ));
         let visits = tokio::spawn(Arc::clone(&app.gateway).note_visits());
-        let expiry = tokio::spawn(Arc::clone(&app.storage).remove_expired());
+        let expiry = tokio::spawn(Arc::clone(&app.storage).keep_removing_expired());
         let abandoned = tokio::spawn(abandoned_calls::watch(app.clone()));
         long_shards::refresh(&app).await;
         let long_shards = tokio::spawn(long_shards::run(app.clone()));
-        let timelines = tokio::spawn(timelines::run(app.clone(), retention));
+        let timelines = tokio::spawn(timelines::run(app.clone()));
+        let expired_jobs = tokio::spawn(expired_jobs::follow(app.clone()));
         let quota_watch = tokio::spawn(result_quota::watch(app.clone()));
         let notifier = Notifier::start(&app, notifications);
         let mut renewal = JoinSet::new();
@@ -220,6 +220,7 @@ impl Server {
         timelines.abort();
         quota_watch.abort();
         expiry.abort();
+        expired_jobs.abort();
         // A lost node can serve no requests, and its workers should move to other nodes quickly.
         let is_lost = lost.is_cancelled();
         let grace = |usual: Duration| if is_lost { LOST_GRACE } else { usual };

@@ -38,6 +38,7 @@ mod service;
 mod sessions;
 mod shard_failure;
 mod shards;
+mod storage;
 pub(crate) mod submit;
 mod text;
 mod time;
@@ -103,6 +104,7 @@ pub use shards::{
     JobShards, ShardError, ShardHistory, ShardMap, ShardPoint, ShardRun, ShardStatistics,
     ShardWorker,
 };
+pub use storage::{StorageLimit, StorageMetrics};
 pub use submit::{Args, ExecutionModel, RunJsRequest};
 pub use time::{IsoTime, NotIsoTime};
 pub use timeline::{

@@ -33,6 +33,8 @@ struct Page {
     table: Arc<ResultTable>,
     /// Whether the job had ended before the page was fetched.
     is_final: bool,
+    /// The reason why the table has no columns of the input.
+    input_note: Option<String>,
 }
 
 /// Renders the results of a job that keeps them all.
@@ -121,6 +123,7 @@ pub(crate) fn all_results(id: JobId) -> Element {
             el("p#result-notes.notice")
                 .live_text(text(move || status_text::notes(&table.get()?.notes))),
         )
+        .child(el("p#input-note.notice").live_text(text(move || polled.get()?.input_note.clone())))
         .child(alert(polled.error()))
         .child(archive_form(store, id).shown_if(has_archive))
         .child(
@@ -196,12 +199,17 @@ async fn page(
     let range = format!("from={from}&limit={PAGE_ROWS}");
     let lines: Vec<ResultLine> =
         api::lines(&key, &format!("api/jobs/{id}/results?{range}")).await?;
-    let mut items = Vec::new();
-    // The dataset may have been deleted.
-    if let Some(dataset) = dataset.filter(|_| !lines.is_empty())
-        && let Ok(page) = api::items(&key, &dataset, id, from, PAGE_ROWS).await
-    {
-        items = page.items;
+    let (mut items, mut input_note) = (Vec::new(), None);
+    if let Some(dataset) = dataset.filter(|_| !lines.is_empty()) {
+        match api::items(&key, &dataset, id, from, PAGE_ROWS).await {
+            Ok(page) => items = page.items,
+            Err(error) => {
+                input_note = Some(format!(
+                    "The job's input cannot be shown, so each result has only its item's number. {}",
+                    error.message()
+                ));
+            }
+        }
     }
     let pairs = lines.into_iter().map(|line| {
         let item = line
@@ -214,6 +222,7 @@ async fn page(
     Ok(Page {
         table: Arc::new(table),
         is_final,
+        input_note,
     })
 }
 

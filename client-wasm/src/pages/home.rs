@@ -2,7 +2,7 @@
 
 use leptos::prelude::*;
 use leptos::task::spawn_local;
-use shared::api::{Activity, ClusterMetrics, KeyRole};
+use shared::api::{Activity, ClusterMetrics, KeyRole, StorageMetrics};
 
 use super::invites;
 use crate::api;
@@ -12,7 +12,7 @@ use crate::components::elements::{Element, alert, button, el, link, when};
 use crate::components::field::{FormErrors, text};
 use crate::components::job_row::{self, LiveRow};
 use crate::components::polled::{OFTEN, Polled};
-use crate::format::{ago, brief, counted, grouped, joined};
+use crate::format::{ago, brief, bytes, counted, grouped, joined};
 use crate::jobs::Page;
 use crate::route::Route;
 use crate::store::Store;
@@ -59,10 +59,37 @@ pub(crate) fn page() -> Element {
             move || is_admin && started_empty.get() == Some(true),
             first_device,
         ))
+        .child(
+            el("p#storage-full.notice.error")
+                .set("role", "status")
+                .live_text(text(move || {
+                    storage_warning(store, metrics.get()?.storage.as_ref()?)
+                })),
+        )
         .optional(may_submit.then_some(starts))
         .child(alert(errors.text()).set("id", "join-error"))
         .child(tiles(metrics, jobs))
         .child(latest(store, jobs, may_submit))
+}
+
+/// Says for whom the storage is full: for this key, or else, to an admin, for which others.
+fn storage_warning(store: Store, storage: &StorageMetrics) -> Option<String> {
+    let (holder, is_admin) = store.peek(|state| (state.holder.clone(), state.may(KeyRole::Admin)));
+    let name = holder.map(|it| it.0).filter(|it| !it.is_empty());
+    let usage = format!(
+        "All keys use {} of {}.",
+        bytes(storage.used_bytes),
+        bytes(storage.quota_bytes)
+    );
+    if let Some((problem, fix)) = storage.problem_of(name.as_deref()) {
+        return Some(format!(
+            "Uploads and jobs are rejected or wait: {problem}. {usage} To make room, {fix}."
+        ));
+    }
+    (is_admin && !storage.full_keys.is_empty()).then(|| {
+        let keys = counted(storage.full_keys.len() as u64, "key");
+        format!("The storage is full for {keys}. {usage} “Keys” shows each key's share.")
+    })
 }
 
 fn first_device() -> Element {

@@ -63,6 +63,10 @@ pub(super) fn page() -> AnyView {
         .child(
             el("p#revoked-slots.notice").live_text(text(move || revoked_slots(&*keys.list.get()?))),
         )
+        .child(
+            el("p#revoked-storage.notice")
+                .live_text(text(move || revoked_storage(&*keys.list.get()?))),
+        )
         .child(el("p.hint.below").text(QUOTAS));
     el("main").child(section).view()
 }
@@ -229,7 +233,10 @@ fn creation_date(list: &KeyList, name: Option<&str>) -> Option<String> {
 
 /// Returns a key's used bytes and its quota; `None` for a key that may not submit.
 fn storage(list: &KeyList, name: Option<&str>) -> Option<(u64, u64)> {
-    let storage = list.storage.iter().find(|it| it.name.as_deref() == name)?;
+    let storage = list
+        .storage
+        .iter()
+        .find(|it| !it.revoked && it.name.as_deref() == name)?;
     Some((storage.used_bytes, storage.quota_bytes))
 }
 
@@ -248,4 +255,22 @@ fn revoked_slots(list: &KeyList) -> Option<String> {
         words += &format!("The revoked key {name} still holds {slots}. ");
     }
     (!words.is_empty()).then(|| words + "You can cancel such jobs under “Jobs”.")
+}
+
+/// Describes the storage of revoked keys, which counts against the quota of the others.
+fn revoked_storage(list: &KeyList) -> Option<String> {
+    let revoked = list.storage.iter().filter(|it| it.revoked);
+    let sizes = revoked.filter_map(|key| {
+        Some(format!(
+            "{} ({})",
+            key.name.as_ref()?,
+            format::bytes(key.used_bytes)
+        ))
+    });
+    let sizes = Vec::from_iter(sizes).join(", ");
+    (!sizes.is_empty()).then(|| {
+        format!(
+            "Revoked keys still take storage: {sizes}. To free it, delete their jobs under “Jobs”."
+        )
+    })
 }

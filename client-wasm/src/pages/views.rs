@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 
 use crate::components::elements::{Element, alert, el, titled, when};
-use crate::components::field::flag;
+use crate::components::field::{flag, text};
 use crate::components::new_job::NewJob;
 
 use crate::inputs::Inputs;
@@ -29,6 +29,7 @@ pub(crate) fn shown(route: Route) -> AnyView {
             let Inputs {
                 is_cloned,
                 clone_error,
+                missing_inputs,
                 ..
             } = expect_context();
             let is_cloned = flag(move || is_cloned.get());
@@ -40,7 +41,8 @@ pub(crate) fn shown(route: Route) -> AnyView {
                 None => view! { <p class="hint center" prop:textContent="Loading the job …"></p> }
                     .into_any(),
             };
-            view! { <main>{content}</main> }.into_any()
+            let note = el("p#input-note.notice").live_text(text(move || missing_inputs.get()));
+            view! { <main>{note.view()}{content}</main> }.into_any()
         }
         Route::Jobs => alone(jobs::page),
         Route::Job(id) => job::page(id),

@@ -20,7 +20,7 @@ pub(crate) mod program;
 mod project;
 pub(crate) mod resume;
 mod run_notes;
-mod selection;
+pub(crate) mod selection;
 pub(crate) mod text_file;
 pub(crate) mod trial;
 mod verification;

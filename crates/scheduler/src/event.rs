@@ -221,8 +221,8 @@ impl Owner {
 pub enum QuotaExceeded {
     /// These owners have used their share.
     For(Vec<Owner>),
-    /// The total quota is used up.
-    Total,
+    /// The total quota is used up, and these owners have also used their share.
+    Total(Vec<Owner>),
 }
 
 impl QuotaExceeded {

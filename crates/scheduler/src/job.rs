@@ -494,7 +494,9 @@ impl Job {
     pub(crate) fn is_held_back_by(&self, quota_exceeded: &QuotaExceeded) -> bool {
         let has_none = match quota_exceeded {
             QuotaExceeded::For(owners) => owners.contains(&self.owner),
-            QuotaExceeded::Total => self.kind == JobKind::Program,
+            QuotaExceeded::Total(owners) => {
+                self.kind == JobKind::Program || owners.contains(&self.owner)
+            }
         };
         has_none && self.reducer.as_ref().is_some_and(Reducer::keeps_rows)
     }

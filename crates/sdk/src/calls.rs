@@ -25,7 +25,7 @@ use crate::host::Host;
 use crate::http::Http;
 use crate::poll::PollOptions;
 use crate::query::{query, quoted};
-use crate::reply::{Reply, error_text};
+use crate::reply::{Reply, error_hint, error_text};
 use crate::views::{
     CreatedView, EventPage, InviteView, JobListView, MetricsView, WithJson, WorkerListView,
 };
@@ -529,7 +529,10 @@ impl Client {
         match error_text(body).filter(|_| !status.is_success()) {
             Some(text) => CallError::Rejected {
                 status,
-                text,
+                text: match error_hint(body).filter(|_| status == StatusCode::NOT_FOUND) {
+                    Some(hint) => format!("{text} {hint}"),
+                    None => text,
+                },
                 retry_after,
             },
             None => CallError::InvalidResponse {

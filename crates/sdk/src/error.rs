@@ -90,7 +90,7 @@ pub enum CallError {
     #[error("{text}")]
     Rejected {
         status: StatusCode,
-        /// The server's error message.
+        /// The server's error message. That of a 404 is followed by the server's hint about expiry, if it gave one.
         text: String,
         /// The delay in `Retry-After`.
         retry_after: Option<Duration>,

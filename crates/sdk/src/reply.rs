@@ -35,6 +35,12 @@ pub(crate) fn error_text(body: &[u8]) -> Option<String> {
     fields.map(|ProblemFields { error }| error)
 }
 
+/// Returns the `hint` field of a JSON error body, which not all errors have.
+pub(crate) fn error_hint(body: &[u8]) -> Option<String> {
+    let problem: serde_json::Value = serde_json::from_slice(body).ok()?;
+    problem["hint"].as_str().map(str::to_owned)
+}
+
 /// Parses `Retry-After` in seconds, the only form that the server and common proxies send.
 pub(crate) fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     let seconds = headers.get(RETRY_AFTER)?.to_str().ok()?.trim().parse();

@@ -2,16 +2,21 @@
 //!
 //! The bytes are in `blobs`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use shared::api::DatasetSummary;
 use shared::ids::{DatasetId, Digest32, JobId, ShardIndex};
+use shared::job::{JobSpec, PROGRAM_FILE, WHEELS};
 use shared::time::UnixMillis;
 
 use super::idempotency::IdempotencyRecord;
 use crate::error::StoreFuture;
 use crate::viewer::Viewer;
+
+/// A finished job keeps each of its named files up to this size, because a program's own modules and settings travel as
+/// such files. Larger ones are data.
+const MAX_KEPT_FILE_BYTES: u64 = 1 << 20;
 
 /// The database's index of blobs. Owners are as in [`crate::StoredKey::owner`].
 pub trait BlobIndex {
@@ -59,6 +64,9 @@ pub trait BlobIndex {
     /// Marks a dataset of `owner` as used now, and returns it.
     fn use_dataset(&self, dataset: DatasetId, owner: String) -> StoreFuture<Option<StoredDataset>>;
 
+    /// Returns the files that the items of a dataset refer to, and that have expired or been deleted.
+    fn missing_files(&self, dataset: DatasetId) -> StoreFuture<Vec<Digest32>>;
+
     /// Returns a page of the owner's datasets, newest first.
     fn datasets(&self, owner: String, page: Page) -> StoreFuture<Vec<StoredDataset>>;
 
@@ -66,11 +74,12 @@ pub trait BlobIndex {
     fn remove_dataset(&self, dataset: DatasetId, owner: String) -> StoreFuture<Removal>;
 
     /// Deletes the rows of unreferenced blobs that have been unused since `before`, least recently used first, until
-    /// `bytes` are freed or a batch is full. Returns those blobs.
+    /// `bytes` are freed or a batch is full. Returns those blobs. A dataset that a finished job keeps stays, but no longer
+    /// keeps the files of its items.
     fn remove_unused(&self, before: UnixMillis, bytes: u64) -> StoreFuture<Vec<Stored>>;
 
-    /// Deletes the rows of those `files` that nothing refers to, and returns them.
-    fn remove_orphans(&self, files: Vec<Digest32>) -> StoreFuture<Vec<Stored>>;
+    /// Works like [`Self::remove_unused`], but looks only at these `blobs`.
+    fn remove_orphans(&self, blobs: Vec<Stored>, before: UnixMillis) -> StoreFuture<Vec<Stored>>;
 
     /// Returns the database's storage usage in bytes: that of each API key, and the size of the database file.
     fn job_usage(&self) -> StoreFuture<DatabaseUsage>;
@@ -110,6 +119,22 @@ pub enum Stored {
     /// A file, by the SHA-256 of its bytes.
     File(Digest32),
     Dataset(DatasetId),
+}
+
+impl Stored {
+    /// Returns the blobs that stay as long as a job does: its dataset, its compiled program, its wheels and its small
+    /// files. Function calls keep none, because only their client can use their results or repeat them.
+    pub(crate) fn kept_by(spec: &JobSpec) -> BTreeSet<Self> {
+        let Some(program) = spec.program().filter(|_| !spec.is_calls()) else {
+            return BTreeSet::new();
+        };
+        let files = program.files.iter().filter(|(name, file)| {
+            *name == PROGRAM_FILE || name.starts_with(WHEELS) || file.bytes <= MAX_KEPT_FILE_BYTES
+        });
+        let dataset = program.data.map(|data| Self::Dataset(data.dataset));
+        let files = files.map(|(_, file)| Self::File(file.hash));
+        files.chain(dataset).collect()
+    }
 }
 
 /// A blob with one of its owners.
@@ -176,6 +201,8 @@ pub struct Removability {
     pub jobs: u64,
     /// The number of datasets that refer to the blob.
     pub datasets: u64,
+    /// The number of jobs, finished or not, that keep the blob from expiring.
+    pub keepers: u64,
 }
 
 /// A request for one page of a listing.

@@ -14,8 +14,10 @@ mod directory;
 mod draft;
 mod error;
 mod eviction;
+mod file_names;
 mod files;
 mod freeing;
+mod fullness;
 mod handle;
 mod inventory;
 pub mod items;
@@ -31,6 +33,7 @@ pub use budget::Exhausted;
 pub use database_rows::CheckpointSpace;
 pub use draft::{Draft, FileDraft, Receive};
 pub use error::BlobError;
+pub use fullness::Keys;
 pub use handle::BlobStore;
 pub use usage::Account;
 

@@ -91,6 +91,7 @@ macro_rules! with_contract {
                 reports_timelines_and_idempotency_records_are_charged;
             blob_index:
                 blobs_of_unfinished_jobs_cannot_be_removed,
+                finished_job_keeps_its_dataset_and_program_but_no_large_input,
                 unused_blobs_are_evicted_least_recently_used_first,
                 shared_file_is_deleted_with_its_last_owner;
         }

@@ -103,6 +103,7 @@ pub trait ScriptStore {
     /// Deletes the progress reports and timelines of the client sessions that have not changed since `since`, a reading
     /// of `Clock::running`.
     ///
-    /// Also deletes the oldest ones of an API key that has more than the maximum number.
-    fn expire_sessions(&self, since: UnixMillis) -> StoreFuture<()>;
+    /// Also deletes the oldest ones of an API key that has more than the maximum number. Returns the number of deleted
+    /// scripts.
+    fn expire_sessions(&self, since: UnixMillis) -> StoreFuture<u64>;
 }

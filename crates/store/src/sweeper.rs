@@ -14,6 +14,15 @@ const REST: Duration = Duration::from_millis(50);
 /// The longest that a due slice waits for a busy writer. Short enough to keep up with the jobs of a loop of calls.
 const MAX_DELAY: Duration = Duration::from_millis(100);
 
+/// The outcome of one slice.
+#[derive(Debug, Default)]
+pub(crate) struct Swept {
+    /// The number of jobs that were past their retention.
+    pub(crate) expired: u64,
+    /// Whether there may be more to delete.
+    pub(crate) has_more: bool,
+}
+
 /// The retention period, and the time at which the next slice is due.
 #[derive(Debug)]
 pub(super) struct Sweeper {
@@ -22,6 +31,8 @@ pub(super) struct Sweeper {
     /// When SQLite's file is due to shrink. This is separate from `next`, because a deleted job serves as a cursor of
     /// the job list until it is swept.
     next_shrink: Option<Instant>,
+    /// The jobs that have expired in the current series of slices, which gets one line in the log.
+    expired: u64,
 }
 
 impl Sweeper {
@@ -31,6 +42,7 @@ impl Sweeper {
             retention,
             next: Instant::now(),
             next_shrink: None,
+            expired: 0,
         }
     }
 
@@ -73,12 +85,20 @@ impl Sweeper {
         self.next_shrink = None;
     }
 
-    /// Schedules the next slice, given whether the last one left more to delete.
-    pub(super) fn swept<E: Display>(&mut self, slice: Result<bool, E>) {
-        let has_more = slice.unwrap_or_else(|error| {
+    /// Schedules the next slice, given the outcome of the last one.
+    pub(super) fn swept<E: Display>(&mut self, slice: Result<Swept, E>) {
+        let Swept { expired, has_more } = slice.unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot delete expired jobs and results; will retry");
-            false
+            Swept::default()
         });
+        self.expired += expired;
+        if !has_more && self.expired > 0 {
+            let count = std::mem::take(&mut self.expired);
+            tracing::info!(
+                count,
+                "deleted finished jobs after their retention (RESULT_RETENTION_DAYS)"
+            );
+        }
         self.next = Instant::now() + if has_more { REST } else { POLL_INTERVAL };
     }
 

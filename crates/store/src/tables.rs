@@ -14,6 +14,7 @@ mod devices;
 mod files;
 pub(crate) mod idempotency;
 mod invites;
+pub(crate) mod job_inputs;
 mod job_list;
 pub(crate) mod jobs;
 mod keys;
@@ -27,6 +28,7 @@ pub(crate) mod reuse;
 mod scripts;
 pub(crate) mod sweep;
 mod timelines;
+mod unused_blobs;
 mod worker_ids;
 mod workers;
 

@@ -117,6 +117,11 @@ pub(crate) async fn items(
 ) -> Result<Json<DatasetItems>, ApiError> {
     let dataset = parse(dataset)?;
     readable(&app, &client, dataset, &query).await?;
+    // A backup may have been restored without its datasets.
+    app.storage
+        .stored_items(dataset)
+        .await?
+        .ok_or(ApiError::UnknownDataset)?;
     let number = |name: &str| query.get(name).and_then(|text| text.parse().ok());
     let (usual, most) = ITEMS;
     let limit = number("limit").unwrap_or(usual).clamp(1, most);

@@ -10,6 +10,7 @@ mod events;
 mod list;
 pub(crate) mod logs;
 pub(super) mod lookup;
+mod missing_inputs;
 pub(super) mod misspelt;
 mod request;
 mod results;

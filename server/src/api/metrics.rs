@@ -72,6 +72,7 @@ async fn everywhere(
     };
     snapshot.redact(&mut cluster, viewer);
     cluster.runtime.jobs.truncate(most);
+    cluster.storage = Some(app.storage.metrics());
     if !others.is_empty() {
         merge::add_clusters(&mut cluster, others, most);
     }
@@ -85,6 +86,7 @@ pub(crate) fn truncated(all: &ClusterMetrics, limit: usize) -> ClusterMetrics {
         workers,
         runtime,
         activity,
+        storage,
     } = all;
     ClusterMetrics {
         now: *now,
@@ -100,6 +102,7 @@ pub(crate) fn truncated(all: &ClusterMetrics, limit: usize) -> ClusterMetrics {
             ..*runtime
         },
         activity: activity.clone(),
+        storage: storage.clone(),
     }
 }
 

@@ -19,6 +19,7 @@ pub(crate) async fn read(State(app): State<App>, _: Monitor) -> Result<Response,
     let text = app.metrics.read(&Measured {
         cluster: &snapshot.cluster,
         others: &app.node_client.known(),
+        storage: &app.storage.metrics(),
         uncommitted_bytes: snapshot.uncommitted_bytes,
         resident_bytes: metrics::resident_bytes(),
     });

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::http::{StatusCode, header};
-use axum::middleware::{from_fn, from_fn_with_state};
+use axum::middleware::{from_fn, from_fn_with_state, map_response_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use tower_http::catch_panic::CatchPanicLayer;
@@ -13,7 +13,7 @@ use tower_http::catch_panic::CatchPanicLayer;
 use crate::api;
 use crate::api::{
     checkpoints, contents, entry, health, links, metrics, prometheus, refusals, response_budget,
-    result_files, throttle,
+    result_files, retention, throttle,
 };
 use crate::app::App;
 use crate::gateway;
@@ -71,7 +71,8 @@ pub(crate) fn router(app: App) -> Router {
         calls = calls.route(&at(route.path), route.handlers);
     }
     let counted = from_fn_with_state(Arc::default(), response_budget::count);
-    routes = routes.merge(calls.route_layer(counted));
+    let hinted = map_response_with_state(app.clone(), retention::add_hint);
+    routes = routes.merge(calls.route_layer(hinted).route_layer(counted));
     routes = if base.is_empty() {
         routes.route("/", get(move || async move { found(&client) }))
     } else {

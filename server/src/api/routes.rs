@@ -21,6 +21,7 @@ use super::{
 const UNKNOWN_JOB: &str = "no such job, or it is private to another key";
 const NOT_YOURS: &str = "the job was submitted with another key";
 const FULL: &str = "the storage quota is reached";
+const INPUT_GONE: &str = "an input of the job has expired or was deleted: 'error' names it";
 const EVENTS: &str = "text/event-stream";
 
 fn count() -> Value {
@@ -186,15 +187,21 @@ fn jobs_and_results() -> Vec<Route> {
                 .error(409, "a table or archive was requested before the job ended")
                 .error(
                     410,
-                    "a table or archive was requested, but the dataset was deleted",
+                    "the results of function calls were received, or have expired",
                 ),
         ),
         at("/api/jobs/{job}/request").get(
             jobs::request,
             Operation::read("Returns the job's request, for resubmission to /api/jobs/run")
+                .query(
+                    "check",
+                    flag(),
+                    "1 checks that the job's inputs still exist",
+                )
                 .gives::<RunRequest>(200)
                 .error(400, "the job is an add job")
-                .error(404, UNKNOWN_JOB),
+                .error(404, UNKNOWN_JOB)
+                .error(410, INPUT_GONE),
         ),
         at("/api/jobs/{job}/retry").post(
             jobs::retry,
@@ -203,7 +210,7 @@ fn jobs_and_results() -> Vec<Route> {
                 .error(403, NOT_YOURS)
                 .error(404, UNKNOWN_JOB)
                 .error(409, "the job has not ended, or nothing failed")
-                .error(410, "the job's data was deleted"),
+                .error(410, INPUT_GONE),
         ),
         at("/api/jobs/{job}/stream").get(
             jobs::stream,

@@ -131,6 +131,16 @@ impl ClientKeys {
     }
 }
 
+impl store::blobs::Keys for ClientKeys {
+    fn claim(&self, owner: &str) -> Claim {
+        self.claim_to_submit(owner.to_owned())
+    }
+
+    fn is_revoked(&self, owner: &str) -> bool {
+        self.is_removed(owner)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -151,6 +151,9 @@ impl Dispatcher {
                 self.recorder.forget(ended.job);
                 let _ = reply.send(());
             }
+            Message::Recount(ended, reply) => {
+                let _ = reply.send(self.effects.recount(&ended));
+            }
             Message::DropEvents(job) => self.effects.drop_events(job),
             Message::Brief(session, device, jobs) => self.brief(session, device, jobs),
             Message::RemoteProgress(node, jobs) => self.effects.note_remote_progress(node, jobs),

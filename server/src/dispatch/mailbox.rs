@@ -30,6 +30,8 @@ pub(super) enum Message<D> {
         oneshot::Sender<Vec<JobId>>,
     ),
     Forget(Box<StoredJob>, oneshot::Sender<()>),
+    /// The database's counts of finished jobs. The reply says whether they differed.
+    Recount(Box<store::EndedJobs>, oneshot::Sender<bool>),
     DropEvents(JobId),
     Brief(WorkerSessionId, DeviceRecord, Vec<JobId>),
     RemoteProgress(NodeId, Vec<(JobId, f64)>),

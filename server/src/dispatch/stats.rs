@@ -115,6 +115,7 @@ impl Stats {
                 workers: self.workers.report(&views, last_seen, condition, at),
                 runtime: self.runtime(live, &views, now),
                 activity: self.activity.view(at.mono),
+                storage: None,
             },
             uncommitted_bytes: live.around.scheduler.uncommitted_bytes() as u64,
             private: live.jobs.private().chain(self.jobs.private()).collect(),

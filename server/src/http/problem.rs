@@ -3,6 +3,7 @@
 //! Clients print `error`; the fields of a problem document (RFC 9457) accompany it. Texts that the contract fixes
 //! appear verbatim here or in the wrapped error.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use axum::Json;
@@ -34,7 +35,7 @@ pub(crate) enum ApiError {
     /// The current state does not allow the request; the text says what to do.
     Conflict(&'static str),
     /// The resource no longer exists; the text says what to use instead.
-    Gone(&'static str),
+    Gone(Cow<'static, str>),
     /// A job cannot be paused, resumed or cancelled; the text is a code from the contract.
     Control(&'static str),
     /// The request is not a worker's WebSocket handshake.
@@ -67,6 +68,8 @@ pub(crate) enum ApiError {
     Needed(String),
     /// The request references files that are not stored.
     MissingFiles(Vec<Digest32>),
+    /// Likewise, with a text that names them.
+    MissingNamedFiles(Vec<Digest32>, String),
     /// The storage quota is reached.
     Exhausted(Exhausted),
     /// An upload would not fit into the storage quota even if nothing else were stored.
@@ -122,10 +125,6 @@ struct ErrorResponse {
     #[serde(skip_serializing_if = "Option::is_none")]
     hint: Option<String>,
 }
-
-/// Marks a response that may use the problem document media type.
-#[derive(Debug, Clone, Copy)]
-struct IsProblem;
 
 impl ApiError {
     /// The refusal to pause or resume a single run.
@@ -263,14 +262,18 @@ impl ApiError {
                 "Still in use",
                 text,
             ),
-            Self::MissingFiles(missing) => (
+            Self::MissingFiles(missing) => {
+                let text = format!(
+                    "{} of the referenced files are not stored; upload them, then retry.",
+                    missing.len()
+                );
+                return Self::MissingNamedFiles(missing, text).problem();
+            }
+            Self::MissingNamedFiles(_, text) => (
                 StatusCode::CONFLICT,
                 "urn:cluster:problem:missing-files",
                 "Missing files",
-                format!(
-                    "{} of the referenced files are not stored; upload them, then retry.",
-                    missing.len()
-                ),
+                text,
             ),
             Self::Exhausted(why) | Self::LargerThanQuota(why) => (
                 StatusCode::INSUFFICIENT_STORAGE,
@@ -438,13 +441,6 @@ impl ApiError {
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        let pause = self.pause();
-        let missing = if let Self::MissingFiles(missing) = &self {
-            let missing = missing.iter().map(Digest32::to_string).collect();
-            Some(MissingFiles { missing })
-        } else {
-            None
-        };
         let hint = if let Self::MistypedKey(slip) = &self {
             Some(format!("Invalid key: {slip}"))
         } else if self == Self::NOT_SHARDED {
@@ -452,7 +448,22 @@ impl IntoResponse for ApiError {
         } else {
             None
         };
-        let problem = self.problem();
+        self.respond(hint)
+    }
+}
+
+impl ApiError {
+    /// Builds the response, with advice for the user. Middleware finds the error among its extensions.
+    pub(crate) fn respond(self, hint: Option<String>) -> Response {
+        let pause = self.pause();
+        let missing =
+            if let Self::MissingFiles(missing) | Self::MissingNamedFiles(missing, _) = &self {
+                let missing = missing.iter().map(Digest32::to_string).collect();
+                Some(MissingFiles { missing })
+            } else {
+                None
+            };
+        let problem = self.clone().problem();
         let status =
             StatusCode::from_u16(problem.status).expect("the number came from a StatusCode");
         let mut response = (
@@ -464,7 +475,7 @@ impl IntoResponse for ApiError {
             }),
         )
             .into_response();
-        response.extensions_mut().insert(IsProblem);
+        response.extensions_mut().insert(self);
         let headers = response.headers_mut();
         if let Some(pause) = pause {
             headers.insert(header::RETRY_AFTER, whole_seconds(pause).into());
@@ -490,7 +501,7 @@ pub(crate) async fn choose_media_type(request: Request, next: Next) -> Response 
         .and_then(|accept| accept.to_str().ok())
         .is_some_and(|accept| accept.contains("application/problem+json"));
     let mut response = next.run(request).await;
-    if wants_problem && response.extensions().get::<IsProblem>().is_some() {
+    if wants_problem && response.extensions().get::<ApiError>().is_some() {
         let media_type = HeaderValue::from_static("application/problem+json");
         response
             .headers_mut()

@@ -11,12 +11,11 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Tells the dispatcher whenever the storage quota is reached or freed, so that jobs wait or resume.
 pub(crate) async fn watch(app: App) {
-    let claim = |key: &str| app.client_keys.claim_to_submit(key.to_owned());
     let mut reported = QuotaExceeded::NOBODY;
     loop {
-        match app.storage.exceeded_quota(&claim).await {
+        match app.storage.exceeded_quota(&*app.client_keys).await {
             Ok(lack) if lack != reported => {
-                if lack == QuotaExceeded::Total {
+                if matches!(lack, QuotaExceeded::Total(_)) {
                     tracing::warn!(
                         "storage quota reached (STORAGE_MAX_BYTES); jobs that store results wait until space is freed"
                     );

@@ -233,6 +233,7 @@ impl Server {
             public_address,
             max_body_bytes,
             jobs: config.jobs,
+            job_retention: config.store.retention,
             scheduler,
             signed_job_ttl_sec: config.dispatch.signed_job_ttl_ms / 1000,
             signing_key: PublicKey {
@@ -286,7 +287,6 @@ impl Server {
             dispatch_task,
             reputation,
             shutdown_grace,
-            retention: config.store.retention,
             notifications: config.notifications,
         })
     }

@@ -12,12 +12,19 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const INTERVALS_PER_EXPIRY: u64 = 60;
 
 /// Runs until dropped.
-pub(super) async fn run(app: App, retention: Option<Duration>) {
+pub(super) async fn run(app: App) {
     loop {
-        let kept_ms = retention.map_or(u64::MAX, |it| it.as_millis() as u64);
+        let kept_ms = app
+            .job_retention
+            .map_or(u64::MAX, |it| it.as_millis() as u64);
         let since = UnixMillis(app.clock.running().0.saturating_sub(kept_ms));
-        if let Err(error) = app.store.expire_sessions(since).await {
-            tracing::debug!(%error, "cannot delete expired sessions; will retry");
+        match app.store.expire_sessions(since).await {
+            Ok(0) => {}
+            Ok(count) => tracing::info!(
+                count,
+                "deleted script runs after their retention (RESULT_RETENTION_DAYS), or above their key's limit"
+            ),
+            Err(error) => tracing::debug!(%error, "cannot delete expired sessions; will retry"),
         }
         if let Err(error) = app.store.expire_responses().await {
             tracing::debug!(%error, "cannot delete expired idempotency records; will retry");

@@ -15,7 +15,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Metric, Registry, Unit};
-use shared::api::ClusterMetrics;
+use shared::api::{ClusterMetrics, StorageMetrics};
 use shared::wire::{ByeReason, RejectionReason};
 use store::nodes::Node;
 
@@ -76,6 +76,7 @@ pub(crate) struct Measured<'m> {
     pub(crate) cluster: &'m ClusterMetrics,
     /// The other nodes.
     pub(crate) others: &'m [Node],
+    pub(crate) storage: &'m StorageMetrics,
     /// Bytes of changes that are not stored yet.
     pub(crate) uncommitted_bytes: u64,
     /// Resident memory of the process, if known.
@@ -190,6 +191,7 @@ fn levels(measured: &Measured<'_>) -> Registry {
     let Measured {
         cluster,
         others,
+        storage,
         uncommitted_bytes,
         resident_bytes,
     } = measured;
@@ -262,6 +264,24 @@ fn levels(measured: &Measured<'_>) -> Registry {
     let help = "Workers connected to other nodes";
     let elsewhere = others.iter().map(|node| node.figures.workers).sum();
     level(&mut registry, "workers_elsewhere", help, elsewhere);
+    let help = "Storage that jobs, results, files and datasets take";
+    bytes(&mut registry, "storage_used", help, storage.used_bytes);
+    let help = "The storage quota, STORAGE_MAX_BYTES";
+    bytes(&mut registry, "storage_quota", help, storage.quota_bytes);
+    let help = "1 while the storage quota or the disk is full";
+    level(
+        &mut registry,
+        "storage_full",
+        help,
+        storage.full.is_some().into(),
+    );
+    let help = "Keys that have used up their share of the storage while others have room";
+    level(
+        &mut registry,
+        "storage_full_keys",
+        help,
+        storage.full_keys.len() as u64,
+    );
     let help = "Changes not yet committed to the database";
     bytes(&mut registry, "uncommitted", help, *uncommitted_bytes);
     if let Some(resident) = resident_bytes {

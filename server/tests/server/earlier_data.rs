@@ -71,6 +71,39 @@ async fn released_data_directories_return_the_same_responses() {
     }
 }
 
+#[tokio::test]
+async fn jobs_of_released_versions_keep_their_datasets_after_the_upgrade() {
+    let mut kept = 0;
+    for release in Release::all() {
+        println!("{}", release.home.display());
+        // The upgrade comes so late that everything has expired which no job keeps.
+        let database = rusqlite::Connection::open(release.home.join("data/cluster.db")).unwrap();
+        let sql = "UPDATE own_times SET running_ms = running_ms + 365 * 24 * 3600 * 1000";
+        database.execute_batch(sql).unwrap();
+        drop(database);
+        let (_server, client) = release.start(&[]);
+        let jobs = client.get("/api/jobs?limit=500").await.json();
+        for job in jobs["jobs"].as_array().unwrap() {
+            let (id, dataset) = (
+                job["jobId"].as_str().unwrap(),
+                job["task"]["items"].as_str(),
+            );
+            if let Some(dataset) = dataset {
+                let view = client
+                    .get(&format!("/api/datasets/{dataset}?job={id}"))
+                    .await;
+                assert_eq!(
+                    (view.status, &view.json()["expiresAt"]),
+                    (200, &Value::Null),
+                    "{id}"
+                );
+                kept += 1;
+            }
+        }
+    }
+    assert!(kept > 0);
+}
+
 #[test]
 fn every_released_data_directory_is_documented() {
     let manual = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/dev/FORMATS.md");

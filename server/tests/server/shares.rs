@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use serde_json::json;
+use serde_json::{Value, json};
 use shared::ids::Digest32;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpSocket, TcpStream};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::keys::holder;
 use crate::support::server::KEY;
@@ -197,6 +197,86 @@ async fn key_over_storage_quota_cannot_submit_until_it_deletes_jobs() {
         sleep(Duration::from_millis(100)).await;
     }
     panic!("deleting makes no room");
+}
+
+/// Waits until the metrics report this state of the storage, and returns those for Prometheus.
+async fn storage_reported(server: &TestServer, full: Value, full_keys: Value) -> String {
+    let reported = async {
+        loop {
+            let metrics = server.client.get("/api/metrics/cluster").await.json();
+            if metrics["storage"]["full"] == full && metrics["storage"]["fullKeys"] == full_keys {
+                return server.client.get("/metrics/prometheus").await.text;
+            }
+            sleep(Duration::from_millis(50)).await;
+        }
+    };
+    timeout(Duration::from_secs(60), reported).await.unwrap()
+}
+
+#[tokio::test]
+async fn only_key_cannot_submit_beyond_the_quota() {
+    const PATH: &str = "/api/jobs/run-js";
+    let server = TestServer::with(&[("STORAGE_MAX_BYTES", "1mb")]).await;
+    let client = &server.client;
+    let long = json!({"code": format!("return 1 // {}", "x".repeat(30_000))});
+    let mut jobs = Vec::new();
+    let rejected = loop {
+        let response = client.post(PATH, &long).await;
+        if response.status != 201 {
+            break response.error(507);
+        }
+        jobs.push(response.json()["jobId"].as_str().unwrap().to_owned());
+        // The first MiB of the database is free of charge.
+        assert!(jobs.len() * 30_000 < 2 << 20, "the quota is exceeded");
+    };
+    assert!(rejected.contains("in total"), "{rejected}");
+    client
+        .post("/api/jobs", &json!({"a": 1, "b": 2}))
+        .await
+        .error(507);
+    client.post("/api/jobs/run", &long).await.error(507);
+    let prometheus = storage_reported(&server, json!("quota"), json!([])).await;
+    for line in [
+        "cluster_storage_full 1\n",
+        "cluster_storage_quota_bytes 1048576\n",
+    ] {
+        assert!(prometheus.contains(line), "{prometheus}");
+    }
+
+    client.post("/api/jobs/stop-all", &json!({})).await;
+    for job in &jobs[..10] {
+        assert_eq!(client.delete(&format!("/api/jobs/{job}")).await.status, 204);
+    }
+    client.submit(PATH, &long).await;
+    let prometheus = storage_reported(&server, Value::Null, json!([])).await;
+    assert!(
+        prometheus.contains("cluster_storage_full 0\n"),
+        "{prometheus}"
+    );
+}
+
+#[tokio::test]
+async fn key_is_reported_when_full_and_listed_after_its_revocation() {
+    const BYTES: usize = 7 << 17;
+    let server = TestServer::with(&[("STORAGE_MAX_BYTES", "1mb")]).await;
+    let ada = holder(&server, "ada", "submit").await;
+    // A file that fills its last block is charged for one more.
+    assert_eq!(send(&ada, &"x".repeat(BYTES - 1)).await.status, 201);
+    let prometheus = storage_reported(&server, Value::Null, json!(["ada"])).await;
+    assert!(
+        prometheus.contains("cluster_storage_full_keys 1\n"),
+        "{prometheus}"
+    );
+
+    assert_eq!(server.client.delete("/api/keys/ada").await.status, 204);
+    holder(&server, "ada", "submit").await;
+    let listed = server.client.get("/api/keys").await.json();
+    let expected = json!([
+        {"name": null, "usedBytes": 0, "quotaBytes": BYTES / 8},
+        {"name": "ada", "usedBytes": 0, "quotaBytes": BYTES / 8},
+        {"name": "ada", "usedBytes": BYTES, "quotaBytes": 0, "revoked": true},
+    ]);
+    assert_eq!(listed["storage"], expected);
 }
 
 #[tokio::test]

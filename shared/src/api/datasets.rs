@@ -153,7 +153,7 @@ pub struct DatasetView {
     pub notes: Vec<String>,
     /// Creation time.
     pub created_at: IsoTime,
-    /// Time at which the dataset is deleted if unused; `None` while an unfinished job needs it.
+    /// Time at which the dataset is deleted if unused; `None` while a job that ran over it is kept.
     pub expires_at: Option<IsoTime>,
     /// Unfinished jobs that need it.
     pub jobs: u64,

@@ -30,7 +30,7 @@ pub struct FileRow {
     pub bytes: u64,
     /// Time of the caller's first upload.
     pub created_at: IsoTime,
-    /// Time at which it is deleted if unused; `None` while an unfinished job or a dataset needs it.
+    /// Time at which it is deleted if unused; `None` while a job or a dataset keeps it.
     pub expires_at: Option<IsoTime>,
     /// Unfinished jobs that need it.
     pub jobs: u64,

@@ -57,7 +57,7 @@ pub struct KeyRequest {
 pub struct KeyList {
     /// The keys. `CLIENT_API_KEY` is not among them.
     pub keys: Vec<KeyRow>,
-    /// The storage of `CLIENT_API_KEY`, and of each key that may submit.
+    /// The storage of `CLIENT_API_KEY`, of each key that may submit, and then of each revoked key that still has some.
     #[serde(default)]
     pub storage: Vec<KeyStorage>,
     /// The keys whose shards are running now.
@@ -99,8 +99,11 @@ pub struct KeyStorage {
     pub name: Option<String>,
     /// Files, datasets, jobs and results.
     pub used_bytes: u64,
-    /// The key's share of the space that other keys leave free now.
+    /// The key's share of the space that other keys leave free now; 0 for a revoked key.
     pub quota_bytes: u64,
+    /// Whether the key was revoked, which does not delete its jobs; omitted if false. A newer key may have the same name.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub revoked: bool,
 }
 
 /// Response to `POST /api/keys`: the only time that the key itself is shown.

@@ -23,6 +23,9 @@ pub struct ClusterMetrics {
     /// Recent throughput.
     #[serde(default)]
     pub activity: Activity,
+    /// The use of the storage quota. Only earlier releases omit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub storage: Option<super::StorageMetrics>,
 }
 
 /// Recently completed shards per interval, oldest first.

@@ -55,6 +55,13 @@ impl NameTemplate {
         }
     }
 
+    /// Returns the template for a job whose items are gone, in which every placeholder is `{index}`.
+    #[must_use]
+    pub fn by_index(&self) -> Self {
+        let replaced = self.expand(|_| Ok("{index}".to_owned()));
+        Self(replaced.expect("the braces were checked by `new`"))
+    }
+
     fn expand(&self, value: impl Fn(&str) -> Result<String, String>) -> Result<String, String> {
         let mut parts = self.0.split('{');
         let mut expanded = parts.next().unwrap_or_default().to_owned();
@@ -126,6 +133,15 @@ mod tests {
         }
         let defaults = [row, sheet].map(|item| Item::new(7, item).default_name());
         assert_eq!(defaults, ["7", "a.fq"]);
+    }
+
+    #[test]
+    fn without_items_every_placeholder_is_the_index() {
+        let template = NameTemplate::new("out/{city}-{}-{stem}.png").unwrap();
+        assert_eq!(
+            template.by_index().name(7, "null").unwrap(),
+            "out/7-7-7.png"
+        );
     }
 
     #[test]

@@ -17,6 +17,7 @@ mod public_url;
 mod server;
 mod signing;
 mod socket;
+mod storage;
 mod unexpected;
 mod unreachable;
 mod workers;
@@ -128,9 +129,13 @@ impl Doctor<'_> {
             }
         };
         report.add("clock", clock::check(&info));
-        report.add("store", server::check_store(probe, host));
-        report.add("pages", pages::check(probe, host));
         let key = key::check(probe, host, self.key.as_deref(), &self.files);
+        let store = match (server::check_store(probe, host), &key) {
+            (ready @ Finding::Ok(_), Ok(key)) => storage::check(probe, host, key).unwrap_or(ready),
+            (finding, _) => finding,
+        };
+        report.add("store", store);
+        report.add("pages", pages::check(probe, host));
         let (key, accepted) = match key {
             Ok(accepted) => (Finding::ok("the server accepts it"), Some(accepted)),
             Err(finding) => (finding, None),

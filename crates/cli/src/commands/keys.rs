@@ -217,8 +217,16 @@ fn columns(row: &KeyRow, list: &KeyList) -> Vec<String> {
     ]
 }
 
-/// Reports the slots of the server's own key and of removed keys, which have no row.
+/// Reports the slots of the server's own key, and the slots and storage of removed keys, which have no row.
 fn note_unlisted_keys(list: &KeyList) {
+    for key in list.storage.iter().filter(|it| it.revoked) {
+        let name = output::one_line(key_name(key.name.as_deref()));
+        output::err(&format!(
+            "Note: the removed key {name} still takes {} of storage; `cluster jobs --search {}` lists its jobs, and `cluster delete JOB` deletes one",
+            shared::byte_size::bytes(key.used_bytes),
+            output::shell_quoted(&name)
+        ));
+    }
     for key in &list.slots {
         let name = output::one_line(key_name(key.name.as_deref()));
         let slots = output::counted(key.held, "slot");

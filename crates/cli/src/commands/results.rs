@@ -3,9 +3,10 @@
 use shared::api::RESULT_FORMATS;
 
 use crate::connection::job_names::{JobArgs, Namesakes};
-use crate::job::delivery::{self, Destination, OutputArgs, Screening};
+use crate::job::delivery::{Destination, Items, OutputArgs, Screening};
 use crate::job::outcome::{self, OutputOptions};
 use crate::job::resume::Bookmark;
+use crate::job::selection;
 use crate::terminal::failure::Failure;
 
 #[derive(Debug, clap::Args)]
@@ -40,13 +41,15 @@ pub(super) fn run(args: &ResultsArgs) -> Result<(), Failure> {
         Some(single) if !client.job_without_result(job)?.is_sharded() => single,
         Some(_) | None => destination?,
     };
-    destination.check_name(|| match delivery::dataset_of(&client, job)? {
-        Some(dataset) => {
-            let page = client.job_items(job, &dataset, 0, 1)?;
-            Ok(page.items.first().map(|item| item.get().to_owned()))
+    if destination.shows_items() {
+        let mut items = Items::of(&client, job)?;
+        if !items.are_gone() {
+            destination.check_name(|| Ok(Some(items.get(0)?.to_owned())))?;
+        } else if !selection::selects(&client.job_without_result(job)?) {
+            // Selected results carry their items.
+            items.note_if_gone();
         }
-        None => Ok(None),
-    })?;
+    }
     let options = OutputOptions {
         renames: None,
         destination,

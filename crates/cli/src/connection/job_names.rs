@@ -75,7 +75,7 @@ fn look_up(client: &Client, typed: &str, namesakes: Namesakes) -> Result<String,
     match jobs.as_slice() {
         [job] => Ok(job.job_id.clone()),
         [] => Err(Failure::message(format!(
-            "'{shown}' is neither the name of a job nor four or more characters of its id; `cluster jobs` lists them"
+            "'{shown}' is neither the name of a job nor four or more characters of its id; `cluster jobs` lists those that the server still keeps (RESULT_RETENTION_DAYS)"
         ))),
         jobs => Err(Failure::message(format!(
             "'{shown}' matches several jobs; give one of their ids:\n{}",

@@ -35,8 +35,7 @@ use directory::Directory;
 pub(crate) use directory::Renames;
 use downloads::{Downloads, WriteError};
 use format::Format;
-use items::Items;
-pub(crate) use items::dataset_of;
+pub(crate) use items::{Items, dataset_of};
 use lines::Lines;
 use partial_file::PartialFile;
 use picture::Picture;
@@ -408,7 +407,11 @@ fn fill_directory(
 ) -> Result<ResultsEnd, Failure> {
     let mut items = Items::of(client, job)?;
     let mut downloads = Downloads::new(client);
-    let mut directory = Directory::new(path, template.cloned());
+    let template = template.map(|it| match items.are_gone() {
+        true => it.by_index(),
+        false => it.clone(),
+    });
+    let mut directory = Directory::new(path, template);
     directory.renames = renames.cloned();
     let unwritable = |error| unwritable(path, &error);
     let end = follow(client, job, 0, reading, unwritable, |line| {

@@ -9,7 +9,7 @@ pub(super) fn is_selecting(reducer: &str) -> bool {
     matches!(reducer, "top" | "bottom" | "first")
 }
 
-pub(super) fn selects(state: &JobState) -> bool {
+pub(crate) fn selects(state: &JobState) -> bool {
     match &state.task {
         TaskView::RunJs(task) => task
             .reducer

@@ -1,6 +1,6 @@
 //! Lookup of a key's quota account, which loads its usage on first use.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use quota::Claim;
 use shared::api::KeyStorage;
@@ -35,23 +35,35 @@ impl BlobStore {
         })
     }
 
-    /// Measures each claim's usage and quota. O(n) in the stored blobs.
+    /// Measures each claim's usage and quota, and then the usage of every other owner, whose key was revoked. O(n) in the
+    /// stored blobs.
     pub async fn storage_of(&self, claims: &[Claim]) -> Result<Vec<KeyStorage>, StoreError> {
         let database = self.measure_results().await?;
         let inventory = self.store.inventory().await?;
-        let mut blobs = HashMap::new();
+        let owners = database.by_key.iter();
+        let mut usage = BTreeMap::from_iter(owners.map(|(owner, bytes)| (&**owner, *bytes)));
         for blob in &inventory {
-            *blobs.entry(blob.owner.as_deref()).or_insert(0) += on_disk(blob).1;
+            if let Some(owner) = &blob.owner {
+                *usage.entry(owner).or_default() += on_disk(blob).1;
+            }
         }
-        let measure = |claim: &Claim| {
-            let key = claim.key.as_str();
-            let used_bytes = database.of_key(key) + blobs.get(&Some(key)).unwrap_or(&0);
-            KeyStorage {
-                name: key_name(key),
+        let mut rows = Vec::new();
+        for claim in claims {
+            let used_bytes = usage.remove(claim.key.as_str()).unwrap_or_default();
+            rows.push(KeyStorage {
+                name: key_name(&claim.key),
                 used_bytes,
                 quota_bytes: claim.most_of(used_bytes + database.free.unwrap_or_default()),
-            }
-        };
-        Ok(claims.iter().map(measure).collect())
+                revoked: false,
+            });
+        }
+        let revoked = usage.into_iter().filter(|(_, used_bytes)| *used_bytes > 0);
+        rows.extend(revoked.map(|(owner, used_bytes)| KeyStorage {
+            name: key_name(owner),
+            used_bytes,
+            quota_bytes: 0,
+            revoked: true,
+        }));
+        Ok(rows)
     }
 }

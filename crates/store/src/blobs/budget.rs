@@ -33,6 +33,8 @@ pub(super) struct Measurement {
     pub(super) bytes: u64,
     /// The part of `bytes` that belongs to each API key, and counts against that key's quota.
     pub(super) by_key: BTreeMap<Arc<str>, u64>,
+    /// The bytes of the database and of all blobs.
+    pub(super) total: u64,
     /// The bytes that can still be stored; `None` if the quota or the disk is exhausted.
     pub(super) free: Option<u64>,
 }
@@ -47,7 +49,7 @@ impl Measurement {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Exhausted {
     #[error(
-        "Storage quota reached: jobs, their results, scripts, files and datasets may take {max} bytes in total. Finished jobs keep their results until they are deleted, and unused files and datasets stay for an hour. Delete jobs that you no longer need (in the dashboard, or with DELETE /api/jobs/<id>), or ask the operator to raise STORAGE_MAX_BYTES."
+        "Storage quota reached: jobs, their results, scripts, files and datasets may take {max} bytes in total. Finished jobs keep their results and inputs until they are deleted, and unused files and datasets stay for an hour. Delete jobs that you no longer need (in the dashboard, or with DELETE /api/jobs/<id>), or ask the operator to raise STORAGE_MAX_BYTES."
     )]
     Budget { max: u64 },
     #[error(
@@ -130,20 +132,19 @@ impl Budget {
         }
         let taken = *self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let blobs = taken.saturating_add(self.elsewhere().bytes);
-        let free = self
-            .max
-            .checked_sub(blobs.saturating_add(bytes))
-            .min(of_disk);
+        let total = blobs.saturating_add(bytes);
+        let free = self.max.checked_sub(total).min(of_disk);
         let measurement = Arc::new(Measurement {
             bytes,
             by_key,
+            total,
             free,
         });
         *self.database() = Arc::clone(&measurement);
         measurement
     }
 
-    fn database(&self) -> MutexGuard<'_, Arc<Measurement>> {
+    pub(super) fn database(&self) -> MutexGuard<'_, Arc<Measurement>> {
         self.database.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -26,7 +26,7 @@ use crate::{
 };
 
 /// The JSON field by which an item refers to a file.
-const FILE_FIELD: &str = "$file";
+pub(super) const FILE_FIELD: &str = "$file";
 /// Datasets loaded per query while listing. Kept small because each row includes its sample.
 const LOADED_AT_ONCE: u32 = 8;
 /// A page of the dataset list ends once its JSON reaches this size.
@@ -84,6 +84,7 @@ impl BlobStore {
                 used_at: self.clock.running(),
                 jobs: 0,
                 datasets: 0,
+                keepers: 0,
             },
         });
         // The database row holds the sample and the columns, so its whole blocks count towards the key's quota.

@@ -3,8 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quota::Claim;
-use scheduler::{Owner, QuotaExceeded};
 use shared::time::UnixMillis;
 
 use super::budget::{Exhausted, Measurement};
@@ -15,10 +13,37 @@ use crate::{StoreError, Stored};
 
 /// A blob is safe from eviction for this long after its last use, so a client that saw it can rely on it.
 const GRACE_MS: u64 = 3600 * 1000;
-/// The bytes evicted per round to free space for results.
-const FREED_BYTES: u64 = 64 << 20;
 /// The interval between checks for expired blobs.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The counts of a deletion.
+#[derive(Debug, Default)]
+struct Removed {
+    blobs: usize,
+    /// Jobs of function calls whose results nobody has fetched.
+    call_jobs: usize,
+}
+
+impl Removed {
+    const fn is_empty(&self) -> bool {
+        self.blobs + self.call_jobs == 0
+    }
+
+    fn log(&self, reason: &str) {
+        if self.blobs > 0 {
+            tracing::info!(
+                count = self.blobs,
+                "deleted unused files and datasets {reason}"
+            );
+        }
+        if self.call_jobs > 0 {
+            tracing::info!(
+                jobs = self.call_jobs,
+                "deleted unfetched results of calls {reason}"
+            );
+        }
+    }
+}
 
 impl BlobStore {
     /// Reserves `bytes` of the quota without evicting anything.
@@ -40,7 +65,7 @@ impl BlobStore {
         self.measure_results().await?;
         while let Err(exhausted) = self.take(bytes, account) {
             let could_fit = self.budget.could_take(bytes, account);
-            if !could_fit || self.remove_unused(GRACE_MS, bytes).await? == 0 {
+            if !could_fit || !self.evict(bytes).await? {
                 return Err(exhausted.into());
             }
         }
@@ -53,64 +78,58 @@ impl BlobStore {
         Ok(self.budget.measure(usage, self.directory.path()))
     }
 
-    /// Returns which keys have no quota left for results, after evicting unreferenced blobs.
-    pub async fn exceeded_quota(
-        self: &Arc<Self>,
-        claim: impl Fn(&str) -> Claim,
-    ) -> Result<QuotaExceeded, StoreError> {
+    /// Periodically calls [`Self::remove_expired`]. Runs until dropped.
+    pub async fn keep_removing_expired(self: Arc<Self>) {
         loop {
-            let database = self.measure_results().await?;
-            let mut keys = self.results.over_quota(&database, &claim);
-            keys.extend(self.keys_of_blocked_jobs().await?);
-            let lack = match database.free {
-                Some(_) => QuotaExceeded::For(keys.iter().map(|key| Owner::named(key)).collect()),
-                None => QuotaExceeded::Total,
-            };
-            if lack == QuotaExceeded::NOBODY
-                || self.remove_unused(GRACE_MS, FREED_BYTES).await? == 0
-            {
-                return Ok(lack);
-            }
+            self.remove_expired().await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Periodically deletes blobs past their retention. Returns only if retention is unlimited.
-    pub async fn remove_expired(self: Arc<Self>) {
-        let Some(retention) = self.settings.retention else {
-            return;
-        };
-        let unused_ms = u64::try_from(retention.as_millis()).unwrap_or(u64::MAX);
+    /// Deletes the blobs and the abandoned results of calls that are past their retention, and the blobs that expired
+    /// jobs have left behind.
+    pub async fn remove_expired(&self) {
+        let mut total = Removed::default();
         loop {
-            match self.remove_unused(unused_ms, u64::MAX).await {
-                Ok(0) => tokio::time::sleep(POLL_INTERVAL).await,
-                Ok(count) => {
-                    tracing::debug!(count, "deleted unused files and datasets")
+            match self.remove_unused(self.expired_before(), u64::MAX).await {
+                Ok(removed) if removed.is_empty() => break,
+                Ok(removed) => {
+                    total.blobs += removed.blobs;
+                    total.call_jobs += removed.call_jobs;
                 }
                 Err(error) => {
                     tracing::debug!(%error, "cannot delete unused files and datasets; will retry");
-                    tokio::time::sleep(POLL_INTERVAL).await;
+                    break;
                 }
             }
         }
+        total.log("after their retention (FILE_RETENTION_HOURS)");
     }
 
-    /// Deletes unreferenced blobs that have been unused for `unused_ms`, until `bytes` are freed. Abandoned call
-    /// results go first. Returns the number of blobs or jobs affected.
-    async fn remove_unused(&self, unused_ms: u64, bytes: u64) -> Result<usize, StoreError> {
-        let now = self.clock.running();
-        let Some(before) = now.0.checked_sub(unused_ms).map(UnixMillis) else {
-            return Ok(0);
-        };
-        let expired = self.expire_results(before).await?;
-        if expired > 0 {
+    /// Frees about `bytes` if anything can be evicted. Returns whether something was.
+    pub(super) async fn evict(&self, bytes: u64) -> Result<bool, StoreError> {
+        let before = UnixMillis(self.clock.running().0.saturating_sub(GRACE_MS));
+        let removed = self.remove_unused(before, bytes).await?;
+        removed.log("to free space (STORAGE_MAX_BYTES)");
+        Ok(!removed.is_empty())
+    }
+
+    /// Deletes unreferenced blobs that have been unused since `before`, until `bytes` are freed. Abandoned call results
+    /// go first.
+    async fn remove_unused(&self, before: UnixMillis, bytes: u64) -> Result<Removed, StoreError> {
+        let call_jobs = self.expire_results(before).await?;
+        if call_jobs > 0 {
             self.measure_results().await?;
-            return Ok(expired);
+            return Ok(Removed {
+                blobs: 0,
+                call_jobs,
+            });
         }
         let _exclusive = self.changes.write().await;
         let removed = self.store.remove_unused(before, bytes).await?;
-        let count = removed.len();
+        let blobs = removed.len();
         self.remove_bytes(removed).await;
-        Ok(count)
+        Ok(Removed { blobs, call_jobs })
     }
 
     /// Deletes the bytes of blobs whose rows are gone, and releases their quota.

@@ -1,17 +1,19 @@
 //! Deletion of jobs and results together with their files, so that their quota is free when the call returns.
 
-use shared::ids::{Digest32, JobId};
+use shared::ids::JobId;
 use shared::time::UnixMillis;
 
 use super::handle::BlobStore;
-use crate::{JobRemoval, Receipt, StoreError};
+use crate::{JobRemoval, Receipt, StoreError, Stored};
 
 impl BlobStore {
-    /// Deletes a job that has ended.
+    /// Deletes a job that has ended, with the inputs that only it has kept from expiring.
     pub async fn remove_job(&self, job: JobId) -> Result<JobRemoval, StoreError> {
         let removal = self.store.remove_job(job).await?;
-        if let JobRemoval::Removed(_, files) = &removal {
-            self.remove_orphans(files.clone()).await;
+        if let JobRemoval::Removed(stored, files) = &removal {
+            let results = files.iter().copied().map(Stored::File);
+            let blobs = results.chain(Stored::kept_by(&stored.spec));
+            self.remove_orphans(blobs.collect()).await;
         }
         Ok(removal)
     }
@@ -24,7 +26,8 @@ impl BlobStore {
         receipt: Receipt,
     ) -> Result<bool, StoreError> {
         let freed = self.store.acknowledge(job, owner, receipt).await?;
-        self.remove_orphans(freed.files).await;
+        let files = freed.files.into_iter().map(Stored::File);
+        self.remove_orphans(files.collect()).await;
         Ok(freed.row_bytes > 0)
     }
 
@@ -38,13 +41,17 @@ impl BlobStore {
         Ok(abandoned.len())
     }
 
-    /// Deletes those `files` that nothing refers to. After a failure they are evicted later.
-    async fn remove_orphans(&self, files: Vec<Digest32>) {
-        if files.is_empty() {
+    /// Deletes those `blobs` that nothing keeps. After a failure they are evicted later.
+    async fn remove_orphans(&self, blobs: Vec<Stored>) {
+        if blobs.is_empty() {
             return;
         }
         let _alone = self.changes.write().await;
-        match self.store.remove_orphans(files).await {
+        match self
+            .store
+            .remove_orphans(blobs, self.expired_before())
+            .await
+        {
             Ok(removed) => self.remove_bytes(removed).await,
             Err(error) => tracing::debug!(%error, "cannot delete the files of deleted results"),
         }

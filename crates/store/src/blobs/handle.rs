@@ -5,10 +5,12 @@ use std::io;
 use std::path::Path;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use quota::KeyedSemaphore;
-use shared::api::{DatasetView, IsoTime};
+use shared::api::{DatasetView, IsoTime, StorageMetrics};
 use shared::ids::DatasetId;
+use shared::time::UnixMillis;
 use tempfile::TempDir;
 use tokio::sync::{Notify, RwLock, Semaphore};
 
@@ -42,7 +44,9 @@ pub struct BlobStore {
     pub(super) clock: Clock,
     pub(super) budget: Budget,
     pub(super) usage: UsageByKey,
-    pub results: Results,
+    pub(super) results: Results,
+    /// The state of the quota at the last call of [`Self::exceeded_quota`].
+    pub(super) metrics: Mutex<StorageMetrics>,
     /// Locked for reading to add a blob, and for writing to delete one, so that its bytes and its row change together.
     pub(super) changes: RwLock<()>,
     /// Notified when this node adds or removes a blob.
@@ -85,6 +89,7 @@ impl BlobStore {
             budget: Budget::new(settings.max_bytes, bytes, directory.path()),
             usage: UsageByKey::default(),
             results: Results::default(),
+            metrics: Mutex::default(),
             store,
             directory,
             settings,
@@ -113,6 +118,19 @@ impl BlobStore {
         }
         open.insert(dataset, Arc::clone(&items));
         Ok(items)
+    }
+
+    /// Opens a dataset's items, which may have to be copied from the shared database first. Returns `None` if the
+    /// dataset is gone.
+    pub async fn stored_items(
+        self: &Arc<Self>,
+        dataset: DatasetId,
+    ) -> Result<Option<Arc<Items>>, BlobError> {
+        self.bring(Stored::Dataset(dataset)).await?;
+        match self.items(dataset) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            items => Ok(Some(items?)),
+        }
     }
 
     /// Creates a temporary directory, such as for an export. It does not count against the quota.
@@ -161,6 +179,11 @@ impl BlobStore {
         self.budget.max
     }
 
+    /// Returns how long an unused blob is kept; `None` if it stays until its space is needed.
+    pub const fn retention(&self) -> Option<Duration> {
+        self.settings.retention
+    }
+
     /// Returns the size limit of one dataset item.
     pub const fn max_item_bytes(&self) -> usize {
         self.settings.max_item_bytes
@@ -185,9 +208,20 @@ impl BlobStore {
         }
     }
 
+    /// Returns the running time before which a blob must have been used last to be past its retention.
+    pub(super) fn expired_before(&self) -> UnixMillis {
+        let kept = self.settings.retention.map(|it| it.as_millis() as u64);
+        UnixMillis(
+            self.clock
+                .running()
+                .0
+                .saturating_sub(kept.unwrap_or(u64::MAX)),
+        )
+    }
+
     /// Returns the wall time at which a blob expires unless it is used, or `None` if it is referenced or never expires.
     pub(super) fn expiry(&self, removability: Removability) -> Option<IsoTime> {
-        if removability.jobs + removability.datasets > 0 {
+        if removability.jobs + removability.datasets + removability.keepers > 0 {
             return None;
         }
         let kept_ms = u64::try_from(self.settings.retention?.as_millis()).unwrap_or(u64::MAX);

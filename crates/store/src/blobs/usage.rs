@@ -3,7 +3,7 @@
 //! A key's usage is loaded at its first upload, then tracked here and corrected by `inventory`. A file that several
 //! keys uploaded counts for each of them.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use quota::Claim;
@@ -43,6 +43,14 @@ pub struct Account {
 impl UsageByKey {
     pub(super) fn of(&self, key: &str) -> Arc<KeyUsage> {
         Arc::clone(lock(&self.0).entry(key.into()).or_default())
+    }
+
+    /// Returns the bytes of each key whose usage is loaded.
+    pub(super) fn totals(&self) -> BTreeMap<String, u64> {
+        let keys = lock(&self.0);
+        keys.iter()
+            .map(|(key, usage)| (key.clone(), usage.held().bytes))
+            .collect()
     }
 
     /// Charges a blob of `bytes` to `owner`.

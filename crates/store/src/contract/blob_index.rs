@@ -1,4 +1,4 @@
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use scheduler::{Delta, JobEnd};
@@ -105,13 +105,10 @@ pub(crate) async fn blobs_of_unfinished_jobs_cannot_be_removed(location: &dyn St
     assert_eq!(remove(picture).await, needed(1, 1));
     assert_eq!(store.remove_dataset(id, String::new()).await, needed(1, 0));
     assert_eq!(store.remove_unused(LATER, u64::MAX).await, Ok(vec![]));
-    let end = Delta {
-        end: Some(JobEnd::Cancelled),
-        ..delta(job.job, 1, 0..=0)
-    };
-    persist(&*store, end).await.unwrap();
+    cancel(&*store, &job).await;
     assert_eq!(remove(model).await, Ok(Removal::Last));
     assert_eq!(remove(picture).await, needed(0, 1));
+    store.remove_job(job.job).await.unwrap();
     let unused = store.remove_unused(LATER, u64::MAX).await;
     assert_eq!(unused, Ok(vec![Stored::Dataset(id)]));
     assert_eq!(remove(picture).await, Ok(Removal::Last));
@@ -121,6 +118,95 @@ pub(crate) async fn blobs_of_unfinished_jobs_cannot_be_removed(location: &dyn St
         ..job
     };
     assert_eq!(store.insert_job(late).await, Err(StoreError::Rejected));
+}
+
+async fn cancel(store: &dyn Store, job: &NewJob) {
+    let end = Delta {
+        end: Some(JobEnd::Cancelled),
+        ..delta(job.job, 1, 0..=0)
+    };
+    persist(store, end).await.unwrap();
+}
+
+pub(crate) async fn finished_job_keeps_its_dataset_and_program_but_no_large_input(
+    location: &dyn StoreLocation,
+) {
+    let store = location.open();
+    let mut files = Vec::new();
+    for text in ["module", "model", "program", "wheel", "picture"] {
+        files.push(add_file(&*store, text, "").await);
+    }
+    let [module, model, compiled, wheel, picture] = files[..].try_into().unwrap();
+    let pictures = dataset(1, vec![picture]);
+    let id = pictures.dataset;
+    store.add_dataset(pictures).await.unwrap();
+    let mut job = job_with(id, module);
+    if let JobSpec::Program(program) = &mut job.spec {
+        for (name, hash) in [
+            ("model", model),
+            (":program", compiled),
+            (":wheels/a.whl", wheel),
+        ] {
+            program.files.insert(
+                name.into(),
+                JobFile {
+                    hash,
+                    bytes: 2 << 20,
+                },
+            );
+        }
+    }
+    store.insert_job(job.clone()).await.unwrap();
+    cancel(&*store, &job).await;
+    let expire = async || {
+        let mut all = BTreeSet::new();
+        loop {
+            let removed = store.remove_unused(LATER, u64::MAX).await.unwrap();
+            if removed.is_empty() {
+                return all;
+            }
+            all.extend(removed);
+        }
+    };
+    assert_eq!(expire().await, [model, picture].map(Stored::File).into());
+    assert_eq!(store.missing_files(id).await, Ok(vec![picture]));
+
+    // Another key's job over the dataset needs the picture again, from the dataset's owner.
+    let other = NewJob {
+        job: super::samples::job_id(2),
+        owner: "ben".into(),
+        ..job_with(id, module)
+    };
+    assert_eq!(
+        store.insert_job(other.clone()).await,
+        Err(StoreError::Rejected)
+    );
+    add_file(&*store, "picture", "eve").await;
+    assert_eq!(store.missing_files(id).await, Ok(vec![picture]));
+    add_file(&*store, "picture", "").await;
+    assert_eq!(store.missing_files(id).await, Ok(vec![]));
+    store.insert_job(other.clone()).await.unwrap();
+    assert_eq!(store.jobs_needing(picture).await, Ok(vec![other.job]));
+    assert_eq!(expire().await, [].into());
+    cancel(&*store, &other).await;
+    assert_eq!(expire().await, [Stored::File(picture)].into());
+    let inventory = store.inventory().await.unwrap();
+    let payers = inventory
+        .iter()
+        .filter(|it| it.stored == Stored::Dataset(id));
+    let payers = BTreeSet::from_iter(payers.map(|it| it.owner.as_deref()));
+    assert_eq!(payers, [Some(""), Some("ben")].into());
+
+    store.remove_job(job.job).await.unwrap();
+    assert_eq!(expire().await, [compiled, wheel].map(Stored::File).into());
+    // The dataset goes with its last job, even if somebody has just read it.
+    store.remove_job(other.job).await.unwrap();
+    let inputs = vec![Stored::Dataset(id), Stored::File(module)];
+    assert_eq!(
+        store.remove_orphans(inputs, UnixMillis(0)).await,
+        Ok(vec![Stored::Dataset(id)])
+    );
+    assert_eq!(expire().await, [Stored::File(module)].into());
 }
 
 pub(crate) async fn unused_blobs_are_evicted_least_recently_used_first(

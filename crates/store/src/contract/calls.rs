@@ -76,7 +76,16 @@ pub(crate) async fn acknowledged_results_are_deleted_with_their_files(
     let acknowledge = async |store: &dyn Store, owner: &str, seq| {
         let freed = store.acknowledge(job, owner.into(), Receipt::Through(seq));
         let mut orphans = store
-            .remove_orphans(freed.await.unwrap().files)
+            .remove_orphans(
+                freed
+                    .await
+                    .unwrap()
+                    .files
+                    .into_iter()
+                    .map(Stored::File)
+                    .collect(),
+                UnixMillis(0),
+            )
             .await
             .unwrap();
         orphans.sort();
@@ -209,7 +218,9 @@ pub(crate) async fn a_deleted_job_frees_its_quota_at_once(location: &dyn StoreLo
     assert!(matches!(removal, JobRemoval::Removed(_, files) if files == [file]));
     assert!(usage(&*store).await < before + 20_000);
     assert_eq!(
-        store.remove_orphans(vec![file]).await,
+        store
+            .remove_orphans(vec![Stored::File(file)], UnixMillis(0))
+            .await,
         Ok(vec![Stored::File(file)])
     );
 }

@@ -31,7 +31,7 @@ const fn numbered(name: &'static str, columns: &'static [&'static str]) -> Table
 }
 
 /// The tables to copy, with the targets of foreign keys first.
-const TABLES: [Table; 28] = [
+const TABLES: [Table; 30] = [
     table("own_times", &["id", "running_ms", "signing_ms"]),
     table(
         "workers",
@@ -125,9 +125,11 @@ const TABLES: [Table; 28] = [
             "used_ms",
             "understood",
             "private",
+            "expired",
         ],
     ),
     table("dataset_files", &["dataset", "file"]),
+    table("released_files", &["dataset", "file"]),
     table("programs", &["hash", "owner", "data"]),
     table(
         "jobs",
@@ -144,6 +146,7 @@ const TABLES: [Table; 28] = [
     ),
     table("job_receipts", &["job", "seq", "used_ms"]),
     table("job_needs", &["job", "dataset", "file"]),
+    table("job_inputs", &["job", "dataset", "file"]),
     table("result_files", &["job", "shard", "file"]),
     table("checkpoints", &["job", "shard", "device", "owner", "data"]),
     table(
@@ -279,9 +282,8 @@ fn without_removed(table: &str) -> &'static str {
             "WHERE (hash, owner) IN (SELECT program, owner FROM jobs \
              WHERE id NOT IN (SELECT job FROM job_states WHERE outcome = 5))"
         }
-        "job_receipts" | "result_files" | "checkpoints" | "job_logs" | "job_timelines" => {
-            "WHERE job NOT IN (SELECT job FROM job_states WHERE outcome = 5)"
-        }
+        "job_receipts" | "job_inputs" | "result_files" | "checkpoints" | "job_logs"
+        | "job_timelines" => "WHERE job NOT IN (SELECT job FROM job_states WHERE outcome = 5)",
         _ => "",
     }
 }

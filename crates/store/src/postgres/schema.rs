@@ -11,7 +11,7 @@ use super::node::{APPLICATION, LEASE_SEC};
 use super::ranges;
 use crate::ranges::between;
 use crate::records::decode_spec;
-use crate::tables::list_columns;
+use crate::tables::{job_inputs, list_columns};
 
 /// PostgreSQL 14, the first version with multiranges.
 const MIN_SERVER: i32 = 140_000;
@@ -36,6 +36,11 @@ const MIGRATIONS: &[Migration] = &[
         after: "",
     },
     Migration::of(include_str!("schema/10.sql")),
+    Migration {
+        sql: include_str!("schema/11.sql"),
+        fill: Some(|connection| Ok(job_inputs::fill(connection)?)),
+        after: "",
+    },
 ];
 
 /// The schema version that this program writes.

@@ -7,6 +7,7 @@ use shared::time::UnixMillis;
 use super::connection::PgConnection;
 use super::errors::PostgresError;
 use crate::sql::{Sql, SqlResult};
+use crate::sweeper::Swept;
 use crate::tables::sweep::{self, ROW_COST_BYTES, SweepQueries};
 
 /// The queries that find jobs to clean up. Each returns at most 64, because every job costs several database round
@@ -16,11 +17,11 @@ const QUERIES: SweepQueries = SweepQueries {
     expired_jobs: "SELECT job FROM job_states WHERE outcome IS NOT NULL AND ended_ms < $1 ORDER BY ended_ms LIMIT 64",
 };
 
-/// Deletes one bounded batch of expired jobs and obsolete results. Returns whether there may be more to delete.
+/// Deletes one bounded batch of expired jobs and obsolete results.
 pub(super) fn slice(
     connection: &mut PgConnection,
     expired_before: Option<UnixMillis>,
-) -> Result<bool, PostgresError> {
+) -> Result<Swept, PostgresError> {
     Ok(sweep::delete_slice(
         connection,
         &QUERIES,

@@ -117,9 +117,9 @@ async fn sweep_deletes_the_rows_of_a_failed_job_in_slices_and_the_job_once_it_ex
                    SELECT job, shard, shard + 1, 'x' FROM job_states, generate_series(0, 4999) shard";
         connection.run(sql).unwrap();
         let mut sweep_once = |expired_before| {
-            let has_more = sweep::slice(&mut connection, expired_before).unwrap();
+            let swept = sweep::slice(&mut connection, expired_before).unwrap();
             let [jobs, rows] = ["jobs", "job_rows"].map(|table| connection.count(table).unwrap());
-            (has_more, jobs, rows)
+            (swept.has_more, jobs, rows)
         };
         assert_eq!(sweep_once(None), (true, 2, 10_000 - 4096));
         assert_eq!(sweep_once(None), (true, 2, 5000));

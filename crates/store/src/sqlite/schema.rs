@@ -7,7 +7,7 @@ use rusqlite::{Connection, TransactionBehavior};
 use super::errors::OpenError;
 use super::shrink;
 use super::sql::Db;
-use crate::tables::list_columns;
+use crate::tables::{job_inputs, list_columns};
 
 /// The `application_id` of Cluster's databases: "clus" in ASCII.
 const APPLICATION_ID: i32 = 0x636c_7573;
@@ -17,6 +17,9 @@ pub(super) const WITH_FILES: usize = 10;
 
 /// The first schema version with the denormalised columns that speed up list queries (see [`list_columns`]).
 const WITH_LIST_COLUMNS: usize = 20;
+
+/// The first schema version in which finished jobs keep their inputs (see [`job_inputs`]).
+const WITH_JOB_INPUTS: usize = 22;
 
 /// Schema version `n` results from the first `n` migrations.
 const MIGRATIONS: &[&str] = &[
@@ -378,6 +381,7 @@ const MIGRATIONS: &[&str] = &[
     ",
     version_20::MIGRATION,
     include_str!("schema/21.sql"),
+    include_str!("schema/22.sql"),
 ];
 
 /// Creates the tables, or migrates them to the current version.
@@ -390,6 +394,9 @@ pub(super) fn migrate(connection: &mut Connection) -> Result<(), OpenError> {
     }
     if version < WITH_LIST_COLUMNS {
         list_columns::fill(&mut Db(&transaction)).map_err(rusqlite::Error::from)?;
+    }
+    if version < WITH_JOB_INPUTS {
+        job_inputs::fill(&mut Db(&transaction)).map_err(rusqlite::Error::from)?;
     }
     transaction.pragma_update(None, "application_id", APPLICATION_ID)?;
     transaction.pragma_update(None, "user_version", MIGRATIONS.len() as u32)?;

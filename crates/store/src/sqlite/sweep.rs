@@ -8,7 +8,7 @@ use shared::time::UnixMillis;
 use super::shrink;
 use super::sql::Db;
 use crate::sql::{Sql, SqlResult};
-use crate::sweeper::Sweeper;
+use crate::sweeper::{Sweeper, Swept};
 use crate::tables::sweep::{self, ROW_COST_BYTES, SLICE_BYTES, SweepQueries};
 
 const QUERIES: SweepQueries = SweepQueries {
@@ -33,20 +33,20 @@ impl Sweeper {
         }));
     }
 
-    fn slice(&self, connection: &mut Connection, now: UnixMillis) -> rusqlite::Result<bool> {
+    fn slice(&self, connection: &mut Connection, now: UnixMillis) -> rusqlite::Result<Swept> {
         let expired_before = self.expired_before(now);
         if !is_due(&mut Db(connection), expired_before)? {
-            return Ok(false);
+            return Ok(Swept::default());
         }
         let transaction = connection.transaction_with_behavior(TransactionBehavior::Immediate)?;
-        let more = sweep::delete_slice(
+        let swept = sweep::delete_slice(
             &mut Db(&transaction),
             &QUERIES,
             expired_before,
             |_, job, max_cost| Ok(delete_rows(&transaction, job, max_cost)?),
         )?;
         transaction.commit()?;
-        Ok(more)
+        Ok(swept)
     }
 }
 

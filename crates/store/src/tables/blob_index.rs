@@ -4,18 +4,16 @@ use shared::ids::{DatasetId, Digest32, JobId, ShardIndex};
 use shared::time::UnixMillis;
 
 use super::backend::SqlStore;
+use super::unused_blobs::{self, stored};
 use super::{datasets, files, receipts};
 use crate::blob_index::{
     BlobChunk, BlobIndex, DatabaseUsage, NewDataset, NewFile, OwnedBlob, Page, Removal, Stored,
     StoredDataset, StoredFile,
 };
 use crate::error::StoreFuture;
-use crate::sql::{Row, Sql, SqlResult};
+use crate::sql::{Sql, SqlResult};
 use crate::tables::blob_refs;
 use crate::viewer::Viewer;
-
-/// The limit on blobs deleted in one transaction.
-const MAX_REMOVED: i64 = 256;
 
 impl<S: SqlStore> BlobIndex for S {
     fn add_file(&self, file: NewFile) -> StoreFuture<bool> {
@@ -80,6 +78,10 @@ impl<S: SqlStore> BlobIndex for S {
         self.update(move |tx| datasets::mark_used(tx, dataset, &owner))
     }
 
+    fn missing_files(&self, dataset: DatasetId) -> StoreFuture<Vec<Digest32>> {
+        self.query(move |db| datasets::missing_files(db, dataset))
+    }
+
     fn datasets(&self, owner: String, page: Page) -> StoreFuture<Vec<StoredDataset>> {
         self.query(move |db| datasets::list(db, &owner, page))
     }
@@ -89,14 +91,14 @@ impl<S: SqlStore> BlobIndex for S {
     }
 
     fn remove_unused(&self, before: UnixMillis, bytes: u64) -> StoreFuture<Vec<Stored>> {
-        self.update(move |tx| remove_unused(tx.db, before, bytes))
+        self.update(move |tx| unused_blobs::remove_oldest(tx.db, before, bytes))
     }
 
-    fn remove_orphans(&self, candidates: Vec<Digest32>) -> StoreFuture<Vec<Stored>> {
+    fn remove_orphans(&self, blobs: Vec<Stored>, before: UnixMillis) -> StoreFuture<Vec<Stored>> {
         self.update(move |tx| {
             let mut removed = Vec::new();
-            for &file in &candidates {
-                removed.extend(files::remove_orphan(tx.db, file)?.then_some(Stored::File(file)));
+            for &blob in &blobs {
+                removed.extend(unused_blobs::remove(tx.db, blob, before)?.then_some(blob));
             }
             Ok(removed)
         })
@@ -131,7 +133,9 @@ impl<S: SqlStore> BlobIndex for S {
             let sql = "SELECT hash AS id, bytes, owner FROM files LEFT JOIN file_owners USING (hash) \
                        UNION SELECT f.hash, f.bytes, j.owner FROM result_files r \
                        JOIN files f ON f.hash = r.file JOIN jobs j ON j.id = r.job \
-                       UNION ALL SELECT id, bytes, owner FROM datasets";
+                       UNION SELECT id, bytes, owner FROM datasets \
+                       UNION SELECT d.id, d.bytes, j.owner FROM job_inputs i \
+                       JOIN datasets d ON d.id = i.dataset JOIN jobs j ON j.id = i.job";
             db.all(sql, &[], |row| {
                 Ok(OwnedBlob {
                     stored: stored(row)?,
@@ -151,48 +155,9 @@ pub(crate) fn all_blobs(db: &mut dyn Sql) -> SqlResult<Vec<Stored>> {
     )
 }
 
-fn remove_unused(db: &mut dyn Sql, before: UnixMillis, bytes: u64) -> SqlResult<Vec<Stored>> {
-    // A file without an owner was part of a result, and is deleted as soon as its job is gone.
-    let sql = "SELECT hash AS id, bytes, used_ms FROM files f \
-               WHERE (used_ms < $1 OR NOT EXISTS (SELECT 1 FROM file_owners WHERE hash = f.hash)) \
-               AND NOT EXISTS (SELECT 1 FROM result_files WHERE file = f.hash) \
-               AND NOT EXISTS (SELECT 1 FROM job_needs WHERE file = f.hash) \
-               AND NOT EXISTS (SELECT 1 FROM dataset_files WHERE file = f.hash) \
-               UNION ALL SELECT id, bytes, used_ms FROM datasets d WHERE used_ms < $1 \
-               AND NOT EXISTS (SELECT 1 FROM job_needs WHERE dataset = d.id) \
-               ORDER BY used_ms LIMIT $2";
-    let unused = db.all(sql, &[&before.0, &MAX_REMOVED], |row| {
-        Ok((stored(row)?, row.get("bytes")?))
-    })?;
-    let (mut removed, mut freed) = (Vec::new(), 0_u64);
-    for (stored, size) in unused {
-        if freed >= bytes {
-            break;
-        }
-        freed = freed.saturating_add(size);
-        match stored {
-            Stored::File(hash) => db
-                .execute("DELETE FROM files WHERE hash = $1", &[hash.as_bytes()])
-                .map(drop)?,
-            Stored::Dataset(id) => datasets::delete(db, id)?,
-        }
-        removed.push(stored);
-    }
-    Ok(removed)
-}
-
 const fn id_of(stored: &Stored) -> &[u8] {
     match stored {
         Stored::File(hash) => hash.as_bytes(),
         Stored::Dataset(id) => id.as_bytes(),
     }
-}
-
-/// Reads a blob id, whose length tells files from datasets.
-fn stored(row: &Row<'_>) -> SqlResult<Stored> {
-    let id: Vec<u8> = row.get("id")?;
-    Ok(match id[..].try_into() {
-        Ok(hash) => Stored::File(Digest32::from_bytes(hash)),
-        Err(_) => Stored::Dataset(DatasetId::from_bytes(id[..].try_into()?)),
-    })
 }

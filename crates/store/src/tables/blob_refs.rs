@@ -4,6 +4,7 @@ use shared::ids::{Digest32, JobId};
 use shared::job::JobSpec;
 use shared::time::UnixMillis;
 
+use super::{datasets, job_inputs};
 use crate::sql::{Sql, SqlResult};
 
 /// Adds a job's references. One to a deleted blob violates a foreign key, which rejects the job as well.
@@ -14,12 +15,13 @@ pub(crate) fn hold(db: &mut dyn Sql, job: JobId, spec: &JobSpec) -> SqlResult<()
     if let Some(data) = &program.data {
         let sql = "INSERT INTO job_needs (job, dataset) VALUES ($1, $2)";
         db.execute(sql, &[job.as_bytes(), data.dataset.as_bytes()])?;
+        datasets::revive(db, data.dataset)?;
     }
     let files = program.needed_files();
     let files = files.iter().map(Digest32::as_bytes);
     let sql = "INSERT INTO job_needs (job, file) VALUES ($1, $2)";
-    db.execute_for(sql, job.as_bytes(), &Vec::from_iter(files))
-        .map(drop)
+    db.execute_for(sql, job.as_bytes(), &Vec::from_iter(files))?;
+    job_inputs::keep(db, job, spec)
 }
 
 /// Returns whether every blob that a job uses still exists.
@@ -27,13 +29,13 @@ pub(crate) fn all_exist(db: &mut dyn Sql, spec: &JobSpec) -> SqlResult<bool> {
     let Some(program) = spec.program() else {
         return Ok(true);
     };
-    if let Some(data) = &program.data
-        && !db.has(
-            "SELECT 1 FROM datasets WHERE id = $1",
-            &[data.dataset.as_bytes()],
-        )?
-    {
-        return Ok(false);
+    if let Some(data) = &program.data {
+        let sql = "SELECT 1 FROM datasets WHERE id = $1";
+        if !db.has(sql, &[data.dataset.as_bytes()])?
+            || !datasets::missing_files(db, data.dataset)?.is_empty()
+        {
+            return Ok(false);
+        }
     }
     for file in program.needed_files() {
         if !db.has("SELECT 1 FROM files WHERE hash = $1", &[file.as_bytes()])? {

@@ -9,7 +9,8 @@ use crate::sql::{Row, Sql, SqlResult};
 use crate::viewer::Viewer;
 
 const SELECT: &str = "SELECT serial, id, created_ms, used_ms, understood, 0 AS datasets, \
-                      (SELECT count(*) FROM job_needs WHERE dataset = d.id) AS jobs FROM datasets d";
+                      (SELECT count(*) FROM job_needs WHERE dataset = d.id) AS jobs, \
+                      (SELECT count(*) FROM job_inputs WHERE dataset = d.id) AS keepers FROM datasets d";
 
 /// Returns the referenced files that the owner lacks; the dataset is stored only if there are none.
 pub(super) fn add(tx: &mut Tx<'_>, new: &NewDataset) -> SqlResult<Vec<Digest32>> {
@@ -96,11 +97,59 @@ pub(super) fn remove(db: &mut dyn Sql, id: DatasetId, owner: &str) -> SqlResult<
     }
 }
 
-/// Deletes a dataset. The files that it refers to inherit its time of last use.
+/// Deletes a dataset.
 pub(super) fn delete(db: &mut dyn Sql, id: DatasetId) -> SqlResult<()> {
-    let sql = "UPDATE files SET used_ms = greatest(used_ms, (SELECT used_ms FROM datasets WHERE id = $1)) \
-               WHERE hash IN (SELECT file FROM dataset_files WHERE dataset = $1)";
-    db.execute(sql, &[id.as_bytes()])?;
+    pass_on_last_use(db, id)?;
     db.execute("DELETE FROM datasets WHERE id = $1", &[id.as_bytes()])
         .map(drop)
+}
+
+/// Marks a dataset that finished jobs keep as expired, and lets go of the files that its items refer to.
+pub(super) fn expire(db: &mut dyn Sql, id: DatasetId) -> SqlResult<()> {
+    let key = id.as_bytes();
+    if db.is_shared() {
+        // This waits for another node that is adding a job over the dataset, so the next statement sees that job.
+        db.has("SELECT 1 FROM datasets WHERE id = $1 FOR UPDATE", &[key])?;
+    }
+    let sql = "UPDATE datasets SET expired = 1 WHERE id = $1 \
+               AND NOT EXISTS (SELECT 1 FROM job_needs WHERE dataset = $1)";
+    if db.execute(sql, &[key])? > 0 {
+        pass_on_last_use(db, id)?;
+        move_files(db, id, ["dataset_files", "released_files"])?;
+    }
+    Ok(())
+}
+
+/// Undoes [`expire`] for a job that is about to run. A file that was deleted meanwhile violates a foreign key.
+pub(super) fn revive(db: &mut dyn Sql, id: DatasetId) -> SqlResult<()> {
+    let sql = "UPDATE datasets SET expired = 0 WHERE id = $1 AND expired = 1";
+    if db.execute(sql, &[id.as_bytes()])? > 0 {
+        move_files(db, id, ["released_files", "dataset_files"])?;
+    }
+    Ok(())
+}
+
+/// Returns the files that a dataset's items refer to, and that its owner no longer has.
+pub(super) fn missing_files(db: &mut dyn Sql, id: DatasetId) -> SqlResult<Vec<Digest32>> {
+    let sql = "SELECT r.file FROM released_files r JOIN datasets d ON d.id = r.dataset WHERE r.dataset = $1 \
+               AND NOT EXISTS (SELECT 1 FROM file_owners o WHERE o.hash = r.file AND o.owner = d.owner)";
+    db.all(sql, &[id.as_bytes()], |row| {
+        row.get("file").map(Digest32::from_bytes)
+    })
+}
+
+/// Gives the files that a dataset refers to its time of last use, unless theirs is later.
+fn pass_on_last_use(db: &mut dyn Sql, id: DatasetId) -> SqlResult<()> {
+    let sql = "UPDATE files SET used_ms = greatest(used_ms, (SELECT used_ms FROM datasets WHERE id = $1)) \
+               WHERE hash IN (SELECT file FROM dataset_files WHERE dataset = $1)";
+    db.execute(sql, &[id.as_bytes()]).map(drop)
+}
+
+fn move_files(db: &mut dyn Sql, id: DatasetId, [from, to]: [&str; 2]) -> SqlResult<()> {
+    let sql = format!(
+        "INSERT INTO {to} (dataset, file) SELECT dataset, file FROM {from} WHERE dataset = $1"
+    );
+    db.execute(&sql, &[id.as_bytes()])?;
+    let sql = format!("DELETE FROM {from} WHERE dataset = $1");
+    db.execute(&sql, &[id.as_bytes()]).map(drop)
 }

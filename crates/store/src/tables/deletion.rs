@@ -9,7 +9,13 @@ use crate::sql::{Sql, SqlResult};
 ///
 /// The row in `jobs` stays until the sweeper comes, because a client that deletes jobs page by page uses it as a cursor.
 pub(crate) fn free(db: &mut dyn Sql, job: JobId) -> SqlResult<Vec<Digest32>> {
-    for table in ["job_receipts", "checkpoints", "job_logs", "job_timelines"] {
+    for table in [
+        "job_inputs",
+        "job_receipts",
+        "checkpoints",
+        "job_logs",
+        "job_timelines",
+    ] {
         let sql = format!("DELETE FROM {table} WHERE job = $1");
         db.execute(&sql, &[job.as_bytes()])?;
     }

@@ -53,15 +53,6 @@ pub(super) fn release_results(db: &mut dyn Sql, job: JobId) -> SqlResult<Vec<Dig
     })
 }
 
-/// Deletes the row of a file that nothing refers to. Returns whether it did.
-pub(super) fn remove_orphan(db: &mut dyn Sql, file: Digest32) -> SqlResult<bool> {
-    let sql = "DELETE FROM files WHERE hash = $1 AND NOT EXISTS (SELECT 1 FROM file_owners WHERE hash = $1) \
-               AND NOT EXISTS (SELECT 1 FROM result_files WHERE file = $1) \
-               AND NOT EXISTS (SELECT 1 FROM job_needs WHERE file = $1) \
-               AND NOT EXISTS (SELECT 1 FROM dataset_files WHERE file = $1)";
-    Ok(db.execute(sql, &[file.as_bytes()])? > 0)
-}
-
 pub(super) fn is_in_result(db: &mut dyn Sql, file: Digest32, viewer: &Viewer) -> SqlResult<bool> {
     // An expired job keeps its rows until the sweeper comes.
     let sql = "SELECT 1 FROM result_files r JOIN job_states s ON s.job = r.job JOIN jobs j ON j.id = r.job \
@@ -107,7 +98,9 @@ pub(super) fn list(db: &mut dyn Sql, owner: &str, page: Page) -> SqlResult<Vec<S
                 OR dataset IN (SELECT dataset FROM dataset_files WHERE file = f.hash)) \
                 AND (j.private = 0 OR j.owner = o.owner)) AS jobs, \
                (SELECT count(*) FROM dataset_files JOIN datasets d ON d.id = dataset WHERE file = f.hash \
-                AND (d.private = 0 OR d.owner = o.owner)) AS datasets \
+                AND (d.private = 0 OR d.owner = o.owner)) AS datasets, \
+               (SELECT count(*) FROM job_inputs JOIN jobs j ON j.id = job WHERE file = f.hash \
+                AND (j.private = 0 OR j.owner = o.owner)) AS keepers \
                FROM file_owners o JOIN files f ON f.hash = o.hash \
                WHERE o.owner = $1 AND o.serial < $2 ORDER BY o.serial DESC LIMIT $3";
     db.all(sql, &[&owner, &page.before, &page.limit], |row| {
@@ -126,6 +119,7 @@ pub(super) fn removability(row: &Row<'_>) -> SqlResult<Removability> {
         used_at: row.time("used_ms")?,
         jobs: row.get("jobs")?,
         datasets: row.get("datasets")?,
+        keepers: row.get("keepers")?,
     })
 }
 
@@ -147,10 +141,12 @@ pub(super) fn remove(db: &mut dyn Sql, file: Digest32, owner: &str) -> SqlResult
         Some((0, 0)) => {}
         Some((jobs, datasets)) => return Ok(Removal::Needed { jobs, datasets }),
     }
-    db.execute(
+    for sql in [
         "DELETE FROM file_owners WHERE hash = $1 AND owner = $2",
-        &[hash, &owner],
-    )?;
+        "DELETE FROM job_inputs WHERE file = $1 AND EXISTS (SELECT 1 FROM jobs WHERE id = job AND owner = $2)",
+    ] {
+        db.execute(sql, &[hash, &owner])?;
+    }
     let sql = "DELETE FROM files WHERE hash = $1 AND NOT EXISTS (SELECT 1 FROM file_owners WHERE hash = $1) \
                AND NOT EXISTS (SELECT 1 FROM result_files WHERE file = $1)";
     Ok(match db.execute(sql, &[hash])? {

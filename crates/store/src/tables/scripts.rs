@@ -94,13 +94,13 @@ impl<S: SqlStore> ScriptStore for S {
         })
     }
 
-    fn expire_sessions(&self, since: UnixMillis) -> StoreFuture<()> {
+    fn expire_sessions(&self, since: UnixMillis) -> StoreFuture<u64> {
         self.update(move |tx| {
             let sql = "DELETE FROM scripts WHERE id IN (SELECT id FROM (SELECT id, used_ms, \
                        row_number() OVER (PARTITION BY owner ORDER BY used_ms DESC) AS in_key FROM scripts) ranked \
                        WHERE used_ms < $1 OR in_key > $2)";
-            tx.db.execute(sql, &[&since.0, &MAX_SCRIPTS_PER_KEY])?;
-            timelines::expire_sessions(tx, since)
+            let count = tx.db.execute(sql, &[&since.0, &MAX_SCRIPTS_PER_KEY])?;
+            timelines::expire_sessions(tx, since).map(|()| count)
         })
     }
 }

@@ -9,6 +9,7 @@ use shared::time::UnixMillis;
 use super::programs;
 use crate::outcomes::REMOVED;
 use crate::sql::{Sql, SqlResult};
+use crate::sweeper::Swept;
 
 /// The work budget of one batch of deletions (a slice), in bytes. Such a batch takes a few milliseconds.
 pub(crate) const SLICE_BYTES: u64 = 1024 * 1024;
@@ -26,7 +27,7 @@ pub(crate) struct SweepQueries {
     pub(crate) expired_jobs: &'static str,
 }
 
-/// Deletes one batch of about [`SLICE_BYTES`] of expired jobs and obsolete results. Returns whether there may be more.
+/// Deletes one batch of about [`SLICE_BYTES`] of expired jobs and obsolete results.
 ///
 /// The callback `delete_rows` deletes a job's result rows within a budget in bytes, and returns how much of the budget
 /// it used. If it used less than all, the job has no rows left.
@@ -35,7 +36,8 @@ pub(crate) fn delete_slice(
     queries: &SweepQueries,
     expired_before: Option<UnixMillis>,
     mut delete_rows: impl FnMut(&mut dyn Sql, JobId, u64) -> SqlResult<u64>,
-) -> SqlResult<bool> {
+) -> SqlResult<Swept> {
+    let mut expired = 0;
     if let Some(before) = expired_before
         && !db.has(queries.marked_jobs, &[])?
     {
@@ -43,7 +45,7 @@ pub(crate) fn delete_slice(
             "UPDATE job_states SET outcome = $2, sweep = true WHERE job IN ({})",
             queries.expired_jobs
         );
-        db.execute(&sql, &[&before.0, &REMOVED])?;
+        expired = db.execute(&sql, &[&before.0, &REMOVED])?;
     }
     let marked = db.all(queries.marked_jobs, &[], |row| {
         Ok((JobId::from_bytes(row.get("job")?), row.get("outcome")?))
@@ -58,7 +60,10 @@ pub(crate) fn delete_slice(
             break;
         }
     }
-    Ok(!marked.is_empty())
+    Ok(Swept {
+        expired,
+        has_more: !marked.is_empty(),
+    })
 }
 
 /// Finishes the cleanup of a job whose result rows are all deleted. It deletes the job itself if that is marked as

@@ -8,8 +8,8 @@ use shared::api::{ControlState, JobCreated};
 use shared::ids::JobId;
 use store::{JobRemoval, Reopening};
 
-use super::lookup;
 use super::submit::hand_over;
+use super::{lookup, missing_inputs};
 use crate::api::extract::Submitter;
 use crate::api::run_to_completion;
 use crate::app::App;
@@ -55,7 +55,8 @@ pub(crate) async fn retry(
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
     if app.store.receipt(job).await?.is_some() {
         return Err(ApiError::Gone(
-            "This job holds function calls from a client program; run that program again instead.",
+            "This job holds function calls from a client program; run that program again instead."
+                .into(),
         ));
     }
     let claim = app.client_keys.claim_to_submit(stored.owner.clone());
@@ -79,8 +80,9 @@ pub(crate) async fn retry(
                 ));
             }
             Reopening::DataGone => {
-                return Err(ApiError::Gone(
-                    "The job's data was deleted; upload it again and submit a new job.",
+                missing_inputs::check_job(&app, &stored).await?;
+                return Err(ApiError::Conflict(
+                    "The job's files were just uploaded again; retry once more.",
                 ));
             }
             Reopening::Unknown => return Err(ApiError::UnknownJob),

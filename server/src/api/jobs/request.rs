@@ -1,24 +1,31 @@
 //! Route that returns a job's original request, for inspection or resubmission.
 
+use std::collections::HashMap;
+
 use axum::Json;
 use axum::extract::rejection::PathRejection;
-use axum::extract::{Path, State};
+use axum::extract::{Path, Query, State};
 use shared::api::{Args, Language, ReducerView, RedundancyName, Requires, RunRequest};
 use shared::job::{CheckRule, JobSpec, PROGRAM_FILE, Program, Redundancy, RunJs, WHEELS};
 
-use super::lookup;
+use super::results::flag;
+use super::{lookup, missing_inputs};
 use crate::api::extract::ApiClient;
 use crate::app::App;
 use crate::http::problem::ApiError;
 
-/// `GET /api/jobs/<id>/request`
+/// `GET /api/jobs/<id>/request`. With `?check=1`, it fails if the request names an input that is gone.
 pub(crate) async fn request(
     State(app): State<App>,
     client: ApiClient,
     job: Result<Path<String>, PathRejection>,
+    Query(query): Query<HashMap<String, String>>,
 ) -> Result<Json<RunRequest>, ApiError> {
     let job = lookup::visible_job(&app, &client, job).await?;
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
+    if flag(&query, "check")? && !stored.spec.is_calls() {
+        missing_inputs::check_job(&app, &stored).await?;
+    }
     match &stored.spec {
         JobSpec::Add(_) => Err(ApiError::BadRequest(
             "An add job has no program; its operands are in the job's state.".into(),

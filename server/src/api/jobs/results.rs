@@ -22,7 +22,7 @@ use scheduler::Ending;
 use shared::api::{RESULT_FORMATS, ResultsEnd};
 use shared::ids::{JobId, ShardIndex};
 use shared::wire::ShardResult;
-use store::{Arrival, Outcome, Receipt, StoreError, StoredJob};
+use store::{Arrival, Outcome, Receipt, StoreError, StoredJob, Viewer};
 use tokio::time::{Instant, timeout};
 use tokio_util::io::ReaderStream;
 
@@ -34,7 +34,7 @@ use crate::app::App;
 use crate::dispatch::Watch;
 use crate::http::problem::ApiError;
 use archive::Archive;
-use source::{Export, Source};
+use source::{Export, Input, Source};
 use table::csv::{self, CsvOptions};
 use table::{Table, parquet, xlsx};
 
@@ -213,7 +213,7 @@ async fn check_not_deleted(app: &App, stored: &StoredJob, params: Params) -> Res
         Some(Receipt::Through(seq)) => seq,
         Some(Receipt::Expired) => {
             return Err(ApiError::Gone(
-                "The results of these function calls have expired, because the program that made them did not fetch them; run that program again.",
+                "The results of these function calls have expired, because the program that made them did not fetch them in time (FILE_RETENTION_HOURS); run that program again.".into(),
             ));
         }
     };
@@ -227,7 +227,7 @@ async fn check_not_deleted(app: &App, stored: &StoredJob, params: Params) -> Res
         false => {
             "The results of these function calls went to the program that made them, and the server keeps no copy; run that program again."
         }
-    }))
+    }.into()))
 }
 
 const CSV: &str = "text/csv; charset=utf-8";
@@ -254,17 +254,17 @@ async fn download(
         }));
     }
     let data = stored.spec.program().and_then(|program| program.data);
-    app.storage.bring_items(&stored.spec).await;
     // Selected results carry their items.
-    let items = data
-        .filter(|_| !selects)
-        .map(|data| app.storage.items(data.dataset))
-        .transpose();
-    let items = items.map_err(|_| {
-        ApiError::Gone("The job's dataset was deleted, so its columns are gone; use format=ndjson.")
-    })?;
+    let input = match data.filter(|_| !selects) {
+        Some(data) => app
+            .storage
+            .stored_items(data.dataset)
+            .await?
+            .map_or(Input::Gone, Input::Items),
+        None => Input::None,
+    };
     let range = params.from..params.from.saturating_add(params.limit);
-    let mut source = Source::new(export.clone(), stored.job, items.clone(), range.clone());
+    let mut source = Source::new(export.clone(), stored.job, input.clone(), range.clone());
     if selects {
         let state = match lookup::find(&app, stored.job).await? {
             Found::Live(live) => live.view.reducer_state,
@@ -282,7 +282,7 @@ async fn download(
     let (content_type, name, body) = match params.format {
         Format::Zip => {
             let total = stored.spec.plan().total_shards();
-            let template = archive::check(name, items, range.start..range.end.min(total)).await?;
+            let template = archive::check(name, input, range.start..range.end.min(total)).await?;
             if let Some(Outcome::Single(result)) = &stored.outcome {
                 source.add_single(result.clone());
             }
@@ -292,11 +292,7 @@ async fn download(
         Format::Xlsx => {
             let table = Table::open(source).await?;
             let input = match data {
-                Some(data) => {
-                    app.storage
-                        .use_dataset(data.dataset, stored.owner.clone())
-                        .await?
-                }
+                Some(data) => app.storage.dataset(data.dataset, Viewer::Admin).await?,
                 None => None,
             };
             let input = input.map(|it| it.columns).unwrap_or_default();

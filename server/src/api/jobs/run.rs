@@ -11,10 +11,10 @@ use store::blobs::{ReadableFile, ReadableFiles, Reader};
 use store::random;
 
 use super::submit::accept;
-use super::{checking, data_limits, reuse, stored_file};
+use super::{checking, data_limits, missing_inputs, reuse, stored_file};
 use crate::api::extract::ApiClient;
 use crate::api::idempotency::{Origin, Submission};
-use crate::api::packages;
+use crate::api::{packages, retention};
 use crate::app::App;
 use crate::http::problem::ApiError;
 
@@ -84,7 +84,9 @@ async fn find(
     request: &ProgramRequest,
 ) -> Result<(Found, ReadableFiles), ApiError> {
     let reader = Reader::NewJob(client.owner());
-    let mut files = app.storage.require_files(request.hashes(), &reader).await?;
+    let files = app.storage.require_files(request.hashes(), &reader).await;
+    let mut files =
+        files.map_err(|error| missing_inputs::name_files(app, error, &request.files))?;
     let mut found = Found::default();
     packages::find(app, client, &request.packages, &mut found, &mut files).await?;
     found.files = files.sizes();
@@ -92,9 +94,11 @@ async fn find(
         let view = app.storage.dataset(dataset, client.viewer()).await?;
         let view = view.ok_or_else(|| {
             ApiError::BadRequest(format!(
-                "Dataset {dataset} was not found; upload the data with POST /api/datasets first."
+                "Dataset {dataset} was not found; upload the data with POST /api/datasets first. {}",
+                retention::of_uploads(app)
             ))
         })?;
+        missing_inputs::check_items(app, dataset).await?;
         found.data = Some((view.items, view.bytes));
     }
     if let Source::File(hash) = request.source

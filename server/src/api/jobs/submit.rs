@@ -83,7 +83,7 @@ pub(super) async fn accept<T: Serialize + Send + 'static>(
     }
     groups::check_exists(app, spec.access()).await?;
     let claim = app.client_keys.claim_to_submit(origin.client.owner());
-    check_share(app, &claim.key).await?;
+    app.storage.admit_job(&claim.key, &*app.client_keys).await?;
     let permit = app.dispatch.for_key(claim).reserve(&spec).await?;
     let app = app.clone();
     run_to_completion(async move {
@@ -146,16 +146,6 @@ async fn insert(
             "The job to reuse was just deleted or retried; submit again.",
         )),
     }
-}
-
-/// Fails if the key has used up its share of the storage. It may have deleted jobs since the last periodic check.
-async fn check_share(app: &App, key: &str) -> Result<(), ApiError> {
-    let check = || app.storage.results.check_share(key);
-    if check().is_err() {
-        let claim = |key: &str| app.client_keys.claim_to_submit(key.to_owned());
-        app.storage.exceeded_quota(claim).await?;
-    }
-    check().map_err(ApiError::Exhausted)
 }
 
 /// Passes a stored job to the dispatcher and returns its status.

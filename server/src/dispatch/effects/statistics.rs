@@ -6,7 +6,7 @@ use scheduler::{Contribution, Delta, Ending, Scheduler, ShardResults, SlotUse};
 use shared::api::SpanKind;
 use shared::ids::{JobId, WorkerId};
 use shared::wire::Totals;
-use store::{EndedJob, StoredJob};
+use store::{EndedJob, EndedJobs, StoredJob};
 
 use super::EffectRunner;
 use crate::dispatch::running::Brief;
@@ -22,6 +22,10 @@ impl EffectRunner {
                 .jobs
                 .forget(ended.job, outcome.ending(), plan, completed);
         }
+    }
+
+    pub(in crate::dispatch) fn recount(&mut self, ended: &EndedJobs) -> bool {
+        self.stats.jobs.recount(ended)
     }
 
     pub(in crate::dispatch) fn drop_events(&mut self, job: JobId) {

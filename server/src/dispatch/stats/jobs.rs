@@ -104,6 +104,14 @@ impl JobStats {
         self.ended.retain(|ended| ended.line.job_id != job);
     }
 
+    /// Replaces the counts of finished jobs. Returns whether that changed them.
+    pub(in crate::dispatch) fn recount(&mut self, ended: &EndedJobs) -> bool {
+        let before = (self.done, self.failed, self.cancelled, self.ended_shards);
+        let after = (ended.done, ended.failed, ended.cancelled, ended.shards);
+        (self.done, self.failed, self.cancelled, self.ended_shards) = after;
+        before != after
+    }
+
     /// `before` is on the clock that advances only while the server runs.
     pub(in crate::dispatch) fn remove_ended_before(&mut self, before: UnixMillis) {
         self.ended.retain(|ended| ended.kept_from >= before);

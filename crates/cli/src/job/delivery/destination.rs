@@ -187,6 +187,11 @@ impl Destination {
             && self.check_single_result().is_err()
     }
 
+    /// Returns whether the output has something of the job's items: their columns, or their names.
+    pub(crate) fn shows_items(&self) -> bool {
+        self.is_table() || self.has_files()
+    }
+
     /// Returns whether each result is written as its own file.
     pub(crate) fn has_files(&self) -> bool {
         matches!(

@@ -53,7 +53,7 @@ fn compile_error_fails_job_on_first_attempt() {
 #[test]
 fn storage_quota_blocks_only_jobs_that_store_results() {
     let mut bench = Bench::new();
-    bench.step(Event::ResultsFull(QuotaExceeded::Total));
+    bench.step(Event::ResultsFull(QuotaExceeded::Total(Vec::new())));
     bench.submit_with(1, 1, |outline| {
         outline.kind = JobKind::Program;
         outline.reducer = Some(Reducer::Collect(Collect { max_bytes: 1 << 20 }));
@@ -80,7 +80,8 @@ fn storage_quota_blocks_only_jobs_that_store_results() {
 fn only_the_per_key_quota_blocks_collecting_scripts() {
     for (quota_exceeded, in_flight) in [
         (QuotaExceeded::For(vec![Owner(0)]), 0),
-        (QuotaExceeded::Total, 1),
+        (QuotaExceeded::Total(vec![Owner(0)]), 0),
+        (QuotaExceeded::Total(vec![Owner(1)]), 1),
     ] {
         let mut bench = Bench::new();
         bench.step(Event::ResultsFull(quota_exceeded));

@@ -80,7 +80,7 @@ fn count(connection: &Connection, table: &str, number: u8) -> u64 {
 fn sweep_all(connection: &mut Connection, retention: Option<Duration>) -> u32 {
     let sweeper = Sweeper::new(retention);
     let mut slices = 0;
-    while sweeper.slice(connection, now()).unwrap() {
+    while sweeper.slice(connection, now()).unwrap().has_more {
         slices += 1;
     }
     slices
@@ -123,11 +123,10 @@ async fn expired_job_is_unknown_before_its_rows_are_gone() {
     assert!(!first.is_empty());
     let mut connection = database(&directory);
     age(&connection, 1, 2 * DAY);
-    assert!(
-        Sweeper::new(Some(DAY))
-            .slice(&mut connection, now())
-            .unwrap()
-    );
+    let swept = Sweeper::new(Some(DAY))
+        .slice(&mut connection, now())
+        .unwrap();
+    assert_eq!((swept.expired, swept.has_more), (1, true));
     assert!(count(&connection, "job_rows", 1) > 0, "there is more to do");
     assert_eq!(store.job(job_id(1)).await, Ok(None));
     assert_eq!(store.ended_jobs(10).await, Ok(Default::default()));

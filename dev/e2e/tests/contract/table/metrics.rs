@@ -86,6 +86,7 @@ fn cluster(workers: Value, runtime: Value) -> Expect {
         json!({
             "now": "<time>", "workers": workers, "runtime": runtime,
             "+activity": {"everyMs": "<int>", "completed": "<list int>"},
+            "+storage": {"usedBytes": "<int>", "quotaBytes": "<int>", "full": null, "fullKeys": []},
         }),
     )
 }

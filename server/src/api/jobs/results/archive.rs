@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::io::{self, Cursor, Read, Write};
 use std::ops::Range;
-use std::sync::{Arc, mpsc};
+use std::sync::mpsc;
 
 use axum::body::Bytes;
 use base64::Engine;
@@ -13,11 +13,11 @@ use shared::limits::MAX_ARCHIVE_ITEMS;
 use shared::outputs::{Layout, MAX_RESULT_BYTES, NameTemplate, Piece, Placement};
 use store::StoreError;
 use store::blobs::ReadableFiles;
-use store::blobs::items::Items;
 use zip::write::{SimpleFileOptions, StreamWriter};
 use zip::{CompressionMethod, ZipWriter};
 
-use super::source::{self, Entry, Source};
+use super::source::{self, Entry, Input, Source};
+use crate::api::jobs::missing_inputs::DATASET_GONE;
 use crate::http::problem::ApiError;
 
 /// Memory limit of the ZIP index, and the size of an entry without its name.
@@ -25,11 +25,13 @@ const MAX_INDEX_BYTES: usize = 128 << 20;
 const INDEX_ENTRY_BYTES: usize = 400;
 /// Input for one chunk of the response. A multiple of 3, so that base64 needs no padding between chunks.
 const CHUNK_BYTES: u64 = 3 << 17;
+/// The file that says why an archive's files have no names but their indexes.
+const MISSING_INPUT: &str = "missing-input.txt";
 
 /// Checks a request for the items in `range` before the response starts, and parses its `name` template.
 pub(super) async fn check(
     name: Option<&String>,
-    items: Option<Arc<Items>>,
+    input: Input,
     range: Range<u64>,
 ) -> Result<Option<NameTemplate>, ApiError> {
     let count = range.end.saturating_sub(range.start);
@@ -43,6 +45,11 @@ pub(super) async fn check(
     };
     let invalid = |problem| ApiError::BadRequest(format!("name {problem}."));
     let template = NameTemplate::new(name).map_err(invalid)?;
+    let items = match input {
+        Input::None => None,
+        Input::Items(items) => Some(items),
+        Input::Gone => return Ok(Some(template.by_index())),
+    };
     let first = source::read(move || {
         let mut text = Vec::new();
         if let Some(items) = items.filter(|items| items.count() > 0) {
@@ -91,11 +98,21 @@ impl Write for Sink {
 impl Archive {
     pub(super) fn new(source: Source, template: Option<NameTemplate>) -> Self {
         let (sink, written) = mpsc::channel();
+        let mut steps = VecDeque::new();
+        if matches!(source.input, Input::Gone) {
+            let text = format!(
+                "{DATASET_GONE} So the results are named by their items' indexes, from 0.\n"
+            );
+            steps.extend([
+                Step::Start(MISSING_INPUT.into()),
+                step_of(Piece::Bytes(text.into())),
+            ]);
+        }
         Self {
             source,
             // The archive may be unpacked on any system.
             layout: Layout::new(template, true),
-            steps: VecDeque::new(),
+            steps,
             files: ReadableFiles::default(),
             index_bytes: 0,
             zip: Some(ZipWriter::new_stream(Sink(sink))),

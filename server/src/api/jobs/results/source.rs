@@ -18,6 +18,7 @@ use store::blobs::{ReadableFile, Reader};
 use tokio::sync::OnceCell;
 
 use crate::api::extract::ApiClient;
+use crate::api::jobs::missing_inputs::DATASET_GONE;
 use crate::app::App;
 
 /// Size limit of a JSON value that is read from a stored file into memory.
@@ -86,6 +87,16 @@ pub(super) fn unavailable(reason: &str) -> String {
     format!("ResultUnavailable: {reason}")
 }
 
+/// The items that go beside a job's results.
+#[derive(Clone)]
+pub(super) enum Input {
+    /// The job has no dataset, or its results carry their items.
+    None,
+    Items(Arc<Items>),
+    /// The dataset no longer exists. Each item is replaced by its index and the reason.
+    Gone,
+}
+
 /// An item with its result.
 #[derive(Clone)]
 pub(super) struct Entry {
@@ -112,7 +123,7 @@ impl Entry {
 pub(super) struct Source {
     pub(super) export: Export,
     job: JobId,
-    items: Option<Arc<Items>>,
+    pub(super) input: Input,
     range: Range<u64>,
     next: u64,
     page: VecDeque<Entry>,
@@ -121,16 +132,11 @@ pub(super) struct Source {
 }
 
 impl Source {
-    pub(super) const fn new(
-        export: Export,
-        job: JobId,
-        items: Option<Arc<Items>>,
-        range: Range<u64>,
-    ) -> Self {
+    pub(super) const fn new(export: Export, job: JobId, input: Input, range: Range<u64>) -> Self {
         Self {
             export,
             job,
-            items,
+            input,
             next: range.start,
             range,
             page: VecDeque::new(),
@@ -178,8 +184,8 @@ impl Source {
             let store = &self.export.app.store;
             let mut results = store.rows(self.job, ShardIndex(self.next)).await?;
             results.retain(|(index, _)| index.0 < self.range.end);
-            let items = self.items.clone();
-            self.page = read(move || beside_items(results, items)).await?;
+            let input = self.input.clone();
+            self.page = read(move || beside_items(results, input)).await?;
         }
         let Some(mut entry) = self.page.pop_front() else {
             return Ok(None);
@@ -195,11 +201,19 @@ impl Source {
 /// Pairs results with their items, dropping the results beyond one page of items.
 fn beside_items(
     mut results: Vec<(ShardIndex, ShardResult)>,
-    items: Option<Arc<Items>>,
+    input: Input,
 ) -> io::Result<VecDeque<Entry>> {
+    if matches!(input, Input::Gone) {
+        let reason = serde_json::Value::from(DATASET_GONE);
+        let entries = results.into_iter().map(|(index, result)| {
+            let item = format!(r#"{{"index":{index},"missing input":{reason}}}"#);
+            Entry::new(index, Some(&item), result)
+        });
+        return Ok(entries.collect());
+    }
     let mut text = None;
-    if let (Some(items), Some((first, _)), Some((last, _))) =
-        (items, results.first(), results.last())
+    if let (Input::Items(items), Some((first, _)), Some((last, _))) =
+        (input, results.first(), results.last())
     {
         let end = items.page_end(first.0..last.0 + 1)?;
         results.retain(|(index, _)| index.0 < end);
