@@ -7,6 +7,7 @@
 mod abuse;
 mod accessibility;
 mod administration;
+mod ageing;
 mod arm;
 mod asleep;
 mod bad_frames;
@@ -40,6 +41,7 @@ mod examples;
 mod executor_protocol;
 mod filter;
 mod first_use;
+mod full_storage;
 mod gallery;
 mod gpu;
 mod groups;
