@@ -6,6 +6,7 @@ mod files;
 mod pem;
 mod resolver;
 pub(crate) mod settings;
+mod storage;
 
 use std::io;
 use std::path::Path;

@@ -1,10 +1,9 @@
 //! A certificate from an ACME CA (RFC 8555): when to order one, and what to do when that fails.
 
 mod order;
-mod storage;
 mod transport;
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,10 +13,12 @@ use super::certificate::Certificate;
 use super::pem;
 use super::resolver::Resolver;
 use super::settings::TlsSettings;
+use super::storage::Storage;
 use order::Issuer;
-use storage::{CERTIFICATE, Storage};
 use transport::Transport;
 
+/// The key and its chain share a file, so that they are replaced together.
+const CERTIFICATE: &str = "certificate.pem";
 /// Doubles with each failure, which keeps within Let's Encrypt's five failed validations an hour.
 const FIRST_BACKOFF: Duration = Duration::from_secs(2 * 60);
 const MAX_BACKOFF: Duration = Duration::from_secs(6 * 3600);
@@ -39,7 +40,7 @@ impl Acme {
         resolver: Arc<Resolver>,
     ) -> Result<Self> {
         let transport = Transport::new(&settings.directory_url, settings.ca_file.as_deref())?;
-        let storage = Storage::open(data_dir, &settings.directory_url)?;
+        let storage = Storage::open(directory_of(data_dir, &settings.directory_url))?;
         let current = storage.load(CERTIFICATE, parse)?;
         if let Some(certificate) = &current {
             resolver.install(certificate);
@@ -106,6 +107,13 @@ impl Acme {
         );
         Ok(())
     }
+}
+
+/// Returns the directory for one CA, so that a staging certificate is not reused in production.
+fn directory_of(data_dir: &Path, directory_url: &str) -> PathBuf {
+    let name = directory_url.trim_start_matches("https://");
+    let name = name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '.', "-");
+    data_dir.join("acme").join(name)
 }
 
 /// Parses a key and its chain.

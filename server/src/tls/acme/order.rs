@@ -9,11 +9,12 @@ use instant_acme::{
     NewOrder, Order, OrderStatus, RetryPolicy,
 };
 
-use super::storage::{ACCOUNT, Storage};
 use super::transport::Transport;
 use crate::tls::resolver::Resolver;
 use crate::tls::settings::TlsSettings;
+use crate::tls::storage::Storage;
 
+const ACCOUNT: &str = "account.json";
 const POLLING: RetryPolicy = RetryPolicy::new().timeout(Duration::from_secs(180));
 const NO_ACCOUNT: &str = "urn:ietf:params:acme:error:accountDoesNotExist";
 
