@@ -1,5 +1,7 @@
 //! The invite check: whether an invite is valid for this server and its signing key.
 
+use std::net::IpAddr;
+
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64URL;
 use sdk::Host;
@@ -81,7 +83,7 @@ fn token(probe: &Probe, host: &Host, given: &str) -> Result<String, Finding> {
     if !LINKS.iter().any(|path| given.contains(path)) {
         return Ok(token_in(given).unwrap_or(given).to_owned());
     }
-    let response = probe.get_url(given, &[])?;
+    let response = probe.get_url(&without_certificate(host, given), &[])?;
     let token = response.redirect().and_then(token_in);
     let token = token.map(str::to_owned);
     token.ok_or_else(|| match response.status.as_u16() {
@@ -89,6 +91,19 @@ fn token(probe: &Probe, host: &Host, given: &str) -> Result<String, Finding> {
         410 => Finding::fail("the invite has expired", MAKE_ANOTHER),
         _ => unexpected::check_status(&response, host),
     })
+}
+
+/// Moves a link to `host` if it leads to the HTTPS side of a server on this machine, whose certificate may be self-signed.
+fn without_certificate(host: &Host, link: &str) -> String {
+    let is_same_server = |linked: &Host| {
+        let is_by_address = linked.name().parse::<IpAddr>().is_ok();
+        let is_other_side = host.is_here() && host.is_plain() && !linked.is_plain();
+        is_other_side && is_by_address && linked.port() == host.port()
+    };
+    match Host::typed(link).ok().filter(is_same_server) {
+        Some(linked) => link.replacen(&linked.origin(), &host.origin(), 1),
+        None => link.to_owned(),
+    }
 }
 
 fn token_in(url: &str) -> Option<&str> {

@@ -1,6 +1,7 @@
 //! The doctor's HTTP client. It follows no redirects and does not retry, because each anomaly is a finding.
 
 use std::io::{BufRead, BufReader};
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use sdk::{Host, Http, HttpOptions, Proxy, Reply, Unreachable};
@@ -17,11 +18,24 @@ pub(super) struct Probe(Http);
 
 impl Probe {
     pub(super) fn new(host: &Host) -> Self {
+        Self::with_address(host, None)
+    }
+
+    /// Returns a probe that speaks TLS to the socket of a plain `host`. It accepts any certificate, which trusts that
+    /// socket no more than plain HTTP does.
+    pub(super) fn over_tls(host: &Host, socket: SocketAddr) -> Option<Self> {
+        Some(Self::with_address(
+            &host.secure().parse().ok()?,
+            Some(socket),
+        ))
+    }
+
+    fn with_address(host: &Host, address: Option<SocketAddr>) -> Self {
         let options = HttpOptions {
             limit: REQUEST_TIMEOUT,
             max_bytes: MAX_RESPONSE_BYTES,
             follows_redirects: false,
-            address: None,
+            address,
         };
         Self(Http::new(host.clone(), &options))
     }

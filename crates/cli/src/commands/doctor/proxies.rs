@@ -81,26 +81,37 @@ fn inspect(probe: &Probe, host: &Host, key: &Accepted<'_>) -> Result<Seen, Findi
         ));
     }
     let spoofed_address = SPOOFED_ADDRESS.to_string();
-    let spoofed = probe.get(path, &[key.header(), (FORWARDED_FOR, &spoofed_address)])?;
+    let spoofing = [key.header(), (FORWARDED_FOR, &spoofed_address)];
+    let mut spoofed = probe.get(path, &spoofing)?;
+    let (own, server) = probe
+        .via()
+        .map_or_else(|| endpoints(host), |_| None)
+        .unzip();
+    // A server with a certificate speaks plain HTTP only to its own machine, and this request claims to be from another.
+    if plain.status == 200
+        && spoofed.redirect().is_some()
+        && let Some(server) = server.filter(|it| host.is_plain() && it.ip().is_loopback())
+        && let Some(probe) = Probe::over_tls(host, server)
+    {
+        spoofed = probe.get(path, &spoofing)?;
+    }
     Ok(Seen {
-        own: match probe.via() {
-            None => own_address(host),
-            Some(_) => None,
-        },
+        own,
         is_https: !host.is_plain(),
         plain: unexpected::read(&plain, host)?,
         spoofed: unexpected::read(&spoofed, host)?,
     })
 }
 
-/// Connects to the host, and returns the connection's local address.
-fn own_address(host: &Host) -> Option<IpAddr> {
+/// Connects to the host, and returns the connection's local and remote address.
+fn endpoints(host: &Host) -> Option<(IpAddr, SocketAddr)> {
     use std::net::ToSocketAddrs;
     let mut addresses = (host.name(), host.port()).to_socket_addrs().ok()?;
     let connected =
         |address: SocketAddr| TcpStream::connect_timeout(&address, REQUEST_TIMEOUT).ok();
-    let own = addresses.find_map(connected)?.local_addr().ok()?;
-    Some(own.ip().to_canonical())
+    let stream = addresses.find_map(connected)?;
+    let own = stream.local_addr().ok()?.ip().to_canonical();
+    Some((own, stream.peer_addr().ok()?))
 }
 
 fn check_status(seen: &Seen) -> Finding {
