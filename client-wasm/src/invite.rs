@@ -25,6 +25,9 @@ pub struct LatestInvite {
     pub state: Option<InviteState>,
     /// The server's public address when the links were made.
     pub public_url: Option<String>,
+    /// Whether the server had a self-signed certificate then.
+    #[serde(default)]
+    pub is_self_signed: bool,
 }
 
 impl LatestInvite {

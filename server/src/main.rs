@@ -130,6 +130,9 @@ async fn serve(config: Config, mistyped: &[Mistyped]) -> anyhow::Result<()> {
     } else if let Some(path) = &secrets.kept_in {
         tracing::info!(path = %path.display(), "secrets are kept in a file");
     }
+    if let Some(certificate) = server.self_signed_certificate() {
+        print(&format!("{certificate}\n"))?;
+    }
     print(&format!("Listening on {}\n", server.url()))?;
     let stop = CancellationToken::new();
     stop_requests::stop_at_signal(stop.clone())?;

@@ -21,6 +21,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use sdk::supervision::CertificateFile;
 use shared::secrets::Secrets;
 use tokio::net::TcpListener;
 use tokio::task::{JoinHandle, JoinSet};
@@ -103,6 +104,17 @@ impl Server {
         }
         let addresses = reach::in_network(self.address).into_iter();
         addresses.map(|it| self.app.url_at(it)).collect()
+    }
+
+    /// Returns the self-signed certificate at the address of invites, if the server makes its own.
+    pub fn self_signed_certificate(&self) -> Option<CertificateFile> {
+        let Some(CertificateSource::SelfSigned(issued)) = &self.certificate else {
+            return None;
+        };
+        Some(CertificateFile {
+            fingerprint: issued.fingerprint(),
+            path: issued.path.display().to_string(),
+        })
     }
 
     /// Issues the server's first invite, and returns its shortest link. Returns `None` if any invite was issued before,

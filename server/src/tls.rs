@@ -1,19 +1,22 @@
-//! HTTPS without a proxy: TLS handshakes, with a certificate from files or from an ACME CA.
+//! HTTPS without a proxy: TLS handshakes, with a certificate from files, from an ACME CA, or signed by the server itself.
 
 mod acme;
 mod certificate;
 mod files;
 mod pem;
 mod resolver;
+mod self_signed;
 pub(crate) mod settings;
 mod storage;
 
 use std::io;
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use rustls::ServerConfig;
+use rustls::sign::SingleCertAndKey;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
@@ -21,6 +24,7 @@ use tokio_rustls::server::TlsStream;
 use acme::Acme;
 use files::CertificateFiles;
 use resolver::{ACME_PROTOCOL, Resolver};
+use self_signed::{Issued, SelfSigned};
 use settings::TlsSettings;
 
 /// Interval at which the files and the renewal date are checked. One long timer would miss the time that the machine
@@ -34,19 +38,26 @@ pub(crate) const fn is_handshake(first_byte: u8) -> bool {
 
 /// The server side of TLS handshakes.
 #[derive(Debug, Clone)]
-pub(crate) struct Acceptor(Arc<ServerConfig>);
+pub(crate) struct Acceptor {
+    config: Arc<ServerConfig>,
+    /// Replaces the resolver of `config`, which cannot see a connection's address.
+    self_signed: Option<Arc<SelfSigned>>,
+}
 
 /// The origin of the certificate that an [`Acceptor`] presents.
 #[derive(Debug)]
 pub(crate) enum CertificateSource {
     Files(CertificateFiles),
     Acme(Acme),
+    /// Has the certificate that the address of invites had at the start.
+    SelfSigned(Arc<Issued>),
 }
 
 /// Loads the certificate, without using the network. `None` if HTTPS is off.
 pub(crate) fn open(
     settings: &TlsSettings,
     data_dir: &Path,
+    listener: SocketAddr,
 ) -> anyhow::Result<Option<(Acceptor, CertificateSource)>> {
     if !settings.is_on() {
         return Ok(None);
@@ -58,27 +69,48 @@ pub(crate) fn open(
         .with_no_client_auth()
         .with_cert_resolver(resolver.clone());
     config.alpn_protocols = vec![b"http/1.1".into(), b"http/1.0".into(), ACME_PROTOCOL.into()];
+    let mut self_signed = None;
     let source = match (&settings.cert_file, &settings.key_file) {
+        _ if settings.is_self_signed => {
+            let all = self_signed.insert(Arc::new(SelfSigned::open(data_dir, listener)?));
+            CertificateSource::SelfSigned(all.for_invites()?)
+        }
         (Some(chain), Some(key)) => {
             let files = CertificateFiles::open(chain, key, &settings.domains, resolver);
             CertificateSource::Files(files?)
         }
         _ => CertificateSource::Acme(Acme::open(settings, data_dir, resolver)?),
     };
-    Ok(Some((Acceptor(Arc::new(config)), source)))
+    let acceptor = Acceptor {
+        config: Arc::new(config),
+        self_signed,
+    };
+    Ok(Some((acceptor, source)))
 }
 
 impl Acceptor {
     /// Performs the handshake, which fails until there is a certificate. Returns `None` for a CA's validation request,
-    /// which ends with the handshake.
+    /// which ends with the handshake. `local` is the address at which the connection has arrived.
     pub(crate) async fn accept<S: AsyncRead + AsyncWrite + Unpin>(
         &self,
         socket: S,
+        local: IpAddr,
     ) -> io::Result<Option<TlsStream<S>>> {
-        let acceptor = TlsAcceptor::from(Arc::clone(&self.0));
+        let acceptor = TlsAcceptor::from(self.config_at(local).await?);
         let stream = acceptor.accept(socket).await?;
         let is_validation = stream.get_ref().1.alpn_protocol() == Some(ACME_PROTOCOL);
         Ok((!is_validation).then_some(stream))
+    }
+
+    async fn config_at(&self, local: IpAddr) -> io::Result<Arc<ServerConfig>> {
+        let Some(self_signed) = self.self_signed.clone() else {
+            return Ok(Arc::clone(&self.config));
+        };
+        let key = tokio::task::spawn_blocking(move || self_signed.for_connection(local)).await?;
+        let key = key.inspect_err(|error| tracing::error!("{error:#}"));
+        let mut config = ServerConfig::clone(&self.config);
+        config.cert_resolver = Arc::new(SingleCertAndKey::from(key.map_err(io::Error::other)?));
+        Ok(Arc::new(config))
     }
 }
 
@@ -88,6 +120,8 @@ impl CertificateSource {
         match self {
             Self::Files(files) => files.reload_every(CHECK_INTERVAL).await,
             Self::Acme(acme) => acme.renew_when_due(CHECK_INTERVAL).await,
+            // A handshake makes one if it finds none that is valid.
+            Self::SelfSigned(_) => {}
         }
     }
 }

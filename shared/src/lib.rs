@@ -29,6 +29,7 @@ pub mod qr;
 pub mod reduce;
 pub mod rng;
 pub mod secrets;
+pub mod self_signed;
 pub mod session;
 mod spec;
 pub mod spelling;

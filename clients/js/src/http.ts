@@ -259,10 +259,10 @@ export class Http {
   #unreachable(cause: unknown): ClusterError {
     const { message, code } = networkError(cause);
     const why = message || code;
-    return new ClusterError(
-      `Cannot reach ${this.#base}: ${why}. Is the server running? Set CLUSTER_HOST to its address`,
-      { cause },
-    );
+    const advice = BAD_CERTIFICATE.test(code)
+      ? 'For a private CA or `cluster up --https`, set NODE_EXTRA_CA_CERTS to a copy of its certificate'
+      : 'Is the server running? Set CLUSTER_HOST to its address';
+    return new ClusterError(`Cannot reach ${this.#base}: ${why}. ${advice}`, { cause });
   }
 }
 

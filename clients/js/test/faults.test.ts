@@ -39,7 +39,7 @@ void test('calls wait for a full quota, but fail if an argument can never fit', 
 void test('an invalid certificate is not retried', async (t) => {
   const cause = Object.assign(new Error('certificate has expired'), { code: 'CERT_HAS_EXPIRED' });
   const fetched = t.mock.method(globalThis, 'fetch', () => Promise.reject(new TypeError('fetch failed', { cause })));
-  await assert.rejects(new Http('https://127.0.0.1:1', 'key').request({ path: '/' }), /certificate has expired/);
+  await assert.rejects(new Http('https://127.0.0.1:1', 'key').request({ path: '/' }), /has expired.*NODE_EXTRA_CA_CERTS/);
   assert.equal(fetched.mock.callCount(), 1);
 });
 

@@ -123,7 +123,9 @@ fn agent(host: &Host, options: &HttpOptions, via: Option<&Proxy>) -> ureq::Agent
         let unchecked = TlsConfig::builder().disable_verification(true).build();
         config = config.tls_config(unchecked);
     } else if !host.is_plain() {
-        let trusted = TlsConfig::builder().root_certs(trust::roots()).build();
+        let trusted = TlsConfig::builder()
+            .root_certs(trust::roots_for(host))
+            .build();
         config = config.tls_config(trusted);
     }
     let forwards = via.filter(|proxy| proxy.forwards(host));

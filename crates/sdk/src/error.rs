@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use ureq::http::StatusCode;
 
+use crate::host::Host;
 use crate::proxy::Proxy;
+use crate::rejected_certificate::RejectedCertificate;
 
 /// The server's error message for an unknown route.
 const NO_ROUTE: &str = "Not found.";
@@ -62,6 +64,12 @@ pub fn tls_error<'e>(error: &'e (dyn Error + 'static)) -> Option<&'e rustls::Err
 impl fmt::Display for Unreachable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { host, cause, via } = self;
+        if let Some(rustls::Error::InvalidCertificate(cause)) = tls_error(cause) {
+            let parsed = host.parse::<Host>();
+            let name = parsed.as_ref().map_or(host.as_str(), Host::name);
+            let RejectedCertificate { problem, remedy } = RejectedCertificate::explain(name, cause);
+            return write!(f, "Cannot reach {host}: {problem}. Fix: {remedy}.");
+        }
         match via {
             None => write!(
                 f,

@@ -2,9 +2,36 @@
 //!
 //! They are internal. Each side ignores a line that it cannot read, and the server writes no event unless asked to.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 
 use crate::public_url::PublicUrl;
+
+/// A self-signed certificate. The server prints it as a line of text, for people too, before it says that it listens.
+#[derive(Debug, Clone)]
+pub struct CertificateFile {
+    pub fingerprint: String,
+    pub path: String,
+}
+
+impl CertificateFile {
+    const LABEL: &str = "Self-signed certificate with SHA-256 fingerprint ";
+
+    pub fn from_line(line: &str) -> Option<Self> {
+        let (fingerprint, path) = line.strip_prefix(Self::LABEL)?.split_once(" in ")?;
+        Some(Self {
+            fingerprint: fingerprint.into(),
+            path: path.into(),
+        })
+    }
+}
+
+impl fmt::Display for CertificateFile {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{} in {}", Self::LABEL, self.fingerprint, self.path)
+    }
+}
 
 /// A message to the server.
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -1,13 +1,17 @@
-//! TLS configuration, with the certificate authorities that the operating system trusts.
+//! TLS configuration, with the certificate authorities that the operating system trusts, or a server's own certificate.
 
 use std::sync::{Arc, OnceLock};
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
+use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use rustls_platform_verifier::Verifier;
-use ureq::tls::RootCerts;
+use ureq::tls::{Certificate, RootCerts};
+use webpki::EndEntityCert;
+
+use crate::host::Host;
 
 /// Returns the system's verifier; `None` if it has no CAs, as in a small container. Callers then use the bundled roots.
 fn of_machine() -> Option<Arc<Verifier>> {
@@ -27,12 +31,41 @@ pub fn roots() -> RootCerts {
     }
 }
 
-/// Returns a TLS configuration that trusts the same CAs as API calls, for callers that open their own sockets.
-pub fn tls() -> Result<ClientConfig, rustls::Error> {
+/// Returns the self-signed certificates in `SSL_CERT_FILE` that name `host`. The verifiers of macOS and Windows ignore
+/// that variable. Its other certificates must not replace theirs, because tools such as conda set it unasked.
+fn copies_for(host: &Host) -> Vec<CertificateDer<'static>> {
+    let file = std::env::var_os("SSL_CERT_FILE");
+    let all = file.and_then(|file| CertificateDer::pem_file_iter(file).ok());
+    let is_its_own = |certificate: &CertificateDer<'_>| {
+        let name = ServerName::try_from(host.name());
+        let (Ok(name), Ok(parsed)) = (name, EndEntityCert::try_from(certificate)) else {
+            return false;
+        };
+        parsed.issuer() == parsed.subject()
+            && parsed.verify_is_valid_for_subject_name(&name).is_ok()
+    };
+    let all = all.into_iter().flatten().map_while(Result::ok);
+    all.filter(is_its_own).collect()
+}
+
+/// As [`roots`], but the server's own certificate if the user has a copy of it.
+pub(crate) fn roots_for(host: &Host) -> RootCerts {
+    let copies = copies_for(host);
+    match copies.is_empty() {
+        true => roots(),
+        false => (copies.iter().map(|it| Certificate::from_der(it).to_owned())).into(),
+    }
+}
+
+/// Returns a TLS configuration that trusts the same certificates as API calls, for callers that open their own sockets.
+pub fn tls(host: &Host) -> Result<ClientConfig, rustls::Error> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config =
         ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
+    let mut copies = RootCertStore::empty();
+    copies.add_parsable_certificates(copies_for(host));
     let config = match of_machine() {
+        _ if !copies.is_empty() => config.with_root_certificates(copies),
         Some(verifier) => {
             let verifier: Arc<dyn ServerCertVerifier> = verifier;
             config

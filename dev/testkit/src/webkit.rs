@@ -10,10 +10,11 @@ use serde_json::{Value, json};
 use crate::address::Address;
 use crate::ports::free_port;
 
-/// Returns what a new session asks of the driver. That of WPE must be told which browser to start.
+/// Returns what a new session asks of the driver. That of WPE must be told which browser to start. WebKitGTK accepts any
+/// certificate, as after a click on its warning.
 pub(crate) fn capabilities(kind: BrowserKind) -> Value {
     if kind != BrowserKind::OldWebKit {
-        return json!({});
+        return json!({"alwaysMatch": {"acceptInsecureCerts": true}});
     }
     let browser =
         json!({"binary": "/usr/bin/cog", "args": ["--automation", "--platform=headless"]});

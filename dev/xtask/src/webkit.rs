@@ -4,7 +4,7 @@
 use anyhow::{Context, Result, ensure};
 use devenv::BrowserKind;
 
-use crate::{build, tools};
+use crate::{build, clients, python_wheels, tools};
 
 /// Builds the binaries and runs the tests on a virtual display.
 pub(crate) fn run() -> Result<()> {
@@ -14,6 +14,8 @@ pub(crate) fn run() -> Result<()> {
         tools::ensure_display()?,
         "WebKitGTK needs a display: install `xvfb` and `xauth`"
     );
+    clients::ensure()?;
+    python_wheels::ensure()?;
     build::for_tests()?;
     let tests = [
         "test",

@@ -146,6 +146,7 @@ pub(crate) async fn list(State(app): State<App>, _: Admin) -> Result<Json<Invite
         default_ttl_sec: app.invite_ttl_sec,
         public_url: app.public_url(),
         keeps_earlier: app.invites.keeps_earlier(),
+        self_signed: app.public_url().is_none() && app.https.iter().any(|it| it.is_self_signed),
     }))
 }
 

@@ -28,5 +28,10 @@ pub(crate) async fn to_https(
     let origin = site.origin_for(reach::host_of(&Authority::of(headers, caller)));
     let target = request.uri().path_and_query().map(|it| it.as_str());
     let target = target.filter(|it| it.starts_with('/')).unwrap_or("/");
-    Redirect::permanent(&format!("{origin}{target}")).into_response()
+    let location = format!("{origin}{target}");
+    match site.is_self_signed {
+        // Browsers remember a permanent redirect, but the next `cluster up` may speak only plain HTTP.
+        true => Redirect::temporary(&location).into_response(),
+        false => Redirect::permanent(&location).into_response(),
+    }
 }

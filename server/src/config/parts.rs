@@ -11,6 +11,7 @@ use crate::gateway::settings::WorkerSettings;
 use crate::http::listener::settings::{HOST, ListenerSettings, PORT};
 use crate::http::pages::settings::PageSettings;
 use crate::limits::settings::LimitSettings;
+use crate::net::hsts::Hsts;
 use crate::notifications::settings::NotificationSettings;
 use crate::packages::settings::PackageSettings;
 use crate::secrets::settings::SecretSettings;
@@ -65,6 +66,10 @@ impl Config {
         config.edge.check(&mut reader);
         config.tls.check(&mut reader);
         config.edge.port = https_port(&config.tls, given).unwrap_or(config.edge.port);
+        // With HSTS, browsers offer no way past a certificate warning.
+        if config.tls.is_self_signed && config.edge.hsts == Hsts::Auto {
+            config.edge.hsts = Hsts::Off;
+        }
         config.jobs.check(&mut reader);
         config.secrets.check(&mut reader);
         reader.finish(config)

@@ -11,7 +11,7 @@ use super::parts::{GROUPS, settings};
 use crate::config::store::{DATA_DIR, DATABASE_URL};
 use crate::http::listener::settings::{HOST, PORT, is_compilers_target};
 use crate::settings::{Given, Group, Mistyped, Setting, SettingError, SettingErrors};
-use crate::tls::settings::{TLS_CERT_FILE, TLS_DOMAIN};
+use crate::tls::settings::{TLS_CERT_FILE, TLS_DOMAIN, TLS_SELF_SIGNED};
 
 /// The command given on the command line.
 #[derive(Debug)]
@@ -84,11 +84,12 @@ const MIGRATE: &str = "migrate";
 const BACK: &str = "back";
 
 /// The settings that determine where a server listens.
-const OF_HEALTH: [&Setting; 4] = [
+const OF_HEALTH: [&Setting; 5] = [
     &HOST.setting,
     &PORT.setting,
     &TLS_DOMAIN.setting,
     &TLS_CERT_FILE.setting,
+    &TLS_SELF_SIGNED.setting,
 ];
 
 /// Parses the command line and, for serving, the other sources. `environment` looks a variable up; `default_env_file`

@@ -166,7 +166,11 @@ fn only_tls_settings_enable_https_and_port_443() {
     assert_eq!(ports(serve(&flag, &[], no_file)), (443, Some(80)));
     let port = [("PORT", "8080")];
     assert_eq!(ports(serve(&flag, &port, no_file)), (8080, None));
-    for setting in [("TLS_DOMAIN", "a.test"), ("TLS_CERT_FILE", "a.pem")] {
+    for setting in [
+        ("TLS_DOMAIN", "a.test"),
+        ("TLS_CERT_FILE", "a.pem"),
+        ("TLS_SELF_SIGNED", "true"),
+    ] {
         assert_eq!(listener(&given(&[setting])).unwrap().1, 443);
     }
 }
@@ -202,6 +206,10 @@ fn invalid_https_settings_are_reported() {
         ("ACME_EMAIL", "me@a.test"),
     ]);
     assert!(both[0].ends_with("either certificate files or ACME"));
+    for setting in [("TLS_DOMAIN", "a.test"), ("TLS_CERT_FILE", "a.pem")] {
+        let errors = errors(&[("TLS_SELF_SIGNED", "true"), setting]);
+        assert!(errors[0].ends_with("its own certificate"), "{errors:?}");
+    }
 }
 
 #[test]

@@ -224,6 +224,9 @@ impl Listener {
         if !has_spoken {
             return;
         }
+        let Ok(local) = socket.local_addr() else {
+            return;
+        };
         // Limits apply below TLS, where no buffer hides a stalled peer.
         let read_budget = ReadBudget::default();
         let (reader, writer) = socket.into_split();
@@ -235,7 +238,7 @@ impl Listener {
             .as_ref()
             .filter(|_| tls::is_handshake(first[0]))
         {
-            Some(tls) => Box::pin(self.serve_tls(tls, socket, peer, read_budget)).await,
+            Some(tls) => Box::pin(self.serve_tls(tls, socket, local, peer, read_budget)).await,
             None => Box::pin(self.serve(socket, peer, read_budget, false)).await,
         }
     }
@@ -244,10 +247,12 @@ impl Listener {
         &self,
         tls: &Acceptor,
         socket: impl Socket,
+        local: SocketAddr,
         peer: SocketAddr,
         read_budget: ReadBudget,
     ) {
-        let handshake = tokio::time::timeout(self.rules.head_timeout, tls.accept(socket));
+        let handshake =
+            tokio::time::timeout(self.rules.head_timeout, tls.accept(socket, local.ip()));
         match self.stop.run_until_cancelled(handshake).await {
             Some(Ok(Ok(Some(socket)))) => self.serve(socket, peer, read_budget, true).await,
             Some(Ok(Err(error))) => tracing::debug!(%peer, %error, "TLS handshake failed"),

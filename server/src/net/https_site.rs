@@ -3,9 +3,10 @@
 /// The domains and port under which clients reach the server.
 #[derive(Debug, Clone)]
 pub(crate) struct HttpsSite {
-    /// Empty if a certificate file is used without `TLS_DOMAIN`.
+    /// Empty without `TLS_DOMAIN`.
     pub domains: Vec<String>,
     pub port: u16,
+    pub is_self_signed: bool,
 }
 
 impl HttpsSite {
@@ -47,6 +48,7 @@ mod tests {
         let mut site = HttpsSite {
             domains: vec!["a.test".into(), "b.test".into()],
             port: 443,
+            is_self_signed: false,
         };
         assert_eq!(site.origin().unwrap(), "https://a.test");
         assert_eq!(site.origin_for("b.test"), "https://b.test");

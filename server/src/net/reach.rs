@@ -9,6 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use axum::http::HeaderMap;
 
 use crate::net::proxy::{Authority, Caller, is_forwarded};
+pub(crate) use interfaces::is_own;
 
 /// Returns the address at which a browser on this machine reaches a listener.
 pub(crate) fn local(listener: SocketAddr) -> SocketAddr {
@@ -40,7 +41,7 @@ pub(crate) fn beyond_this_computer(
 ) -> Vec<SocketAddr> {
     let address = host_of(known_as).parse();
     let is_for_others = !is_this_computer(known_as) && !address.is_ok_and(interfaces::is_virtual);
-    if is_for_others || caller.is_proxied || !interfaces::is_own(caller.address) {
+    if is_for_others || caller.is_proxied || !is_own(caller.address) {
         return Vec::new();
     }
     in_network(listener)

@@ -91,7 +91,8 @@ impl Server {
         let (previous, announcement) = previous.unzip();
         let previous = previous.map(|key| key.public().clone());
         let packages = Packages::new(&config.packages, &config.store.data_dir)?;
-        let tls = tls::open(&config.tls, &config.store.data_dir);
+        let address = listener.local_addr()?;
+        let tls = tls::open(&config.tls, &config.store.data_dir, address);
         let (acceptor, certificate) = tls.map_err(StartError::Tls)?.unzip();
         let presence = Presence::default();
         let (store, clock) = open_store(&config.store, presence.is_here()).await?;
@@ -114,7 +115,6 @@ impl Server {
         for job in &unfinished {
             storage.bring_items(&job.stored.spec).await;
         }
-        let address = listener.local_addr()?;
         let mut listeners = vec![listener];
         if let Some(port) = config.tls.redirect_port(address.port()) {
             match TcpListener::bind((address.ip(), port)).await {
@@ -253,6 +253,7 @@ impl Server {
             https: config.tls.is_on().then(|| HttpsSite {
                 domains: config.tls.domains,
                 port: address.port(),
+                is_self_signed: config.tls.is_self_signed,
             }),
             admin_actions,
             devices,

@@ -1,7 +1,7 @@
 //! A certificate chain with its key and its validity period.
 
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
 use rustls::client::verify_server_name;
@@ -59,6 +59,14 @@ impl Certificate {
 
     pub(super) fn is_expired(&self) -> bool {
         SystemTime::now() > UNIX_EPOCH + self.expires().to_unix_duration()
+    }
+
+    /// Returns whether it is valid from now until `time` has passed.
+    pub(super) fn is_valid_for(&self, time: Duration) -> bool {
+        let now = SystemTime::now();
+        let [start, end] = [self.validity.not_before, self.validity.not_after];
+        UNIX_EPOCH + start.to_unix_duration() <= now
+            && now + time <= UNIX_EPOCH + end.to_unix_duration()
     }
 
     /// Returns whether renewal is due: two thirds of the lifetime have passed.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use axum::http::Uri;
 use rustls::pki_types::DnsName;
 
-use crate::settings::{Reader, optional, settings, text, verbatim};
+use crate::settings::{Reader, flag, optional, settings, text, verbatim};
 
 /// The default of `PORT` when HTTPS is on.
 pub(crate) const HTTPS_PORT: u16 = 443;
@@ -23,6 +23,9 @@ settings! {
     TLS_CERT_FILE = "", text("the path of a PEM file", optional) => cert_file: Option<PathBuf>;
     /// Private key of TLS_CERT_FILE, without a passphrase.
     TLS_KEY_FILE = "", text("the path of a PEM file", optional) => key_file: Option<PathBuf>;
+    /// Serves HTTPS at the machine's IP addresses, with a certificate that the server makes and keeps. Browsers warn
+    /// about it. HSTS=auto then sends no header.
+    TLS_SELF_SIGNED = "false", flag() => is_self_signed: bool;
     /// Second port, which redirects HTTP to HTTPS; auto is 80 if HTTPS is on port 443, and otherwise off.
     TLS_REDIRECT_PORT = "auto", text("auto, off, or a port from 1 to 65535", redirect_port) => redirect_port: RedirectPort;
     /// Contact address for the ACME account.
@@ -44,7 +47,7 @@ pub enum RedirectPort {
 impl TlsSettings {
     /// Whether the server speaks HTTPS.
     pub(crate) const fn is_on(&self) -> bool {
-        !self.domains.is_empty() || self.cert_file.is_some()
+        !self.domains.is_empty() || self.cert_file.is_some() || self.is_self_signed
     }
 
     /// Returns the port that redirects HTTP to HTTPS, if there is one besides `https_port`.
@@ -62,6 +65,18 @@ impl TlsSettings {
     pub(crate) fn check(&self, reader: &mut Reader<'_>) {
         let (chain, key) = (&TLS_CERT_FILE.setting, &TLS_KEY_FILE.setting);
         match (&self.cert_file, &self.key_file) {
+            _ if self.is_self_signed => {
+                let expected = "unset with TLS_SELF_SIGNED (`cluster up --https`), which makes its own certificate";
+                for (other, is_set) in [
+                    (&TLS_DOMAIN.setting, !self.domains.is_empty()),
+                    (chain, self.cert_file.is_some()),
+                    (key, self.key_file.is_some()),
+                ] {
+                    if is_set {
+                        reader.reject(other, expected.into());
+                    }
+                }
+            }
             (Some(_), None) => reader.reject(key, format!("set together with {}", chain.name)),
             (None, Some(_)) => reader.reject(chain, format!("set together with {}", key.name)),
             (Some(_), Some(_)) => {

@@ -17,9 +17,20 @@ impl Storage {
         Ok(Self(path))
     }
 
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        self.0.join(name)
+    }
+
+    pub(super) fn names(&self) -> Result<Vec<String>> {
+        let entries = std::fs::read_dir(&self.0);
+        let entries = entries.with_context(|| format!("cannot read {}", self.0.display()))?;
+        let names = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
+        Ok(names.collect())
+    }
+
     /// Reads and parses a file. Returns `None` if it is missing or damaged, since it can be replaced.
     pub(super) fn load<T>(&self, name: &str, parse: fn(&str) -> Result<T>) -> Result<Option<T>> {
-        let path = self.0.join(name);
+        let path = self.path(name);
         let bytes = match std::fs::read(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
             read => read.with_context(|| format!("cannot read {}", path.display()))?,
@@ -33,7 +44,7 @@ impl Storage {
 
     /// Replaces a file atomically and durably. Only its owner can read it.
     pub(super) fn save_blocking(&self, name: &str, text: &str) -> Result<()> {
-        let path = self.0.join(name);
+        let path = self.path(name);
         replace(&self.0, &path, text).with_context(|| format!("cannot write {}", path.display()))
     }
 

@@ -122,6 +122,9 @@ pub struct InviteList {
     /// Whether an invite stays valid when a newer one is created; omitted if not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_earlier: bool,
+    /// Whether links for other devices lead to a self-signed certificate, about which browsers warn; omitted if not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub self_signed: bool,
 }
 
 impl InviteList {
@@ -338,6 +341,7 @@ mod tests {
             default_ttl_sec: 3600,
             public_url: None,
             keeps_earlier: false,
+            self_signed: false,
         };
         assert_eq!(list.reusable(None).unwrap().jti, "poster");
         assert_eq!(list.reusable(Some(&lab)), None);

@@ -3,6 +3,7 @@
 use leptos::prelude::*;
 use shared::api::InviteCreated;
 use shared::group::{GroupName, LOCAL_GROUP};
+use shared::self_signed;
 
 use crate::browser;
 use crate::components::copy::copy_button;
@@ -14,6 +15,8 @@ use crate::store::Store;
 
 const LOCAL_ONLY: &str = "The group “local” is for the browsers of the server's own computer. For other devices, choose \
     another name.";
+const WILL_WARN: &str =
+    "The browser will warn once that the connection is not private. To continue, press:";
 const WHICH_HOST: &str = "Address of this computer (try another if a device cannot open the link)";
 
 pub(super) fn card(store: Store, invite: LatestInvite) -> Element {
@@ -33,6 +36,7 @@ pub(super) fn card(store: Store, invite: LatestInvite) -> Element {
         "" => "Open this on another device".into(),
         label => format!("Invite for {label}"),
     };
+    let certificate = certificate_notice(&invite, &all[0]);
     let has_hosts = all.len() > 1;
     let room = text(move || {
         let address = browser::address(Route::Room);
@@ -63,6 +67,7 @@ pub(super) fn card(store: Store, invite: LatestInvite) -> Element {
         .child(dynamic(move || {
             Some(ways(all.iter().find(|it| it.host() == host.get())?, &created).view())
         }))
+        .optional(certificate)
 }
 
 pub(super) fn group_notice(group: &GroupName) -> Element {
@@ -70,6 +75,21 @@ pub(super) fn group_notice(group: &GroupName) -> Element {
         .child(el("span").text("Whoever opens this joins the group "))
         .child(el("b").text(group.as_str()))
         .child(el("span").text(" and gets its private jobs."))
+}
+
+/// Prepares volunteers for their browser's warning.
+pub(super) fn certificate_notice(invite: &LatestInvite, links: &Links) -> Option<Element> {
+    let steps = self_signed::STEPS.map(|(browser, steps)| {
+        el("li")
+            .child(el("b").text(format!("{browser}: ")))
+            .child(el("span").text(steps))
+    });
+    (invite.is_self_signed && links.page().starts_with("https:")).then(|| {
+        el("div#certificate-notice")
+            .child(el("p").text(WILL_WARN))
+            .child(el("ul").children(steps.into()))
+            .child(el("p").text(self_signed::MEANING))
+    })
 }
 
 pub(super) fn loopback_warning(links: &Links, created: &InviteCreated) -> Option<Element> {

@@ -73,6 +73,7 @@ pub(super) async fn show(store: Store, request: InviteRequest) -> Result<(), Cal
         created,
         state: None,
         public_url: list.public_url.clone(),
+        is_self_signed: list.self_signed,
     };
     if let Some(reused) = row_of(&invite, &list) {
         invite.label = reused.label.clone().unwrap_or_default();
@@ -138,8 +139,9 @@ fn update(store: Store, invite: LatestInvite, list: &InviteList, renews: Renews)
     let Some(state) = row_of(&invite, list).map(|it| it.state) else {
         return false;
     };
-    // A tunnel that restarts has a new address.
-    let has_moved = invite.public_url != list.public_url;
+    // A tunnel that restarts has a new address, and a restart with or without `--https` changes the scheme.
+    let has_moved =
+        invite.public_url != list.public_url || invite.is_self_signed != list.self_signed;
     if state != invite.state.unwrap_or(InviteState::Open) {
         store.set_invite(LatestInvite {
             state: Some(state),

@@ -132,6 +132,7 @@ fn steps(invite: &LatestInvite, links: &Links) -> Element {
             el("p#room-words.phrase")
                 .children(it.split(' ').map(|word| el("span").text(word)).collect())
         }))
+        .optional(card::certificate_notice(invite, links))
 }
 
 fn names(attendance: Polled<Attendance>) -> Element {

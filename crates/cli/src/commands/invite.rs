@@ -8,7 +8,7 @@ use sdk::Host;
 use serde::Serialize;
 use shared::api::NetworkLinks;
 use shared::group::{GroupName, LOCAL_GROUP};
-use shared::qr;
+use shared::{qr, self_signed};
 
 use crate::connection::groups;
 use crate::connection::settings::ServerArgs;
@@ -71,7 +71,7 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
     if args.group.is_some() {
         groups::list(&client)?;
     }
-    // Only the note below needs the list, and scripts do not get that.
+    // Only the notes below need the list, and scripts do not get those.
     let earlier = output::is_interactive()
         .then(|| client.invites().ok())
         .flatten();
@@ -128,6 +128,10 @@ pub(super) fn run(args: &InviteArgs) -> Result<(), Failure> {
         let url = output::one_line(shortest_url(other));
         output::note(&format!("if that link does not open, try {url}"));
     }
+    if earlier.is_some_and(|list| list.parsed.self_signed) && !is_loopback_url(&scanned.invite_url)
+    {
+        output::note(&certificate_warning());
+    }
     if args.qr == Some(true) {
         output::picture(&terminal_qr(scanned)?);
     }
@@ -147,6 +151,16 @@ fn ttl_note(requested_sec: Option<i64>, given_sec: Option<u64>) -> Option<String
             "the invite is valid for {given_sec} s: the server does not allow {requested_sec} s"
         )
     })
+}
+
+/// Says what volunteers must do about a self-signed certificate, as the text of a note.
+pub(super) fn certificate_warning() -> String {
+    let steps = self_signed::STEPS.map(|(browser, steps)| format!("\n  {browser}: {steps}"));
+    format!(
+        "each device's browser will warn once that the connection is not private. {} To continue, press:{}",
+        self_signed::MEANING,
+        steps.concat()
+    )
 }
 
 pub(super) fn is_loopback_url(url: &str) -> bool {

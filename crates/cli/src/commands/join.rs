@@ -20,6 +20,9 @@ pub(crate) struct JoinArgs {
     /// Name of this device in lists, up to 40 characters [default: the previous one]
     #[arg(long)]
     name: Option<DeviceName>,
+    /// Accept any certificate, such as that of `cluster up --https`. Nothing then proves who the server is
+    #[arg(long)]
+    insecure: bool,
 }
 
 pub(super) fn run(args: &JoinArgs) -> Result<(), Failure> {
@@ -55,6 +58,7 @@ pub(super) fn run(args: &JoinArgs) -> Result<(), Failure> {
         link,
         threads: args.threads,
         name: args.name.as_ref(),
+        accepts_any_certificate: args.insecure,
         report: output::err,
     });
     let started = started.and_then(|mut page| page.start().map(|()| page));

@@ -9,11 +9,13 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
+use sdk::supervision::CertificateFile;
 use sdk::{Client, PublicUrl};
 use shared::api::{InviteCreated, InviteRequest};
 use shared::group::LOCAL_GROUP;
 use shared::ids::Digest32;
 
+use crate::commands::invite::certificate_warning;
 use crate::connection::account::Account;
 use crate::connection::connection_file::ConnectionFile;
 use crate::connection::settings;
@@ -49,6 +51,9 @@ pub(crate) struct UpArgs {
     /// Listen on 127.0.0.1 only, so that no other device can connect directly [env: CLUSTER_LOCAL_ONLY]
     #[arg(long, env = "CLUSTER_LOCAL_ONLY", hide_env = true, value_parser = clap::builder::FalseyValueParser::new())]
     local_only: bool,
+    /// Serve devices on this network over HTTPS, with a self-signed certificate about which their browsers warn once
+    #[arg(long, conflicts_with_all = ["tunnel", "public_url"])]
+    https: bool,
     /// Let devices on any network join, through a Cloudflare quick tunnel. Needs the program cloudflared
     #[arg(long, conflicts_with = "public_url")]
     tunnel: bool,
@@ -92,6 +97,7 @@ pub(super) fn run(args: &UpArgs) -> Result<(), Failure> {
     let options = ServerOptions {
         port: args.port,
         is_local_only: args.local_only,
+        is_https: args.https,
         public_url: args.public_url.as_ref(),
         has_tunnel: args.tunnel,
         // A saved notebook shows the dashboard's link, so its key must not outlive the cluster.
@@ -228,6 +234,7 @@ fn run_worker(
         link,
         threads,
         name: None,
+        accepts_any_certificate: false,
         report: |_| {},
     };
     // The receiver waits for the first message.
@@ -259,6 +266,9 @@ fn publish(
     }
     output::out(&format!("Dashboard: {}", links.dashboard));
     output::out(&format!("Data:      {}", data.path().display()));
+    if let Some(certificate) = &server.certificate {
+        print_certificate(certificate, links);
+    }
     let host = &server.host;
     if published.is_none() {
         output::err(&format!(
@@ -270,6 +280,17 @@ fn publish(
         output::err(&format!("Note: {other}"));
     }
     Ok(published)
+}
+
+fn print_certificate(certificate: &CertificateFile, links: &Links) {
+    let CertificateFile { fingerprint, path } = certificate;
+    output::out(&format!(
+        "Cert file: {path} (other machines' commands need a copy in SSL_CERT_FILE)"
+    ));
+    output::out(&format!("SHA-256:   {fingerprint} (its fingerprint)"));
+    if (links.invite.as_ref()).is_some_and(|it| it.is_for_this_network) {
+        output::err(&format!("Note: {}", certificate_warning()));
+    }
 }
 
 fn print_ready(args: &UpArgs, links: &Links, worker_error: Option<&str>) {

@@ -184,6 +184,10 @@ impl Engine {
         })
     }
 
+    pub(crate) fn accept_any_certificate(&mut self) -> Result<(), InspectorError> {
+        self.inspector.accept_any_certificate(START_LIMIT)
+    }
+
     pub(crate) fn open(&mut self, url: &str) -> Result<(), InspectorError> {
         self.inspector.navigate(url, START_LIMIT)
     }

@@ -81,6 +81,7 @@ pub(crate) struct WorkerOptions<'o> {
     pub(crate) threads: Option<u64>,
     /// `None` keeps the profile's name.
     pub(crate) name: Option<&'o DeviceName>,
+    pub(crate) accepts_any_certificate: bool,
     /// Receives the page's status whenever it changes.
     pub(crate) report: fn(&str),
 }
@@ -120,8 +121,12 @@ pub(crate) struct WorkerPage<'o> {
 
 impl<'o> WorkerPage<'o> {
     pub(crate) fn launch(options: WorkerOptions<'o>) -> Result<Self, PageError> {
+        let mut engine = Engine::browser(Some(options.profile)).map_err(PageError::Transient)?;
+        if options.accepts_any_certificate {
+            engine.accept_any_certificate()?;
+        }
         Ok(Self {
-            engine: Engine::browser(Some(options.profile)).map_err(PageError::Transient)?,
+            engine,
             options,
             status: String::new(),
         })
@@ -140,7 +145,11 @@ impl<'o> WorkerPage<'o> {
     pub(crate) fn start(&mut self) -> Result<(), PageError> {
         let opened = self.engine.open(self.options.link);
         opened.map_err(|error| {
-            let text = format!("The browser cannot open the worker page: {error}");
+            let mut text = format!("The browser cannot open the worker page: {error}");
+            if text.contains("ERR_CERT_AUTHORITY_INVALID") {
+                text += ". If the server was started with `cluster up --https`, add --insecure to accept its \
+                    self-signed certificate. That encrypts the traffic, but does not prove who the server is";
+            }
             PageError::Transient(Failure::message(text))
         })?;
         self.wait_for(&["ready"], &["blocked"], "load from this link")?;

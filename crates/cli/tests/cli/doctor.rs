@@ -5,6 +5,7 @@ use std::net::TcpListener;
 use std::process::Command;
 use std::sync::Arc;
 
+use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::{ServerConfig, ServerConnection};
 
@@ -55,15 +56,18 @@ fn responding(response: &'static str) -> u16 {
 }
 
 /// Starts a TLS server with a self-signed certificate, and returns its port.
-fn over_tls() -> u16 {
-    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
+fn over_tls(is_ca: IsCa) -> u16 {
+    let mut params = CertificateParams::new(["127.0.0.1".to_owned()]).unwrap();
+    params.is_ca = is_ca;
+    let key = KeyPair::generate().unwrap();
+    let certificate = params.self_signed(&key).unwrap();
+    let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()
-        .with_single_cert(vec![made.cert.der().clone()], key)
+        .with_single_cert(vec![certificate.into()], key)
         .unwrap();
     let config = Arc::new(config);
     listen(move |mut stream| {
@@ -101,7 +105,7 @@ fn wrong_scheme_is_reported_with_the_right_host_flag() {
         "that port expects plain http, not https",
         &format!("--host http://127.0.0.1:{plain}/base"),
     );
-    let secure = over_tls();
+    let secure = over_tls(IsCa::NoCa);
     assert_server_fails(
         &format!("http://127.0.0.1:{secure}"),
         "that port expects https, not plain http",
@@ -121,12 +125,29 @@ fn wrong_scheme_is_reported_with_the_right_host_flag() {
 #[test]
 fn self_signed_certificate_is_reported() {
     assert_server_fails(
-        &format!("https://127.0.0.1:{}", over_tls()),
+        &format!("https://127.0.0.1:{}", over_tls(IsCa::NoCa)),
         "its certificate is not signed by a certificate authority (CA) that this machine trusts",
-        "let the proxy send the whole chain (fullchain.pem) of a public authority such as Let's \
+        "for `cluster up --https`, copy the certificate file that it names to this machine, and set SSL_CERT_FILE \
+         to the copy. Otherwise let the proxy send the whole chain (fullchain.pem) of a public authority such as Let's \
          Encrypt; a private CA must be trusted by every device, here by `update-ca-certificates` or \
          SSL_CERT_FILE",
     );
+}
+
+#[test]
+fn every_command_explains_a_ca_certificate_that_serves_as_the_servers() {
+    let port = over_tls(IsCa::Ca(BasicConstraints::Unconstrained));
+    for command in ["doctor", "workers"] {
+        let output = Command::new(env!("CARGO_BIN_EXE_cluster"))
+            .args([command, "--host", &format!("https://127.0.0.1:{port}")])
+            .env_clear()
+            .env("CLIENT_API_KEY", "k".repeat(32))
+            .output()
+            .unwrap();
+        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(printed.contains("basicConstraints=CA:FALSE"), "{printed}");
+        assert!(!printed.contains("Is the server running?"), "{printed}");
+    }
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use anyhow::{Context, Result};
 use testkit::WorkerTab;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::cluster::Cluster;
@@ -35,21 +35,23 @@ pub(crate) async fn behind_filter(
     let relay_base = format!("http://{}", listener.local_addr()?);
     tokio::spawn(async move {
         while let Ok((device, _)) = listener.accept().await {
-            tokio::spawn(relay(device, server, filter, stopped));
+            tokio::spawn(async move {
+                relay(device, TcpStream::connect(server).await?, filter, stopped).await
+            });
         }
     });
     let invite = cluster.api().invite_url()?.replace(base, &relay_base);
     WorkerTab::open(&cluster.browser, &invite).await
 }
 
-async fn relay(
-    device: TcpStream,
-    server: SocketAddr,
+pub(crate) async fn relay(
+    device: impl AsyncRead + AsyncWrite,
+    server: impl AsyncRead + AsyncWrite,
     filter: Filter,
     stopped: &[&str],
 ) -> Result<()> {
-    let (mut from_server, mut to_server) = TcpStream::connect(server).await?.into_split();
-    let (mut from_device, mut to_device) = device.into_split();
+    let (mut from_server, mut to_server) = tokio::io::split(server);
+    let (mut from_device, mut to_device) = tokio::io::split(device);
     let responses = tokio::io::copy(&mut from_server, &mut to_device);
     let requests = async {
         let mut bytes = vec![0; 1 << 16];
@@ -61,6 +63,7 @@ async fn relay(
                 return std::io::Result::Ok(is_stopped);
             }
             to_server.write_all(request).await?;
+            to_server.flush().await?;
         }
     };
     let is_stopped = tokio::select! {

@@ -113,7 +113,7 @@ pub(super) fn is_virtual(address: IpAddr) -> bool {
 }
 
 /// Whether an address is this computer's.
-pub(super) fn is_own(address: IpAddr) -> bool {
+pub(crate) fn is_own(address: IpAddr) -> bool {
     let interfaces = interfaces().unwrap_or_default();
     address.is_loopback()
         || interfaces

@@ -251,7 +251,7 @@ class Http:
     def _unreachable(self, error: Exception) -> Unreachable:
         cause = str(error) or type(error).__name__
         if isinstance(error, ssl.SSLCertVerificationError):
-            advice = "For a private CA, set SSL_CERT_FILE to its certificate"
+            advice = "For a private CA or `cluster up --https`, set SSL_CERT_FILE to a copy of its certificate"
             if self._tls and not self._tls.cert_store_stats()["x509"]:
                 advice += ". If this Python has no CA certificates, run pip install certifi"
             return Unreachable(f"The certificate of {self.url} is not trusted: {error.verify_message}. {advice}")

@@ -175,7 +175,7 @@ fn connect(host: &Host, via: Option<&Proxy>) -> Result<Box<dyn Stream>, Finding>
     if host.is_plain() {
         return Ok(Box::new(tcp));
     }
-    let trusted = sdk::tls().map_err(|error| tls_failed(host, &error))?;
+    let trusted = sdk::tls(host).map_err(|error| tls_failed(host, &error))?;
     Ok(Box::new(connect_tls(host, tcp, trusted)?))
 }
 

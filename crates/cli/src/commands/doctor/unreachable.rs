@@ -4,7 +4,7 @@ use std::io::ErrorKind;
 use std::net::ToSocketAddrs;
 use std::time::Duration;
 
-use sdk::{Host, Proxy, Reply, Unreachable};
+use sdk::{Host, Proxy, RejectedCertificate, Reply, Unreachable};
 
 use super::finding::Finding;
 
@@ -151,43 +151,13 @@ pub(super) fn tls_failed(host: &Host, error: &rustls::Error) -> Finding {
             "that port expects plain http, not https",
             format!("--host {}", host.plain()),
         ),
-        rustls::Error::InvalidCertificate(cause) => bad_certificate(host, cause),
+        rustls::Error::InvalidCertificate(cause) => {
+            let rejected = RejectedCertificate::explain(host.name(), cause);
+            Finding::fail(rejected.problem, rejected.remedy)
+        }
         other => Finding::fail(
             format!("no TLS with {}: {other}", host.authority()),
             "see the log of the proxy that ends TLS there",
-        ),
-    }
-}
-
-#[expect(
-    clippy::wildcard_enum_match_arm,
-    reason = "an enum of another crate, which grows"
-)]
-fn bad_certificate(host: &Host, cause: &rustls::CertificateError) -> Finding {
-    use rustls::CertificateError as Bad;
-    let name = host.name();
-    match cause {
-        Bad::Expired | Bad::ExpiredContext { .. } => Finding::fail(
-            "its certificate has expired",
-            "renew it, and let the proxy load it; or set this machine's clock",
-        ),
-        Bad::NotValidYet | Bad::NotValidYetContext { .. } => Finding::fail(
-            "its certificate is not valid yet",
-            "set the clock of this machine, or of the one that made the certificate",
-        ),
-        Bad::NotValidForName | Bad::NotValidForNameContext { .. } => Finding::fail(
-            format!("its certificate is for other names than {name}"),
-            format!("set --host to a name in the certificate, or get one for {name}"),
-        ),
-        Bad::UnknownIssuer => Finding::fail(
-            "its certificate is not signed by a certificate authority (CA) that this machine trusts",
-            "let the proxy send the whole chain (fullchain.pem) of a public authority such as Let's \
-             Encrypt; a private CA must be trusted by every device, here by `update-ca-certificates` or \
-             SSL_CERT_FILE",
-        ),
-        other => Finding::fail(
-            format!("its certificate is not accepted: {other}"),
-            "get one from a public authority such as Let's Encrypt",
         ),
     }
 }

@@ -80,6 +80,18 @@ impl Inspector {
         Err(InspectorError::Rejected(first.to_owned()))
     }
 
+    /// Addresses the whole browser, so that it also applies to the requests of Web Workers.
+    pub(super) fn accept_any_certificate(
+        &mut self,
+        timeout: Duration,
+    ) -> Result<(), InspectorError> {
+        let tab = self.tab.take();
+        let method = "Security.setIgnoreCertificateErrors";
+        let outcome = self.call(method, json!({"ignore": true}), timeout);
+        self.tab = tab;
+        outcome.map(drop)
+    }
+
     pub(super) fn navigate(&mut self, url: &str, timeout: Duration) -> Result<(), InspectorError> {
         let response = self.call("Page.navigate", json!({"url": url}), timeout)?;
         match response["errorText"].as_str() {

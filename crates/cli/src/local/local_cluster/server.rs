@@ -7,7 +7,7 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 
-use sdk::supervision::{Event, Request};
+use sdk::supervision::{CertificateFile, Event, Request};
 use sdk::{Host, PublicUrl};
 use shared::secrets;
 
@@ -47,6 +47,7 @@ pub(crate) struct ServerOptions<'a> {
     /// `None` reuses the previous run's port if it is free, and otherwise takes any.
     pub(crate) port: Option<u16>,
     pub(crate) is_local_only: bool,
+    pub(crate) is_https: bool,
     pub(crate) public_url: Option<&'a PublicUrl>,
     /// A tunnel will connect, whose address is not known yet.
     pub(crate) has_tunnel: bool,
@@ -62,6 +63,8 @@ pub(crate) struct Server {
     pub(crate) key: String,
     /// The previous run's port, if this run has another.
     pub(crate) former_port: Option<u16>,
+    /// The certificate at the address of invites, if it is self-signed.
+    pub(crate) certificate: Option<CertificateFile>,
 }
 
 impl Server {
@@ -79,8 +82,9 @@ impl Server {
             child: command.spawn().map_err(failed)?,
             log: data.log(),
         };
-        let url = process.listening_url();
-        let url = url.ok_or_else(|| process.failure("The server did not start"))?;
+        let ready = process.wait_until_ready();
+        let (url, certificate) =
+            ready.ok_or_else(|| process.failure("The server did not start"))?;
         // A server with a certificate also speaks plain HTTP on loopback.
         let url = url.replacen("https://", "http://", 1);
         let host = Host::typed(&url.replacen("://0.0.0.0:", "://127.0.0.1:", 1))?;
@@ -100,6 +104,7 @@ impl Server {
             host,
             key,
             former_port,
+            certificate,
         })
     }
 
@@ -143,11 +148,17 @@ struct Process {
 }
 
 impl Process {
-    /// Waits for the line that the server prints when it is ready; `None` if it exits instead.
-    fn listening_url(&mut self) -> Option<String> {
-        let mut lines = BufReader::new(self.child.stdout.as_mut()?).lines();
-        let url = |line: io::Result<String>| Some(line.ok()?.strip_prefix("Listening on ")?.into());
-        lines.find_map(url)
+    /// Returns the URL at which the server listens, and its self-signed certificate; `None` if it exits instead.
+    fn wait_until_ready(&mut self) -> Option<(String, Option<CertificateFile>)> {
+        let mut certificate = None;
+        let lines = BufReader::new(self.child.stdout.as_mut()?).lines();
+        for line in lines.map_while(Result::ok) {
+            match line.strip_prefix("Listening on ") {
+                Some(url) => return Some((url.into(), certificate)),
+                None => certificate = certificate.or(CertificateFile::from_line(&line)),
+            }
+        }
+        None
     }
 
     fn failure(&self, what: &str) -> Failure {
@@ -219,6 +230,9 @@ fn configure(
     if let Some(url) = options.public_url {
         command.env("PUBLIC_URL", url.to_string());
         command.env("BASE_PATH", url.host().base_path());
+    }
+    if options.is_https {
+        command.env("TLS_SELF_SIGNED", "true");
     }
     if options.has_tunnel {
         command.env("TRUST_PROXY", "local");
