@@ -151,6 +151,8 @@ async fn write_fixture() {
         let position = states.iter().position(|known| *known == state);
         expected.push(json!([job, created_at, position]));
     }
+    // The device's visit is written in a batch, after two seconds.
+    tokio::time::sleep(std::time::Duration::from_secs(5)).await;
     server.kill();
     let database = Connection::open(directory.path().join("data/cluster.db")).unwrap();
     let version = version(&database);
