@@ -55,10 +55,6 @@ pub(crate) fn page() -> Element {
         .optional(is_admin.then(|| button("button#join-here", "Join this computer", join)));
     el("div#part-home.part")
         .live("data-stale", metrics.error())
-        .child(when(
-            move || is_admin && started_empty.get() == Some(true),
-            first_device,
-        ))
         .child(
             el("p#storage-full.notice.error")
                 .set("role", "status")
@@ -66,6 +62,10 @@ pub(crate) fn page() -> Element {
                     storage_warning(store, metrics.get()?.storage.as_ref()?)
                 })),
         )
+        .child(when(
+            move || is_admin && started_empty.get() == Some(true),
+            first_device,
+        ))
         .optional(may_submit.then_some(starts))
         .child(alert(errors.text()).set("id", "join-error"))
         .child(tiles(metrics, jobs))
