@@ -177,7 +177,7 @@ impl CallError {
     }
 
     /// Returns whether the error suggests a wrong base path.
-    pub(crate) fn is_wrong_base_path(&self) -> bool {
+    pub fn is_wrong_base_path(&self) -> bool {
         match self {
             Self::Rejected { status, text, .. } => {
                 *status == StatusCode::NOT_FOUND && text == NO_ROUTE

@@ -41,14 +41,16 @@ pub(super) fn run(args: &ResultsArgs) -> Result<(), Failure> {
         Some(single) if !client.job_without_result(job)?.is_sharded() => single,
         Some(_) | None => destination?,
     };
-    if destination.shows_items() {
-        let mut items = Items::of(&client, job)?;
-        if !items.are_gone() {
-            destination.check_name(|| Ok(Some(items.get(0)?.to_owned())))?;
-        } else if !selection::selects(&client.job_without_result(job)?) {
+    match destination.shows_items().then(|| Items::of(&client, job)) {
+        Some(Ok(items)) if items.are_gone() => {
             // Selected results carry their items.
-            items.note_if_gone();
+            if !selection::selects(&client.job_without_result(job)?) {
+                items.note_if_gone();
+            }
         }
+        // The server writes tables itself, so only a template makes the items necessary here.
+        Some(items) => destination.check_name(|| Ok(Some(items?.get(0)?.to_owned())))?,
+        None => {}
     }
     let options = OutputOptions {
         renames: None,

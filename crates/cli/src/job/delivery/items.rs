@@ -33,8 +33,10 @@ impl<'c> Items<'c> {
         };
         if let Some(dataset) = &items.dataset {
             match client.job_items(job, dataset, 0, 1) {
-                Err(CallError::Rejected { status, text, .. }) if status == 404 => {
-                    (items.dataset, items.gone) = (None, Some(text));
+                Err(error @ CallError::Rejected { status, .. })
+                    if status == 404 && !error.is_wrong_base_path() =>
+                {
+                    (items.dataset, items.gone) = (None, Some(error.to_string()));
                 }
                 page => items.page = page?.items,
             }
@@ -77,7 +79,7 @@ impl<'c> Items<'c> {
 
 /// Returns the id of a job's dataset, if it has one.
 pub(crate) fn dataset_of(client: &Client, job: &str) -> Result<Option<String>, Failure> {
-    Ok(match client.job_without_result(job)?.task {
+    Ok(match client.job(job)?.task {
         TaskView::RunJs(task) => task.items,
         TaskView::Add { .. } => None,
     })
