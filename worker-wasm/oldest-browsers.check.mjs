@@ -32,7 +32,7 @@ const EXECUTOR_SCRIPTS = find('worker-wasm/sandbox/trampoline/**/*.js', 'worker-
 /** Built-ins that the scripts use only after testing for them. */
 const OPTIONAL = [
   'wakeLock', 'locks', 'request', 'release', 'released', 'storage', 'estimate', 'getDirectory', 'OffscreenCanvas', 'getContext',
-  'randomUUID', 'reason', 'dispose',
+  'randomUUID', 'reason', 'dispose', 'transferSize', 'decodedBodySize',
 ];
 /** Built-ins of `sandbox/trampoline/boundary/polyfills.js`. */
 const POLYFILLED = ['at', 'findLast', 'findLastIndex', 'hasOwn', 'throwIfAborted', 'structuredClone'];

@@ -1,6 +1,6 @@
 // @ts-check
-// Transfers of checkpoints and of results that are too large for a frame, and native hashing. The page builder puts it in front of
-// `worker-runtime.js`.
+// Transfers of checkpoints and of results that are too large for a frame, native hashing, and the detection of cached downloads. The
+// page builder puts it in front of `worker-runtime.js`.
 
 /** Smaller buffers stay in the JSON as base64. */
 const MIN_FILE_BYTES = 65536;
@@ -23,6 +23,17 @@ async function nativeDigest(data) {
   const isBlob = data instanceof Blob;
   if (!crypto.subtle || (isBlob && data.size > MAX_NATIVE_HASH_BYTES)) return undefined;
   return new Uint8Array(await crypto.subtle.digest('SHA-256', isBlob ? await data.arrayBuffer() : data));
+}
+
+/**
+ * Whether a download that has just ended is known to have come from the HTTP cache, and so caused no traffic. WebKit's workers
+ * report all sizes as 0, so a `transferSize` of 0 alone proves nothing.
+ * @param {string} url
+ * @param {number} startedAt by `performance.now()`. A full buffer takes no new entries, so the last one may be of an earlier download
+ */
+function wasCached(url, startedAt) {
+  const entry = /** @type {PerformanceResourceTiming | undefined} */ (performance.getEntriesByName(url).pop());
+  return entry !== undefined && entry.startTime >= startedAt && entry.transferSize === 0 && entry.decodedBodySize > 0;
 }
 
 /** @typedef {{ url: string, token: string, signal: AbortSignal }} UploadTarget */
@@ -101,4 +112,4 @@ async function fetchCheckpoint(url, token, signal) {
   return undefined;
 }
 
-Object.assign(globalThis, { nativeDigest, uploadResult, sendCheckpoint, fetchCheckpoint });
+Object.assign(globalThis, { nativeDigest, wasCached, uploadResult, sendCheckpoint, fetchCheckpoint });

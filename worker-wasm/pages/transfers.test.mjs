@@ -38,3 +38,19 @@ test('an exceeded quota fails the upload with the error message of the server', 
   const upload = uploadResult('{"$bytes":0}', [new ArrayBuffer(70000)], 1000, await target(context, [507]));
   await assert.rejects(upload, { message: 'The quota is reached.' });
 });
+
+test('a download is cached only if its own entry proves that', () => {
+  const entries = [];
+  const performance = { getEntriesByName: () => [...entries] };
+  const wasCached = new Function('performance', `${source}\nreturn wasCached;`)(performance);
+  for (const [browser, entry, expected] of [
+    ['Chromium, from the network', { transferSize: 100300, decodedBodySize: 100000 }, false],
+    ['WebKit, from anywhere', { transferSize: 0, decodedBodySize: 0 }, false],
+    ['Safari before 16.4', {}, false],
+    ['Chromium, from the cache', { transferSize: 0, decodedBodySize: 100000 }, true],
+  ]) {
+    entries.push({ ...entry, startTime: 5 });
+    assert.equal(wasCached('file', 5), expected, browser);
+  }
+  assert.equal(wasCached('file', 6), false, 'the entry of an earlier download');
+});

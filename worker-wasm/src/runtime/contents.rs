@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use js_sys::{Array, ArrayBuffer, Promise, Reflect, Uint8Array};
+use js_sys::{Array, ArrayBuffer, Promise, Uint8Array};
 use sha2::{Digest, Sha256};
 use shared::ids::Digest32;
 use wasm_bindgen::prelude::*;
@@ -47,6 +47,8 @@ extern "C" {
     /// In `pages/transfers.js`.
     #[wasm_bindgen(js_name = nativeDigest)]
     fn native_digest(blob_or_buffer: &JsValue) -> Promise;
+    #[wasm_bindgen(js_name = wasCached)]
+    fn was_cached(url: &str, started_at: f64) -> bool;
 }
 
 #[derive(Debug)]
@@ -55,6 +57,8 @@ pub(super) struct Download {
     url: String,
     token: String,
     hash: Digest32,
+    /// By `performance.now()`.
+    started_at: f64,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -77,6 +81,10 @@ impl Download {
             url: format!("{contents_url}{hash}"),
             token: token.to_owned(),
             hash,
+            started_at: scope
+                .performance()
+                .expect_throw("workers have a clock")
+                .now(),
         }
     }
 
@@ -115,10 +123,10 @@ impl Download {
         if !allowance.covers(0) {
             return Event::FileOverLimit(hash);
         }
-        let failed = Event::FetchedFile {
+        let failed = |bytes| Event::FetchedFile {
             hash,
             file: None,
-            bytes: 0,
+            bytes,
         };
         let abort = AbortController::new().expect_throw("workers can abort requests");
         let init = RequestInit::new();
@@ -127,7 +135,7 @@ impl Download {
             init.set_cache(RequestCache::NoStore);
         }
         let Ok(response) = self.respond(&init).await else {
-            return failed;
+            return failed(0);
         };
         let length = response.headers().get("content-length").ok().flatten();
         let length = length.and_then(|it| it.parse().ok()).unwrap_or(0);
@@ -141,7 +149,8 @@ impl Download {
             self.receive(response, options).await
         };
         allowance.release(length);
-        event.unwrap_or(failed)
+        // Browsers do not tell how much of a broken download has arrived.
+        event.unwrap_or_else(|| failed(length as usize))
     }
 
     async fn receive_buffer(&self, response: Response) -> Option<Event> {
@@ -170,7 +179,7 @@ impl Download {
             .await
             .ok()?
             .unchecked_into();
-        let bytes = if is_cached(&self.scope, &self.url) {
+        let bytes = if was_cached(&self.url, self.started_at) {
             0
         } else {
             blob.size() as usize
@@ -268,14 +277,6 @@ async fn for_executors(blob: Blob, as_buffer: bool) -> Option<JsValue> {
         true => JsFuture::from(blob.array_buffer()).await.ok(),
         false => Some(blob.into()),
     }
-}
-
-/// Whether the response came from the HTTP cache, and so caused no traffic.
-fn is_cached(scope: &DedicatedWorkerGlobalScope, url: &str) -> bool {
-    let entries = scope.performance().map(|it| it.get_entries_by_name(url));
-    let entry = entries.and_then(|entries| entries.iter().last());
-    let size = entry.and_then(|it| Reflect::get(&it, &"transferSize".into()).ok());
-    size.and_then(|size| size.as_f64()) == Some(0.0)
 }
 
 /// The SHA-256 of a blob or buffer, if the browser can compute it.
