@@ -81,6 +81,7 @@ pub struct Session {
     /// Moving average of the time that one shard takes a slot, in microseconds.
     shard_us: Option<f64>,
     disposed: u64,
+    succeeded: u64,
     refused: u64,
     actions: VecDeque<Action>,
 }
@@ -112,6 +113,7 @@ impl Session {
             alive_at: Millis(0),
             shard_us: None,
             disposed: 0,
+            succeeded: 0,
             refused: 0,
             actions: VecDeque::from([Action::Connect]),
             config,
@@ -256,6 +258,7 @@ impl Session {
             running: counts.running,
             undisposed: counts.finished,
             disposed: self.disposed,
+            succeeded: self.succeeded,
             refused: self.refused,
         }
     }
@@ -317,7 +320,9 @@ impl Session {
             Ok(ToWorker::Assign(assign)) => self.assigned(now, *assign, false, entropy),
             Ok(ToWorker::Disposed(disposed)) => {
                 for entry in disposed {
-                    self.disposed += self.batches.forget(entry.range).finished as u64;
+                    let forgotten = self.batches.forget(entry.range);
+                    self.disposed += forgotten.finished as u64;
+                    self.succeeded += forgotten.succeeded as u64;
                 }
             }
             Ok(ToWorker::Revoke(ranges)) => self.revoked(&ranges),

@@ -10,6 +10,8 @@ const NO_WORKER = 'a device, because none is connected: add one with `cluster in
 const PAUSED = 'the job to be resumed, because it is paused';
 const STALLED =
   'a program that has run for minutes without a result or progress. If it may be in an endless loop, cancel the job';
+const LOAD_ABANDONED =
+  'devices to load the job, which one has given up because it took too long. A longer timeoutMs also allows more time for loading';
 
 /** What a job is doing, or how it ended. Later servers may add values to `waitsFor` and `outcome`. */
 export interface JobCondition {
@@ -21,6 +23,8 @@ export interface JobCondition {
   readonly preempted?: number;
   /** Whether it looks like an endless loop. */
   readonly stalled?: boolean;
+  /** Whether a device has given up loading it, because that took too long. */
+  readonly loadAbandoned?: boolean;
   /** Whether the key that submitted it has been removed. */
   readonly keyRemoved?: boolean;
   /** Once it has ended: `result`, `hit`, `no-hit`, `partly-failed`, `error` or `cancelled`. */
@@ -37,10 +41,11 @@ export interface Blocked {
 
 /** Returns the kind of a wait, and the words that complete "Waiting for". Waiting for a free slot is normal. */
 function waitOf(blocked: Blocked): { kind: string; text: string } | undefined {
-  const { stalled, preempted, waitsFor: kind } = blocked.condition ?? conditionFromText(blocked);
+  const { stalled, loadAbandoned, preempted, waitsFor: kind } = blocked.condition ?? conditionFromText(blocked);
   if (kind === 'resume') return { kind, text: PAUSED };
   if (kind === 'device') return { kind, text: NO_WORKER };
   if (stalled === true) return { kind: 'stalled', text: STALLED };
+  if (kind === 'loading' && loadAbandoned === true) return { kind: 'load-abandoned', text: LOAD_ABANDONED };
   if (kind === undefined || kind === 'slot') return undefined;
   const loss = kind === 'other-keys' && preempted !== undefined ? '. Calls that were stopped for them start again' : '';
   return { kind, text: `${blocked.waiting ?? kind}${loss}` };

@@ -76,13 +76,14 @@ void test('the condition decides what a warning says, and when a reason is new',
     [{ waitsFor: 'device' }, 'reworded'],
     [{ waitsFor: 'other-keys' }, 'a slot soon'],
     [{ waitsFor: 'other-keys' }, 'a slot later'],
+    [{ waitsFor: 'loading', loadAbandoned: true }, '1 device to load'],
     [{ stalled: true }, null],
   ] as const) {
     notices.set('a', { condition: { working: false, ...condition }, waiting });
     t.mock.timers.tick(2_000);
   }
   const warnings = warn.mock.calls.map((call) => String(call.arguments[0]));
-  assert.match(warnings.join('\n'), /^.*none is connected.*\n.*a slot soon\n.*endless loop.*$/);
+  assert.match(warnings.join('\n'), /^.*none is connected.*\n.*a slot soon\n.*has given up.*\n.*endless loop.*$/);
 });
 
 void test('waiting calls and jobs log the reason', async (t) => {

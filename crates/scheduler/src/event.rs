@@ -533,6 +533,8 @@ pub struct Contribution {
     pub worker: WorkerId,
     /// Shards completed, whatever their envelope says.
     pub completed: u64,
+    /// The completed shards that returned.
+    pub succeeded: u64,
     /// Attempts that did not return, whether or not another followed.
     pub failed: u64,
     /// Units of the completed shards; 0 for single runs and `add`.
@@ -546,6 +548,7 @@ impl Contribution {
         Self {
             worker,
             completed: 0,
+            succeeded: 0,
             failed: 0,
             units: 0,
             run_us: 0,
@@ -678,6 +681,8 @@ pub struct JobView {
     pub incompatible: Vec<Incompatibility>,
     /// A shard has run for minutes without a time limit, and the job has had no result or progress meanwhile.
     pub is_stalled: bool,
+    /// The error of the latest device that gave up loading the job. It is untrusted text.
+    pub abandoned_load: Option<String>,
     /// The error of a shard that fails unless one more attempt succeeds. It is untrusted text.
     pub open_error: Option<String>,
     /// `None` if the job is not cross-checked.

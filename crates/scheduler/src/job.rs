@@ -262,6 +262,7 @@ impl Job {
             },
             incompatible: self.incompatibilities(),
             is_stalled: false,
+            abandoned_load: self.compatibility.abandoned_load.clone(),
             open_error: self.compatibility.open_error.clone(),
             checked: self.checked().map(|mut checked| {
                 let elsewhere = self.shared.as_ref().map(|shared| shared.elsewhere());

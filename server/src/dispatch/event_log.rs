@@ -330,6 +330,7 @@ mod tests {
         let own = Contribution {
             worker: "worker-1".parse().unwrap(),
             completed: count,
+            succeeded: count,
             failed: 0,
             units: 0,
             run_us: 0,

@@ -51,6 +51,7 @@ pub(super) struct Circumstances {
     /// A result has just arrived, so a lack of slots is only the gap between two shards.
     pub(super) has_fresh_result: bool,
     pub(super) is_stalled: bool,
+    pub(super) is_load_abandoned: bool,
     pub(super) preempted: u64,
     pub(super) is_key_removed: bool,
 }
@@ -75,6 +76,7 @@ pub(super) fn condition(progress: &JobProgress, facts: Circumstances) -> JobCond
         waits_for,
         preempted: facts.preempted,
         stalled: facts.is_stalled,
+        load_abandoned: facts.is_load_abandoned,
         key_removed: facts.is_key_removed,
         outcome: None,
     }
@@ -129,6 +131,7 @@ pub(super) fn combined(one: JobCondition, other: JobCondition) -> JobCondition {
     };
     JobCondition {
         stalled: one.stalled || other.stalled,
+        load_abandoned: one.load_abandoned || other.load_abandoned,
         preempted: one.preempted + other.preempted,
         ..std::cmp::max_by_key(one, other, rank)
     }

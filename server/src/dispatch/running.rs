@@ -295,6 +295,7 @@ impl RunningJob {
                 .result_at
                 .is_some_and(|at| now.since(at) < FRESH_RESULT_MS),
             is_stalled: scheduler.looks_endless(id),
+            is_load_abandoned: scheduler.has_abandoned_load(id),
             preempted: self.preempted,
             is_key_removed: around.keys.is_removed(&self.owner),
         };

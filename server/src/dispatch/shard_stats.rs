@@ -305,6 +305,7 @@ mod tests {
         Contribution {
             worker: worker.parse().unwrap(),
             completed,
+            succeeded: completed,
             failed: 0,
             units: completed,
             run_us: completed * 3_000,

@@ -25,6 +25,10 @@ pub struct JobCondition {
     /// result or progress meanwhile. Omitted if false.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stalled: bool,
+    /// Whether a device has given up loading it, because that took too long. A note has the details. Omitted if false,
+    /// and after the end.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub load_abandoned: bool,
     /// Whether the key that submitted it has been removed; omitted if false.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub key_removed: bool,
@@ -105,6 +109,9 @@ impl JobCondition {
     /// The note of a job that is [`stalled`](Self::stalled).
     pub const STALLED: &str = "the program has run for minutes without a result or progress; if it may be in an endless loop, cancel the job, and give the next one a time limit with --timeout-ms";
 
+    /// The start of the note of a job whose [load was abandoned](Self::load_abandoned).
+    pub const LOAD_ABANDONED: &str = "a device gave up loading the job";
+
     /// Stands in for the condition in the response of a server that has none: 03b54c8f or earlier.
     pub fn of_earlier_server(
         (status, control_state): (JobStatus, ControlState),
@@ -165,7 +172,10 @@ impl JobCondition {
         };
         let stalled = self.stalled.then(|| "may be in an endless loop".to_owned());
         let removed = self.key_removed.then(|| "its key was removed".to_owned());
-        [stalled, preempted, removed]
+        let abandoned = self
+            .load_abandoned
+            .then(|| "a device gave up loading it".to_owned());
+        [stalled, abandoned, preempted, removed]
             .into_iter()
             .flatten()
             .collect()
@@ -268,7 +278,7 @@ mod tests {
     fn condition_serialises_as_documented() {
         let all = json!({
             "working": true, "waitsFor": "other-keys", "preempted": 2, "stalled": true, "keyRemoved": true,
-            "outcome": "no-hit",
+            "loadAbandoned": true, "outcome": "no-hit",
         });
         assert_eq!(to_value(read(all.clone())).unwrap(), all);
         let nothing = to_value(JobCondition::default()).unwrap();

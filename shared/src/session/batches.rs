@@ -53,6 +53,8 @@ pub(super) struct Counts {
 pub(super) struct Forgotten {
     pub(super) running: Vec<AttemptId>,
     pub(super) finished: usize,
+    /// The finished attempts that returned.
+    pub(super) succeeded: usize,
 }
 
 /// Measurements over a period of work, for estimating the shard run time.
@@ -478,6 +480,7 @@ impl Batches {
                     self.counts.finished -= 1;
                     self.finished_bytes -= size_of_result(&result);
                     forgotten.finished += 1;
+                    forgotten.succeeded += usize::from(result.has_returned());
                 }
                 Attempt::Gone => continue,
             }

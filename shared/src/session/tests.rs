@@ -294,6 +294,7 @@ fn a_batch_goes_from_assignment_to_disposal() {
         disposition,
     }]));
     assert_eq!((tab.status().undisposed, tab.status().disposed), (0, 3));
+    assert_eq!(tab.status().succeeded, 3);
 }
 
 #[test]

@@ -183,6 +183,8 @@ pub struct Status {
     pub undisposed: usize,
     /// Results that the server has disposed of.
     pub disposed: u64,
+    /// Those of them that were no failures.
+    pub succeeded: u64,
     /// Envelopes and fetched contents that were rejected.
     pub refused: u64,
 }

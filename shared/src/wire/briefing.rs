@@ -36,7 +36,7 @@ pub struct DeviceRecord {
     pub totals: Totals,
 }
 
-/// The shards whose results counted, and their run time.
+/// The shards whose results counted and were no failures, and their run time.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]

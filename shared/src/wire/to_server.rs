@@ -204,6 +204,9 @@ const ROW_BYTES: u64 = 64;
 /// Overhead per line of text, in bytes.
 const LINE_BYTES: usize = size_of::<String>();
 
+/// The start of the error of a device that has given up loading a job. Pages of earlier releases send it too.
+const LOAD_TIMEOUT: &str = "Loading the program and its packages took more than";
+
 /// The result of one run.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ShardResult {
@@ -231,6 +234,23 @@ impl ShardResult {
                 ..ResultDetails::default()
             })),
         }
+    }
+
+    /// Creates the result of a shard whose job did not load within `limit_ms`.
+    pub fn load_timeout(limit_ms: u64) -> Self {
+        let message = format!("{LOAD_TIMEOUT} {} seconds", limit_ms / 1000);
+        Self::failed(
+            ResultStatus::TimedOut,
+            limit_ms.saturating_mul(1000),
+            message,
+        )
+    }
+
+    pub fn is_load_timeout(&self) -> bool {
+        self.status == ResultStatus::TimedOut
+            && self
+                .error_message()
+                .is_some_and(|it| it.starts_with(LOAD_TIMEOUT))
     }
 
     pub fn has_returned(&self) -> bool {

@@ -9,10 +9,14 @@ use crate::terminal::output;
 const FILES: [&str; 3] = ["job.js", "job.py", "job.wasm"];
 
 /// Pairs of an error message fragment and the advice to append.
-const ADVICE: [(&str, &str); 6] = [
+const ADVICE: [(&str, &str); 7] = [
     (
         "Execution timeout exceeded",
         "it ran longer than --timeout-ms allows: raise that, or look for an infinite loop",
+    ),
+    (
+        "Loading the program and its packages took more than",
+        "a --timeout-ms above that also allows more time for loading",
     ),
     (
         "in the job's `packages`",

@@ -24,12 +24,14 @@ impl BlockedNotice {
         self.reported.is_some()
     }
 
-    /// Prints what is new about a job's condition. `waiting` is the server's wording of the reason for waiting.
+    /// Prints what is new about a job's condition. `waiting` is the server's wording of the reason for waiting, and
+    /// `notes` are the job's.
     pub(crate) fn report(
         &mut self,
         progress: &Progress,
         condition: JobCondition,
         waiting: Option<&str>,
+        notes: &[String],
     ) {
         let print = |note: &str| progress.suspend(|| output::err(note));
         if let Some(note) = self.new_reason(condition, waiting) {
@@ -37,6 +39,7 @@ impl BlockedNotice {
         }
         for (applies, warning) in [
             (condition.stalled, JobCondition::STALLED),
+            (condition.load_abandoned, JobCondition::LOAD_ABANDONED),
             (condition.preempted > 0, PREEMPTED),
             (
                 condition.key_removed && condition.outcome.is_none(),
@@ -45,7 +48,9 @@ impl BlockedNotice {
         ] {
             if applies && !self.warnings.contains(&warning) {
                 self.warnings.push(warning);
-                print(&format!("Note: {warning}"));
+                let detailed = notes.iter().find(|it| it.starts_with(warning));
+                let text = output::one_line(detailed.map_or(warning, String::as_str));
+                print(&format!("Note: {text}"));
             }
         }
     }

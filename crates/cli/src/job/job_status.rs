@@ -123,7 +123,7 @@ fn watch(
     let options = (POLL_FOREVER, on_outage);
     polling::until_ended(client, job, options, progress, |state: &JobState| {
         let condition = state.condition();
-        blocked.report(progress, condition, state.waiting.as_deref());
+        blocked.report(progress, condition, state.waiting.as_deref(), &state.notes);
         progress.describe(condition, state.word());
         live.start(state);
         if let TaskView::RunJs(task) = &state.task {

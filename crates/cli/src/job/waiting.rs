@@ -128,7 +128,12 @@ pub(crate) fn follow(client: &Client, job: &str, wait: Wait) -> Result<(), Failu
                 if !state.status.is_final() {
                     // Scripts expect no further lines, so they only get one where the wait might never end.
                     if is_watched || wait.poll.limit == FOREVER {
-                        blocked.report(&progress, state.condition(), state.waiting.as_deref());
+                        blocked.report(
+                            &progress,
+                            state.condition(),
+                            state.waiting.as_deref(),
+                            &state.notes,
+                        );
                     }
                     progress.show(state);
                 }

@@ -43,6 +43,8 @@ pub(super) struct Compatibility {
     pub(super) has_failures: bool,
     /// The error of a shard that has failed on several devices, or awaits an opinion, as of the last review.
     pub(super) open_error: Option<String>,
+    /// The error of the latest device that gave up loading the job.
+    pub(super) abandoned_load: Option<String>,
     /// The time spent on waits with a limit since the last rescue, in milliseconds.
     waited_ms: u64,
     /// The time since the first of the workers was set aside, and since the last returned value. Reviews advance them.
@@ -60,6 +62,10 @@ impl Job {
             Incompatibility::merge(&mut all, &shared.elsewhere().incompatible);
         }
         all
+    }
+
+    pub(crate) const fn has_abandoned_load(&self) -> bool {
+        self.compatibility.abandoned_load.is_some()
     }
 
     /// Records that a shard has returned a value on `browser`.
@@ -87,6 +93,9 @@ impl Job {
                 self.pending_shards.set_awaits_opinion(shard, false);
             }
             return;
+        }
+        if result.is_load_timeout() {
+            self.compatibility.abandoned_load = Some(describe(result));
         }
         self.compatibility
             .records

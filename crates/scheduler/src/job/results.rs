@@ -586,6 +586,7 @@ impl Job {
         let units = self.units_of(shard);
         let own = self.contribution(worker);
         own.completed += 1;
+        own.succeeded += 1 - failed;
         own.failed += failed;
         own.units += units;
         own.run_us = own.run_us.saturating_add(result.duration_us);

@@ -77,6 +77,11 @@ impl Scheduler {
         self.jobs.get(&job).is_some_and(|it| self.is_stalled(it))
     }
 
+    /// Whether the job has a [`JobView::abandoned_load`](crate::JobView::abandoned_load), without the cost of a view.
+    pub fn has_abandoned_load(&self, job: JobId) -> bool {
+        self.jobs.get(&job).is_some_and(Job::has_abandoned_load)
+    }
+
     /// See [`JobView::is_stalled`](crate::JobView::is_stalled).
     pub(super) fn is_stalled(&self, job: &Job) -> bool {
         let limit_ms = STALLED_MS.max(STALLED_RUNS * job.shard_ms().unwrap_or(0));

@@ -52,6 +52,9 @@ pub(super) fn of_live(job: JobId, live: &LiveJob) -> JobState {
     if live.condition.stalled {
         state.notes.push(JobCondition::STALLED.to_owned());
     }
+    state
+        .notes
+        .extend(live.view.abandoned_load.as_deref().map(abandoned_load_note));
     state.loading = live.loading();
     state.progress = live.progress();
     state.time_left_ms = live.time_left_ms();
@@ -147,6 +150,13 @@ fn notes(spec: &JobSpec, incompatible: &[Incompatibility], failed: u64) -> Vec<S
     });
     let browsers = incompatible.iter().map(ToString::to_string);
     browsers.chain(folded).chain(left_out).collect()
+}
+
+fn abandoned_load_note(error: &str) -> String {
+    format!(
+        "{}. {error}. The job goes on; if its devices need longer, give it a time limit above that with --timeout-ms, or load less",
+        JobCondition::LOAD_ABANDONED
+    )
 }
 
 fn difference_note(checked: Option<&Checked>) -> Option<String> {

@@ -109,11 +109,11 @@ impl EffectRunner {
                 .contributed(task, plan, contribution, now);
             self.stats.activity.add(contribution.completed, now.mono);
             job.contributed(&contribution.worker, now.mono);
-            let shards = contribution.completed;
-            if shards > 0 {
+            let (completed, shards) = (contribution.completed, contribution.succeeded);
+            if completed > 0 {
                 // Whatever a device claims, no shard has run for longer than its job exists.
                 let age_us = (now.wall.since(job.created_at) + 1000).saturating_mul(1000);
-                let compute_us = contribution.run_us.min(age_us.saturating_mul(shards));
+                let compute_us = contribution.run_us.min(age_us.saturating_mul(completed));
                 self.parts
                     .devices
                     .credit(&contribution.worker, Totals { shards, compute_us });

@@ -291,6 +291,7 @@ mod tests {
         Contribution {
             worker: worker(number),
             completed,
+            succeeded: completed,
             failed,
             units: completed * 10,
             run_us: completed * 2_500,

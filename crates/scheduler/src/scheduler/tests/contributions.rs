@@ -20,6 +20,7 @@ fn did(name: u8, completed: u64, failed: u64, units: u64) -> Contribution {
     Contribution {
         worker: worker(name),
         completed,
+        succeeded: completed,
         failed,
         units,
         run_us: completed * 1_000,
