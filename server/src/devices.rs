@@ -8,7 +8,8 @@ use std::time::Duration;
 use shared::api::DeviceSummary;
 use shared::browser::Browser;
 use shared::caption::DeviceName;
-use shared::cores::CoreUse;
+use shared::cores::{CoreLimit, CoreUse};
+use shared::handicap::Handicap;
 use shared::ids::{Digest32, WorkerId};
 use shared::time::UnixMillis;
 use shared::wire::{DeviceRecord, Totals};
@@ -54,8 +55,19 @@ struct Worker {
     /// The volunteer's choice, which the page repeats on each connection.
     name: Option<DeviceName>,
     cores: Option<CoreUse>,
+    no_jit: Option<Handicap>,
+    is_memory_hidden: bool,
     is_introduced: bool,
     visit: Option<Visit>,
+}
+
+impl Worker {
+    /// Hidden memory is a handicap only while it costs slots.
+    fn handicaps(&self) -> impl Iterator<Item = Handicap> {
+        let is_memory_full = self.cores.is_some_and(|it| it.limit == CoreLimit::Memory);
+        let memory = (self.is_memory_hidden && is_memory_full).then_some(Handicap::MemoryHidden);
+        self.no_jit.into_iter().chain(memory)
+    }
 }
 
 impl Devices {
@@ -78,6 +90,8 @@ impl Devices {
             secret,
             name: None,
             cores: None,
+            no_jit: None,
+            is_memory_hidden: false,
             is_introduced: false,
             visit: None,
         };
@@ -106,6 +120,17 @@ impl Devices {
                 .insert(visit.worker.clone(), visit.clone());
         }
         known.records.get(&worker.secret).cloned()
+    }
+
+    pub(crate) fn note_handicaps(
+        &self,
+        worker: &WorkerId,
+        no_jit: Option<Handicap>,
+        is_memory_hidden: bool,
+    ) {
+        if let Some(worker) = self.known().workers.get_mut(worker) {
+            (worker.no_jit, worker.is_memory_hidden) = (no_jit, is_memory_hidden);
+        }
     }
 
     /// Notes the beginning or the end of a connection.
@@ -165,6 +190,11 @@ impl Devices {
         self.known().workers.get(worker)?.cores
     }
 
+    /// Returns the handicap of a worker whose browser only interprets.
+    pub(crate) fn no_jit(&self, worker: &WorkerId) -> Option<Handicap> {
+        self.known().workers.get(worker)?.no_jit
+    }
+
     pub(crate) fn summary(&self, worker: &WorkerId) -> Option<DeviceSummary> {
         let known = self.known();
         let worker = known.workers.get(worker)?;
@@ -174,6 +204,7 @@ impl Devices {
             device_name: record.name.clone().or_else(|| worker.name.clone()),
             contribution: Some(record.totals.into()),
             unused_cores: worker.cores.map(Into::into),
+            handicaps: worker.handicaps().map(Into::into).collect(),
         })
     }
 

@@ -30,6 +30,7 @@ use axum::response::Response;
 use shared::wire::{self, SUBPROTOCOL, ToServer};
 
 use crate::dispatch::Overloaded;
+use crate::gateway::missing_features::BrowserFacts;
 use crate::gateway::transport::Transport;
 use crate::http::problem::ApiError;
 use crate::limits::sockets::READ_BYTES;
@@ -100,7 +101,7 @@ pub(crate) fn read_frame(
     if let ToServer::Hello(hello) = &message {
         checks::hello(hello).ok()?;
     } else {
-        checks::message(&mut message, false, max_result_bytes).ok()?;
+        checks::message(&mut message, BrowserFacts::default(), max_result_bytes).ok()?;
     }
     Some(message)
 }

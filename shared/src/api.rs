@@ -57,7 +57,7 @@ pub use datasets::{
     Column, ColumnType, DataFormat, DatasetItems, DatasetList, DatasetSummary, DatasetView,
     FilePieces, PIECES_CONTENT_TYPE,
 };
-pub use device::{DeviceContribution, DeviceNaming, DeviceSummary, UnusedCores};
+pub use device::{DeviceContribution, DeviceHandicap, DeviceNaming, DeviceSummary, UnusedCores};
 pub use envelope::{Output, RunEnvelope, RunStats, ScriptError, is_preview, json_type};
 pub use files::{FileList, FileRow, FileStored, MissingFiles};
 pub use groups::{GroupList, GroupRow, unknown_group};

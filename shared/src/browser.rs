@@ -125,6 +125,17 @@ impl From<Browser> for String {
     }
 }
 
+/// The type of the error of a run or a load that has exceeded its time limit.
+pub(crate) const TIMEOUT_KIND: &str = "Timeout";
+
+/// Whether the one-line summary of an error is that of a timeout, which tells of a device's speed and not of its browser's
+/// age.
+pub fn is_timeout(summary: &str) -> bool {
+    summary
+        .split_once(": ")
+        .is_some_and(|(kind, _)| kind == TIMEOUT_KIND)
+}
+
 /// A browser on which a job fails, although it runs elsewhere. This is stored with the job, as JSON.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -165,9 +176,13 @@ impl fmt::Display for Incompatibility {
         } else {
             ""
         };
+        let failure = match is_timeout(error) {
+            true => "cannot finish in time",
+            false => "cannot run this program",
+        };
         write!(
             formatter,
-            "{devices} device{plural} with {browser} cannot run this program{extent}: {error}"
+            "{devices} device{plural} with {browser} {failure}{extent}: {error}"
         )
     }
 }

@@ -39,7 +39,8 @@ impl Feature {
 }
 
 /// A bit set of the properties that a job can require of a device: WebAssembly features, a GPU, and being a different
-/// machine from the server. A device's set also has a bit for each language that it cannot run.
+/// machine from the server. A device's set also has a bit for each language that it cannot run, and the facts behind its
+/// [handicaps](crate::handicap), which servers of earlier releases ignore.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct FeatureSet(pub u16);
 
@@ -48,6 +49,10 @@ impl FeatureSet {
     pub const GPU: Self = Self(1);
     /// The device is not the server's own machine. The server sets this bit, whatever a worker reports.
     const OTHER_MACHINE: Self = Self(1 << 15);
+    /// The device's browser only interprets.
+    pub const NO_JIT: Self = Self(1 << 12);
+    /// The device lends a guessed amount of memory, although its browser would report the real one over HTTPS.
+    pub const MEMORY_HIDDEN: Self = Self(1 << 11);
 
     pub fn new(has_gpu: bool, features: impl IntoIterator<Item = Feature>) -> Self {
         let bits = features.into_iter().map(|it| 2 << it as u16);
@@ -58,13 +63,22 @@ impl FeatureSet {
         self.0 & other.0 == other.0
     }
 
+    /// Adds or removes the bits of `other`.
+    #[must_use]
+    pub const fn with(self, other: Self, is_present: bool) -> Self {
+        match is_present {
+            true => Self(self.0 | other.0),
+            false => Self(self.0 & !other.0),
+        }
+    }
+
     pub const fn has_gpu(self) -> bool {
         self.contains(Self::GPU)
     }
 
     #[must_use]
     pub const fn with_gpu(self, has_gpu: bool) -> Self {
-        Self((self.0 & !Self::GPU.0) | has_gpu as u16)
+        self.with(Self::GPU, has_gpu)
     }
 
     pub const fn is_other_machine(self) -> bool {
@@ -73,10 +87,7 @@ impl FeatureSet {
 
     #[must_use]
     pub const fn with_other_machine(self, is_other_machine: bool) -> Self {
-        match is_other_machine {
-            true => Self(self.0 | Self::OTHER_MACHINE.0),
-            false => Self(self.0 & !Self::OTHER_MACHINE.0),
-        }
+        self.with(Self::OTHER_MACHINE, is_other_machine)
     }
 
     /// Marks a language whose runtime does not start on the device.

@@ -16,6 +16,7 @@ pub mod env_file;
 pub mod envelope;
 mod features;
 pub mod group;
+pub mod handicap;
 pub mod ids;
 pub mod job;
 mod language;

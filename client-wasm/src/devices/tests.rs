@@ -1,9 +1,11 @@
 //! Tests of the rows for given responses.
 
 use serde_json::{from_value, json};
-use shared::api::IsoTime;
+use shared::api::{IsoTime, WorkerRow};
+use shared::handicap::Handicap;
+use shared::wire::DeviceFacts;
 
-use super::{Action, Row, absent, nodes};
+use super::{Action, Row, absent, nodes, workers};
 
 fn now() -> IsoTime {
     from_value(json!("2027-01-04T03:00:00.000Z")).unwrap()
@@ -46,4 +48,29 @@ fn nodes_are_sorted_numerically_and_silence_overrides_draining() {
     let rows = nodes::rows(&from_value(json!({"nodes": nodes})).unwrap(), now());
     let shown = Vec::from_iter(rows.iter().map(|it| (texts(it)[0], texts(it)[3])));
     assert_eq!(shown, [("node-2", "silent"), ("node-10", "draining")]);
+}
+
+#[test]
+fn each_kind_of_handicap_is_explained_once() {
+    let rows = [
+        Handicap::NoJitOverHttp,
+        Handicap::NoJit,
+        Handicap::NoJitOverHttp,
+    ]
+    .map(|kind| {
+        let mut row = WorkerRow::new("w".parse().unwrap(), 0, 1, 0, 1.0, &DeviceFacts::default());
+        row.device.handicaps = vec![kind.into()];
+        row
+    });
+    let notes = workers::handicap_notes(&Vec::from(rows).into());
+    let [http, other] = Vec::from_iter(notes.lines()).try_into().unwrap();
+    assert!(
+        http.starts_with("Each of 2 devices has no JIT") && http.contains("--https"),
+        "{http}"
+    );
+    assert!(
+        other.starts_with("One device has no JIT") && other.contains("security mode"),
+        "{other}"
+    );
+    assert_eq!(workers::handicap_notes(&Vec::new().into()), "");
 }

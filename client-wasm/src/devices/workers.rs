@@ -1,8 +1,8 @@
 //! The table of workers, which joins their statistics with the list of connected ones.
 
 use shared::api::{
-    Capabilities, ClusterMetrics, JobMetrics, TaskBrief, WorkerCondition, WorkerList,
-    WorkerMetrics, WorkerPresence, WorkerRow,
+    Capabilities, ClusterMetrics, DeviceHandicap, JobMetrics, TaskBrief, WorkerCondition,
+    WorkerList, WorkerMetrics, WorkerPresence, WorkerRow,
 };
 use shared::caption::Caption;
 use shared::ids::JobId;
@@ -31,6 +31,26 @@ pub fn rows(metrics: &ClusterMetrics, list: &WorkerList, shows_departed: bool) -
         .filter(|it| it.connected || shows_departed)
         .map(|it| row(it, metrics, list))
         .collect()
+}
+
+/// Explains each kind of handicap that the rows mention, with its remedy, on a line of its own.
+pub fn handicap_notes(list: &WorkerList) -> String {
+    let mut kinds: Vec<(&DeviceHandicap, u64)> = Vec::new();
+    for handicap in list.workers.iter().flat_map(|it| &it.device.handicaps) {
+        match kinds.iter_mut().find(|(it, _)| it.kind == handicap.kind) {
+            Some((_, count)) => *count += 1,
+            None => kinds.push((handicap, 1)),
+        }
+    }
+    let lines = kinds.into_iter().map(|(handicap, count)| {
+        let subject = match count {
+            1 => "One device".to_owned(),
+            _ => format!("Each of {}", counted(count, "device")),
+        };
+        let remedy = handicap.remedy.replace('`', "");
+        format!("{subject} {}; {remedy}.", handicap.problem)
+    });
+    Vec::from_iter(lines).join("\n")
 }
 
 fn row(worker: &WorkerMetrics, metrics: &ClusterMetrics, list: &WorkerList) -> Row {
@@ -98,7 +118,10 @@ fn outline(worker: &WorkerMetrics, listed: Option<&WorkerRow>) -> Piece {
     let device = worker.capabilities.as_ref();
     let is_hidden = device.is_some_and(|it| it.visibility.as_deref() == Some("hidden"));
     let has_reached_limit = listed.is_some_and(|it| it.data_limit_reached);
+    let handicaps = listed.iter().flat_map(|it| &it.device.handicaps);
+    let handicaps = Vec::from_iter(handicaps.map(|it| it.kind.label()));
     hint(&[
+        (!handicaps.is_empty()).then(|| handicaps.join(", ")),
         is_hidden.then(|| "tab hidden".into()),
         has_reached_limit.then(|| "daily data limit reached".into()),
         listed.and_then(|it| Some(format!("group {}", it.condition.group.as_ref()?))),

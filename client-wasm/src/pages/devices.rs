@@ -104,6 +104,9 @@ fn connected(
         .children(Vec::from_iter(admin.map(|it| alert(it.error()))))
         .child(none)
         .child(
+            el("p#handicaps").live_text(text(move || Some(workers::handicap_notes(&*list.get()?)))),
+        )
+        .child(
             Table::new("workers", workers::HEADS, admin, Box::new(rows))
                 .dense()
                 .scrollable("List of devices"),

@@ -228,6 +228,8 @@ pub struct WorkerView {
     pub device_name: Option<String>,
     pub contribution: Option<DeviceContribution>,
     pub unused_cores: Option<UnusedCoresView>,
+    #[serde(default)]
+    pub handicaps: Vec<HandicapView>,
     pub browser: Option<String>,
     #[serde(default)]
     pub languages: Vec<String>,
@@ -237,6 +239,14 @@ pub struct WorkerView {
 pub struct UnusedCoresView {
     pub count: u64,
     pub advice: String,
+}
+
+#[derive(Debug, Clone, Deserialize)]
+pub struct HandicapView {
+    pub kind: String,
+    /// Completes "The device …".
+    pub problem: String,
+    pub remedy: String,
 }
 
 /// A view of `InviteCreated`.

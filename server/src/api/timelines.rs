@@ -157,6 +157,7 @@ async fn respond(
         let mut part = merged.unwrap_or_else(|| Part::new(app.clock.wall(), false));
         part.has_items = has_items;
         part.name_devices(|it| app.devices.name(it));
+        part.note_interpreters(|it| app.devices.no_jit(it));
         let mut timeline = timeline::view(&part, format != Format::Totals, present);
         if stored.len() == MAX_TIMELINE_PARTS {
             timeline

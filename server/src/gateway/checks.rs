@@ -7,7 +7,7 @@ use shared::limits::{
 use shared::wire::{AttemptRange, Hello, MAX_BRIEFED_JOBS, ResultBatch, ToServer};
 
 use super::results::sanitise;
-use crate::gateway::missing_features;
+use crate::gateway::missing_features::{self, BrowserFacts};
 
 /// A protocol violation by a worker.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -18,11 +18,10 @@ pub(super) fn hello(hello: &Hello) -> Result<(), Violation> {
     slots(hello.slots)
 }
 
-/// Validates a message from a joined worker. Results are sanitised and limited to `max_result_bytes`; `is_secure` says
-/// whether the device opened its page over HTTPS.
+/// Validates a message from a joined worker. Results are sanitised and limited to `max_result_bytes`.
 pub(super) fn message(
     message: &mut ToServer,
-    is_secure: bool,
+    browser: BrowserFacts,
     max_result_bytes: usize,
 ) -> Result<(), Violation> {
     match message {
@@ -31,7 +30,7 @@ pub(super) fn message(
         ToServer::Results(batches) => {
             self::batches(batches)?;
             for row in batches.iter_mut().flat_map(|batch| &mut batch.rows) {
-                missing_features::explain(&mut row.result, is_secure);
+                missing_features::explain(&mut row.result, browser);
                 sanitise(row, max_result_bytes);
             }
             Ok(())

@@ -11,7 +11,9 @@ use scheduler::Network;
 use shared::browser::Browser;
 use shared::envelope::{Leaf, TimeLeaf};
 use shared::group::LOCAL_GROUP;
+use shared::handicap::Handicap;
 use shared::ids::{Nonce, WorkerSessionId};
+use shared::job::FeatureSet;
 use shared::limits::MAX_TICKETS_PER_FRAME;
 use shared::wire::{
     self, BriefingRequest, ByeReason, Hello, Renewed, ResultDetails, ResultRow, SignedLeaf,
@@ -22,6 +24,7 @@ use tokio::time::{Instant, timeout};
 use super::admission::Admitted;
 use super::checks::{self, Violation};
 use super::heartbeat::{Beat, Heartbeat};
+use super::missing_features::BrowserFacts;
 use super::sockets::Gateway;
 use super::{bye, device, tickets};
 use crate::dispatch::outbox::{Outbox, Outgoing, outbox};
@@ -73,7 +76,8 @@ pub(super) async fn serve(
         network: AddressBlock::of(caller.address).network(),
         is_visitor: caller.is_visitor,
         browser,
-        is_secure: false,
+        facts: BrowserFacts::default(),
+        features: None,
         outbox,
         outgoing,
         heartbeat,
@@ -108,8 +112,9 @@ struct Connection {
     /// See [`Caller::is_visitor`].
     is_visitor: bool,
     browser: Option<Browser>,
-    /// The worker opened its page over HTTPS.
-    is_secure: bool,
+    facts: BrowserFacts,
+    /// The features in the worker's last status.
+    features: Option<FeatureSet>,
     outbox: Outbox,
     outgoing: Outgoing,
     heartbeat: Heartbeat,
@@ -173,7 +178,7 @@ impl Connection {
     }
 
     async fn join(&mut self, hello: Hello, admitted: &Admitted, bytes: usize) -> Result<(), End> {
-        self.is_secure = hello.device.secure_context;
+        self.facts.is_secure = hello.device.secure_context;
         self.tickets = hello.held.len() + MAX_TICKETS_PER_FRAME;
         tracing::info!(
             worker.id = %admitted.claims.worker,
@@ -278,7 +283,7 @@ impl Connection {
             return Ok(());
         };
         let max_result_bytes = self.gateway.settings.limits.max_result_bytes as usize;
-        checks::message(&mut message, self.is_secure, max_result_bytes)?;
+        checks::message(&mut message, self.facts, max_result_bytes)?;
         let report = match message {
             ToServer::Hello(_) => return Err(Violation.into()),
             ToServer::Sync { challenge } => {
@@ -316,6 +321,7 @@ impl Connection {
             ToServer::Device(device) => Report::Device(device::tidy(*device).into()),
             ToServer::Arithmetic(class) => Report::Arithmetic(class),
             ToServer::Status(mut status) => {
+                self.note_features(me, status.features);
                 let group = me.claims.group.as_ref();
                 let is_other_machine = group.is_none_or(|name| name.as_str() != LOCAL_GROUP);
                 status.features = status.features.with_other_machine(is_other_machine);
@@ -334,6 +340,18 @@ impl Connection {
         self.gateway
             .devices
             .note_visit(&me.claims, self.browser, now);
+    }
+
+    fn note_features(&mut self, me: &Admitted, features: FeatureSet) {
+        if self.features.replace(features) == Some(features) {
+            return;
+        }
+        self.facts.no_jit = features
+            .contains(FeatureSet::NO_JIT)
+            .then(|| Handicap::without_jit(self.facts.is_secure, self.browser));
+        let is_memory_hidden = features.contains(FeatureSet::MEMORY_HIDDEN);
+        let devices = &self.gateway.devices;
+        devices.note_handicaps(&me.claims.worker, self.facts.no_jit, is_memory_hidden);
     }
 
     fn brief(&self, me: &Admitted, request: BriefingRequest) {

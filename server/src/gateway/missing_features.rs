@@ -2,6 +2,7 @@
 //!
 //! Without them, an author who reads "is not a function" would look for a bug in a script that works on other devices.
 
+use shared::handicap::Handicap;
 use shared::wire::{ResultStatus, ShardResult};
 
 /// Built-ins that browsers of a few years ago lack.
@@ -40,24 +41,42 @@ const RECENT: [&str; 30] = [
 /// Suffixes of browsers' error messages about a missing name.
 const MISSING: [&str; 2] = [" is not a function", " is not defined"];
 
-/// Appends a hint to an error. `is_secure` says whether the device opened its page over HTTPS.
-pub(super) fn explain(result: &mut ShardResult, is_secure: bool) {
+/// The facts about a worker's browser that can explain its errors.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct BrowserFacts {
+    /// The worker opened its page over HTTPS.
+    pub(super) is_secure: bool,
+    /// Present if the browser only interprets.
+    pub(super) no_jit: Option<Handicap>,
+}
+
+/// Appends a hint to an error.
+pub(super) fn explain(result: &mut ShardResult, facts: BrowserFacts) {
     let details = result.details.as_mut();
-    let error = details.and_then(|details| details.error.as_mut());
-    let Some(error) = error.filter(|_| result.status == ResultStatus::Threw) else {
+    let Some(error) = details.and_then(|details| details.error.as_mut()) else {
         return;
     };
-    match missing(&error.message) {
-        Some("randomUUID") if !is_secure => {
-            error.message += " (unavailable on this device, which opened the page over plain http; \
-                              crypto.getRandomValues is available)";
-        }
-        Some(name) if RECENT.contains(&name) => {
-            let hint =
-                format!(" (only recent browsers have {name}; this device's browser may be older)");
-            error.message += &hint;
-        }
-        Some(_) | None => {}
+    let hint = match result.status {
+        ResultStatus::Threw => hint_at_name(&error.message, facts.is_secure),
+        ResultStatus::TimedOut => facts
+            .no_jit
+            .map(|it| format!("the device {}; {}", it.problem(), it.remedy())),
+        ResultStatus::Returned | ResultStatus::ExecutorFailed => None,
+    };
+    if let Some(hint) = hint {
+        error.message += &format!(" ({hint})");
+    }
+}
+
+fn hint_at_name(message: &str, is_secure: bool) -> Option<String> {
+    match missing(message)? {
+        "randomUUID" if !is_secure => Some(
+            "unavailable on this device, which opened the page over plain http; crypto.getRandomValues is available".into(),
+        ),
+        name if RECENT.contains(&name) => Some(format!(
+            "only recent browsers have {name}; this device's browser may be older"
+        )),
+        _ => None,
     }
 }
 
@@ -74,7 +93,8 @@ mod tests {
 
     fn explained(message: &str, is_secure: bool) -> String {
         let mut result = ShardResult::failed(ResultStatus::Threw, 1, message.into());
-        explain(&mut result, is_secure);
+        let no_jit = Some(Handicap::NoJit);
+        explain(&mut result, BrowserFacts { is_secure, no_jit });
         let message = result.error_message().unwrap();
         message.to_owned()
     }

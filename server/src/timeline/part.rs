@@ -6,6 +6,7 @@ use std::iter::once;
 use scheduler::SlotUse;
 use serde::{Deserialize, Serialize};
 use shared::api::SpanKind;
+use shared::handicap::Handicap;
 use shared::ids::WorkerId;
 use shared::time::UnixMillis;
 
@@ -56,6 +57,9 @@ pub(super) struct Device {
     pub(super) results: u64,
     pub(super) shortest_us: Option<u64>,
     pub(super) longest: Option<Attempt>,
+    /// Present if its browser only interprets. It is not stored, but looked up for each verdict.
+    #[serde(skip)]
+    pub(super) no_jit: Option<Handicap>,
 }
 
 /// Ordered by run time.
@@ -203,6 +207,13 @@ impl Part {
     pub(crate) fn name_devices(&mut self, name_of: impl Fn(&WorkerId) -> Option<String>) {
         for (worker, device) in &mut self.devices {
             device.name = name_of(worker).or_else(|| device.name.take());
+        }
+    }
+
+    /// Marks the devices whose browser only interprets.
+    pub(crate) fn note_interpreters(&mut self, no_jit: impl Fn(&WorkerId) -> Option<Handicap>) {
+        for (worker, device) in &mut self.devices {
+            device.no_jit = no_jit(worker);
         }
     }
 

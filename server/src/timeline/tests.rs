@@ -2,6 +2,7 @@
 
 use scheduler::SlotUse;
 use shared::api::{JobCondition, JobOutcome, LossCause, SpanKind, WaitReason};
+use shared::handicap::Handicap;
 use shared::ids::JobId;
 use shared::time::UnixMillis;
 
@@ -209,6 +210,23 @@ fn verdict_names_a_condition_that_no_tuning_would_help() {
             .text;
         assert!(text.contains(expected), "{condition:?}: {text}");
     }
+}
+
+#[test]
+fn straggler_without_a_jit_compiler_gets_that_remedy() {
+    let attempts = [
+        (Some(SpanKind::Computing), 1, 1),
+        (Some(SpanKind::Computing), 30, 1),
+    ];
+    let mut part = in_sequence(1_000, &attempts);
+    let text = |part: &Part| view(part, false, None).verdict.text;
+    assert!(text(&part).contains("split it"), "{}", text(&part));
+    part.note_interpreters(|_| Some(Handicap::NoJitOverHttp));
+    assert!(
+        text(&part).contains("that device has no JIT"),
+        "{}",
+        text(&part)
+    );
 }
 
 #[test]

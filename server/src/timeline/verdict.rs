@@ -93,6 +93,7 @@ pub(super) fn verdict(part: &Part, present: Option<Present>) -> Verdict {
         (None | Some(Present::Hit), None) => format!("{usage} Little was lost, so only more devices or faster code would help."),
         (None | Some(Present::WithoutResult | Present::Hit), Some(loss)) => {
             let (reason, remedy) = explanation(part, loss.cause, straggler.as_ref());
+            let remedy = straggler.as_ref().and_then(|it| interpreter_remedy(part, it)).unwrap_or(remedy);
             format!("{usage} The largest loss, {:.0} %, was {reason}: {remedy}.", 100.0 * loss.share)
         }
     };
@@ -197,6 +198,13 @@ fn straggler(part: &Part, has_hit: bool) -> Option<Straggler<'_>> {
         attempt,
         usual_us,
     })
+}
+
+/// Returns the remedy for a straggler whose browser only interprets, which no tuning of the job makes up for.
+fn interpreter_remedy(part: &Part, straggler: &Straggler<'_>) -> Option<String> {
+    let no_jit = part.devices[straggler.worker].no_jit?;
+    matches!(straggler.cause, LossCause::SlowDevice | LossCause::LongCall)
+        .then(|| format!("that device {}; {}", no_jit.problem(), no_jit.remedy()))
 }
 
 fn explanation(

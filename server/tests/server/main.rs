@@ -23,6 +23,7 @@ mod frames;
 mod freed_results;
 mod gone_clients;
 mod groups;
+mod handicaps;
 mod hostile;
 mod https;
 mod idempotency;

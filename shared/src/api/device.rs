@@ -1,10 +1,11 @@
-//! A device's name, lasting totals and unused cores.
+//! A device's name, lasting totals, unused cores and handicaps.
 
 use serde::{Deserialize, Serialize};
 
 use super::JsNumber;
 use crate::caption::DeviceName;
 use crate::cores::{CoreLimit, CoreUse};
+use crate::handicap::Handicap;
 use crate::wire::Totals;
 
 /// The device of a worker.
@@ -24,6 +25,9 @@ pub struct DeviceSummary {
     /// Omitted if the worker can use all cores.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unused_cores: Option<UnusedCores>,
+    /// The circumstances that keep the device far below its power; omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub handicaps: Vec<DeviceHandicap>,
 }
 
 /// A device's work over all its visits.
@@ -31,7 +35,7 @@ pub struct DeviceSummary {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct DeviceContribution {
-    /// Shards whose results counted.
+    /// Shards whose results counted, without those that failed.
     pub shards: u64,
     /// Total run time of the counted shards, as the device reported it.
     pub compute_seconds: JsNumber,
@@ -64,6 +68,27 @@ impl From<CoreUse> for UnusedCores {
             count: cores.total.saturating_sub(cores.used),
             reason: cores.limit,
             advice: cores.limit.advice().into(),
+        }
+    }
+}
+
+/// A circumstance that keeps a device far below its power.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct DeviceHandicap {
+    pub kind: Handicap,
+    /// The cause and its effect, in English. It completes "The device …".
+    pub problem: String,
+    /// The remedy, in English.
+    pub remedy: String,
+}
+
+impl From<Handicap> for DeviceHandicap {
+    fn from(kind: Handicap) -> Self {
+        Self {
+            kind,
+            problem: kind.problem().into(),
+            remedy: kind.remedy().into(),
         }
     }
 }

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
+use crate::browser::TIMEOUT_KIND;
 use crate::wire::{ResultStatus, ShardResult};
 
 /// The supported result formats.
@@ -71,7 +72,7 @@ impl ItemError {
         let error = match result.status {
             ResultStatus::Returned => return None,
             ResultStatus::Threw => Self::thrown(message, stack),
-            ResultStatus::TimedOut => Self::plain("Timeout", message),
+            ResultStatus::TimedOut => Self::plain(TIMEOUT_KIND, message),
             ResultStatus::ExecutorFailed => Self::plain("ExecutorFailed", message),
         };
         let attempts = details.map(|details| details.attempts);

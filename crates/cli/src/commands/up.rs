@@ -1,5 +1,6 @@
 //! `cluster up`: a server and one worker on this machine, until Ctrl-C.
 
+mod handicaps;
 mod links;
 mod restart;
 
@@ -132,6 +133,10 @@ pub(super) fn run(args: &UpArgs) -> Result<(), Failure> {
             publish(&server, &data, &links)?
         }
     };
+    if !args.managed {
+        let client = client.clone();
+        thread::spawn(move || handicaps::report(&client));
+    }
     if !args.allow_sleep {
         // Not scoped, so that a system service that hangs cannot delay the exit.
         let client = Client::new(server.host.clone(), &server.key);

@@ -104,12 +104,15 @@ fn columns(row: &WorkerView) -> Vec<String> {
             format!("{} unused: {advice}", output::counted(it.count, "core"))
         }),
     ];
+    let handicaps = row.handicaps.iter();
+    let handicaps =
+        handicaps.map(|it| Some(output::one_line(&format!("{}; {}", it.problem, it.remedy))));
     vec![
         row.worker_id.to_string(),
         row.condition.word().unwrap_or(state).into(),
         format!("{} slots", row.max_slots),
         format!("{} held", row.in_flight_count),
-        joined(notes),
+        joined(notes.into_iter().chain(handicaps)),
     ]
 }
 

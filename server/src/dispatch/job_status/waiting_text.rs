@@ -2,6 +2,7 @@
 
 use scheduler::{BlockedReason, JobProgress, JobView};
 use shared::api::{Checked, Language, WaitReason};
+use shared::browser::is_timeout;
 use shared::job::Access;
 
 use super::Blocker;
@@ -17,6 +18,7 @@ const REFUSED: &str = "a worker that does not refuse the job; connect another de
 const LOST: &str = "another worker: those connected were lost while running it; connect another device, or cancel the job and check whether it runs out of memory";
 const BROWSER: &str = "a device with another browser: the program has failed on those that are free; connect one with a current browser, or cancel the job";
 const ATTEMPT: &str = "a device that has not answered yet: it is trying work that has failed on others; disconnect it if it is stuck, or cancel the job";
+const SPEED: &str = "a faster device: the program has exceeded its time limit on those that are free; connect one, or cancel the job and raise the limit";
 const UNAVAILABLE: &str = "an available worker: those connected have paused, or are leaving; resume one, or connect another device";
 
 /// Returns the reason why an unfinished job is blocked. Its `view` adds the results or the error.
@@ -56,6 +58,9 @@ fn of_scheduler(reason: BlockedReason, view: Option<&JobView>, group: &str) -> S
         BlockedReason::NoWorkers => UNAVAILABLE.to_owned(),
         BlockedReason::Rejections => REFUSED.to_owned(),
         BlockedReason::Losses => LOST.to_owned(),
+        BlockedReason::Browser if shown_error(view).is_some_and(is_timeout) => {
+            with_error(SPEED, view)
+        }
         BlockedReason::Browser => with_error(BROWSER, view),
         BlockedReason::Attempt => with_error(ATTEMPT, view),
         BlockedReason::Group => format!(
@@ -83,6 +88,12 @@ fn of_scheduler(reason: BlockedReason, view: Option<&JobView>, group: &str) -> S
             [unable, data_limit, gpu, features, memory, refused],
         ),
     }
+}
+
+/// Returns the error that [`with_error`] appends.
+fn shown_error(view: Option<&JobView>) -> Option<&str> {
+    let incompatible = view?.incompatible.first().map(|it| &*it.error);
+    view?.open_error.as_deref().or(incompatible)
 }
 
 fn with_error(reason: &str, view: Option<&JobView>) -> String {

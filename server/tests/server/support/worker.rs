@@ -34,6 +34,7 @@ pub(crate) struct Offer {
     pub(crate) credit: u32,
     pub(crate) held: Vec<Held>,
     pub(crate) device: DeviceFacts,
+    pub(crate) user_agent: Option<&'static str>,
 }
 
 impl Offer {
@@ -46,6 +47,7 @@ impl Offer {
             credit: 16,
             held: Vec::new(),
             device: DeviceFacts::default(),
+            user_agent: None,
         }
     }
 
@@ -145,7 +147,8 @@ impl Worker {
 
     /// Sends this hello, which must be accepted.
     pub(crate) async fn offer(url: &str, offer: &Offer) -> Self {
-        let mut worker = Self::connect(url).await;
+        let header = offer.user_agent.map(|it| ("user-agent", it));
+        let mut worker = Self::connect_with(url, header.as_slice()).await;
         worker
             .send_message(&ToServer::Hello(Box::new(offer.hello())))
             .await;
