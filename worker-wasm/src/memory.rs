@@ -1,6 +1,7 @@
 //! The memory that a device lends to jobs.
 
 use serde::{Deserialize, Serialize};
+use shared::browser::{Browser, Engine};
 use shared::wire::DeviceFacts;
 
 /// The least that a volunteer or a crash can leave, in MB: one Python executor.
@@ -21,6 +22,8 @@ pub(crate) struct MemoryBudget {
     pub(crate) job_mb: u32,
     /// A crash has lowered `executors_mb`.
     pub(crate) is_lowered: bool,
+    /// The budget is a guess, although the browser would report its memory over HTTPS.
+    pub(crate) is_hidden: bool,
 }
 
 impl MemoryBudget {
@@ -38,13 +41,26 @@ impl MemoryBudget {
             executors_mb: (gib * 1024.0 * share) as u32,
             job_mb: (gib * 512.0) as u32,
             is_lowered: false,
+            is_hidden: false,
         }
+    }
+
+    /// Notes whether plain HTTP is the reason for a guess. Only Chromium reports the memory at all.
+    pub(crate) fn noting_plain_http(
+        mut self,
+        device: &DeviceFacts,
+        browser: Option<Browser>,
+    ) -> Self {
+        self.is_hidden = device.device_memory_gb.is_none()
+            && !device.secure_context
+            && browser.is_some_and(|it| it.engine == Engine::Chromium);
+        self
     }
 
     /// Applies the volunteer's setting, or 0, and the ceiling from [`Self::ceiling_after_crash`].
     pub(crate) fn adjusted(mut self, own_mb: u32, ceiling_mb: Option<u32>) -> Self {
         if own_mb > 0 {
-            (self.executors_mb, self.job_mb) = (own_mb, own_mb);
+            (self.executors_mb, self.job_mb, self.is_hidden) = (own_mb, own_mb, false);
         }
         if let Some(ceiling_mb) = ceiling_mb.filter(|it| *it < self.executors_mb) {
             (self.executors_mb, self.is_lowered) = (ceiling_mb, true);
@@ -102,6 +118,23 @@ mod tests {
         ] {
             assert_eq!((budget.executors_mb, budget.job_mb), expected);
         }
+    }
+
+    #[test]
+    fn plain_http_is_blamed_only_if_https_would_replace_the_guess() {
+        let is_hidden = |secure_context, browser: &str, own_mb| {
+            let device = DeviceFacts {
+                secure_context,
+                ..DeviceFacts::default()
+            };
+            let budget = MemoryBudget::automatic(&device, false);
+            let budget = budget.noting_plain_http(&device, browser.parse().ok());
+            budget.adjusted(own_mb, None).is_hidden
+        };
+        assert!(is_hidden(false, "Chromium 156", 0));
+        assert!(!is_hidden(true, "Chromium 156", 0));
+        assert!(!is_hidden(false, "Safari 27", 0));
+        assert!(!is_hidden(false, "Chromium 156", 900));
     }
 
     #[test]

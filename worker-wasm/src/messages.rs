@@ -81,6 +81,8 @@ pub(crate) enum FromRuntime {
     /// The runtime has started and accepts messages.
     Booted,
     SelfTested(SelfTestOutcome),
+    /// The browser only interprets.
+    NoJit,
     /// Asks the page to replace the sandbox frame.
     NeedFrame,
     /// The server admitted this worker. The page persists these fields.
@@ -130,7 +132,7 @@ pub(crate) struct RuntimeStatus {
     pub(crate) queued: u32,
     /// Results that the server has not confirmed.
     pub(crate) unconfirmed: u32,
-    /// Results that the server has confirmed.
+    /// Results that the server has confirmed, without failures.
     pub(crate) done: u64,
     /// The total run time of all results.
     pub(crate) run_ms: u64,
@@ -143,12 +145,14 @@ pub(crate) struct RuntimeStatus {
     pub(crate) cores: Option<CoreUse>,
     /// The memory that the executors take, in MB.
     pub(crate) memory_mb: u32,
-    /// Terminated programs still use CPU cores (WebKit only).
+    /// Terminated programs may still use CPU cores (WebKit only).
     pub(crate) has_runaway_code: bool,
     /// A job has kept the GPU busy for too long, so the GPU is no longer offered.
     pub(crate) has_gpu_overrun: bool,
     /// A language runtime, packages or files are being downloaded or loaded.
     pub(crate) is_loading: bool,
+    /// The time limit in seconds of a load that was given up, until another one succeeds.
+    pub(crate) abandoned_load_s: Option<u64>,
     /// The daily data limit in MB, if it is reached.
     pub(crate) reached_limit_mb: Option<u32>,
     /// Days since 1970, in local time.

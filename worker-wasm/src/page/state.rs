@@ -6,6 +6,7 @@ mod mode;
 mod tests;
 pub(super) mod view;
 
+use shared::handicap::Handicap;
 use shared::ids::WorkerId;
 use shared::wire::{AdminPause, ByeReason, DeviceRecord, RejectionReason};
 
@@ -33,6 +34,8 @@ pub(super) enum Event {
     },
     /// The device is a phone or tablet, which suspends a page that is not in front.
     WorksOnlyInFront,
+    /// The browser only interprets.
+    NoJit(Handicap),
     /// The server's signing key was fetched and is trusted.
     KeyKnown {
         fingerprint: String,
@@ -98,6 +101,7 @@ pub(super) struct State {
     is_frozen: bool,
     was_asleep: bool,
     works_only_in_front: bool,
+    no_jit: Option<Handicap>,
     is_hidden: bool,
     /// The server's record, without the work of this visit.
     record: DeviceRecord,
@@ -128,6 +132,7 @@ impl State {
                 }
             }
             Event::WorksOnlyInFront => self.works_only_in_front = true,
+            Event::NoJit(handicap) => self.no_jit = Some(handicap),
             Event::KeyKnown { fingerprint } => {
                 self.is_server_unreachable = false;
                 self.fingerprint = Some(fingerprint);
@@ -202,7 +207,7 @@ impl State {
 
     fn on_runtime_message(&mut self, message: FromRuntime) {
         match message {
-            FromRuntime::Booted | FromRuntime::NeedFrame => {}
+            FromRuntime::Booted | FromRuntime::NeedFrame | FromRuntime::NoJit => {}
             FromRuntime::SelfTested(SelfTestOutcome::Passed { probes }) => {
                 self.probes = Some(probes);
             }

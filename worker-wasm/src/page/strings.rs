@@ -1,6 +1,7 @@
 //! Messages that depend on state. Static text is in `pages/worker.html`.
 
 use shared::cores::{CoreLimit, CoreUse};
+use shared::handicap::Handicap;
 use shared::wire::{ByeReason, RejectionReason};
 
 use super::leaks;
@@ -185,6 +186,19 @@ pub(super) fn core_use(cores: CoreUse) -> String {
         tr("CPU cores for jobs: {} of {}. {}"),
         &[&cores.used, &cores.total, &why],
     )
+}
+
+/// Explains that the browser only interprets, and what the volunteer can do.
+pub(super) fn no_jit(handicap: Handicap) -> &'static str {
+    if handicap == Handicap::NoJitOverHttp {
+        tr(
+            "This browser runs programs up to 50 times slower here, because it turns off its JIT compiler on pages without HTTPS. Ask the operator for an invite that starts with https, and open it in a new tab.",
+        )
+    } else {
+        tr(
+            "This browser runs programs up to 50 times slower here, because its JIT compiler is off. If you use a security mode, such as Lockdown Mode, you can exempt this site. Then open the invite in a new tab.",
+        )
+    }
 }
 
 pub(super) fn data_use(limit_mb: Option<u32>) -> String {

@@ -63,6 +63,7 @@ pub(crate) fn start() {
     let platform = Platform::new();
     listen_to_page(&platform, &emit);
     features::recall_unsupported(&emit);
+    features::probe_jit(&emit);
     let booted = Runtime::new(platform, emit);
     booted.notify(&FromRuntime::Booted);
     *runtime.borrow_mut() = Some(booted);
@@ -225,6 +226,10 @@ impl Runtime {
             } => self.announce_turn(id, snapshot, has_uploads),
             Event::Unsupported(language) => {
                 self.features = self.features.without_language(language)
+            }
+            Event::NoJit => {
+                self.features = self.features.with(FeatureSet::NO_JIT, true);
+                self.notify(&FromRuntime::NoJit);
             }
             Event::Timer => self.tick(now),
         }

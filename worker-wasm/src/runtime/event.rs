@@ -57,6 +57,8 @@ pub(super) enum Event {
     },
     /// An earlier visit found that this language cannot run here.
     Unsupported(Language),
+    /// The browser only interprets.
+    NoJit,
     Timer,
 }
 

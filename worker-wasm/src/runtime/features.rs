@@ -1,4 +1,4 @@
-//! Detection of this browser's WebAssembly features, and the memory of languages that it cannot run.
+//! Detection of this browser's WebAssembly features and JIT compiler, and the memory of languages that it cannot run.
 
 use std::rc::Rc;
 
@@ -17,6 +17,10 @@ extern "C" {
     fn was_unsupported(language: &str) -> Promise;
     #[wasm_bindgen(js_name = storeUnsupported)]
     fn store_unsupported(language: &str);
+
+    /// In `pages/jit-probe.js`.
+    #[wasm_bindgen(js_name = lacksJit)]
+    fn lacks_jit() -> Promise;
 }
 
 const HEADER: &[u8] = b"\0asm\x01\0\0\0";
@@ -28,6 +32,19 @@ pub(super) fn detect() -> FeatureSet {
         WebAssembly::validate(&Uint8Array::from(&module[..])).unwrap_or(false)
     };
     FeatureSet::new(false, Feature::ALL.into_iter().filter(is_supported))
+}
+
+/// Emits [`Event::NoJit`] if the browser turns out to only interpret, which takes about a second.
+pub(super) fn probe_jit(emit: &Emit) {
+    let emit = Rc::clone(emit);
+    spawn_local(async move {
+        if JsFuture::from(lacks_jit())
+            .await
+            .is_ok_and(|it| it.is_truthy())
+        {
+            emit(Event::NoJit);
+        }
+    });
 }
 
 pub(super) fn remember_unsupported(language: Language) {

@@ -100,6 +100,8 @@ pub(crate) struct Pool {
     renewed: Option<Millis>,
     /// The duration of the latest interpreter start.
     start_ms: u64,
+    /// The time limit of a load that was given up, until another one succeeds.
+    abandoned_load_ms: Option<u64>,
     shortages: Vec<Shortage>,
     /// The time until which the programs in `shortages` wait for the memory of terminated executors.
     releasing: Option<Millis>,
@@ -126,6 +128,7 @@ impl Pool {
             failed_starts: 0,
             renewed: None,
             start_ms: 0,
+            abandoned_load_ms: None,
             shortages: Vec::new(),
             releasing: None,
             batch_sizers: IndexMap::default(),
@@ -150,6 +153,10 @@ impl Pool {
 
     pub(crate) fn slots(&self) -> u16 {
         u16::try_from(self.slots).expect("slots come as u16")
+    }
+
+    pub(crate) const fn abandoned_load_ms(&self) -> Option<u64> {
+        self.abandoned_load_ms
     }
 
     /// Changes the number of slots. Running shards are not stopped.
@@ -497,6 +504,9 @@ impl Pool {
             (cause.is_some() || is_due(it.grace_deadline())).then_some((*id, cause))
         });
         for (id, cause) in overdue.collect::<Vec<_>>() {
+            if let Some(Failure::LoadTimedOut(limit_ms)) = cause {
+                self.abandoned_load_ms = Some(limit_ms);
+            }
             self.terminate(now, id, cause);
         }
         while let Some(skipped) = self
@@ -567,6 +577,7 @@ impl Pool {
         }
         self.post(id, messages);
         if was_loading {
+            self.abandoned_load_ms = None;
             self.note_if_idle(now, id);
         }
         self.failed_starts = 0;
@@ -670,8 +681,17 @@ impl Pool {
     /// is blamed; all others go back without blame. Returns whether a shard was blamed.
     fn settle(&mut self, executor: &Executor, cause: Option<Failure<'_>>) -> bool {
         let timeout_ms = executor.timeout_ms();
-        let Unreported { culprit, others } = executor.unreported();
-        let mut blameless = others;
+        let Unreported {
+            mut culprit,
+            others: mut blameless,
+        } = executor.unreported();
+        // A load belongs to no shard, so any of them can tell the server of its failure.
+        if matches!(cause, Some(Failure::LoadTimedOut(_)))
+            && culprit.is_none()
+            && !blameless.is_empty()
+        {
+            culprit = Some(blameless.remove(0));
+        }
         match (cause, culprit) {
             (Some(cause), Some(culprit)) => {
                 let result = cause.blamed(timeout_ms);

@@ -16,7 +16,8 @@ const NAME_INPUT: &str = "device-name";
 impl Host {
     pub(super) fn update_offer(&mut self) {
         let facts = self.facts();
-        let automatic = MemoryBudget::automatic(&facts, device::is_light(&self.window));
+        let automatic = MemoryBudget::automatic(&facts, device::is_light(&self.window))
+            .noting_plain_http(&facts, device::browser(&self.window));
         let ceiling_mb = self.persisted.memory_ceiling(today());
         let is_32_bit = device::is_32_bit(&self.window);
         let budget = |own_mb| {

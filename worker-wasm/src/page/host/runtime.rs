@@ -4,6 +4,7 @@ use std::rc::Rc;
 
 use js_sys::Array;
 use shared::browser::Browser;
+use shared::handicap::Handicap;
 use wasm_bindgen::prelude::*;
 use web_sys::{MessageEvent, MessagePort, Worker};
 
@@ -55,6 +56,11 @@ impl Host {
             }
             FromRuntime::SelfTested(SelfTestOutcome::Failed(open)) => {
                 self.report_open_sandbox(open)
+            }
+            FromRuntime::NoJit => {
+                let browser = device::browser(&self.window);
+                let handicap = Handicap::without_jit(self.window.is_secure_context(), browser);
+                self.state.apply(Event::NoJit(handicap));
             }
             FromRuntime::NeedFrame => {
                 self.learn_from_sandbox_crash();

@@ -44,6 +44,7 @@ fn status(link: LinkView) -> RuntimeStatus {
         cores: None,
         memory_mb: 0,
         is_loading: false,
+        abandoned_load_s: None,
         reached_limit_mb: None,
         has_runaway_code: false,
         has_gpu_overrun: false,
@@ -659,4 +660,48 @@ fn page_reloads_after_a_fault_but_not_after_a_decision() {
     assert!(!left.needs_reload());
     left.apply(Event::Upgraded);
     assert!(left.needs_reload());
+}
+
+#[test]
+fn missing_jit_is_explained_with_its_remedy_until_the_volunteer_leaves() {
+    for (handicap, remedy) in [
+        (Handicap::NoJitOverHttp, "https"),
+        (Handicap::NoJit, "security mode"),
+    ] {
+        for mut state in [ready(), working(status(LinkView::Joined))] {
+            assert_eq!(state.view().no_jit, "");
+            state.apply(Event::NoJit(handicap));
+            assert!(state.view().no_jit.contains(remedy), "{handicap:?}");
+        }
+    }
+    let mut left = working(status(LinkView::Left));
+    left.apply(Event::NoJit(Handicap::NoJit));
+    assert_eq!(left.view().no_jit, "");
+}
+
+#[test]
+fn abandoned_load_is_shown_with_its_limit() {
+    let state = working(RuntimeStatus {
+        abandoned_load_s: Some(120),
+        ..status(LinkView::Joined)
+    });
+    let notice = state.view().abandoned_load;
+    assert!(
+        notice.contains("gave up loading a program after 2 min"),
+        "{notice}"
+    );
+}
+
+#[test]
+fn page_that_has_left_does_not_claim_that_nothing_runs_if_a_program_may() {
+    for (has_runaway_code, start) in [
+        (false, "Nothing runs"),
+        (true, "This browser may keep running"),
+    ] {
+        let state = working(RuntimeStatus {
+            has_runaway_code,
+            ..status(LinkView::Left)
+        });
+        assert!(state.view().explanation.starts_with(start), "{start}");
+    }
 }

@@ -37,6 +37,10 @@ pub(in crate::page) struct View {
     pub(in crate::page) are_settings_shown: bool,
     /// Why cores are unused; empty if none are.
     pub(in crate::page) cores: String,
+    /// The notice that the browser only interprets; empty for none.
+    pub(in crate::page) no_jit: &'static str,
+    /// The notice that a program took too long to load; empty for none.
+    pub(in crate::page) abandoned_load: String,
     pub(in crate::page) has_runaway_code: bool,
     pub(in crate::page) has_gpu_overrun: bool,
     /// The notice that the daily data limit is reached; empty for none.
@@ -83,13 +87,24 @@ pub(in crate::page) struct JobLine {
 impl State {
     pub(in crate::page) fn view(&self) -> View {
         let mode = self.mode();
-        let (headline, explanation) = self.words(mode);
+        let (headline, mut explanation) = self.words(mode);
         let status = self.status.as_ref();
         let count = |pick: fn(&RuntimeStatus) -> u64| format::grouped(status.map_or(0, pick));
         let can_leave = !matches!(
             mode,
             Mode::Preparing | Mode::Blocked | Mode::Ready | Mode::Left | Mode::Dismissed
         );
+        let has_runaway_code = status.is_some_and(|it| it.has_runaway_code);
+        if has_runaway_code && !can_leave {
+            let request = tr(
+                "This browser may keep running a program until you close this tab, so please close it.",
+            );
+            explanation = match mode == Mode::Left {
+                true => request.into(),
+                false => format!("{explanation} {request}"),
+            };
+        }
+        let is_lending = can_leave || matches!(mode, Mode::Preparing | Mode::Ready);
         let pause = self.pause().filter(|_| can_leave);
         let is_manual = pause.is_some_and(|it| it.cause == PauseCause::Hand);
         let is_finishing = status.is_some_and(|it| it.is_finishing);
@@ -154,12 +169,25 @@ impl State {
                 Some(_) => tr("Compute anyway"),
                 None => "",
             },
-            are_settings_shown: can_leave || matches!(mode, Mode::Preparing | Mode::Ready),
+            are_settings_shown: is_lending,
             cores: status
                 .and_then(|it| it.cores)
                 .filter(|_| can_leave)
                 .map_or_else(String::new, strings::core_use),
-            has_runaway_code: status.is_some_and(|it| it.has_runaway_code),
+            no_jit: self
+                .no_jit
+                .filter(|_| is_lending)
+                .map_or("", strings::no_jit),
+            abandoned_load: match status.and_then(|it| it.abandoned_load_s) {
+                Some(seconds) if can_leave => fill(
+                    tr(
+                        "This device gave up loading a program after {}, and may be asked to try again.",
+                    ),
+                    &[&format::duration(seconds)],
+                ),
+                Some(_) | None => String::new(),
+            },
+            has_runaway_code: has_runaway_code && can_leave,
             has_gpu_overrun: status.is_some_and(|it| it.has_gpu_overrun),
             data_limit: match status
                 .and_then(|it| it.reached_limit_mb)

@@ -1,7 +1,7 @@
 //! The daily data limit, and the status that tells the server about it and about the executors.
 
 use shared::ids::{Digest32, JobId};
-use shared::job::{environment_id, file_list_id};
+use shared::job::{FeatureSet, environment_id, file_list_id};
 use shared::limits::MAX_STATUS_ENTRIES;
 use shared::session::Input;
 use shared::time::Reading;
@@ -78,7 +78,10 @@ impl Runtime {
             files: self.file_lists.clone(),
             uploading: self.uploads.jobs(),
             memory_mb: self.memory.job_mb,
-            features: self.features.with_gpu(self.gpu.is_offered()),
+            features: self
+                .features
+                .with_gpu(self.gpu.is_offered())
+                .with(FeatureSet::MEMORY_HIDDEN, self.memory.is_hidden),
             data_left: self.data_limit_mb(now).map(|it| self.traffic.left_of(it)),
             ..self.pool.status(now.mono)
         };

@@ -34,7 +34,7 @@ impl Runtime {
         let done = self
             .session
             .as_ref()
-            .map_or(0, |it| it.status(now).disposed);
+            .map_or(0, |it| it.status(now).succeeded);
         let totals = &mut device.totals;
         totals.shards = totals.shards.saturating_sub(done);
         totals.compute_us = totals.compute_us.saturating_sub(self.run_us);

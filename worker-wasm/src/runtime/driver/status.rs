@@ -26,6 +26,7 @@ impl Runtime {
     pub(super) fn status(&self, now: Reading) -> Option<RuntimeStatus> {
         let session = self.session.as_ref()?;
         let status = session.status(now);
+        let has_stopped = matches!(status.link, LinkStatus::Stopped(_));
         let count = |n: usize| u32::try_from(n).unwrap_or(u32::MAX);
         Some(RuntimeStatus {
             link: self.link_view(status.link, now.mono),
@@ -34,16 +35,18 @@ impl Runtime {
             running: count(status.running),
             queued: count(status.queued),
             unconfirmed: count(status.undisposed),
-            done: status.disposed,
+            done: status.succeeded,
             run_ms: self.run_us / 1000,
             uptime_s: (now.mono.since(self.joined_at) / SECOND_MS) as u32,
             pause: self.governor.pause_view(now),
             is_finishing: self.governor.is_finishing(),
             cores: self.cores,
             memory_mb: self.pool.used_memory_mb(),
-            has_runaway_code: self.pool.has_runaway_code(),
+            has_runaway_code: self.pool.has_runaway_code()
+                || (has_stopped && self.pool.may_outlive_frame()),
             has_gpu_overrun: self.gpu.has_overrun,
             is_loading: self.pool.is_loading(now.mono) || !session.downloading().is_empty(),
+            abandoned_load_s: self.pool.abandoned_load_ms().map(|ms| ms / SECOND_MS),
             reached_limit_mb: self.reached_limit_mb(now),
             day: self.traffic.day,
             day_bytes: self.traffic.bytes,

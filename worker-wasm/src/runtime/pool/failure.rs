@@ -19,14 +19,7 @@ impl Failure<'_> {
                 timeout_ms.saturating_mul(1000),
                 "Execution timeout exceeded".to_owned(),
             ),
-            Self::LoadTimedOut(limit_ms) => (
-                ResultStatus::TimedOut,
-                limit_ms.saturating_mul(1000),
-                format!(
-                    "Loading the program and its packages took more than {} seconds",
-                    limit_ms / 1000
-                ),
-            ),
+            Self::LoadTimedOut(limit_ms) => return ShardResult::load_timeout(limit_ms),
             Self::Died(reason) => (
                 ResultStatus::ExecutorFailed,
                 0,

@@ -64,6 +64,12 @@ impl Pool {
         self.ended_in_wasm > 0 || self.running_out.iter().any(|it| it.is_overdue)
     }
 
+    /// Whether WebAssembly may run on after the volunteer has left, which only removes the frame.
+    pub(crate) fn may_outlive_frame(&self) -> bool {
+        let is_in_wasm = self.executors.values().any(Executor::may_be_in_wasm);
+        !self.stops_wasm && (is_in_wasm || self.occupied_slots() > 0)
+    }
+
     pub(crate) fn is_running_out(&self, id: ExecutorId) -> bool {
         self.running_out.iter().any(|it| it.id == id)
     }

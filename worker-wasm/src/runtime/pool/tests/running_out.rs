@@ -38,6 +38,18 @@ fn a_cancelled_call_occupies_its_slot_only_until_it_ends() {
 }
 
 #[test]
+fn only_webkit_may_keep_running_a_call_after_the_volunteer_has_left() {
+    for (mut tab, may_run_on) in [(webkit(), true), (Tab::new(2), false)] {
+        assert!(!tab.pool.may_outlive_frame());
+        let id = tab.give_python(ONE, 0);
+        tab.ready(id, &[]);
+        assert_eq!(tab.pool.may_outlive_frame(), may_run_on);
+        cancel(&mut tab);
+        assert_eq!(tab.pool.may_outlive_frame(), may_run_on);
+    }
+}
+
+#[test]
 fn a_cancel_during_the_load_starts_no_shard() {
     let mut tab = webkit();
     let id = tab.give_python(ONE, 0);

@@ -149,6 +149,20 @@ fn loading_has_a_time_limit_of_its_own() {
 }
 
 #[test]
+fn an_abandoned_load_is_reported_also_for_a_batch_of_shards() {
+    let mut tab = Tab::new(2);
+    let mut work = tab.work(JobId::from_bytes([1; 16]), 3, 1_000, 1);
+    Rc::make_mut(&mut work.payload).is_program = true;
+    tab.pool.give(Millis(tab.now), work);
+    tab.collect();
+    tab.wait(LOAD_TIMEOUT_MS);
+    assert_eq!(tab.finished, [(0, ResultStatus::TimedOut)]);
+    assert_eq!(tab.pool.abandoned_load_ms(), Some(LOAD_TIMEOUT_MS));
+    tab.run_in_session(2, 1);
+    assert_eq!(tab.pool.abandoned_load_ms(), None);
+}
+
+#[test]
 fn loading_goes_on_when_its_shard_is_revoked() {
     let mut tab = Tab::new(1);
     let id = tab.give_in_session(1, 1, 1);
