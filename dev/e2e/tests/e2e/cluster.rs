@@ -36,10 +36,14 @@ pub(crate) const AWAY: &[&str] = &[
     "WebSocket connection to",
 ];
 
+const LOOPBACK: &str = "127.0.0.1";
+
 /// A server and a browser, both killed on drop.
 pub(crate) struct Cluster {
     pub(crate) server: ServerProcess,
     pub(crate) browser: Browser,
+    /// The host name in the invites of [`Self::invite_url`].
+    host: &'static str,
     /// Declared last, so that it is removed after the server has exited.
     data: TempDir,
 }
@@ -67,8 +71,20 @@ impl Cluster {
         Ok(Self {
             server,
             browser: Browser::launch(kind).await?,
+            host: LOOPBACK,
             data,
         })
+    }
+
+    /// Lets devices join by a name that the browser resolves to loopback, but treats like an address on a LAN: over plain
+    /// HTTP, it is no secure context.
+    pub(crate) const fn at_insecure_origin(mut self) -> Self {
+        self.host = "lan.test";
+        self
+    }
+
+    pub(crate) fn invite_url(&self) -> Result<String> {
+        Ok(self.api().invite_url()?.replace(LOOPBACK, self.host))
     }
 
     /// Returns the server's data directory.
@@ -82,13 +98,13 @@ impl Cluster {
 
     /// Creates an invite, opens it as a new device and presses Start.
     pub(crate) async fn join(&self) -> Result<WorkerTab> {
-        let invite = self.api().invite_url()?;
+        let invite = self.invite_url()?;
         WorkerTab::join(&self.browser, &invite).await
     }
 
     /// Joins two devices with the same invite.
     pub(crate) async fn join_two(&self) -> Result<[WorkerTab; 2]> {
-        let invite = self.api().invite_url()?;
+        let invite = self.invite_url()?;
         let tabs = [
             WorkerTab::join(&self.browser, &invite).await?,
             WorkerTab::join(&self.browser, &invite).await?,

@@ -250,10 +250,13 @@ async fn read_files(kind: BrowserKind) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn python_runtime_is_cached_and_imports_server_packages() -> Result<()> {
-    let net = Cluster::start().await?;
+    run_python_on_two_visits(Cluster::start().await?).await
+}
+
+pub(crate) async fn run_python_on_two_visits(net: Cluster) -> Result<()> {
     // Use the default profile: isolated ones have only an in-memory cache, which rejects large files.
     let page = net.browser.open("about:blank").await?;
-    let tab = WorkerTab::follow(page, &net.api().invite_url()?).await?;
+    let tab = WorkerTab::follow(page, &net.invite_url()?).await?;
     tab.start().await?;
     let wheels = net.data().join("wheels");
     fs::create_dir(&wheels)?;

@@ -48,6 +48,7 @@ mod groups;
 mod hostile_server;
 mod hostile_text;
 mod https;
+mod insecure_origin;
 mod instances;
 mod invites;
 mod keyboard;

@@ -110,7 +110,10 @@ async fn shards_of_a_leaving_tab_are_reassigned() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reloading_or_closing_a_tab_loses_no_shard() -> Result<()> {
-    let cluster = Cluster::start().await?;
+    reload_and_close(Cluster::start().await?).await
+}
+
+pub(crate) async fn reload_and_close(cluster: Cluster) -> Result<()> {
     let [reloaded, closed] = cluster.join_two().await?;
     let units = 20_000_000;
     let job = cluster

@@ -57,7 +57,7 @@ async fn join(cluster: &Cluster) -> Result<WorkerTab> {
 }
 
 /// Starts a cluster whose tabs get one slot, so that every call uses the same executors.
-async fn start() -> Result<Cluster> {
+pub(crate) async fn start() -> Result<Cluster> {
     Cluster::start_with(|setup| {
         setup
             .env("WORKER_MAX_CONCURRENT_JOBS", "1")
@@ -190,7 +190,10 @@ async fn results_of_every_size_arrive_whole() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn waiting_reason_names_the_memory_or_data_limit() -> Result<()> {
-    let cluster = start().await?;
+    reach_limits(start().await?).await
+}
+
+pub(crate) async fn reach_limits(cluster: Cluster) -> Result<()> {
     let tab = join(&cluster).await?;
     let api = cluster.api();
     let submit = |body: Value| {
@@ -315,7 +318,27 @@ async fn leaking_python_executor_is_replaced() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_is_not_downloaded_again_after_a_reload() -> Result<()> {
-    let cluster = start().await?;
+    download_once(start().await?).await
+}
+
+/// WebKit's workers report a `transferSize` of 0 for every download.
+#[cfg(feature = "webkit")]
+#[tokio::test(flavor = "multi_thread")]
+async fn downloads_count_towards_the_data_limit_in_webkit() -> Result<()> {
+    let cluster = Cluster::start_in(testkit::BrowserKind::WebKit, |setup| setup).await?;
+    let tab = join(&cluster).await?;
+    let api = cluster.api();
+    call(
+        &api,
+        json!({"code": "return 1", "files": {"a": upload(&api, 2_000_000)?}}),
+    )
+    .await?;
+    let is_counted = "document.querySelector('#traffic').textContent === '2.0 MB'";
+    tab.page().wait_until(is_counted).await?;
+    cluster.close().await
+}
+
+pub(crate) async fn download_once(cluster: Cluster) -> Result<()> {
     let tab = join(&cluster).await?;
     let api = cluster.api();
     let job =

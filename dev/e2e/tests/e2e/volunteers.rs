@@ -39,7 +39,7 @@ fn run(api: &ApiClient, body: &Value) -> Result<String> {
     Ok(text(&api.post("/api/jobs/run", body)?.body, "jobId")?.into())
 }
 
-async fn until(is_done: impl Fn() -> Result<bool>) -> Result<()> {
+pub(crate) async fn until(is_done: impl Fn() -> Result<bool>) -> Result<()> {
     let poll = async {
         while !is_done()? {
             tokio::time::sleep(std::time::Duration::from_millis(50)).await;
