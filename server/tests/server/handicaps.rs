@@ -84,14 +84,14 @@ async fn hidden_memory_is_a_handicap_only_while_it_costs_slots() {
 #[tokio::test]
 async fn quorum_that_waits_after_a_timeout_names_the_missing_jit() {
     let server = TestServer::start().await;
-    let mut slow = join(&server, 1, IPHONE, FeatureSet::NO_JIT).await;
-    let handicap = once_present(&server, "/api/workers", "/workers/0/handicaps/0").await;
-    assert_eq!(handicap["kind"], "no-jit-over-http");
     let mut fast = join(&server, 2, ANDROID, FeatureSet::NONE).await;
     let request = json!({"code": "1", "units": 1, "unitsPerShard": 1, "timeoutMs": 3000, "redundancy": "quorum", "quorum": 2});
     let job = server.client.submit("/api/jobs/run", &request).await;
     let assigned = fast.assigned().await;
     fast.finish(&assigned, |_| returned("1")).await;
+    let mut slow = join(&server, 1, IPHONE, FeatureSet::NO_JIT).await;
+    let handicap = once_present(&server, "/api/workers", "/workers/0/handicaps/0").await;
+    assert_eq!(handicap["kind"], "no-jit-over-http");
     let late = ShardResult::failed(
         ResultStatus::TimedOut,
         1,
