@@ -7,6 +7,7 @@
 mod compression;
 mod encoding;
 mod error;
+pub mod export;
 mod format;
 mod grid;
 mod items;

@@ -9,14 +9,10 @@ pub(super) mod csv;
 pub(super) mod parquet;
 pub(super) mod xlsx;
 
-use std::borrow::Cow;
 use std::collections::HashMap;
-use std::fmt;
 use std::sync::Arc;
 
-use serde::de::{MapAccess, Visitor};
-use serde::{Deserialize, Deserializer};
-use serde_json::value::RawValue;
+use datasets::export::{Cell, Columns, Fields};
 use shared::limits::MAX_TABLE_COLUMNS;
 use shared::outputs::RowCursor;
 use store::StoreError;
@@ -24,9 +20,6 @@ use store::StoreError;
 use super::source::{Entry, Source};
 use crate::http::problem::ApiError;
 
-/// Size limits of one column name, which must fit a spreadsheet cell, and of all names together.
-const MAX_NAME_BYTES: usize = 32_767;
-const MAX_NAMES_BYTES: usize = 4 << 20;
 /// Maximum cells per page, including empty ones.
 const PAGE_CELLS: usize = 4 << 20;
 /// A page ends at this many rows, or this many bytes of text.
@@ -43,13 +36,6 @@ pub(super) struct Table {
     item_columns: usize,
     positions: HashMap<String, usize>,
     rows: Rows,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Cell<'t> {
-    Empty,
-    Json(&'t str),
-    Error(String),
 }
 
 /// The rows of the table, a page at a time.
@@ -222,79 +208,4 @@ async fn blocking<T: Send + 'static>(
 ) -> Result<T, ApiError> {
     let done = tokio::task::spawn_blocking(work).await;
     done.unwrap_or(Err(ApiError::Internal))
-}
-
-/// Column names in order of first appearance.
-#[derive(Debug, Default)]
-struct Columns {
-    names: Vec<String>,
-    positions: HashMap<String, usize>,
-    /// Total length of all names.
-    bytes: usize,
-    longest: usize,
-}
-
-impl Columns {
-    const fn are_too_long(&self) -> bool {
-        self.bytes > MAX_NAMES_BYTES || self.longest > MAX_NAME_BYTES
-    }
-
-    fn note(&mut self, json: &str, whole: &str) {
-        match serde_json::from_str::<Fields<'_>>(json) {
-            Ok(Fields(fields)) => fields.iter().for_each(|(name, _)| self.add(name)),
-            Err(_) => self.add(whole),
-        }
-    }
-
-    fn add(&mut self, name: &str) {
-        if !self.positions.contains_key(name) {
-            self.positions.insert(name.to_owned(), self.names.len());
-            self.names.push(name.to_owned());
-            self.bytes += name.len();
-            self.longest = self.longest.max(name.len());
-        }
-    }
-}
-
-/// The fields of a JSON object, unparsed and in their original order.
-struct Fields<'t>(Vec<(Cow<'t, str>, &'t RawValue)>);
-
-impl<'de: 't, 't> Deserialize<'de> for Fields<'t> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Reader;
-        impl<'de> Visitor<'de> for Reader {
-            type Value = Vec<(Cow<'de, str>, &'de RawValue)>;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("an object")
-            }
-
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-                let mut fields = Vec::new();
-                while let Some((Name(name), value)) = map.next_entry()? {
-                    fields.push((name, value));
-                }
-                Ok(fields)
-            }
-        }
-        deserializer.deserialize_map(Reader).map(Fields)
-    }
-}
-
-/// A field name that is borrowed unless it contains escapes.
-#[derive(Deserialize)]
-struct Name<'t>(#[serde(borrow)] Cow<'t, str>);
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn columns_are_ordered_by_first_appearance() {
-        let mut columns = Columns::default();
-        columns.note(r#"{"b":1,"a":{}}"#, ITEM);
-        columns.note(r#"{"c":1,"a":2}"#, ITEM);
-        columns.note("[1]", ITEM);
-        assert_eq!(columns.names, ["b", "a", "c", "item"]);
-    }
 }

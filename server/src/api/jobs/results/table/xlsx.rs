@@ -4,17 +4,16 @@ use std::collections::HashSet;
 use std::fs::File;
 use std::io::{self, Seek, SeekFrom};
 
+use datasets::export::xlsx::{Value, value};
 use rust_xlsxwriter::{ExcelDateTime, Format, Workbook, XlsxError};
 use shared::api::{Column, ColumnType};
 use shared::limits::MAX_SHEET_ROWS;
 use store::blobs::BlobError;
 use tempfile::TempDir;
 
-use super::{Cell, Page, Table, blocking};
+use super::{Page, Table, blocking};
 use crate::http::problem::ApiError;
 
-/// Significant digits that spreadsheet programs keep.
-const MAX_DIGITS: usize = 15;
 /// Estimated size of a cell in the ZIP file, excluding its text.
 const PACKED_CELL_BYTES: u64 = 16;
 
@@ -163,32 +162,6 @@ fn unwritten(error: XlsxError) -> ApiError {
     ApiError::Internal
 }
 
-#[derive(Debug, PartialEq)]
-enum Value {
-    None,
-    Boolean(bool),
-    Number(f64),
-    Text(String),
-}
-
-/// Converts a cell. Long integers are usually ids, which a spreadsheet would show rounded, so they become text.
-fn value(cell: &Cell<'_>) -> Value {
-    let json = match cell {
-        Cell::Empty | Cell::Json("null") => return Value::None,
-        Cell::Error(text) => return Value::Text(text.clone()),
-        Cell::Json("true") => return Value::Boolean(true),
-        Cell::Json("false") => return Value::Boolean(false),
-        Cell::Json(json) => *json,
-    };
-    if json.starts_with('"') {
-        return Value::Text(serde_json::from_str(json).unwrap_or_default());
-    }
-    match json.parse::<f64>() {
-        Ok(number) if number.is_finite() && !is_long_integer(json) => Value::Number(number),
-        Ok(_) | Err(_) => Value::Text(json.to_owned()),
-    }
-}
-
 /// Parses an ISO 8601 date that a workbook holds: from 1900 on, and without a zone. Digits beyond the millisecond are cut.
 fn date(text: &str) -> Option<ExcelDateTime> {
     const PATTERN: &[u8] = b"0000-00-00T00:00:00.000000000";
@@ -197,10 +170,6 @@ fn date(text: &str) -> Option<ExcelDateTime> {
     let is_iso =
         matches!(text.len(), 10 | 16 | 19 | 21..=29) && text.bytes().zip(PATTERN).all(fits);
     is_iso.then(|| ExcelDateTime::parse_from_str(&text[..text.len().min(23)]).ok())?
-}
-
-fn is_long_integer(number: &str) -> bool {
-    !number.contains(['.', 'e', 'E']) && number.trim_matches(['-', '0']).len() > MAX_DIGITS
 }
 
 #[cfg(test)]
@@ -222,31 +191,5 @@ mod tests {
         ] {
             assert!(date(text).is_none(), "{text}");
         }
-    }
-
-    #[test]
-    fn numbers_stay_numeric_unless_precision_would_be_lost() {
-        let text = |text: &str| Value::Text(text.into());
-        for (json, expected) in [
-            ("null", Value::None),
-            ("true", Value::Boolean(true)),
-            ("-12.50", Value::Number(-12.5)),
-            ("3.3000000000000003", Value::Number(3.0 * 1.1)),
-            ("0.3333333333333333", Value::Number(1.0 / 3.0)),
-            (
-                "1.2345678901234567e-7",
-                Value::Number(1.234_567_890_123_456_7e-7),
-            ),
-            ("-1234567890123456", text("-1234567890123456")),
-            ("1e300", Value::Number(1e300)),
-            ("100000000000000000000", Value::Number(1e20)),
-            ("12345678901234567", text("12345678901234567")),
-            (r#""01234""#, text("01234")),
-            (r#""=1+1""#, text("=1+1")),
-            (r#"{"a":[1]}"#, text(r#"{"a":[1]}"#)),
-        ] {
-            assert_eq!(value(&Cell::Json(json)), expected, "{json}");
-        }
-        assert_eq!(value(&Cell::Error("-x".into())), text("-x"));
     }
 }
