@@ -124,8 +124,10 @@ pub fn newest_pages() -> Result<PathBuf> {
 pub const OLDEST_PYTHON: &str = "3.10";
 /// The Python that devices run, and so the one that the manual recommends.
 pub const RECOMMENDED_PYTHON: &str = "3.14";
+/// The newest release of Python.
+pub const NEWEST_PYTHON: &str = "3.15";
 /// The versions of Python that the client is tested with.
-pub const PYTHON_VERSIONS: [&str; 3] = [OLDEST_PYTHON, RECOMMENDED_PYTHON, "3.15"];
+pub const PYTHON_VERSIONS: [&str; 3] = [OLDEST_PYTHON, RECOMMENDED_PYTHON, NEWEST_PYTHON];
 
 pub fn python_interpreter_directory(target: &Path, version: &str) -> PathBuf {
     target.join(format!("python{version}"))
@@ -165,6 +167,11 @@ pub fn python_client_directory(target: &Path) -> PathBuf {
 /// Returns the path below `target` of the virtual environment that tests the Python client on [`OLDEST_PYTHON`].
 pub fn oldest_python_client_directory(target: &Path) -> PathBuf {
     target.join("python-client-oldest")
+}
+
+/// Returns the path below `target` of the virtual environment with [`NEWEST_PYTHON`] and the newest libraries.
+pub fn newest_python_client_directory(target: &Path) -> PathBuf {
+    target.join("python-client-newest")
 }
 
 /// The directory in `target` for Pyodide's scientific wheels and their lock file.

@@ -6,8 +6,8 @@ use std::process::Command;
 
 use anyhow::{Context, Result};
 use devenv::artifacts::{
-    OLDEST_PYTHON, RECOMMENDED_PYTHON, oldest_python_client_directory, python_client_directory,
-    venv_program,
+    NEWEST_PYTHON, OLDEST_PYTHON, RECOMMENDED_PYTHON, newest_python_client_directory,
+    oldest_python_client_directory, python_client_directory, venv_program,
 };
 
 use crate::{interpreters, tools};
@@ -53,6 +53,33 @@ pub(crate) fn ensure_python() -> Result<PathBuf> {
 pub(crate) fn ensure_oldest_python() -> Result<()> {
     let environment = oldest_python_client_directory(&tools::target_dir()?);
     ensure_environment(&interpreters::ensure(OLDEST_PYTHON)?, &environment)
+}
+
+/// Installs the Python client on the newest Python, and upgrades its test dependencies to their newest releases. Their
+/// pinned versions are those of the devices, which a user's fresh installation does not have.
+pub(crate) fn ensure_newest_python() -> Result<()> {
+    let python = interpreters::ensure(NEWEST_PYTHON)?;
+    let environment = newest_python_client_directory(&tools::target_dir()?);
+    tools::ensure_directory(&environment, &format!("{python:?} {environment:?}"), || {
+        tools::run(Command::new(&python).args(["-m", "venv"]).arg(&environment))
+    })?;
+    let project = python_requirements()?;
+    let mut pip = Command::new(venv_program(&environment, "pip"));
+    pip.args(tools::PIP_INSTALL)
+        .args(["--upgrade", "--upgrade-strategy=eager", "--editable", "."])
+        .args(test_dependency_names(&project)?);
+    tools::run(pip.current_dir(directory("python")))
+}
+
+/// Returns the packages in the extra `test` of a `pyproject.toml`, without their versions.
+fn test_dependency_names(project: &str) -> Result<Vec<&str>> {
+    let (_, list) = project
+        .split_once("\ntest = [\n")
+        .context("pyproject.toml has no extra named test")?;
+    let requirements = list.lines().map_while(|it| it.trim().strip_prefix('"'));
+    Ok(requirements
+        .filter_map(|it| it.split(['"', '<', '>', '=', ';']).next())
+        .collect())
 }
 
 /// Creates a virtual environment with the test dependencies, and an editable install of this checkout's

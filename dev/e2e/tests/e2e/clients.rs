@@ -4,6 +4,7 @@
 //! The Python suite is split among the test tiers by the markers in `clients/python/pyproject.toml`.
 
 use std::env;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -80,6 +81,35 @@ mod oldest_python {
             .env_remove("CLUSTER_HOST")
             .current_dir(artifacts::root().join("clients/python"));
         pass(pytest, None)
+    }
+}
+
+/// The newest Python with the newest libraries, as a new user has them.
+mod newest_python {
+    use super::*;
+
+    /// A local Python process is the device, so both sides have the same libraries. Tests that need a real browser are
+    /// skipped.
+    #[test]
+    fn python_tests_pass_with_a_process_as_the_device() -> Result<()> {
+        let mut tests = Command::new(environment()?.join("bin/pytest"));
+        tests
+            .args(["-m", "not (full or faults or interpreters or platform)"])
+            .args(IN_PARALLEL)
+            .env_remove("CLUSTER_HOST")
+            .current_dir(artifacts::root().join("clients/python"));
+        pass(tests, None)
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn python_tests_that_need_a_browser_pass() -> Result<()> {
+        let tests = pytest_of(&environment()?, &format!("{MAIN_PATHS} and browser"))?;
+        pass_with_workers(tests, None, SKIPPED).await
+    }
+
+    fn environment() -> Result<PathBuf> {
+        let target = artifacts::target_dir()?;
+        Ok(artifacts::newest_python_client_directory(&target))
     }
 }
 
@@ -194,8 +224,13 @@ fn npm_test(package: &str) -> Command {
 }
 
 fn pytest(markers: &str) -> Result<Command> {
+    let environment = artifacts::python_client_directory(&artifacts::target_dir()?);
+    pytest_of(&environment, markers)
+}
+
+fn pytest_of(environment: &Path, markers: &str) -> Result<Command> {
     let target = artifacts::target_dir()?;
-    let mut pytest = Command::new(artifacts::python_client_directory(&target).join("bin/pytest"));
+    let mut pytest = Command::new(environment.join("bin/pytest"));
     pytest
         .args(["-m", markers])
         .current_dir(artifacts::root().join("clients/python"));

@@ -40,6 +40,8 @@ pub(super) enum Need {
     /// A second virtual environment for the Python client's tests, with the oldest supported Python. The default
     /// environment must then have the recommended Python, so that both versions are tested.
     OldestPython,
+    /// A further one, with the newest Python and the newest libraries.
+    NewestPython,
     PackageTools,
     Axe,
     Wheels,
@@ -115,6 +117,7 @@ impl Need {
                 interpreters::ensure(RECOMMENDED_PYTHON)?;
                 clients::ensure_oldest_python()
             }
+            Self::NewestPython => clients::ensure_newest_python(),
             Self::PackageTools => {
                 package::ensure_sbom_validator()?;
                 package::ensure_wheel_tools().map(drop)

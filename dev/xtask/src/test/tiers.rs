@@ -66,6 +66,7 @@ const ROWS: &[Row] = {
         (&["e2e::trunk"], Full, &[Trunk]),
         (&["*::valgrind"], Full, &[Valgrind]),
         (&["*::interpreters"], Full, &[Interpreters]),
+        (&["e2e::clients::newest_python"], Full, &[NewestPython]),
         (&["deploy", "proxy", "e2e::doctor::fronts", "e2e::nodes::upgrade"], Full, &[Root, Machines, Systemd]),
         (&["smoke"], Full, &[Pages, Chromium, Postgres, WasmCheck, OldestBrowsers]),
     ]
