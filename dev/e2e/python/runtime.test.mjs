@@ -200,3 +200,19 @@ test('an extension module that the engine rejects is an ImportError that names t
   const code = 'def run():\n  try: import newer\n  except ImportError as error: return str(error)';
   assert.match(await call(job(code, { files })), /CompileError: /);
 });
+
+test('a file that a program writes for an item gets a note, unless it was only a step on the way', async () => {
+  async function noteOf(body) {
+    const run = await runtime.load(job(`import os, pathlib\ndef run(item):\n  ${body}`, { hasItems: true }));
+    const reply = run('1', 0, 1, 0);
+    assert.equal(reply[0], '=', reply);
+    return reply.slice(1, reply.indexOf('\n'));
+  }
+  assert.match(await noteOf('open("a.txt", "w").close()'), /^The file "a.txt" stays on the device.*several files$/);
+  assert.match(await noteOf('open("b", "w").close(); os.rename("b", "c"); return {1}'), /^The file "c" .*; Changed in the result/);
+  for (const body of [
+    'path = pathlib.Path("d.png"); path.write_bytes(b"x"); return path.read_bytes()',
+    'open("e", "w").close(); os.remove("e")',
+    'open("/tmp/f", "w").close(); open(".cache", "w").close(); open("/dev/null", "w").close()',
+  ]) assert.equal(await noteOf(body), '', body);
+});

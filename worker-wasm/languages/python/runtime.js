@@ -57,6 +57,18 @@ function saveCheckpoint(host, encode) {
   }
 }
 
+/**
+ * @param {string} answer `=NOTE\nJSON`, or an error
+ * @param {string | undefined} name a file that the program has written, and has not read again
+ */
+function withNoteOfOutput(answer, name) {
+  if (name === undefined || answer[0] !== '=') return answer;
+  const note = `The file ${JSON.stringify(name)} stays on the device. To get it, return its content as str or bytes, `
+    + 'or a dict of names and bytes for several files';
+  const separator = answer[1] === '\n' ? '' : '; ';
+  return `=${note}${separator}${answer.slice(1)}`;
+}
+
 class Interpreter {
   /** @type {LoadedProgram[]} Most recently used first. */
   programs = [];
@@ -106,6 +118,7 @@ class Interpreter {
     this.runShard = jobs.run.copy();
     this.forgetData = python.pyimport('_cluster.imports').forget_data.copy();
     python.FS.mkdir(PARKED);
+    this.writtenFiles = watchWrittenFiles(python);
   }
 
   /**
@@ -179,8 +192,10 @@ class Interpreter {
 
   /** @type {Run} */
   run(item, index, units, offset) {
+    this.writtenFiles.clear();
     // Only `undefined` becomes `None`.
-    const answer = this.runShard(item ?? undefined, index, units, offset, Math.floor(Math.random() * 2 ** 53));
+    let answer = this.runShard(item ?? undefined, index, units, offset, Math.floor(Math.random() * 2 ** 53));
+    if (item !== null && this.writtenFiles.size > 0) answer = withNoteOfOutput(answer, firstOutput(this.python, this.writtenFiles));
     if (this.itemPaths.size > 0) removeTree(this.python, '/items');
     this.itemPaths.clear();
     return answer;

@@ -162,6 +162,8 @@ class Plain:
             return value.isoformat()
         # A table.
         if hasattr(value, 'to_dict') and hasattr(value, 'columns'):
+            if any(name is not None for name in getattr(getattr(value, 'index', None), 'names', ())):
+                self.change("a frame's index was left out, which reset_index() would keep")
             return self.of(value.to_dict('records'), place)
         if isinstance(value, complex):
             self.change('a complex number to a list of two')

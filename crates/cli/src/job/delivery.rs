@@ -130,6 +130,13 @@ pub(crate) fn deliver(
     for warning in summary.warnings("item") {
         output::err(&format!("Note: {warning}"));
     }
+    if summary.has_only_nulls() {
+        let language = client.job(job).ok().and_then(|it| match it.task {
+            TaskView::RunJs(task) => task.language,
+            TaskView::Add { .. } => None,
+        });
+        output::err(&format!("Note: {}", summary::null_note(language)));
+    }
     let name = summary.first_failed().and_then(|index| {
         let mut items = Items::of(client, job).ok()?;
         let item: Value = serde_json::from_str(items.get(index).ok()?).ok()?;

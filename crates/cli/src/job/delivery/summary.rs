@@ -1,6 +1,6 @@
 //! The summary printed after the results: failed items and likely mistakes.
 
-use shared::api::{ItemError, ResultLine, ResultsEnd, is_preview, is_same_note_kind};
+use shared::api::{ItemError, Language, ResultLine, ResultsEnd, is_preview, is_same_note_kind};
 use shared::outputs::names_files;
 
 use crate::job::job_status;
@@ -77,15 +77,13 @@ impl Summary {
         self.first_seen
     }
 
-    /// Returns the results' notes, or else a warning if every result is null.
+    /// Returns whether every result is null, and no note says why.
+    pub(super) const fn has_only_nulls(&self) -> bool {
+        self.notes.is_empty() && self.nulls > 0 && self.nulls + self.errors == self.seen
+    }
+
+    /// Returns the results' notes.
     pub(super) fn warnings(&self, unit: &str) -> Vec<String> {
-        if self.notes.is_empty() && self.nulls > 0 && self.nulls + self.errors == self.seen {
-            return vec![
-                "every result is null: does the program return something? JavaScript wants a `return`, or a function \
-                 after `export default`"
-                    .to_owned(),
-            ];
-        }
         let line =
             |(index, note): &(u64, String)| output::one_line(&format!("{unit} {index}: {note}"));
         self.notes.iter().map(line).collect()
@@ -133,4 +131,14 @@ impl Summary {
             ),
         ))
     }
+}
+
+/// Returns the note for a job whose results are all null. Jobs without a language are in JavaScript.
+pub(super) fn null_note(language: Option<Language>) -> String {
+    let advice = match language.unwrap_or_default() {
+        Language::Javascript => "JavaScript wants a `return`, or a function after `export default`",
+        Language::Python => "Its function needs a `return`; what it prints or writes is no result",
+        Language::Wasm => "Its result is what it writes to standard output",
+    };
+    format!("every result is null: does the program return something? {advice}")
 }
