@@ -2,6 +2,8 @@
 
 mod cells;
 pub mod parquet;
+mod result_file;
 pub mod xlsx;
 
 pub use cells::{Cell, Columns, Fields};
+pub use result_file::in_named_format;

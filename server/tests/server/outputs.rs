@@ -154,6 +154,9 @@ async fn zip_export_gives_each_output_a_safe_unique_name() {
         assert!(content == expected, "{name}");
     }
     assert_eq!(files("&limit=2").await.0, ["a.svg", "a.jpg.json"]);
+    let (names, contents) = files("&from=3&limit=1&name=%7Bindex%7D.csv").await;
+    assert_eq!(names, ["3.csv.error.txt"]);
+    assert!(String::from_utf8_lossy(&contents[0]).contains("cannot be written as 3.csv"));
 
     for (name, problem) in [("..%2Fx", "without '..'"), ("%7Bzip%7D", "no such column")] {
         let rejected = client

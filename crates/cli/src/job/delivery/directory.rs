@@ -5,6 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use datasets::export::in_named_format;
 use sdk::FileDigest;
 use shared::ids::Digest32;
 use shared::outputs::{Layout, NameTemplate, OutputFile, Piece, Placement};
@@ -152,7 +153,9 @@ impl Directory {
 
     fn place(&mut self, index: u64, name: &str, value: &str) -> Result<Placement, WriteError> {
         let placed = self.layout.place(index, name, value);
-        placed.map_err(WriteError::Unavailable)
+        placed
+            .and_then(|it| in_named_format(it, value))
+            .map_err(WriteError::Unavailable)
     }
 
     fn save(&self, placed: &Placement, downloads: &mut Downloads<'_>) -> Result<(), WriteError> {
@@ -352,6 +355,18 @@ mod tests {
             "no temporary file is left"
         );
         assert_eq!(fs::read_dir(parent.path()).unwrap().count(), 1);
+    }
+
+    #[test]
+    fn frame_is_written_in_the_format_of_its_name() {
+        let root = tempfile::tempdir().unwrap();
+        let client = sdk::Client::new("http://127.0.0.1:1".parse().unwrap(), "key");
+        let mut directory = Directory::new(root.path(), NameTemplate::new("{stem}.csv").ok());
+        let (item, frame) = (r#"{"name":"a.txt"}"#, r#"[{"volts":10},{"volts":20}]"#);
+        let written = directory.write(0, item, frame, &mut Downloads::new(&client));
+        written.unwrap();
+        let table = fs::read_to_string(root.path().join("a.csv")).unwrap();
+        assert_eq!(table, "volts\n10\n20\n");
     }
 
     #[test]

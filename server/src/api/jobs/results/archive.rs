@@ -8,6 +8,7 @@ use std::sync::mpsc;
 use axum::body::Bytes;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use datasets::export::in_named_format;
 use shared::ids::Digest32;
 use shared::limits::MAX_ARCHIVE_ITEMS;
 use shared::outputs::{Layout, MAX_RESULT_BYTES, NameTemplate, Piece, Placement};
@@ -149,7 +150,9 @@ impl Archive {
         let (mut this, name, placed) = source::read(move || {
             let placed = outcome.and_then(|value| {
                 let placed = self.layout.place(index, &name, &value);
-                placed.map_err(|reason| source::unavailable(&reason))
+                placed
+                    .and_then(|it| in_named_format(it, &value))
+                    .map_err(|reason| source::unavailable(&reason))
             });
             Ok((self, name, placed))
         })
