@@ -46,6 +46,7 @@ def test_choosing_the_scheduler_of_dask_is_not_reported():
         assert Statements().warning(packed(dask.delayed), None) is None
 
 
+@pytest.mark.usefixtures("real_pool")  # The test server's device has 64 bits.
 def test_overflow_warns_at_the_line_of_the_call(science):
     def total(samples):
         return int(samples.sum())

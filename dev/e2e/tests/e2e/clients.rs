@@ -94,7 +94,10 @@ mod newest_python {
     fn python_tests_pass_with_a_process_as_the_device() -> Result<()> {
         let mut tests = Command::new(environment()?.join("bin/pytest"));
         tests
-            .args(["-m", "not (full or faults or interpreters or platform)"])
+            .args([
+                "-m",
+                "not (slow or full or faults or interpreters or platform)",
+            ])
             .args(IN_PARALLEL)
             .env_remove("CLUSTER_HOST")
             .current_dir(artifacts::root().join("clients/python"));
