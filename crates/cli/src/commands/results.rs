@@ -43,8 +43,8 @@ pub(super) fn run(args: &ResultsArgs) -> Result<(), Failure> {
     };
     match destination.shows_items().then(|| Items::of(&client, job)) {
         Some(Ok(items)) if items.are_gone() => {
-            // Selected results carry their items.
-            if !selection::selects(&client.job_without_result(job)?) {
+            let results_carry_items = selection::selects(&client.job_without_result(job)?);
+            if !results_carry_items {
                 items.note_if_gone();
             }
         }
