@@ -69,7 +69,7 @@ impl Answers {
         answers.insert(("all", "/api/jobs".into()), response(&api, "/api/jobs")?);
         answers.insert(
             ("all", "jobs".into()),
-            outcome(net, "jobs", "--json").await?,
+            outcome(net, "jobs --status done", "--json").await?,
         );
         // An empty timeline starts now.
         let now = Regex::new(r#""now": ?"[^"]*"|"startedAt":"[^"]*","durationMs":0,"#)?;
