@@ -72,7 +72,9 @@ impl Answers {
             outcome(net, "jobs --status done", "--json").await?,
         );
         // An empty timeline starts now.
-        let now = Regex::new(r#""now": ?"[^"]*"|"startedAt":"[^"]*","durationMs":0,"#)?;
+        let now = Regex::new(
+            r#""now": ?"[^"]*"|"startedAt":"[^"]*",("durationMs":0,|"verdict":"No timeline)"#,
+        )?;
         for answer in answers.values_mut() {
             *answer = now.replace_all(answer, "").into_owned();
         }
