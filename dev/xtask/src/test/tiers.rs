@@ -134,6 +134,7 @@ const RARE_VARIATIONS: &[&str] = &[
 
 /// Modules of browser tests that do not fit into the time limit of `.ci/run`.
 const LONG_SIDE_PATHS: &[&str] = &[
+    "e2e::ageing::postgres",
     "e2e::asleep",
     "e2e::bench",
     "e2e::browser",
