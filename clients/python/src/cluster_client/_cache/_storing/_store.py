@@ -10,7 +10,6 @@ import json
 import os
 import pickle
 import shutil
-import sys
 import threading
 import time
 import uuid
@@ -21,6 +20,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..._support._display import write_line
 from ..._support._forking import no_fork
+from ..._transport._settings import cache_directory
 
 if TYPE_CHECKING:
     import sqlite3
@@ -87,13 +87,7 @@ def default_directory() -> Path:
     named = os.environ.get("CLUSTER_RESUME_DIR")
     if named:
         return Path(named)
-    if sys.platform == "win32":
-        cache = os.environ.get("LOCALAPPDATA") or "~/AppData/Local"
-    elif sys.platform == "darwin":
-        cache = "~/Library/Caches"
-    else:
-        cache = os.environ.get("XDG_CACHE_HOME") or "~/.cache"
-    return Path(os.path.expanduser(cache), "cluster", "resume")  # noqa: PTH111  # Path's raises without a home.
+    return cache_directory() / "resume"
 
 
 class Store:
