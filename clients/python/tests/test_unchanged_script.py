@@ -72,6 +72,8 @@ def test_only_calls_that_use_a_variable_of_the_new_session_are_computed_again(di
     def session(number):
         (temporary := directory.parent / f"job-{number}").mkdir()
         names = "SLURM_JOB_ID", "SLURM_CPUS_ON_NODE", "PBS_JOBID", "HOSTNAME", "TERM", "DB_SERVICE_HOST", "POD_NAME"
+        names += "STARSHIP_SESSION_KEY", "ATUIN_SESSION", "P9K_TTY", "TILIX_ID", "TERMINATOR_UUID", "CI_CONCURRENT_ID"
+        names += "JUPYTERHUB_API_TOKEN", "ANY_TTY", "ANY_SOCKET", "ANY_SHELL_PID", "ANY_ACCESS_TOKEN"
         return dict.fromkeys(names, str(number)) | {"TMPDIR": str(temporary)}
 
     Site(directory.parent / "site-packages").install("acme", {"acme.py": LIBRARY})
@@ -80,6 +82,7 @@ def test_only_calls_that_use_a_variable_of_the_new_session_are_computed_again(di
     # A program, or a copy of the environment that a call has asked for, may use any ordinary variable.
     whole = {text for text in READERS if "subprocess" in text or "setting" in text or "items" in text}
     assert computed_after(UNKNOWN_SCHEDULER_ID="2") == whole
+    assert computed_after(SESSION_ID="2") == whole  # Such a name may also select the data of an experiment.
     assert computed_after(SLURM_ARRAY_TASK_ID="2") == whole
     assert computed_after(ACME_WIDTH="2") == computed_after(PALETTE="2") == whole | SETTINGS
 
