@@ -135,6 +135,29 @@ def test_grid_search_is_reused_although_its_tasks_carry_ids_and_times(directory)
     assert "Reused 9 of 9 calls" in resume(directory, body, definitions)[2]
 
 
+def test_global_generator_in_an_argument_counts_only_if_it_was_seeded(directory):
+    """A SciPy distribution holds this generator, and scikit-learn copies it with a search's parameters."""
+    pytest.importorskip("numpy")
+    definitions = "import copy, numpy as np\ndef work(generator): time.sleep(0.06)"
+    body = """
+        unseeded = np.random.mtrand._rand
+        with multiprocessing.Pool(1) as pool:
+            for generator in unseeded, copy.deepcopy(unseeded), np.random.RandomState({0}):
+                pool.apply(work, [generator])
+            np.random.seed({0} + 10)
+            pool.apply(work, [unseeded])
+    """
+    assert [resume(directory, body.format(seed), definitions)[1] for seed in (1, 1, 2)] == [0, 4, 2]
+
+
+def test_argument_of_the_last_call_is_named_after_a_run_that_did_not_resume(directory):
+    body = "with multiprocessing.Pool(1) as pool: [pool.apply(time.sleep, [it]) for it in (0.06, {})]"
+    run(directory, body.format(0.07), "--hybrid")
+    assert (
+        "computing again, because argument 1 of sleep() has a new value" in resume(directory, body.format(0.08), "")[2]
+    )
+
+
 @pytest.mark.parametrize(
     ("call", "reason"),
     [
@@ -172,7 +195,7 @@ def test_calls_that_an_interrupted_run_did_not_reach_need_no_note(directory):
     body = "with multiprocessing.Pool(1) as pool: [pool.apply(square, [it]) for it in range({})]"
     run(directory, body.format(2), "--hybrid")
     _, reused, messages = resume(directory, body.format(4), "")
-    assert reused == 2 and "computing again" not in messages and "they are new, or had not succeeded" in messages
+    assert reused == 2 and "computing again" not in messages and "they are new, had not succeeded" in messages
 
 
 def test_argument_is_named_for_each_of_several_library_functions(directory):

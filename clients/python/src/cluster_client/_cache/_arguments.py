@@ -5,6 +5,7 @@ A key has only one hash of them all. The hashes of single arguments are a scope 
 
 from __future__ import annotations
 
+import atexit
 import zlib
 from collections import defaultdict
 from collections.abc import Mapping
@@ -29,6 +30,7 @@ class Arguments:
         self._values = defaultdict[str, set[str]](set)
         self._calls = 0
         self._saved_calls = 0
+        atexit.register(self.save)
 
     def add(self, arguments: Mapping[str, bytes]) -> list[str]:
         """Names those of a call's arguments whose values the earlier run did not have, although it came this far."""

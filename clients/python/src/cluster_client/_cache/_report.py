@@ -10,6 +10,7 @@ from ._observing._accesses import PROGRAM
 from ._observing._versions import Access
 
 _MAX_REASONS = 3
+_NOT_KEPT = "they are new, had not succeeded, or were too short to keep"
 
 
 @dataclass
@@ -31,7 +32,7 @@ class Report:
     def last_line(self) -> str:
         sentences = [f"Reused {self.reused_calls:,} of {counted(self.calls, 'call')}"]
         if self.reused_calls < self.calls:
-            reasons = "; ".join([*self.reasons][:_MAX_REASONS]) or "they are new, or had not succeeded"
+            reasons = "; ".join([*self.reasons][:_MAX_REASONS]) or _NOT_KEPT
             sentences.append(f"The others were computed, because {reasons}")
         if self.unchecked:
             inputs = sorted(map(_described, self.unchecked))

@@ -26,6 +26,8 @@ _SENTINEL = getattr(builtins, "sentinel", None)
 _STREAMS = ("stdout", "stderr")
 #: Modules whose functions are methods of a global random generator, with its name.
 _GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))
+#: NumPy draws 128 bits. A shorter seed of its global generator is the program's, through `set_bit_generator`.
+_MAX_CHOSEN_SEED_BITS = 64
 #: Members of these modules are sent under their public one. Python 3.15 has moved them, or `_facts` hooks that name.
 _EXPORTERS = {
     "math.integer": "math",
@@ -221,6 +223,16 @@ def _global_generator(value: object) -> tuple[Any, ...] | None:
         if value is getattr(generator, "_bit_generator", None):
             return getattr, (generator, "_bit_generator")
     return None
+
+
+def is_unseeded_generator(value: Any) -> bool:
+    """Whether a value is NumPy's global generator or a copy of it, and has a state that no program has chosen."""
+    default = getattr(sys.modules.get("numpy.random.mtrand"), "_rand", None)
+    if default is None or type(value) is not type(default):
+        return False
+    # Seeding discards the `SeedSequence` that was drawn at import.
+    own, drawn = (getattr(it._bit_generator._seed_seq, "entropy", None) for it in (value, default))
+    return type(own) is int and own == drawn and own.bit_length() > _MAX_CHOSEN_SEED_BITS
 
 
 def _callable(value: Any, needs: Needs) -> Any:

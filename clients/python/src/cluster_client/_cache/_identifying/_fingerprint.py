@@ -21,7 +21,7 @@ from ..._device._variables import ATOMS
 from ..._errors import CannotTravel
 from ..._pickling import _modules, _shared
 from ..._pickling._definitions import FAILURES, Call, is_definition
-from ..._pickling._libraries import Mode, Reducer
+from ..._pickling._libraries import Mode, Reducer, is_unseeded_generator
 from ..._pickling._payload import Payload
 from ..._pickling._pickler import Namespace, Pickler, attempt
 from ..._pickling._program import Packed
@@ -108,6 +108,8 @@ class Hasher(pickle.Pickler):
         if is_definition(value):
             self._definitions.append(value)
             return int, (len(self._definitions),)
+        if is_unseeded_generator(value):
+            return str, ("an unseeded generator",)
         shared = _shared.explanation(value)
         if shared:
             if shared.startswith("a lock"):
