@@ -11,9 +11,11 @@ import tempfile
 from pathlib import Path
 
 import pytest
+import server
 from environment import COMPILED, Site
 
-from cluster_client import ClusterError, _install, use_device_versions
+from cluster_client import ClusterError, KeyRefused, Unreachable, _install, use_device_versions
+from cluster_client._api import _device_versions
 from cluster_client._command import main
 from cluster_client._packages import _installer, _pins, _remedy
 from cluster_client._replace import _run
@@ -132,6 +134,24 @@ def test_process_that_has_imported_another_compiled_version_must_restart(state, 
     with pytest.raises(ClusterError, match=r"acme 2 is already imported, and devices have 1\. Restart"):
         use_device_versions(["acme"])
     assert installer == []
+
+
+def test_versions_that_a_server_last_had_are_used_while_it_is_down(site, tmp_path, monkeypatch, capsys):
+    used = []
+    monkeypatch.setattr(_device_versions, "directory_with", lambda pins, _: pins)
+    monkeypatch.setattr(_device_versions, "put_first_on_path", used.append)
+    with server.running(tmp_path) as state:
+        for version in "0", "1":
+            offer(state, acme=version)
+            use_device_versions(["acme"], url=state.url, key=server.KEY)
+        with pytest.raises(KeyRefused):
+            use_device_versions(["acme"], url=state.url, key="wrong")
+    use_device_versions(["acme"], url=state.url, key=server.KEY)
+    assert used == [{"acme": "0"}, {"acme": "1"}, {"acme": "1"}]
+    assert "using the versions that it last had" in capsys.readouterr().err
+    monkeypatch.setattr("cluster_client._transport._api._INITIAL_RETRY_SECONDS", 0)
+    with pytest.raises(Unreachable):
+        use_device_versions(["acme"], url=f"{state.url}/another", key=server.KEY)
 
 
 def test_remedy_is_another_python_only_if_this_one_lacks_the_versions(monkeypatch):

@@ -5,16 +5,18 @@ from __future__ import annotations
 import os
 import re
 import sys
-from collections.abc import Sequence
+import time
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from .._errors import ClusterError
+from .._errors import ClusterError, OutOfTime, Refused, Unreachable
 from .._packages._environment import Environment
 from .._packages._finder import offer_of
 from .._packages._pins import SCIENTIFIC, Pins, offered_name, pins_of, valid_pins
 from .._packages._resolver import Offer
-from .._packages._side_directory import directory_with, put_first_on_path
+from .._packages._side_directory import directory_with, last_offer, put_first_on_path, save_offer
 from .._packages._wheels import normalized, read_wheel
+from .._support._display import write_line
 from .._transport._api import ApiClient
 from .._transport._http import Http
 from .._transport._settings import account, connection_check
@@ -33,7 +35,7 @@ def use_device_versions(packages: Sequence[str | Path] = (), *, url: str | None 
         raise TypeError(f"packages must be a list: [{packages!r}]")
     environment = Environment()
     entries = [str(it) for it in packages]
-    offer = _with_chosen_versions(read_offer(url, key), entries, environment)
+    offer = _with_chosen_versions(read_offer(url, key, _current_or_last_offer), entries, environment)
     names = [name for name in SCIENTIFIC if name in environment.packages]
     names += filter(None, (offered_name(offer, it.partition("[")[0]) for it in entries))
     pins = pins_of(offer, names)
@@ -43,7 +45,7 @@ def use_device_versions(packages: Sequence[str | Path] = (), *, url: str | None 
     put_first_on_path(directory_with(pins, valid_pins(offer)))
 
 
-def read_offer(url: str | None, key: str | None) -> Offer:
+def read_offer(url: str | None, key: str | None, ask: Callable[[ApiClient], Offer] = offer_of) -> Offer:
     """Asks the configured server for its packages, or else starts the one that `LocalCluster` would, and asks that."""
     try:
         found = account(url, key)
@@ -55,17 +57,32 @@ def read_offer(url: str | None, key: str | None) -> Offer:
         except ClusterError as error:
             raise ClusterError(f"{missing}. {error}") from None
         try:
-            return _offer_from(Http(process.announced.url, process.announced.key))
+            return _offer_from(Http(process.announced.url, process.announced.key), offer_of)
         finally:
             process.stop()
-    return _offer_from(Http(found.url, found.key, connection_check(found, key)))
+    return _offer_from(Http(found.url, found.key, connection_check(found, key)), ask)
 
 
-def _offer_from(http: Http) -> Offer:
+def _offer_from(http: Http, ask: Callable[[ApiClient], Offer]) -> Offer:
     try:
-        return offer_of(ApiClient(http))
+        return ask(ApiClient(http))
     finally:
         http.close()
+
+
+def _current_or_last_offer(api: ApiClient) -> Offer:
+    """A hybrid run must also start while its server is down."""
+    last = last_offer(api.http.url)
+    try:
+        offer = offer_of(api, time.monotonic() if last else None)
+    except (OutOfTime, Refused, Unreachable) as error:
+        if last is None or (isinstance(error, Refused) and error.status < 500):
+            raise
+        write_line("note: the server cannot be reached, so this run is using the versions that it last had")
+        return last
+    if offer != last:
+        save_offer(api.http.url, offer)
+    return offer
 
 
 def _with_chosen_versions(offer: Offer, entries: Sequence[str], environment: Environment) -> Offer:

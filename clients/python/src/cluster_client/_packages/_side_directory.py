@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import importlib
+import json
 import os
 import sys
 import sysconfig
@@ -16,6 +18,7 @@ from .._support._display import write_line
 from .._transport._settings import cache_directory
 from ._installer import check_available, install_in_directory
 from ._pins import Pins, requirements_of
+from ._resolver import Offer
 
 
 def directory_with(pins: Pins, constraints: Pins) -> Path:
@@ -44,6 +47,25 @@ def put_first_on_path(directory: Path) -> None:
     else:
         os.environ["PYTHONPATH"] = str(directory)
     importlib.invalidate_caches()
+
+
+def last_offer(server: str) -> Offer | None:
+    """Returns the packages that `save_offer` has last saved for a server's URL."""
+    try:
+        return Offer(**json.loads(_offer_file(server).read_bytes()))
+    except (OSError, TypeError, ValueError):  # The file is missing, or another run is writing it.
+        return None
+
+
+def save_offer(server: str, offer: Offer) -> None:
+    file = _offer_file(server)
+    with contextlib.suppress(OSError):
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_bytes(json.dumps(offer._asdict()).encode())
+
+
+def _offer_file(server: str) -> Path:
+    return cache_directory() / "versions" / f"server-{hashlib.sha256(server.encode()).hexdigest()[:16]}.json"
 
 
 def _install_atomically(directory: Path, pins: Pins, constraints: Pins) -> None:
