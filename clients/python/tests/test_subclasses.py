@@ -11,7 +11,10 @@ from cluster_client import CannotTravel
 from cluster_client._pickling._program import packed
 
 PLUGINS = """
+import weakref
+
 MADE = []
+WEAK = weakref.WeakValueDictionary()
 
 class Plugin:
     registry = {}
@@ -19,6 +22,7 @@ class Plugin:
     def __init_subclass__(cls):
         Plugin.registry[cls.__name__] = cls
         MADE.append(cls)
+        WEAK[cls.__name__] = cls
 
     @classmethod
     def names(cls):
@@ -38,7 +42,7 @@ def find(kind):
     return _below(kind)
 """
 DEFINITIONS = """
-import abc, dataclasses, enum, gc, acme_finder, acme_plugins
+import abc, dataclasses, enum, gc, json, weakref, acme_finder, acme_plugins
 from acme_finder import Node
 from acme_plugins import Plugin
 
@@ -80,6 +84,38 @@ class Colour(enum.Enum): pass
 class Warm(Colour):
     RED = 1
 
+class Overflow(ArithmeticError): pass
+class Division(ZeroDivisionError): pass
+class Encoder(json.JSONEncoder): pass
+
+BY_NAME = weakref.WeakValueDictionary()
+
+class Weak:
+    by_name = weakref.WeakValueDictionary()
+    by_class = weakref.WeakKeyDictionary()
+    members = weakref.WeakSet()
+    strong = dict()
+
+    def __init_subclass__(cls):
+        BY_NAME[cls.__name__] = Weak.by_name[cls.__name__] = Weak.strong[cls.__name__] = cls
+        Weak.by_class[cls] = len(Weak.members)
+        Weak.members.add(cls)
+
+class First(Weak): pass
+class Second(Weak): pass
+
+ring = Ring()
+INSTANCES = weakref.WeakSet([ring])
+BASES = [ArithmeticError, json.JSONEncoder]
+LIST = Cubic.__subclasses__
+LISTS = {"errors": ZeroDivisionError.__subclasses__}
+
+def below(kind):
+    return [it for child in kind.__subclasses__() for it in (child, *below(child))]
+
+def own(classes):
+    return sorted(it.__name__ for it in classes if it.__module__ == "__main__")
+
 def names(classes):
     return [it.__name__ for it in classes]
 
@@ -113,6 +149,19 @@ CALLS = [
     "lambda: names(acme_plugins.made())",
     "lambda: Writer.siblings()",
     "extended",
+    "lambda: own(below(ArithmeticError))",
+    "lambda: own(below(Exception))",
+    "lambda: own(ArithmeticError.__subclasses__())",
+    "lambda: own(type.__subclasses__(ArithmeticError) + getattr(ZeroDivisionError, '__subclasses__')())",
+    "lambda: (Encoder.__name__, own(below(json.JSONEncoder)))",
+    "lambda: own(below(json.JSONEncoder))",
+    "lambda: [own(below(it)) for it in BASES]",
+    "lambda: names(LIST())",
+    "lambda: own(LISTS['errors']())",
+    "lambda: (list(Weak.by_name), names(Weak.by_class), list(Weak.by_class.values()), own(Weak.members))",
+    "lambda: (list(BY_NAME), list(Weak.strong))",
+    "lambda: list(acme_plugins.WEAK)",
+    "lambda: (gc.collect() * 0, len(INSTANCES))",
 ]
 
 
@@ -162,6 +211,27 @@ def test_subclasses_are_sent_only_to_code_that_lists_them():
 
     assert packed(lambda: Model()).classes == [Model]
     assert packed(lambda: Model.__subclasses__()).classes == [Model, Confidential]
+
+
+def test_builtin_class_that_code_only_calls_or_catches_brings_no_subclasses():
+    class Confidential(LookupError):
+        pass
+
+    def find(kind: LookupError) -> LookupError:
+        try:
+            return isinstance(kind, (LookupError, int)) or LookupError(kind.__subclasses__())
+        except LookupError:
+            raise LookupError from None
+
+    assert packed(find).classes == []
+
+
+def test_method_that_lists_subclasses_is_refused_as_an_argument(pool):
+    class Model:
+        pass
+
+    with pytest.raises(CannotTravel, match=r"Model.__subclasses__"):
+        pool.submit(lambda method: method(), Model.__subclasses__).result()
 
 
 def test_subclass_that_cannot_be_sent_is_an_error_that_names_the_cause(pool):

@@ -24,13 +24,14 @@ import weakref
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from . import _annotations, _exports, _lookups
+from . import _annotations, _exports, _lookups, _subclass_lookups
 from ._filters import compile_quietly, parse_quietly
 
 #: File, first line and text of a definition, and whether it has `from __future__ import annotations`.
 Source = tuple[str, int, str, bool]
+WEAK_CONTAINERS = (weakref.WeakKeyDictionary, weakref.WeakSet, weakref.WeakValueDictionary)
 #: Containers in which definitions may register themselves.
-REGISTRIES = (dict, list, set, collections.defaultdict, collections.OrderedDict)
+REGISTRIES = (dict, list, set, collections.defaultdict, collections.OrderedDict, *WEAK_CONTAINERS)
 _P = typing.ParamSpec("_P")
 
 
@@ -426,6 +427,8 @@ def _compiled(source: Source, enclosed: tuple[str, ...]) -> types.CodeType:
         free = ", ".join(enclosed[1:])
         around: Any = ast.parse(f"def _scope({free}): return {enclosed[0]}, lambda: [{free}]").body[0]
         around.body[:0], tree.body = tree.body, [around]
+    if _subclass_lookups.METHOD in text:
+        ast.fix_missing_locations(_subclass_lookups.Rewriter().visit(tree))
     if not is_future:
         ast.fix_missing_locations(_annotations.Rewriter().visit(tree))
     flags = __future__.annotations.compiler_flag if is_future else 0
@@ -473,6 +476,12 @@ def cached(function: Callable[..., Any], parameters: dict[str, Any]) -> object:
 def proxy(mapping: dict[Any, Any]) -> object:
     """Rebuilds a `MappingProxyType`, which `pickle` cannot refer to by name."""
     return types.MappingProxyType(mapping)
+
+
+def fill_weak(container: Any, members: list[Any]) -> None:
+    """Fills a weak container, and keeps its members alive, as objects of the caller do that may not have been sent."""
+    container.update(members)
+    container._sent_members = members
 
 
 def dispatcher() -> Callable[..., Any]:

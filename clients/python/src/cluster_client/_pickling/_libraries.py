@@ -12,10 +12,11 @@ import pickle
 import sys
 import types
 import typing
+import weakref
 from typing import Any
 
 from .._codec import _registry, _stand_ins
-from .._device import _remote
+from .._device import _remote, _subclasses
 from .._device._sandbox import ADVICE
 from .._errors import CannotTravel
 from . import _exports, _modules, _shared
@@ -72,6 +73,14 @@ class Reducer:
             raise CannotTravel("A sentinel needs Python 3.15, which devices lack. Use a member of an enum instead")
         if isinstance(value, types.MappingProxyType):
             return _remote.proxy, (dict(value),)
+        if kind in _remote.WEAK_CONTAINERS:
+            return kind, (), _weak_members(value), None, None, _remote.fill_weak
+        if (base := _subclasses.base_listed_by(value)) is not None:
+            if self._mode is Mode.ARGUMENT:
+                raise CannotTravel(
+                    f"Devices would lack the classes of `{base.__name__}.__subclasses__`. Pass its result"
+                )
+            return functools.partial, (_subclasses.of, base)
         if isinstance(value, property):
             return property, (value.fget, value.fset, value.fdel, value.__doc__)
         if isinstance(value, classmethod | staticmethod):
@@ -112,6 +121,13 @@ class Reducer:
         if state := _exports.state_of(value):
             return *reference, (module.partition(".")[0], state), None, None, _remote.restore
         return reference
+
+
+def _weak_members(container: Any) -> list[Any]:
+    """Returns the argument for a weak container's `update`. A set's own order would differ between runs."""
+    if isinstance(container, weakref.WeakSet):
+        return sorted(container, key=lambda it: it.__qualname__ if isinstance(it, type) else "")
+    return list(container.items())
 
 
 def _has_state(value: Any) -> bool:

@@ -98,7 +98,7 @@ class Payload:
         searched = -1
         while searched < len(pickler.code) + len(pickler.seen):
             searched = len(pickler.code) + len(pickler.seen)
-            search = Search(pickler.code)
+            search = Search(pickler.code, pickler.listed)
             sent = [*definitions, *pickler.seen.values()]
             for base, subclasses in search.families(sent):
                 pickler.has_unlisted_inputs = True

@@ -18,7 +18,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from types import CellType, FunctionType, MappingProxyType, ModuleType
 from typing import Any, NamedTuple
 
-from .._device import _own_packages, _remote
+from .._device import _own_packages, _remote, _subclasses
 from .._device._lookups import BUILTINS, WithheldAttribute
 from .._errors import CannotTravel
 from . import _annotations, _classes, _definitions, _libraries, _lookups, _modules, _names, _shared, _source
@@ -71,6 +71,8 @@ class Pickler(pickle.Pickler):
         super().__init__(self.file, protocol=5)
         #: The classes whose instances may come back.
         self.classes: list[type] = []
+        #: The classes whose method `__subclasses__` is among the values.
+        self.listed: list[type] = []
         # The local paths of the source files, by their names on devices.
         self.source_paths: dict[str, str] = {}
         self.needs = Needs()
@@ -107,6 +109,8 @@ class Pickler(pickle.Pickler):
             return _remote.new_cell, ()
         if self._mode is not Mode.CLUSTER and _shared.is_view(value):
             raise TypeError("devices cannot share memory")
+        if (base := _subclasses.base_listed_by(value)) is not None:
+            self.listed.append(base)
         if not _definitions.is_definition(value):
             return self._libraries.reduce(value)
         if self._parent and id(value) in self._parent.seen:

@@ -22,6 +22,7 @@ from typing import Any, NamedTuple
 
 from .._device._annotations import mangled
 from .._device._filters import compile_quietly, parse_quietly
+from .._device._remote import REGISTRIES
 from .._errors import CannotTravel, DeviceDiffers
 from .._support._values import warn
 from . import _loaded, _modules, _names
@@ -235,14 +236,25 @@ def computed_attributes(node: ast.AST, kind: type) -> dict[str, ast.expr]:
             ) if not _is_literal(value):
                 current = vars(kind).get(name)
                 is_data = not hasattr(type(current), "__get__") and not _is_local_resource(current)
+                is_data &= not _is_registry(kind, current, value)
                 if is_data and not name.startswith("__") and name not in _names.loaded_in(node):
                     found[name] = value
     return found
 
 
+def _is_registry(kind: type, current: object, value: ast.expr) -> bool:
+    """Whether `value` makes an empty container, as `dict()` does, which subclasses may need while they are defined."""
+    if "__init_subclass__" not in vars(kind):
+        return False
+    match value:
+        case ast.Call(function, [] | [ast.Name("dict" | "int" | "list" | "set")], []):
+            return type(current) in REGISTRIES and _names.last_name_of(function) == type(current).__name__
+    return False
+
+
 def _is_local_resource(value: object) -> bool:
     """Whether a value is a lock or similar, which cannot be pickled, so that a device must create its own."""
-    return type(value).__module__ in ("_thread", "threading", "weakref", "itertools")
+    return type(value).__module__ in ("_thread", "threading", "weakref", "_weakrefset", "itertools")
 
 
 def _texts(function: FunctionType) -> Iterator[tuple[Sequence[str], bool]]:

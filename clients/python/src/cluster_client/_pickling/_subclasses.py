@@ -6,23 +6,27 @@ They are sent only to code that looks for them, because devices must not get mor
 from __future__ import annotations
 
 import ast
+import builtins
 import contextlib
 import functools
 import inspect
 import sys
 from collections import ChainMap
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import Any, NamedTuple, TypeGuard
 
+from .._device._remote import WEAK_CONTAINERS
+from .._device._subclass_lookups import METHOD
 from . import _definitions, _modules, _names
 from ._source import Definition
 
-_METHOD = "__subclasses__"
-_CONTAINERS = (dict, list, set)
+_CONTAINERS = (dict, list, set, *WEAK_CONTAINERS)
 #: A larger container holds data, and is not searched for classes.
 _MAX_MEMBERS = 10_000
+#: The same for any other container that code names, which is looked at for each submitted call.
+_MAX_BASES = 100
 
 
 class Family(NamedTuple):
@@ -50,7 +54,7 @@ class Registry(NamedTuple):
     def has_own_classes(self) -> bool:
         """A container that also has other objects than classes and their names is taken for a library's cache."""
         members = list(self.content)
-        if type(self.content) is dict:
+        if isinstance(self.content, Mapping):
             members += self.content.values()
         if not all(_is_class(it) or type(it) in (str, int) for it in members):
             return False
@@ -60,24 +64,28 @@ class Registry(NamedTuple):
 class Search:
     """Follows the dotted names of some definitions to the classes, functions and containers that they stand for."""
 
-    def __init__(self, code: Sequence[tuple[Definition, Mapping[str, Any]]]) -> None:
+    def __init__(self, code: Sequence[tuple[Definition, Mapping[str, Any]]], listed: Sequence[type]) -> None:
+        """`listed` has the classes whose method `__subclasses__` the code holds as a value."""
         #: Whether the code, or a library's function that it names, may list the subclasses of any class that it has.
-        self._lists_subclasses = any(_METHOD in definition.text for definition, _ in code)
+        self._lists_subclasses = any(METHOD in definition.text for definition, _ in code)
         #: The classes on which it visibly does so, and all that it names.
-        self._listed: list[type] = []
+        self._listed = list(listed)
         self._named: list[type] = []
+        #: The classes that it could hand to a helper. Only that counts for those of Python, which all code names.
+        self._passed: list[type] = []
         self._registries: list[Registry] = []
         #: The last parts of the names that cannot be followed, as of `cls.registry`.
         self._attributes: set[str] = set()
         for definition, namespace in code:
             imported = _imported_by(definition.node, namespace)
-            for path in _paths_in(definition.node):
-                self._add(path, [*_values_along(path, imported if path[0] in imported else namespace)])
+            known: Mapping[str, Any] = ChainMap(imported, namespace, vars(builtins))  # type: ignore[arg-type]
+            for path, is_passed in _paths_in(definition.node):
+                self._add(path, [*_values_along(path, known)], is_passed=is_passed)
 
-    def _add(self, path: Sequence[str], values: Sequence[Any]) -> None:
+    def _add(self, path: Sequence[str], values: Sequence[Any], *, is_passed: bool) -> None:
         if len(values) < len(path):
             self._attributes.add(path[-1])
-            if path[len(values) :] == (_METHOD,) and values and _is_class(values[-1]):
+            if path[len(values) :] == (METHOD,) and values and _is_class(values[-1]):
                 self._listed.append(values[-1])
             return
         *owners, value = values
@@ -85,6 +93,12 @@ class Search:
             value = value.__func__
         if _is_class(value):
             self._named.append(value)
+            if is_passed:
+                self._passed.append(value)
+        elif type(value) in (tuple, list, set, dict) and len(value) <= _MAX_BASES:
+            self._passed += filter(_is_class, [*value, *value.values()] if type(value) is dict else list(value))
+        elif value is type.__subclasses__:
+            self._lists_subclasses = True
         elif type(value) is FunctionType and _is_package(module := _definitions.name_of(value.__globals__)):
             self._lists_subclasses |= _mentions_subclasses(module)
             self._registries += _registries_in(sys.modules.get(module), value.__code__.co_names)
@@ -107,6 +121,7 @@ class Search:
         if self._lists_subclasses:
             classes = (it for it in (*self._named, *sent) if _is_class(it))
             pending += [(it, False) for it in classes if _definitions.is_own_class(it) or _is_of_package(it)]
+            pending += [(it, False) for it in self._passed]
         seen = set()
         for base, with_libraries in pending:
             if id(base) in seen:
@@ -118,6 +133,8 @@ class Search:
                 if _definitions.is_own_class(it) or (with_libraries and _definitions.is_exported(it))
             ]
             pending += [(it, with_libraries) for it in subclasses]
+            # A library's class may stand between this one and the program's, as in the tree of exceptions.
+            pending += [(it, False) for it in _subclasses_of(base) if _has_own_descendant(it)]
             yield Family(base, subclasses)
 
 
@@ -128,6 +145,11 @@ def _subclasses_of(base: type) -> list[type]:
     return [it for it in found if "__slots__" in vars(it) or (it.__module__, it.__qualname__) not in slotted]
 
 
+def _has_own_descendant(base: type) -> bool:
+    found: list[type] = type.__subclasses__(base)
+    return any(_modules.is_own(str(it.__module__)) or _has_own_descendant(it) for it in found)
+
+
 def _registries_in(owner: object, names: Collection[str]) -> list[Registry]:
     variables = getattr(owner, "__dict__", {})
     containers = (it for it in names if type(variables.get(it)) in _CONTAINERS and not it.startswith("__"))
@@ -135,11 +157,35 @@ def _registries_in(owner: object, names: Collection[str]) -> list[Registry]:
 
 
 @functools.lru_cache(maxsize=1024)
-def _paths_in(node: ast.AST) -> list[tuple[str, ...]]:
-    """The names and dotted names in a definition. Those that begin with a local variable begin with "" instead."""
+def _paths_in(node: ast.AST) -> list[tuple[tuple[str, ...], bool]]:
+    """The names and dotted names in a definition, and whether it passes their values on.
+
+    Those that begin with a local variable begin with "" instead.
+    """
     variables = _names.variables_of(node)
-    paths = filter(None, map(_names.path_of, ast.walk(node)))
-    return sorted({("", *it[1:]) if it[0] in variables else tuple(it) for it in paths})
+    consumed = {part for it in ast.walk(node) for part in _consumed_by(it)}
+    found = set()
+    for expression in ast.walk(node):
+        if path := _names.path_of(expression):
+            first = "" if path[0] in variables else path[0]
+            found.add(((first, *path[1:]), expression not in consumed))
+    return sorted(found)
+
+
+def _consumed_by(node: ast.AST) -> Iterable[ast.AST]:
+    """The expressions that a node uses up, so that no other code gets the classes that they stand for."""
+    match node:
+        case ast.Call(ast.Name("isinstance" | "issubclass"), [_, kinds]) | ast.ExceptHandler(ast.expr() as kinds):
+            return ast.walk(kinds)
+        case ast.arg(annotation=ast.expr() as hint) | ast.AnnAssign(annotation=hint):
+            return ast.walk(hint)
+        case ast.FunctionDef(returns=ast.expr() as hint):
+            return ast.walk(hint)
+        case ast.Call(used) | ast.Attribute(used) | ast.Subscript(used) | ast.Raise(ast.expr() as used):
+            return [used]
+        case ast.ClassDef(bases=bases):
+            return bases
+    return []
 
 
 def _imported_by(node: ast.AST, namespace: Mapping[str, Any]) -> dict[str, Any]:
@@ -186,5 +232,5 @@ def _is_of_package(kind: type) -> bool:
 @functools.cache
 def _mentions_subclasses(module: str) -> bool:
     with contextlib.suppress(KeyError, OSError, TypeError):
-        return _is_package(module) and _METHOD.encode() in Path(inspect.getfile(sys.modules[module])).read_bytes()
+        return _is_package(module) and METHOD.encode() in Path(inspect.getfile(sys.modules[module])).read_bytes()
     return False
