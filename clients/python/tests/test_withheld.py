@@ -1,22 +1,29 @@
 """Names in classes: those that cannot travel, those that a class binds again, and interned strings."""
 
 import copyreg
+import dataclasses
 import enum
 import importlib
 import math
 import queue
 import subprocess
 import sys
+import typing
 import venv
+import xml
 
 import pytest
 
 from cluster_client import CannotTravel, Pool
+from cluster_client._device import _remote
+from cluster_client._pickling._program import packed
 
 MESSAGES = queue.Queue()
 SIZES = {"sizes": ("small", "large")}
 NEWER = """
 lazy import json
+lazy import email.mime.text
+lazy import xml.dom.minidom
 from math import factorial
 from re import match
 import sys, typing, warnings
@@ -24,6 +31,8 @@ T = typing.TypeVar("T", default=int)
 from cluster_client import ClusterExecutor
 with ClusterExecutor(url=sys.argv[1], key=sys.argv[2]) as pool:
     assert pool.submit(lambda: json.dumps([factorial(3), match("a", "ab")[0]])).result() == '[6, "a"]'
+    assert pool.submit(lambda: xml.dom.minidom.parseString("<a/>").documentElement.tagName).result() == "a"
+    assert pool.submit(lambda: email.mime.text.MIMEText("b").get_payload()).result() == "b"
     assert pool.submit(lambda: T.__default__ is int).result()
     MISSING = sentinel("MISSING")
     assert "needs Python 3.15" in str(pool.submit(lambda: MISSING is None).exception())
@@ -130,6 +139,44 @@ def test_constructor_of_an_enum_has_its_globals(pool):
             self.area = math.pi * radius
 
     assert pool.submit(getattr, Circle.UNIT, "area").result() == math.pi
+
+
+@pytest.mark.parametrize("slots", [False, True])
+def test_defaults_of_a_dataclass_come_from_the_function_that_made_it(pool, slots):
+    def make(weight, size, kind):
+        @dataclasses.dataclass(slots=True)
+        class Slotted:
+            first: int = weight
+            second: int = dataclasses.field(default=size)
+            third: list = dataclasses.field(default_factory=kind)
+
+        @dataclasses.dataclass
+        class Plain:
+            shared: typing.ClassVar[int] = size
+            first: int = weight
+            second: int = dataclasses.field(default=size)
+            third: list = dataclasses.field(default_factory=kind)
+
+        return Slotted if slots else Plain
+
+    made = make(2, 3, list)
+    assert pool.submit(lambda: dataclasses.astuple(made())).result() == (2, 3, [])
+
+
+def test_module_several_levels_below_a_package_is_imported_although_the_caller_has_not_loaded_it(monkeypatch):
+    """So it is after `lazy import xml.sax.xmlreader`, or if a package imports its parts on first use."""
+    for name in "xml.sax", "xml.sax.xmlreader":
+        monkeypatch.delitem(sys.modules, name, raising=False)
+    assert packed(lambda: xml.sax.xmlreader.Locator()).needs.imports == {"xml", "xml.sax", "xml.sax.xmlreader"}
+    assert "xml.sax" not in sys.modules
+
+
+def test_syntax_error_on_a_device_opens_no_file(tmp_path):
+    """The attempt would be reported with the advice to share the script."""
+    (file := tmp_path / "script.py").write_text("on the disk")
+    with pytest.raises(SyntaxError) as raised:
+        _remote._compiled((str(file), 1, "def newer(): ?", False), ())
+    assert (raised.value.filename, raised.value.text.strip()) == (str(file), "def newer(): ?")
 
 
 def test_interned_strings_stay_interned(pool):

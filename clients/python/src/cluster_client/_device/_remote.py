@@ -422,7 +422,11 @@ def new_class(name: str, bases: tuple[type, ...], members: dict[str, Any]) -> ty
 def _compiled(source: Source, enclosed: tuple[str, ...]) -> types.CodeType:
     """Compiles a definition. `enclosed` is empty, or a class name and the variables of the function to wrap it in."""
     file, line, text, is_future = source
-    tree = parse_quietly("\n" * (line - 1) + text, file)
+    try:
+        tree = parse_quietly("\n" * (line - 1) + text)
+    except SyntaxError as error:
+        error.filename = file  # With this name, the parser would have tried to open the file to quote it.
+        raise
     if enclosed:
         free = ", ".join(enclosed[1:])
         around: Any = ast.parse(f"def _scope({free}): return {enclosed[0]}, lambda: [{free}]").body[0]

@@ -129,8 +129,20 @@ def _variables_around(kind: type, node: ast.ClassDef, bases: Any, namespace: dic
         match it:
             case ast.Assign([ast.Name(target)], ast.Name(name)) if target in vars(kind) and type(kind) is type:
                 found[name] = vars(kind)[target]
+            case ast.AnnAssign(ast.Name(target), _, ast.expr() as value):
+                found |= _variables_in_field(vars(kind).get("__dataclass_fields__", {}).get(target), value)
     parts = [part for it in bases for part in (typing.get_origin(it), *typing.get_args(it))]
     return found | {it.__name__: it for it in parts if isinstance(it, type | typing.TypeVar)}
+
+
+def _variables_in_field(field: dataclasses.Field[Any] | None, value: ast.expr) -> dict[str, Any]:
+    """The variables whose values a dataclass's field has kept: `k` of `w: int = k`, or of `field(default=k)`."""
+    options = {"default": value}
+    if isinstance(value, ast.Call) and _names.last_name_of(value.func) == "field":
+        options = {it.arg: it.value for it in value.keywords if it.arg in ("default", "default_factory")}
+    names = {option: it.id for option, it in options.items() if isinstance(it, ast.Name)}
+    kept = {name: getattr(field, option, dataclasses.MISSING) for option, name in names.items()}
+    return {name: it for name, it in kept.items() if it is not dataclasses.MISSING}
 
 
 def globals_for_members(kind: type[enum.Enum]) -> set[str]:

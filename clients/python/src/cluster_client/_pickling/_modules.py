@@ -5,6 +5,7 @@ from __future__ import annotations
 import importlib.util
 import sys
 from functools import lru_cache
+from importlib.machinery import PathFinder
 from pathlib import Path
 
 from .._origins import is_library_path
@@ -70,14 +71,19 @@ def is_own_path(file: str) -> bool:
 
 
 @lru_cache(maxsize=4096)
-def is_submodule(package: str, name: str) -> bool:
-    """Whether an attribute of an imported package is a module, even one that it only imports on first use."""
+def is_submodule(package: str, path: tuple[str, ...]) -> bool:
+    """Whether a chain of attributes below an imported package is a module, even one that is imported on first use."""
     if not hasattr(sys.modules.get(package), "__path__"):
         return False
     try:
-        return importlib.util.find_spec(f"{package}.{name}") is not None
+        found = importlib.util.find_spec(f"{package}.{path[0]}")
+        for name in path[1:]:  # `find_spec` would import the packages in between.
+            if found is None or not found.submodule_search_locations:
+                return False
+            found = PathFinder.find_spec(name, list(found.submodule_search_locations))
     except (ImportError, ValueError):
         return False
+    return found is not None
 
 
 class Needs:

@@ -557,7 +557,7 @@ def _modules_in(variables: dict[str, Any]) -> dict[str, Any]:
 def _submodules(module: ModuleType, node: ast.AST, name: str) -> set[str]:
     """The modules that code reaches through a package: after `import xml.dom`, it only names `xml`."""
     paths = {".".join((module.__name__, *it)): it for it in _names.paths_of(node, name)}
-    lazy = {inner for inner, it in paths.items() if len(it) == 1 and _modules.is_submodule(module.__name__, it[0])}
+    lazy = {inner for inner, it in paths.items() if _modules.is_submodule(module.__name__, it)}
     return lazy | (paths.keys() & sys.modules.keys())
 
 
