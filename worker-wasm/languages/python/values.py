@@ -10,6 +10,7 @@ import json
 import math
 import numbers
 import os
+from typing import Any
 
 
 class NotPlainJson(Exception):
@@ -157,14 +158,14 @@ class Plain:
     def of_object(self, value, place):
         # Arrays, series and scalars of numpy and pandas.
         if hasattr(value, 'tolist'):
+            if has_labels(value):
+                self.change("a series' index was left out, which reset_index() would keep")
             return self.of(value.tolist(), place)
         if hasattr(value, 'isoformat'):
             return value.isoformat()
         # A table.
         if hasattr(value, 'to_dict') and hasattr(value, 'columns'):
-            if any(name is not None for name in getattr(getattr(value, 'index', None), 'names', ())):
-                self.change("a frame's index was left out, which reset_index() would keep")
-            return self.of(value.to_dict('records'), place)
+            return self.of_frame(value, place)
         if isinstance(value, complex):
             self.change('a complex number to a list of two')
             return self.listed((value.real, value.imag), place)
@@ -178,6 +179,18 @@ class Plain:
             return self.listed(value, place)
         kind = type(value).__name__
         raise TypeError(f'{place} is of type {kind}, which cannot be sent: return numbers, text, lists or dicts')
+
+    def of_frame(self, frame: Any, place: str) -> Any:
+        if getattr(frame.columns, 'nlevels', 1) > 1:
+            raise TypeError(
+                f'{place} is a frame whose columns have several levels, which cannot be sent: '
+                "join them first, as with frame.columns = frame.columns.map('_'.join)"
+            )
+        if len(set(frame.columns)) < len(frame.columns):
+            self.change('columns with the same name to the last of them')
+        if has_labels(frame):
+            self.change("a frame's index was left out, which reset_index() would keep")
+        return self.of(frame.to_dict('records'), place)
 
     def listed(self, members, place):
         return [self.of(member, f'{place}.{index}') for index, member in enumerate(members)]
@@ -194,6 +207,14 @@ class Plain:
         if isinstance(key, numbers.Number):
             return str(key)
         raise TypeError(f'{place} is a dict with keys of type {type(key).__name__}: only texts can be sent as keys')
+
+
+def has_labels(value: object) -> bool:
+    """Whether a frame or a series of pandas has an index that says more than the rows' original positions."""
+    index: Any = getattr(value, 'index', None)
+    if not hasattr(index, 'names') or len(index) == 0:
+        return False
+    return any(name is not None for name in index.names) or index.inferred_type != 'integer'
 
 
 def in_order(members):

@@ -94,15 +94,20 @@ async fn numpy_and_pandas(kind: BrowserKind) -> Result<()> {
         ran.stderr
     );
 
-    // Browsers, unlike the oldest supported Node, can switch stacks.
-    fs::write(&main, include_str!("../../python/recursion.py"))?;
-    let ran = cluster(&net.server, &run).await?;
-    assert!(
-        ran.stdout.contains("no problems"),
-        "{}{}",
-        ran.stdout,
-        ran.stderr
-    );
+    for check in [
+        include_str!("../../python/frames.py"),
+        // Browsers, unlike the oldest supported Node, can switch stacks.
+        include_str!("../../python/recursion.py"),
+    ] {
+        fs::write(&main, check)?;
+        let ran = cluster(&net.server, &run).await?;
+        assert!(
+            ran.stdout.contains("no problems"),
+            "{}{}",
+            ran.stdout,
+            ran.stderr
+        );
+    }
 
     // Both browsers must give the recorded digest, and so must Node without SIMD.
     fs::write(&main, include_str!("../../python/blas.py"))?;
