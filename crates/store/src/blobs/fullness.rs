@@ -72,13 +72,14 @@ impl BlobStore {
             let mut full = self
                 .results
                 .over_quota(&database, |owner| keys.claim(owner));
-            full.extend(self.keys_of_blocked_jobs().await?);
+            let blocked = self.keys_of_blocked_jobs().await?;
+            full.extend(blocked.iter().cloned());
             let owners = full.iter().map(|key| Owner::named(key)).collect();
             let lack = match database.free {
                 Some(_) => QuotaExceeded::For(owners),
                 None => QuotaExceeded::Total(owners),
             };
-            let metrics = self.metrics_of(&database, keys);
+            let metrics = self.metrics_of(&database, &blocked, keys);
             let has_room = lack == QuotaExceeded::NOBODY
                 && metrics.full.is_none()
                 && metrics.full_keys.is_empty();
@@ -97,13 +98,21 @@ impl BlobStore {
             .clone()
     }
 
-    fn metrics_of(&self, database: &Measurement, keys: &dyn Keys) -> StorageMetrics {
+    /// `blocked` are the keys with a job that waits for space, which may need more than the margin.
+    fn metrics_of(
+        &self,
+        database: &Measurement,
+        blocked: &[Arc<str>],
+        keys: &dyn Keys,
+    ) -> StorageMetrics {
         let max = self.budget.max;
         let margin = (max / MARGIN_PART).clamp(MIN_MARGIN_BYTES, MAX_MARGIN_BYTES);
         let full = if self.check_disk(margin).is_err() {
             Some(StorageLimit::Disk)
         } else {
-            (database.total.saturating_add(margin) > max).then_some(StorageLimit::Quota)
+            let is_sole_key_blocked = blocked.iter().any(|it| !keys.claim(it).is_contended);
+            let is_used_up = database.total.saturating_add(margin) > max;
+            (is_used_up || is_sole_key_blocked).then_some(StorageLimit::Quota)
         };
         let mut full_keys = Vec::new();
         if let (None, Some(free)) = (full, database.free) {
@@ -111,9 +120,13 @@ impl BlobStore {
             for (owner, bytes) in &database.by_key {
                 *usage.entry(owner.to_string()).or_default() += bytes;
             }
+            for owner in blocked {
+                usage.entry(owner.to_string()).or_default();
+            }
             for (owner, own) in usage {
-                if own + margin > keys.claim(&owner).most_of(own + free) && !keys.is_revoked(&owner)
-                {
+                let is_blocked = blocked.iter().any(|it| **it == *owner);
+                let is_used_up = own + margin > keys.claim(&owner).most_of(own + free);
+                if (is_blocked || is_used_up) && !keys.is_revoked(&owner) {
                     full_keys.push(key_name(&owner));
                 }
             }
