@@ -322,6 +322,18 @@ mod tests {
                 &["Class 7b", "Name", "Average"],
             ),
             (
+                "Student,ID,Number correct\nMin,1,9\nMax Mean,2,9\nAverage score,,9\nClass Mean,,8\nMax,,9\nStd Dev,,1\nSum,,3\n",
+                &[],
+                "Min/Max Mean",
+                &["Average score", "Class Mean", "Max", "Std Dev", "Sum"],
+            ),
+            (
+                "Name;Note\nTest;2\nDev;1\nDurchschnitt;2,3\nMoyenne;3\nHighest;3\n",
+                &[],
+                "Test/Dev",
+                &["Durchschnitt", "Moyenne", "Highest"],
+            ),
+            (
                 "Date\nPoints Possible\nLi\n",
                 &[],
                 "Date/Li",
