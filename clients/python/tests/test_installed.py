@@ -284,7 +284,7 @@ def test_devices_run_a_fork_and_missing_imports_are_explained(site, real_pool, a
         errors = [pool.submit(*it).exception() for it in calls]
         assert all(isinstance(it, ImportError) for it in errors)
         notes = [" ".join(getattr(it, "__notes__", ())) for it in errors]
-        assert "There is no wheel of acme-fast that runs in browsers" in notes[0]
+        assert "There is no wheel of acme-fast>=1 that runs in browsers" in notes[0]
         assert 'packages=["acme-plugin"]' in notes[1] and 'packages=["acme-plots"]' in notes[2] and not notes[3]
         with pytest.warns(PackageUpload):
             assert list(pool.map(acme.load, ["acme_plugin"], packages=["acme-plugin"])) == ["acme_plugin"]
