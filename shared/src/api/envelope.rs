@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use super::results::{COMPILE_ERROR_PREFIX, compile_error_position, without_sandbox_frames};
+use super::results::{COMPILE_ERROR_PREFIX, compile_error_position};
 use crate::limits::{MAX_LOG_LINES, MAX_OUTPUT_CHARS};
 use crate::wire::{ErrorText, ResultDetails, ResultStatus, ShardResult};
 
@@ -74,7 +74,7 @@ impl From<ErrorText> for ScriptError {
         Self {
             name,
             message,
-            stack: stack.as_deref().map(without_sandbox_frames),
+            stack,
         }
     }
 }
@@ -392,26 +392,6 @@ mod tests {
         for (text, stack) in [("Error: a text was thrown", None), ("no name: x", Some(""))] {
             let other = error(text, stack);
             assert_eq!((other.name.as_deref(), &*other.message), (None, text));
-        }
-    }
-
-    #[test]
-    fn stack_has_no_frames_of_the_sandbox() {
-        for (stack, own) in [
-            (
-                "Error: not in the sandbox\n    at f (job.js:1:2)\n    at async work (sandbox:8:9)\n    at sandbox:3:4",
-                "Error: not in the sandbox\n    at f (job.js:1:2)",
-            ),
-            (
-                "sandbox@job.js:1:2\nf@my-sandbox:5:6\nasync*work@sandbox:8:9\nsandbox:3:4\n",
-                "sandbox@job.js:1:2\nf@my-sandbox:5:6",
-            ),
-        ] {
-            let error = ScriptError::from(ErrorText {
-                message: "Error: not in the sandbox".into(),
-                stack: Some(stack.into()),
-            });
-            assert_eq!(error.stack.as_deref(), Some(own));
         }
     }
 

@@ -2,6 +2,7 @@
 //!
 //! It checks format and bounds. `pool` checks that a reported row is pending.
 
+use shared::api::without_sandbox_frames;
 use shared::limits::{MAX_ERROR_CHARS, MAX_LOG_LINE_CHARS, MAX_LOG_LINES, MAX_RESULT_DEPTH};
 use shared::wire::{ErrorText, FULL_PROGRESS, ResultDetails, ResultStatus, ShardResult};
 
@@ -269,11 +270,11 @@ fn add_detail(details: &mut ResultDetails, field: &str) -> Option<()> {
         details.dropped_logs = json.parse().ok()?;
         return Some(());
     }
-    let text = serde_json::from_str(json).ok()?;
+    let text: String = serde_json::from_str(json).ok()?;
     match letter {
         "t" => details.return_type = Some(text),
         "m" => error_of(details).message = cut(text, MAX_ERROR_CHARS),
-        "s" => error_of(details).stack = Some(cut(text, MAX_ERROR_CHARS)),
+        "s" => error_of(details).stack = Some(cut(without_sandbox_frames(&text), MAX_ERROR_CHARS)),
         "n" if details.notes.len() < MAX_NOTES => details.notes.push(text),
         "l" if details.logs.len() < MAX_LOG_LINES => {
             details.logs.push(cut(text, MAX_LOG_LINE_CHARS));
@@ -315,6 +316,24 @@ mod tests {
         match parse(text, 1000) {
             Ok(Report::Outcomes(outcomes)) => outcomes,
             other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn stack_has_no_frames_of_the_sandbox() {
+        for (stack, own) in [
+            (
+                "Error: not in the sandbox\n    at f (job.js:1:2)\n    at async work (sandbox:8:9)\n    at sandbox:3:4",
+                "Error: not in the sandbox\n    at f (job.js:1:2)",
+            ),
+            (
+                "sandbox@job.js:1:2\nf@my-sandbox:5:6\nasync*work@sandbox:8:9\nsandbox:3:4\n",
+                "sandbox@job.js:1:2\nf@my-sandbox:5:6",
+            ),
+        ] {
+            let report = format!("7\t1\t0\t\ts{}\n", serde_json::Value::from(stack));
+            let details = outcomes(&report).remove(0).result.details.unwrap();
+            assert_eq!(details.error.unwrap().stack.as_deref(), Some(own));
         }
     }
 
