@@ -91,7 +91,7 @@ export interface Checks {
   readonly checked: number;
   readonly differing: number;
   readonly difference?: string;
-  /** Two differing results from devices whose browsers, processors or settings differ. */
+  /** Two differing results from devices whose browsers, CPUs or settings differ. */
   readonly browserDifference?: string;
   readonly refuted: number;
   readonly refutedWorkers: readonly string[];

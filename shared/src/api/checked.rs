@@ -17,7 +17,7 @@ pub struct Checked {
     /// An example of two differing results.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub difference: Option<String>,
-    /// An example of two differing results from devices whose browsers, processors or settings differ. These earn no strike.
+    /// An example of two differing results from devices whose browsers, CPUs or settings differ. These earn no strike.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub browser_difference: Option<String>,
     /// Results that were outvoted by devices of the same numeric class.

@@ -183,7 +183,7 @@ pub struct Status {
     pub undisposed: usize,
     /// Results that the server has disposed of.
     pub disposed: u64,
-    /// Those of them that were no failures.
+    /// The results in `disposed` that were not failures.
     pub succeeded: u64,
     /// Envelopes and fetched contents that were rejected.
     pub refused: u64,

@@ -36,7 +36,7 @@ pub(crate) fn is_servers_wheel(name: &str) -> bool {
 /// The name of a snapshot in the device's cache.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SnapshotKey {
-    /// Of the runtime, the wheels and the recipe.
+    /// The hash of the runtime, the wheels and the recipe.
     digest: Digest32,
     pub(crate) has_uploads: bool,
 }

@@ -32,11 +32,11 @@ struct Example {
     is_exact: bool,
 }
 
-/// What can be shown of two values that differ.
+/// The part of two differing values that a message can show.
 enum Contrast {
     /// A part of each, in which they differ.
     Texts([String; 2]),
-    /// They differ within binary data.
+    /// The first difference lies in binary data, which is not shown.
     Binary,
     /// Only their common start is known.
     Start(String),

@@ -132,7 +132,7 @@ class Encoder:
         The encoder writes each of them as its index in that list.
         """
         self.references = {id(value): number for number, value in enumerate(references)}
-        #: Whether the message is a device's result, whose bytes must not depend on the processor. Its buffers then have
+        #: Whether the message is a device's result, whose bytes must not depend on the CPU. Its buffers then have
         #: no computed NaN with a sign (`_format.COMPUTED_NANS`).
         self.is_result = is_result
         #: How many times a function or class from `references` has been encoded so far.
