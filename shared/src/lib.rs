@@ -10,6 +10,7 @@ pub mod browser_support;
 pub mod byte_size;
 pub mod caption;
 pub mod cores;
+pub mod digits;
 pub mod ellipsis;
 pub mod encoding;
 pub mod env_file;

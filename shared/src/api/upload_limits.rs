@@ -3,6 +3,7 @@
 use serde::Deserialize;
 
 use super::CustomJobLimits;
+use crate::digits::grouped;
 use crate::limits::MAX_WORKBOOK_BYTES;
 
 /// A view of [`PublicConfig`](super::PublicConfig). A limit that the server does not report is left to the server.
@@ -52,13 +53,6 @@ fn check(bytes: u64, most: Option<u64>, limit: &str, remedy: &str) -> Result<(),
             grouped(bytes),
             grouped(most)
         )),
-    }
-}
-
-fn grouped(number: u64) -> String {
-    match number {
-        ..1000 => number.to_string(),
-        _ => format!("{},{:03}", grouped(number / 1000), number % 1000),
     }
 }
 
