@@ -12,7 +12,7 @@ use testkit::artifacts::{dask_directory, target_dir};
 use testkit::{Browser, BrowserKind, WorkerTab};
 
 use crate::python_script;
-use crate::report::Figure;
+use crate::report::{Figure, geometric_mean};
 use crate::setting::Setting;
 
 #[derive(Deserialize)]
@@ -128,9 +128,7 @@ fn figures(output: &Output) -> Vec<Figure> {
             ));
         }
     }
-    let mean = |all: &[f64]| {
-        (!all.is_empty()).then(|| vec![all.iter().product::<f64>().powf(1.0 / all.len() as f64)])
-    };
+    let mean = |all: &[f64]| (!all.is_empty()).then(|| vec![geometric_mean(all)]);
     figures.extend(
         mean(&ours).map(|it| Figure::high("fleet: geometric mean", "of ideal", it).goal(0.87)),
     );

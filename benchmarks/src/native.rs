@@ -7,7 +7,7 @@ use testkit::artifacts::{python_client_directory, target_dir};
 
 use crate::browser::Cluster;
 use crate::python_script;
-use crate::report::{Figure, median};
+use crate::report::{Figure, geometric_mean, median};
 use crate::setting::Setting;
 
 /// The most that any workload may take, and linear algebra in the geometric mean, as multiples of the native time.
@@ -29,16 +29,16 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     let venv = python_client_directory(&target_dir()?);
     let workloads: Vec<Workload> = python_script::run(setting, &cluster, &venv, "native.py", &[])?;
     cluster.close().await?;
-    let (mut figures, mut logarithms) = (Vec::new(), Vec::new());
+    let (mut figures, mut linear_algebra) = (Vec::new(), Vec::new());
     for workload in workloads {
         let native = median(&workload.native);
         let ratios: Vec<f64> = workload.device.iter().map(|it| it / native).collect();
-        logarithms.extend(workload.is_linear_algebra.then(|| median(&ratios).ln()));
+        linear_algebra.extend(workload.is_linear_algebra.then(|| median(&ratios)));
         let what = format!("{}: device / native", workload.name);
         figures.push(Figure::low(what, "times", ratios).goal(GOAL));
     }
-    if !logarithms.is_empty() {
-        let mean = (logarithms.iter().sum::<f64>() / logarithms.len() as f64).exp();
+    if !linear_algebra.is_empty() {
+        let mean = geometric_mean(&linear_algebra);
         let what = "linear algebra, geometric mean: device / native";
         figures.push(Figure::low(what, "times", vec![mean]).goal(LINEAR_ALGEBRA_GOAL));
     }

@@ -11,7 +11,7 @@ use testkit::Page;
 use testkit::artifacts::root;
 
 use super::{Cluster, JOB_LIMIT};
-use crate::report::Figure;
+use crate::report::{Figure, geometric_mean};
 use crate::setting::Setting;
 
 /// The forms in which a job can have a program.
@@ -67,7 +67,7 @@ pub(super) async fn run(setting: &Setting, cluster: &Cluster) -> Result<Vec<Figu
         }
     }
     for ((label, _), ratios) in forms {
-        let mean = (ratios.iter().map(|it| it.ln()).sum::<f64>() / ratios.len() as f64).exp();
+        let mean = geometric_mean(&ratios);
         let worst = ratios.into_iter().fold(0.0, f64::max);
         let what = |kind| format!("{kind} as a {label}, against a plain Web Worker");
         figures.push(Figure::low(what("geometric mean"), "times", vec![mean]).goal(1.15));
