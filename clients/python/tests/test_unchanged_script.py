@@ -174,7 +174,7 @@ def test_reason_comes_before_the_calls_and_names_what_differs(directory, call, r
         import functools
 
         def work(number, label=None, *others):
-            print("computing", file=sys.stderr)
+            sys.stderr.write("computing\\n")
             time.sleep(0.06)
 
         def with_default(number, label=mark): work(number)

@@ -38,7 +38,7 @@ def test_changed_files_are_named_before_a_result_is_reused_unless_the_run_wrote_
         def work(number):
             time.sleep(0.06)
             pathlib.Path("out", str(number)).write_text("done")
-            print("call", file=sys.stderr)
+            sys.stderr.write("call\\n")
     """
     body = """
         os.makedirs("out", exist_ok=True)
