@@ -123,6 +123,25 @@ test('recursion through C ends in RecursionError when the one stack of the engin
   assert.equal(await call(job(program('recursion.py'), { args: { depth: 100 } })), 'no problems');
 });
 
+test('results do not depend on where the interpreter pauses', async (t) => {
+  const instantiate = t.mock.method(WebAssembly, 'instantiate');
+  async function runWithInterval(interval) {
+    instantiate.mock.resetCalls();
+    const executor = await startExecutor();
+    const loaded = job(program('pauses.py'));
+    await executor.runtime.load(loaded);
+    const instances = await Promise.all(instantiate.mock.calls.map((it) => it.result));
+    const { exports } = instances.find((it) => it.exports?.pause_interval);
+    exports.pause_interval.value = exports.pause_countdown.value = interval;
+    const result = await executor.call(loaded);
+    return { result, steps: interval - exports.pause_countdown.value };
+  }
+  const { result, steps } = await runWithInterval(2 ** 30);
+  assert.equal(result.through_c, 102_334_155, JSON.stringify(result));
+  assert.ok(steps > 20_000, `only ${steps} places for a pause were passed`);
+  for (const interval of [2, 3, 7]) assert.deepEqual((await runWithInterval(interval)).result, result);
+});
+
 test('wheels are installed by their scheme, and uploaded ones are never compiled for the cache', async () => {
   const uploaded = `:wheels/${'a'.repeat(64)}.whl`;
   const files = {

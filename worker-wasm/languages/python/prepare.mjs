@@ -10,6 +10,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { brotliCompressSync, constants } from 'node:zlib';
 import { FASTER_LINKING, SNAPSHOT_HOOKS } from './linking.mjs';
+import { addPauses } from './pauses.mjs';
 import { addStackGuards, EXPOSED_TRAMPOLINE } from './stack-guards.mjs';
 import { Editor } from './wasm-editor.mjs';
 
@@ -33,6 +34,7 @@ function factory() {
 function interpreter() {
   const module = new Editor(read('pyodide.asm.wasm'));
   addStackGuards(module);
+  addPauses(module);
   return module.encode();
 }
 

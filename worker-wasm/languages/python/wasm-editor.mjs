@@ -3,9 +3,11 @@
 
 export const TYPES = { I32: 0x7f, I64: 0x7e, VOID: 0x40 };
 export const OPCODES = {
-  IF: 0x04, ELSE: 0x05, END: 0x0b, RETURN: 0x0f, CALL: 0x10, CALL_INDIRECT: 0x11, DROP: 0x1a,
-  LOCAL_GET: 0x20, GLOBAL_GET: 0x23, GLOBAL_SET: 0x24, I64_LOAD: 0x29, I32_CONST: 0x41, I64_CONST: 0x42,
-  I32_EQ: 0x46, I32_LT_U: 0x49, I32_ADD: 0x6a, I32_SUB: 0x6b, I64_ADD: 0x7c, I64_XOR: 0x85,
+  LOOP: 0x03, IF: 0x04, ELSE: 0x05, END: 0x0b, BR: 0x0c, RETURN: 0x0f, CALL: 0x10, CALL_INDIRECT: 0x11, DROP: 0x1a,
+  LOCAL_GET: 0x20, LOCAL_SET: 0x21, LOCAL_TEE: 0x22, GLOBAL_GET: 0x23, GLOBAL_SET: 0x24,
+  I32_LOAD: 0x28, I64_LOAD: 0x29, I32_LOAD8_U: 0x2d, I32_STORE: 0x36, I32_CONST: 0x41, I64_CONST: 0x42,
+  I32_EQZ: 0x45, I32_EQ: 0x46, I32_LT_U: 0x49, I32_GT_S: 0x4a, I32_GT_U: 0x4b,
+  I32_ADD: 0x6a, I32_SUB: 0x6b, I32_AND: 0x71, I32_SHL: 0x74, I64_ADD: 0x7c, I64_XOR: 0x85,
 };
 
 const [TYPE, FUNCTION, GLOBAL, EXPORT, CODE] = [1, 3, 6, 7, 10];
@@ -102,9 +104,9 @@ export class Editor {
     return index;
   }
 
-  /** @type {(name: string) => number[]} Adds a mutable `i32`, and returns its encoded index. */
-  addGlobal(name) {
-    const index = leb(this.importedGlobals + this.append(GLOBAL, [I32, 1, I32_CONST, 0, END]));
+  /** @type {(name: string, value?: number) => number[]} Adds a mutable `i32`, and returns its encoded index. */
+  addGlobal(name, value = 0) {
+    const index = leb(this.importedGlobals + this.append(GLOBAL, [I32, 1, I32_CONST, ...leb(value), END]));
     this.append(EXPORT, [...sized(Buffer.from(name)), 3, ...index]);
     return index;
   }
@@ -116,14 +118,23 @@ export class Editor {
     this.bodies[at] = Buffer.concat([body.subarray(0, start), Buffer.from(code), body.subarray(start)]);
   }
 
+  /** @type {(at: number, from: number[], to: number[]) => void} Replaces code that occurs exactly once in `bodies[at]`. */
+  replaceOnce(at, from, to) {
+    const body = this.bodies[at];
+    const pattern = Buffer.from(from);
+    const start = body.indexOf(pattern);
+    if (start < 0 || start !== body.lastIndexOf(pattern)) throw new Error(`not exactly once in Pyodide: ${pattern.toString('hex')}`);
+    this.bodies[at] = Buffer.concat([body.subarray(0, start), Buffer.from(to), body.subarray(start + pattern.length)]);
+  }
+
   encode() {
     this.sections.set(CODE, Buffer.concat([Buffer.from(leb(this.bodies.length)), ...this.bodies.map(sized)]));
     return Buffer.concat([this.header, ...[...this.sections].flatMap(([id, bytes]) => [Buffer.from([id]), sized(bytes)])]);
   }
 }
 
-/** A body without local variables. */
-export const bodyOf = (/** @type {number[]} */ code) => Buffer.from([0, ...code, END]);
+/** @type {(code: number[], locals?: number) => Buffer} A body with so many local variables of the type `i32`. */
+export const bodyOf = (code, locals = 0) => Buffer.from([...(locals > 0 ? [1, locals, I32] : [0]), ...code, END]);
 
 /** @param {Buffer} body */
 export function codeStart(body) {
