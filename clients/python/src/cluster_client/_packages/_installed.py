@@ -27,6 +27,8 @@ _LIBRARY = re.compile(r"\.(so(\.\d+)*|pyd|dll|dylib)$")
 _EXTENSION_MODULE = re.compile(r"\.((cpython-|abi3|pypy)[\w-]*\.so|pyd)$")
 # Files of a `.dist-info` directory that describe this installation, or that are generated for each wheel.
 _INSTALLER_FILES = re.compile(r"(direct_url\.json|uv_\w+\.json|INSTALLER|REQUESTED|RECORD(\.\w+)?|METADATA|WHEEL)$")
+# The first directory of a path in a `RECORD`, or the stem of a file at the top other than a `.pth` file.
+_TOP_LEVEL_NAME = re.compile(r'^"?(\w+)(?:[/\\]|(?!.*\.pth"?,)[.,])', re.MULTILINE)
 _WHEEL = b"Wheel-Version: 1.0\nGenerator: cluster-client\nRoot-Is-Purelib: true\nTag: py3-none-any\n"
 _UNCONDITIONAL_IMPORT = re.compile(rb"^(?:from +(\w[\w.]*) +import\b|import +([\w., ]+))", re.MULTILINE)
 _ANY_IMPORT = re.compile(rb"^[ \t]*(?:try: *)?(?:from +(\w[\w.]*) +import\b|import +([\w., ]+))", re.MULTILINE)
@@ -90,8 +92,10 @@ class Installed:
     @cached_property
     def modules(self) -> frozenset[str]:
         """The names of the package's top-level modules."""
-        if self.record and not self.is_editable:
-            names = {re.split(r"[/.]", it, maxsplit=1)[0] for it in self.record if not it.endswith(".pth")}
+        # This is asked of every installed package before devices get a call, and parsing all records would be slow.
+        record = self._text("RECORD")
+        if record.strip() and not self.is_editable:
+            names = set(_TOP_LEVEL_NAME.findall(record))
         else:
             names = set(self._text("top_level.txt").split()) or set(self._on_added_paths()) or {self._module}
         return frozenset(it for it in names if it.isidentifier() and it != "__pycache__")
