@@ -25,6 +25,8 @@ from ._queue import DEVICES, SharedQueue
 _MAX_OFFERS = 256
 #: Each job has a cost on the server and on every device, so more batches wait until this share of the slots is free.
 _REFILL_SHARE = 0.25
+#: In a small fleet, that would be a job for almost every batch. So they wait for this many slots, or for half of all.
+_REFILL_SLOTS = 4
 #: The user is told that a function has too few tasks for devices once it has run for this long.
 _FEW_TASKS_SECONDS = 5.0
 #: joblib submits tasks only on demand. It is asked to keep this many unfinished tasks for each local process, in
@@ -115,7 +117,9 @@ class DeviceSide:
         with queue.lock:
             now = self._host.now()
             free = self._limit() - len(forecast.remote)
-            if free <= 0 or (forecast.remote.is_full and free < _REFILL_SHARE * forecast.remote.capacity):
+            slots = forecast.remote.capacity
+            refill_size = max(_REFILL_SHARE * slots, min(_REFILL_SLOTS, slots / 2))
+            if free <= 0 or (forecast.remote.is_full and free < refill_size):
                 return
             for batch in forecast.offers(self._worth_sending(queue.unassigned(), now), len(queue.waiting), now):
                 attempt = Attempt(batch)
