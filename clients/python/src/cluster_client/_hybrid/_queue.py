@@ -19,6 +19,7 @@ from .._tasks._attempt import Attempt
 from .._tasks._functions import CHEAP_SECONDS, Function
 from .._tasks._task import State, Task
 from ._forecast import MIN_TASK_SECONDS, Forecast
+from ._gain import BusyPeriod
 
 #: A pool's input is read ahead by this many tasks or bytes, so that devices have tasks to choose from. That is about as
 #: much as the pipe of a standard pool holds. A large fleet gets more tasks, to fill its batches.
@@ -109,9 +110,7 @@ class SharedQueue:
         self._queued_bytes = self._ended_local_tasks = 0
         #: The most tasks that a batch would have now.
         self.batch_size = 1
-        #: When the queue was last empty, and the local run time of the tasks that each side has ended since then.
-        self._busy_since = 0.0
-        self._ended_seconds = {LOCAL: 0.0, DEVICES: 0.0}
+        self._period = BusyPeriod(0.0)
         self._bypassed_calls = Counter[Function]()
         self._next_wake_at = -float("inf")
 
@@ -278,16 +277,15 @@ class SharedQueue:
                 return False
             seconds = self.forecast.typical_seconds(task.function, self.host.now()) * task.calls
             task.function.saved_seconds += seconds / self.processes
-            self._ended_seconds[DEVICES] += seconds
+            self._period.device_seconds += seconds
             self.move(task, State.DONE)
         return True
 
     def count_saved(self) -> None:
         """Reports how much longer the processes alone would have needed for the tasks since the queue was empty."""
-        ended = self._ended_seconds
-        self._ended_seconds = {LOCAL: 0.0, DEVICES: 0.0}
-        if ended[DEVICES]:
-            self.host.count_saved(max(sum(ended.values()) / self.processes - (self.host.now() - self._busy_since), 0))
+        now = self.host.now()
+        self.host.count_saved(self._period.saved_seconds(now, self.processes))
+        self._period = BusyPeriod(now)
 
     def add(self, *tasks: Task) -> None:
         """Queues tasks. This starts nothing locally: the pool must then call `take` to fill its processes."""
@@ -300,7 +298,7 @@ class SharedQueue:
         self.host.count_submitted(function, sum(task.calls for task in tasks))
         with self.lock:
             if not self.tasks:
-                self._busy_since = self.host.now()
+                self._period = BusyPeriod(self.host.now())
                 function.local.is_stale = True
             for task in tasks:
                 task.position = (next(self._positions),)
@@ -424,7 +422,8 @@ class SharedQueue:
                 function.add_local(seconds, timed_calls, is_rough=is_rough)
                 self._ended_local_tasks += 1
                 function.total_local_seconds += seconds / self.processes
-                self._ended_seconds[LOCAL] += seconds
+                self._period.local_seconds += seconds
+                self._period.local_cpu_seconds += task.cpu_seconds
             attempts = [attempt for it in ended for attempt in self.move(it, State.DONE)]
             if task.device_failure and error is not None:  # It raises here too, so the device was not at fault.
                 function.failures = max(function.failures - 1, 0)

@@ -29,6 +29,7 @@ from .._transport._groups import is_private
 from ._bar import RunBar
 from ._device_side import DeviceSide
 from ._fleet import Fleet
+from ._gain import describe_gain
 from ._queue import DEVICES, LOCAL, Advise, SharedQueue
 
 _log = logging.getLogger("cluster_client")
@@ -111,6 +112,11 @@ class HybridRun:
                 self._functions.clear()
             known = self._functions.setdefault(identity, Function(name or name_of(innermost_function(callee))))
         return known
+
+    def count_start(self, seconds: float) -> None:
+        """Counts time before the run's opening as its cost, because the script alone would not have needed it."""
+        self._saved_seconds -= seconds
+        self._opened_at -= seconds
 
     def has_devices(self, queue: SharedQueue) -> bool:
         """Whether devices serve this queue. Unlike `slots`, this waits for the server's first response."""
@@ -329,7 +335,7 @@ class HybridRun:
         start = f"{counted(here + there, 'call')}: {here:,} on this machine, {there:,} on"
         if there:
             devices = counted(max(self._used_device_count or self.fleet.most_devices, 1), "device")
-            gain = _gain(self._saved_seconds, self.now() - self._opened_at)
+            gain = describe_gain(self._saved_seconds, self.now() - self._opened_at)
             return f"{start} {devices}, {gain} as this machine alone"
         if self._shown_note_keys or not self.fleet.most_devices:
             return f"{start} devices"
@@ -371,12 +377,3 @@ class HybridRun:
             text = _PARTIAL_ADVICE.sub(".", text)
         note = " ".join(advice(printable(text[:_MAX_NOTE_CHARACTERS])).splitlines())
         write_line("\n  ".join([f"note: {note}", *lines]))
-
-
-def _gain(saved_seconds: float, seconds: float) -> str:
-    factor = 1 + saved_seconds / seconds
-    decimals = 1 if factor < 5 else 0
-    text = f"{factor:,.{decimals}f}".removesuffix(".0")
-    if text == "1":
-        return "about as fast"
-    return f"about {text} times as fast"

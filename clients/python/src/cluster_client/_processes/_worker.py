@@ -21,6 +21,7 @@ class Report(NamedTuple):
     uses: Uses | None = None
     #: Whether the calls are known to have left no state. Without a `change`, they may still have.
     is_stateless: bool = False
+    cpu_seconds: float = 0.0
 
 
 _initializer_error: Exception | None = None
@@ -51,6 +52,7 @@ def run(chunk: Chunk | Exception, monitor: Monitor, needed: int, stops_overruns:
     first = chunk.calls(SAMPLE)
     monitor.begin(first, shared_among(first))
     began = time.perf_counter()
+    cpu_before = time.process_time()
     try:
         if type(monitor) is Monitor and chunk.form == "map":  # These may be millions of tiny calls.
             values = [chunk.function(item) for item in chunk.items[:needed]]
@@ -63,4 +65,5 @@ def run(chunk: Chunk | Exception, monitor: Monitor, needed: int, stops_overruns:
     finally:
         change = monitor.change()
     is_stateless = change is None and not (monitor.watch and monitor.watch.uncomparable)
-    return Report(values, change, None, time.perf_counter() - began, monitor.uses, is_stateless)
+    seconds = time.perf_counter() - began
+    return Report(values, change, None, seconds, monitor.uses, is_stateless, time.process_time() - cpu_before)

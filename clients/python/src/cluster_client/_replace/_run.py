@@ -14,6 +14,7 @@ import shlex
 import subprocess
 import sys
 import sysconfig
+import time
 import types
 from importlib.machinery import SourceFileLoader
 from pathlib import Path
@@ -26,6 +27,7 @@ from .._calls._environment import from_flags
 from .._errors import ClusterError
 from .._packages import _remedy
 from .._pickling._loaded import remember
+from .._support import IMPORTED_AT
 from .._support._display import write_line
 from . import _block
 from ._advice import Advisor
@@ -137,6 +139,7 @@ def run(given: argparse.Namespace) -> int:
     main = sys.modules["__main__"] = sys.modules["__mp_main__"] = types.ModuleType("__main__")
     vars(main)["__builtins__"] = builtins
     _errors.ADVICE_FILTERS.append(_as_flags)
+    start_seconds = time.monotonic() - IMPORTED_AT
     if given.device_versions:
         use_device_versions(given.packages or (), url=given.url, key=given.key)
     try:
@@ -145,6 +148,8 @@ def run(given: argparse.Namespace) -> int:
         raise ClusterError(_as_flags(str(error))) from None
     replacement.advisor = Advisor(replacement.options, functools.partial(_command, given))
     _remedy.command_with_device_versions = replacement.advisor.command_with_device_versions
+    if replacement.context.hybrid_run:
+        replacement.context.hybrid_run.count_start(start_seconds)
     atexit.register(_note_unused, replacement, name, os.getpid())
     if not given.is_module and (has_cwd or not is_file):
         _forget_shadowed_modules(sys.path[0])

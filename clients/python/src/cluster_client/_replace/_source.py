@@ -159,6 +159,7 @@ class PoolSource(Source):
         if 0 < len(report.values) < task.calls:
             task = queue.split_local(task, len(report.values))
         task.measured_seconds = report.seconds
+        task.cpu_seconds = report.cpu_seconds
         is_unpicklable = isinstance(error, _PICKLING_ERRORS) and task.sealed and error is task.sealed.error
         error = report.load_error or error
         if error is not None and (report.load_error or is_unpicklable) and self._pool.run.has_devices(queue):

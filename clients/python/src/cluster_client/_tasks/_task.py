@@ -174,6 +174,8 @@ class Task:
     #: The run time by the process's own clock, if it reports that. The time between two results is only
     #: an estimate: it includes start-up and waits in pipes, and is too short after a result that was read late.
     measured_seconds: float | None = None
+    #: The CPU time of its calls in a local process, or 0 if that is unknown.
+    cpu_seconds: float = 0.0
 
     def __init__(self, source: Source, owner: Owner, name: str, calls: int, function: Function | None = None) -> None:
         """A task of a hybrid run needs its `function`."""

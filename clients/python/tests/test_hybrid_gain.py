@@ -1,0 +1,57 @@
+"""The gain that the last line of a hybrid run estimates."""
+
+import os
+import re
+import time
+
+import pytest
+from test_hybrid import run
+
+from cluster_client._hybrid._gain import BusyPeriod, describe_gain
+
+
+def speed_up(monkeypatch, *, local, local_cpu, devices, client_cpu, processes=1):
+    """The estimate for a period of ten seconds."""
+    monkeypatch.setattr(time, "process_time", lambda: 100.0)
+    period = BusyPeriod(now=5.0)
+    period.local_seconds, period.local_cpu_seconds, period.device_seconds = local, local_cpu, devices
+    monkeypatch.setattr(time, "process_time", lambda: 100.0 + client_cpu)
+    return 1 + period.saved_seconds(15.0, processes) / 10
+
+
+@pytest.mark.parametrize("speed", [1, 0.25])
+def test_time_that_the_client_takes_from_local_calls_is_not_saved_time(monkeypatch, speed):
+    """Calls of 1 s take 10/7 s beside the client and its server. Seven run here, and 21 on devices."""
+    estimate = speed_up(monkeypatch, local=10, local_cpu=7 * speed, devices=30, client_cpu=2 * speed)
+    assert estimate == pytest.approx(2.8)
+
+
+def test_calls_that_wait_lose_no_more_than_the_time_of_the_client(monkeypatch):
+    estimate = speed_up(monkeypatch, local=40, local_cpu=0.01, devices=120, client_cpu=1, processes=4)
+    assert 3.8 < estimate <= 4
+
+
+def test_period_in_which_devices_did_not_help_saves_nothing(monkeypatch):
+    assert speed_up(monkeypatch, local=10, local_cpu=9, devices=0, client_cpu=0) == 1
+    assert speed_up(monkeypatch, local=10, local_cpu=5, devices=1, client_cpu=3) == 1
+
+
+def test_rounding_adds_at_most_a_twentieth():
+    texts = [describe_gain(saved, 100) for saved in (4, 451, 951)]
+    assert texts == ["about as fast", "about 5.5 times as fast", "about 11 times as fast"]
+
+
+@pytest.mark.usefixtures("state")
+def test_start_of_the_client_counts_as_a_cost(tmp_path, monkeypatch):
+    """The client's start seems to take a day, which no help of a device can make up for."""
+    (tmp_path / "site").mkdir()
+    early = "import cluster_client._support as support; support.IMPORTED_AT -= 86_400"
+    (tmp_path / "site/sitecustomize.py").write_text(early)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path / "site"), prepend=os.pathsep)
+    body = """
+        with multiprocessing.Pool(1) as pool:
+            while not helped():
+                pool.map(square, range(20), 1)
+    """
+    _, messages = run(tmp_path, body, "--hybrid")
+    assert re.search(r"about 0 times as fast as this machine alone\n", messages), messages
