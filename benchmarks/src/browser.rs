@@ -55,13 +55,13 @@ impl Cluster {
         .await
     }
 
-    /// Starts one device with one thread, and a server with the scientific wheels unless this is a smoke test.
-    pub(crate) async fn start_scientific(setting: &Setting) -> Result<Self> {
+    /// Starts `count` devices with one thread each, and a server with the scientific wheels unless this is a smoke test.
+    pub(crate) async fn start_scientific(setting: &Setting, count: usize) -> Result<Self> {
         let wheels = match setting.wheels.clone() {
             None if !setting.is_smoke => Some(python_wheels()?),
             wheels => wheels,
         };
-        let cluster = Self::start_with(setting, BrowserKind::Chromium, 1, wheels).await?;
+        let cluster = Self::start_with(setting, BrowserKind::Chromium, count, wheels).await?;
         cluster.show().await?;
         cluster.use_one_thread_each().await?;
         Ok(cluster)
@@ -98,6 +98,11 @@ impl Cluster {
 
     fn api(&self) -> ApiClient {
         self.server.api()
+    }
+
+    /// Returns the process group of each device's browser.
+    pub(crate) fn browser_ids(&self) -> impl Iterator<Item = u32> {
+        self.devices.iter().map(|it| it.browser.id())
     }
 
     /// Brings the devices' tabs to the front, because browsers throttle background tabs.

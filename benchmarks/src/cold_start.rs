@@ -41,7 +41,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
     tokio::task::block_in_place(|| native_cpu(setting))?;
     let (mut costs, mut native) = (Vec::new(), Vec::new());
     for _ in 0..setting.pick(DEVICES, 1) {
-        let mut cluster = Cluster::start_scientific(setting).await?;
+        let mut cluster = Cluster::start_scientific(setting, 1).await?;
         cluster.rejoin(1).await?;
         let first = measure(setting, &cluster, 1).await?;
         let later = measure(setting, &cluster, 1).await?;
@@ -49,7 +49,7 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         let restarted = measure(setting, &cluster, 1).await?;
         cluster.close().await?;
 
-        let mut cluster = Cluster::start_scientific(setting).await?;
+        let mut cluster = Cluster::start_scientific(setting, 1).await?;
         cluster.rejoin(2).await?;
         let two_slots = measure(setting, &cluster, 2).await?;
         cluster.close().await?;

@@ -3,6 +3,8 @@
 //! Their times are compared with plain Python and with an ideal schedule. The scenarios are in
 //! `clients/python/benchmarks/hybrid.py` and `classroom.py`.
 
+mod computing;
+
 use anyhow::Result;
 use serde::Deserialize;
 use testkit::artifacts::{python_client_directory, target_dir};
@@ -39,5 +41,6 @@ pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
         .into_iter()
         .chain(classroom.shares)
         .map(|row| Figure::high(row.title, "of ideal", row.samples).goal(row.goal));
-    Ok(times.chain(shares).collect())
+    let computing = computing::run(setting, &venv).await?;
+    Ok(computing.into_iter().chain(times).chain(shares).collect())
 }

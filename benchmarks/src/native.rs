@@ -25,7 +25,7 @@ struct Workload {
 }
 
 pub(crate) async fn run(setting: &Setting) -> Result<Vec<Figure>> {
-    let cluster = Cluster::start_scientific(setting).await?;
+    let cluster = Cluster::start_scientific(setting, 1).await?;
     let venv = python_client_directory(&target_dir()?);
     let workloads: Vec<Workload> = python_script::run(setting, &cluster, &venv, "native.py", &[])?;
     cluster.close().await?;

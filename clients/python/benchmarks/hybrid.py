@@ -114,9 +114,6 @@ def main() -> None:
     sys.stdin.read()
     if not IS_BRIEF:
         timed("sleeping", 1, 100, 1, url=url)  # Warm-up, in which the devices download Python.
-        # This workload uses only one process, to leave CPU time for the browser tabs that act as its devices.
-        if is_wanted(title := "counting in one process, with devices that really compute"):
-            times.append(beside_plain_python(title, url, "counting", 1, 300))
     print(json.dumps({"times": times, "shares": list(with_sleeping_calls(links, url))}))
 
 

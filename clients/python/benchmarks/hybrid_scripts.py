@@ -24,9 +24,9 @@ def count_primes(block: int) -> int:
     return sum(all(number % divisor for divisor in range(2, math.isqrt(number) + 1)) for number in numbers)
 
 
-def counting(processes: int | None = None, blocks: int = 100) -> object:
-    with multiprocessing.Pool(processes) as pool:
-        return sum(pool.map(count_primes, range(blocks)))
+def counting() -> object:
+    with multiprocessing.Pool() as pool:
+        return sum(pool.map(count_primes, range(100)))
 
 
 def copy_population(size: int) -> int:
