@@ -1,4 +1,4 @@
-//! What a script on one core gains from seven equally fast devices, with calls that really compute. The simulated
+//! The gain of a script on one core from seven equally fast devices, with calls that really compute. The simulated
 //! machines and the workloads are in `clients/python/benchmarks/computing.py`.
 
 use std::path::Path;
