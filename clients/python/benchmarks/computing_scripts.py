@@ -52,7 +52,7 @@ def grid_search(processes: int, initializer: Initializer) -> object:
     grid = {"min_samples_leaf": [1, 2, 3, 5], "max_features": [0.05, 0.1, 0.2], "bootstrap": [False, True]}
     # With one job, joblib would use no process.
     search = model_selection.GridSearchCV(ensemble.ExtraTreesClassifier(random_state=0), grid, n_jobs=max(processes, 2))
-    # Native processes share the data as a file, because a pipe between machines moves only 64 KB in each round of turns.
+    # Native processes share the data as a file: a pipe between machines moves only 64 KB in each round of turns.
     with parallel_config("loky", initializer=initializer, max_nbytes="10K" if initializer else "1M"):
         return search.fit(*datasets.load_digits(return_X_y=True)).best_params_
 
