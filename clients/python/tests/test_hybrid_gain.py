@@ -10,11 +10,13 @@ from test_hybrid import run
 from cluster_client._hybrid._gain import BusyPeriod, describe_gain
 
 
-def speed_up(monkeypatch, *, local, local_cpu, devices, client_cpu, processes=1):
+def speed_up(monkeypatch, *, local, local_cpu, devices, client_cpu, processes=1, on_slots=(1_000,)):
     """The estimate for a period of ten seconds."""
     monkeypatch.setattr(time, "process_time", lambda: 100.0)
     period = BusyPeriod(now=5.0)
     period.local_seconds, period.local_cpu_seconds, period.device_seconds = local, local_cpu, devices
+    for seconds in on_slots:
+        period.add_attempt(seconds)
     monkeypatch.setattr(time, "process_time", lambda: 100.0 + client_cpu)
     return 1 + period.saved_seconds(15.0, processes) / 10
 
@@ -29,6 +31,12 @@ def test_time_that_the_client_takes_from_local_calls_is_not_saved_time(monkeypat
 def test_calls_that_wait_lose_no_more_than_the_time_of_the_client(monkeypatch):
     estimate = speed_up(monkeypatch, local=40, local_cpu=0.01, devices=120, client_cpu=1, processes=4)
     assert 3.8 < estimate <= 4
+
+
+def test_short_calls_on_devices_do_not_count_as_long_as_the_local_ones(monkeypatch):
+    """Two calls of 5 s run here, and 200 of a millisecond on a device."""
+    estimate = speed_up(monkeypatch, local=10, local_cpu=10, devices=1_000, client_cpu=0, on_slots=[0.03] * 200)
+    assert estimate == 1
 
 
 def test_period_in_which_devices_did_not_help_saves_nothing(monkeypatch):

@@ -37,7 +37,7 @@ _MIN_BATCH_SECONDS = 0.1
 #: Batches grow to this much if there is enough work for all slots.
 _MAX_BATCH_SECONDS = 0.45
 #: The assumed time that a batch and its result are in transit. A slower link shows as slower devices.
-_TRANSIT_SECONDS = 0.1
+TRANSIT_SECONDS = 0.1
 #: Batches that are sent within this time may start in any order.
 _REORDER_SECONDS = 0.3
 #: Until a function has a measured duration, a local task of it must have run this long before devices get any, because
@@ -152,7 +152,7 @@ class Forecast:
         """Records an attempt's duration, as a multiple of its local run time."""
         function = attempt.function
         local = attempt.calls * self.typical_seconds(function, now)
-        function.slowness.add(max(seconds - _TRANSIT_SECONDS, seconds / 2, 0) / local)
+        function.slowness.add(max(seconds - TRANSIT_SECONDS, seconds / 2, 0) / local)
         function.timed_batch_seconds = local
 
     def batch_size(self, task: Task, now: float, count: float = math.inf) -> int:
@@ -189,12 +189,12 @@ class Forecast:
             began = self.remote.running.get(attempt)
             if began is None:
                 began = heapq.heappop(free)
-            end = began + _TRANSIT_SECONDS + (slowness or 1) * seconds
+            end = began + TRANSIT_SECONDS + (slowness or 1) * seconds
             heapq.heappush(free, max(end, now))
             if slowness is not None:
                 attempt.expected_at = end
                 attempt.stuck_at = began + _STUCK_FACTOR * max(end - began, seconds) + _STUCK_SECONDS
-                attempt.overdue_at = end + _TRANSIT_SECONDS + _OVERDUE_FRACTION * seconds
+                attempt.overdue_at = end + TRANSIT_SECONDS + _OVERDUE_FRACTION * seconds
         return free
 
     def offers(self, waiting: list[Task], count: int, now: float) -> Iterator[list[Task]]:
@@ -213,7 +213,7 @@ class Forecast:
             while tasks:
                 mean = backlog_seconds / backlog_tasks
                 local_end = self.local.seconds_until_free(backlog_tasks - 1, mean, now) + mean
-                delay = free[0] - now + _TRANSIT_SECONDS
+                delay = free[0] - now + TRANSIT_SECONDS
                 place = self._next_batch(tasks, count, now, is_first=usual is not None and function.has_helped)
                 seconds = seconds_of(function) * sum(task.calls for task in tasks[place])
                 if usual is None:

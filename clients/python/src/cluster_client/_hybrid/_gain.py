@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import time
 
+from ._forecast import TRANSIT_SECONDS
+
 #: A server on this machine takes up to half as much CPU time as the client. One elsewhere makes the estimate low.
 _OVERHEAD_PER_CLIENT_SECOND = 1.5
 #: Local calls count as computing, and not as waiting, if together they use this share of a CPU.
@@ -20,13 +22,21 @@ class BusyPeriod:
         self.local_seconds = self.local_cpu_seconds = 0.0
         #: The local run time that the tasks of devices would have had, judging by the local tasks.
         self.device_seconds = 0.0
+        self._slot_seconds = 0.0
+
+    def add_attempt(self, seconds: float) -> None:
+        """Records how long a device's slot took for a batch, including its transit."""
+        self._slot_seconds += max(seconds - TRANSIT_SECONDS, 0.0)
 
     def saved_seconds(self, now: float, processes: int) -> float:
         """How much longer the processes alone would have needed."""
         if not self.device_seconds:
             return 0.0
         elapsed = now - self._began_at
-        alone = (self.local_seconds + self.device_seconds) * self._undisturbed_share(elapsed) / processes
+        share = self._undisturbed_share(elapsed)
+        # Devices may have had much shorter calls than the processes, which looks the same as being faster.
+        taken_over = min(self.device_seconds * share, self._slot_seconds)
+        alone = (self.local_seconds * share + taken_over) / processes
         return max(alone - elapsed, 0.0)
 
     def _undisturbed_share(self, elapsed: float) -> float:

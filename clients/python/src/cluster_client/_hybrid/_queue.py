@@ -110,7 +110,7 @@ class SharedQueue:
         self._queued_bytes = self._ended_local_tasks = 0
         #: The most tasks that a batch would have now.
         self.batch_size = 1
-        self._period = BusyPeriod(0.0)
+        self.period = BusyPeriod(0.0)
         self._bypassed_calls = Counter[Function]()
         self._next_wake_at = -float("inf")
 
@@ -277,15 +277,15 @@ class SharedQueue:
                 return False
             seconds = self.forecast.typical_seconds(task.function, self.host.now()) * task.calls
             task.function.saved_seconds += seconds / self.processes
-            self._period.device_seconds += seconds
+            self.period.device_seconds += seconds
             self.move(task, State.DONE)
         return True
 
     def count_saved(self) -> None:
         """Reports how much longer the processes alone would have needed for the tasks since the queue was empty."""
         now = self.host.now()
-        self.host.count_saved(self._period.saved_seconds(now, self.processes))
-        self._period = BusyPeriod(now)
+        self.host.count_saved(self.period.saved_seconds(now, self.processes))
+        self.period = BusyPeriod(now)
 
     def add(self, *tasks: Task) -> None:
         """Queues tasks. This starts nothing locally: the pool must then call `take` to fill its processes."""
@@ -298,7 +298,7 @@ class SharedQueue:
         self.host.count_submitted(function, sum(task.calls for task in tasks))
         with self.lock:
             if not self.tasks:
-                self._period = BusyPeriod(self.host.now())
+                self.period = BusyPeriod(self.host.now())
                 function.local.is_stale = True
             for task in tasks:
                 task.position = (next(self._positions),)
@@ -422,8 +422,8 @@ class SharedQueue:
                 function.add_local(seconds, timed_calls, is_rough=is_rough)
                 self._ended_local_tasks += 1
                 function.total_local_seconds += seconds / self.processes
-                self._period.local_seconds += seconds
-                self._period.local_cpu_seconds += task.cpu_seconds
+                self.period.local_seconds += seconds
+                self.period.local_cpu_seconds += task.cpu_seconds
             attempts = [attempt for it in ended for attempt in self.move(it, State.DONE)]
             if task.device_failure and error is not None:  # It raises here too, so the device was not at fault.
                 function.failures = max(function.failures - 1, 0)
