@@ -217,15 +217,9 @@ pub(crate) fn readable(number: f64) -> String {
 
 /// Formats a number as an integer with thousands separators.
 pub(crate) fn grouped(number: f64) -> String {
-    let digits = format!("{:.0}", number.abs());
-    let groups: Vec<&str> = digits
-        .as_bytes()
-        .rchunks(3)
-        .rev()
-        .map(|group| std::str::from_utf8(group).expect("digits are ASCII"))
-        .collect();
+    let digits = shared::digits::grouped(number.abs().round_ties_even() as u64);
     let sign = if number < 0.0 { "-" } else { "" };
-    format!("{sign}{}", groups.join(","))
+    format!("{sign}{digits}")
 }
 
 pub(crate) fn median(samples: &[f64]) -> f64 {

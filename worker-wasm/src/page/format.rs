@@ -19,15 +19,7 @@ pub(super) fn duration(seconds: u64) -> String {
 
 /// Groups digits with non-breaking spaces: `1 234 567`.
 pub(super) fn grouped(number: u64) -> String {
-    let digits = number.to_string();
-    let mut text = String::new();
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index).is_multiple_of(3) {
-            text.push('\u{202f}');
-        }
-        text.push(digit);
-    }
-    text
+    shared::digits::grouped(number).replace(',', "\u{202f}")
 }
 
 /// `999 kB`, `12.3 MB`.
