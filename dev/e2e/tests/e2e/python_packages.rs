@@ -86,23 +86,16 @@ async fn numpy_and_pandas(kind: BrowserKind) -> Result<()> {
     }
     let main = directory.path().join("main.py");
     let run = ["run", main.to_str().context("UTF-8")?];
-    let ran = cluster(&net.server, &run).await?;
-    assert!(
-        ran.stdout.contains("{'a': 2.0, 'b': 4.0} 2"),
-        "{}{}",
-        ran.stdout,
-        ran.stderr
-    );
-
-    for check in [
-        include_str!("../../python/frames.py"),
+    for (code, expected) in [
+        (PROGRAM[0].1, "{'a': 2.0, 'b': 4.0} 2"),
+        (include_str!("../../python/frames.py"), "no problems"),
         // Browsers, unlike the oldest supported Node, can switch stacks.
-        include_str!("../../python/recursion.py"),
+        (include_str!("../../python/recursion.py"), "no problems"),
     ] {
-        fs::write(&main, check)?;
+        fs::write(&main, code)?;
         let ran = cluster(&net.server, &run).await?;
         assert!(
-            ran.stdout.contains("no problems"),
+            ran.stdout.contains(expected),
             "{}{}",
             ran.stdout,
             ran.stderr
