@@ -361,7 +361,8 @@ class DeviceSide:
                 self._requeue_unstarted(attempt, finished)
             if seconds is not None:
                 forecast.add_remote(attempt, seconds, ended_at)
-                self._queue.period.add_attempt(0.0 if attempt.sample else seconds)
+                if not attempt.sample:
+                    self._queue.period.add_attempt(seconds)
             attempt.expected_at = ended_at
             seconds = forecast.typical_seconds(function, ended_at)
         function.has_effects = function.has_effects or result.has_effects
