@@ -10,6 +10,7 @@ import subprocess
 import sys
 import threading
 from types import SimpleNamespace
+from urllib.parse import urlsplit
 
 import joblib
 import pytest
@@ -81,8 +82,34 @@ def test_proxy_settings_of_macos_are_read_once_in_another_process(monkeypatch):
     monkeypatch.setenv("no_proxy", "near.invalid")
     for port in 1, 2:
         monkeypatch.setenv("https_proxy", f"http://127.0.0.1:{port}")
-        assert _http._proxy_for("https", "far.invalid") == ("127.0.0.1", 1, {})
-    assert _http._proxy_for("https", "near.invalid") is None
+        assert _http._proxy_for("https", "far.invalid", 443) == ("127.0.0.1", 1, {})
+    assert _http._proxy_for("https", "near.invalid", 443) is None
+
+
+@pytest.mark.parametrize(
+    ("entries", "url", "is_direct"),
+    [
+        ("localhost, 192.0.2.0/24", "http://192.0.2.10:8080", True),
+        ("192.0.2.7/24", "http://192.0.2.10", True),
+        ("192.0.2.10:8080", "http://192.0.2.10:8080", True),
+        ("a.invalid;192.0.*", "http://192.0.2.10", True),
+        ("2001:db8::/32", "http://[2001:db8::1]", True),
+        ("[2001:DB8:0::1]:80", "http://[2001:db8::1]", True),
+        ("a.invalid *.grid.invalid", "http://Grid.invalid", True),
+        ("grid.invalid.:8080", "http://a.grid.invalid:8080", True),
+        ("a.invalid,*", "http://grid.invalid", True),
+        ("", "http://grid.invalid", False),
+        ("192.0.2.0/29,2001:db8::/32", "http://192.0.2.10", False),
+        ("192.0.2.1", "http://192.0.2.10", False),
+        ("grid.invalid:80", "http://grid.invalid:8080", False),
+        ("grid.invalid,", "http://mygrid.invalid", False),
+    ],
+)
+def test_no_proxy_matches_domains_addresses_networks_and_ports(monkeypatch, entries, url, is_direct):
+    monkeypatch.setenv("http_proxy", "http://127.0.0.1:1")
+    monkeypatch.setenv("no_proxy", entries)
+    parts = urlsplit(url)
+    assert (_http._proxy_for("http", parts.hostname, parts.port or 80) is None) == is_direct
 
 
 def test_store_leaves_wal_mode_on_a_network_file_system_and_keeps_its_rows(monkeypatch, tmp_path):

@@ -27,6 +27,7 @@ from urllib.parse import unquote, urlsplit
 
 from .._errors import OutOfTime, Unreachable
 from .._version import RELEASE
+from ._no_proxy import is_exempt
 
 _CONNECT_SECONDS = 10
 _CHUNK_BYTES = 256 << 10
@@ -147,7 +148,7 @@ class Http:
         self._headers = {"accept-encoding": "identity", **_auth_headers(parts.username, parts.password, key)}
         self._headers["user-agent"] = f"cluster-client/{RELEASE}"  # Firewalls block requests without one.
         self._tls = _tls_context() if self._is_https else None
-        self._proxy = None if self.is_loopback else _proxy_for(parts.scheme.lower(), self._host)
+        self._proxy = None if self.is_loopback else _proxy_for(parts.scheme.lower(), self._host, self._port)
         self._idle: list[http.client.HTTPConnection] = []
         self._lock = threading.Lock()
         weakref.finalize(self, _close_all, self._idle).atexit = False
@@ -363,9 +364,12 @@ def _proxy_of_macos(scheme: str, host: str) -> str:
     return ""
 
 
-def _proxy_for(scheme: str, host: str) -> tuple[str, int, dict[str, str]] | None:
+def _proxy_for(scheme: str, host: str, port: int) -> tuple[str, int, dict[str, str]] | None:
     """Returns the host, port and authorization header of the proxy that the environment or the system names."""
-    if sys.platform == "darwin" and not (urllib.request.getproxies_environment() or hasattr(sys, "frozen")):
+    variables = urllib.request.getproxies_environment()
+    if is_exempt(variables.get("no", ""), host, port):
+        return None
+    if sys.platform == "darwin" and not (variables or hasattr(sys, "frozen")):
         url = _proxy_of_macos(scheme, host)
     elif (url := urllib.request.getproxies().get(scheme, "")) and urllib.request.proxy_bypass(host):
         return None
