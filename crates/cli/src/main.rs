@@ -12,6 +12,7 @@ mod command_groups;
 mod command_line;
 mod commands;
 mod connection;
+mod disk;
 mod flags;
 mod job;
 mod listing;

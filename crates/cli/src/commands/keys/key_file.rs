@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use crate::disk;
 use crate::terminal::failure::Failure;
 
 /// With the byte order mark, spreadsheets read accents as UTF-8.
@@ -66,7 +67,7 @@ impl KeyFile {
         let written = self
             .file
             .write_all(text.as_bytes())
-            .and_then(|()| self.file.sync_data());
+            .and_then(|()| disk::sync(&self.file));
         written.map_err(|error| {
             Failure::message(format!("Cannot write {}: {error}", self.path.display()))
         })

@@ -5,6 +5,8 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, BufRead, BufReader, BufWriter, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
+use crate::disk;
+
 /// An output file in progress. Opening it again after an interruption keeps its content.
 #[derive(Debug)]
 pub(super) struct PartialFile {
@@ -61,7 +63,7 @@ impl PartialFile {
     /// Syncs the file and renames it to its destination.
     pub(super) fn finish(self) -> io::Result<()> {
         let file = self.file.into_inner()?;
-        file.sync_all()?;
+        disk::sync(&file)?;
         fs::rename(self.partial_path, self.destination)
     }
 }
