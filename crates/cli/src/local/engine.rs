@@ -4,6 +4,7 @@
 
 mod browsers;
 mod inspector;
+mod singleton;
 mod transport;
 
 use std::io::{self, BufRead, BufReader, Read};
@@ -109,8 +110,8 @@ impl Engine {
         )))
     }
 
-    /// Starts a browser that keeps what pages store in `profile`; without one nothing is kept. As root its own process
-    /// sandbox is off, so only the user's programs may run there.
+    /// Starts a browser that keeps what pages store in `profile`, which the caller has locked; without one nothing is
+    /// kept. As root its own process sandbox is off, so only the user's programs may run there.
     pub(crate) fn browser(profile: Option<&Path>) -> Result<Self, Failure> {
         Self::first_of(Kind::Chromium, profile)?.map_err(|problems| match problems.is_empty() {
             true => Failure::message(
@@ -157,11 +158,8 @@ impl Engine {
         let mut inspector = Inspector::new(line);
         let unstarted = |error: InspectorError| {
             let lines = std::iter::from_fn(|| stderr_lines.recv_timeout(READ_TIMEOUT).ok());
-            let last = lines
-                .take(MAX_STDERR_LINES)
-                .last()
-                .unwrap_or_else(|| text(&error));
-            format!("it did not start: {last}")
+            let lines: Vec<_> = lines.take(MAX_STDERR_LINES).collect();
+            start_error(&lines, &text(&error))
         };
         if kind == Kind::Chromium {
             inspector.open_tab(START_LIMIT).map_err(unstarted)?;
@@ -243,7 +241,7 @@ impl Kind {
     /// Returns the command that starts `program`, and a directory for its temporary files.
     fn command(self, program: &Path, profile: Option<&Path>) -> io::Result<(Command, TempDir)> {
         let confined = dirs::home_dir().and_then(|home| browsers::confined_dir(program, &home));
-        let parent = confined.clone().unwrap_or_else(std::env::temp_dir);
+        let parent = confined.clone().unwrap_or_else(singleton::temp_dir);
         std::fs::create_dir_all(&parent)?;
         let scratch = TempDir::with_prefix_in("cluster-browser-", parent)?;
         let mut command = Command::new(program);
@@ -263,6 +261,7 @@ impl Kind {
                     }
                     (_, _) => profile.unwrap_or(scratch.path()).to_owned(),
                 };
+                singleton::unlock(&kept);
                 command.arg(format!("--user-data-dir={}", kept.display()));
                 if confined.is_none() {
                     // Chromium keeps a socket in a directory under TMPDIR, and leaves it behind if it is killed.
@@ -304,18 +303,28 @@ fn lines_of(stderr: impl Read + Send + 'static) -> Receiver<String> {
 /// Waits for the DevTools URL that the browser prints on stderr.
 fn announced(lines: &Receiver<String>) -> Result<String, String> {
     let deadline = Instant::now() + START_LIMIT;
-    let mut last = "it printed no address".to_owned();
+    let mut others = Vec::new();
     while Instant::now() < deadline && !interrupt::is_requested() {
         match lines.recv_timeout(READ_TIMEOUT) {
             Ok(line) => match line.split_once(" listening on ") {
                 Some((_, address)) => return Ok(address.trim().to_owned()),
-                None => last = line,
+                None => others.push(line),
             },
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => break,
         }
     }
-    Err(format!("it did not start: {last}"))
+    Err(start_error(&others, "it printed no address"))
+}
+
+/// Explains a failed start with one of the program's `stderr` lines, or else with `fallback`. The last lines of a
+/// browser are often those of its helper processes, which have only lost their parent.
+fn start_error(stderr: &[String], fallback: &str) -> String {
+    let is_cause = |line: &&String| line.contains("FATAL") || line.contains("process_singleton");
+    let is_of_helper = |line: &&String| line.contains("zygote_linux") || line.contains("crashpad");
+    let mut own = (stderr.iter()).filter(|line| !is_of_helper(line) && !line.trim().is_empty());
+    let line = (own.clone().find(is_cause)).or(own.next_back()).or(stderr.last());
+    format!("it did not start: {}", line.map_or(fallback, String::as_str))
 }
 
 #[cfg(unix)]
@@ -334,6 +343,22 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
+
+    #[test]
+    fn failed_start_is_explained_by_its_cause() {
+        let orphan = "[9:9:FATAL:content/zygote/zygote_linux.cc:662] write: Broken pipe (32)";
+        for cause in [
+            "[1:1:FATAL:process_singleton_posix.cc:313] Socket path too long",
+            "[1:1:ERROR:process_singleton_posix.cc:358] The profile appears to be in use",
+            "[1:1:FATAL:zygote_host_impl_linux.cc:128] No usable sandbox!",
+        ] {
+            let lines = ["no D-Bus", cause, "Trace/breakpoint trap", orphan].map(String::from);
+            assert_eq!(start_error(&lines, ""), format!("it did not start: {cause}"));
+        }
+        let lines = ["no D-Bus", "libnss3.so is missing", "", orphan].map(String::from);
+        assert!(start_error(&lines, "").ends_with(": libnss3.so is missing"));
+        assert!(start_error(&[], "timeout").ends_with(": timeout"));
+    }
 
     #[test]
     fn browser_stays_elevated_and_its_snap_error_gets_a_remedy() {

@@ -2,6 +2,7 @@
 
 mod awake;
 mod guides;
+mod hosts;
 mod https;
 mod keys;
 mod networks;
