@@ -44,8 +44,12 @@ pub(super) fn run(args: &JoinArgs) -> Result<(), Failure> {
         ));
     }
     interrupt::notice()?;
-    let unusable =
-        |error: io::Error| Failure::message(format!("Cannot create the browser profile: {error}"));
+    let unusable = |error: io::Error| {
+        Failure::message(format!(
+            "Cannot create the browser profile in your home directory: {error}. Set HOME to a directory that you can \
+             write to"
+        ))
+    };
     let profile = user_dirs::data().map_err(unusable)?.join("browser");
     let lock = user_dirs::try_lock(&profile.with_extension("lock")).map_err(unusable)?;
     let _lock = lock.ok_or_else(|| {

@@ -130,7 +130,7 @@ pub(super) fn run(args: &UpArgs) -> Result<(), Failure> {
         false => {
             restart::print_jobs(&data, &mut server, &client)?;
             restart::print_port_change(&server, &client, args.public_url.is_some())?;
-            publish(&server, &data, &links)?
+            publish(&server, &data, &links)
         }
     };
     if !args.managed {
@@ -257,14 +257,8 @@ fn run_worker(
 }
 
 /// Lets later commands find the cluster, and shows the user how to reach it.
-fn publish(
-    server: &Server,
-    data: &DataDir,
-    links: &Links,
-) -> Result<Option<ConnectionFile>, Failure> {
+fn publish(server: &Server, data: &DataDir, links: &Links) -> Option<ConnectionFile> {
     let published = ConnectionFile::publish(&Account::new(&server.host, &server.key));
-    let published = published
-        .map_err(|error| Failure::message(format!("Cannot save the cluster's address: {error}")))?;
     // The links come last, because the code alone nearly fills a terminal of 24 lines.
     if let Some(invite) = &links.invite {
         invite.print();
@@ -274,17 +268,21 @@ fn publish(
     if let Some(certificate) = &server.certificate {
         print_certificate(certificate, links);
     }
-    let host = &server.host;
-    if published.is_none() {
-        output::err(&format!(
-            "Note: commands and clients use your other local cluster. For this one, set CLUSTER_HOST={host} and \
-             CLIENT_API_KEY={}",
-            server.key
-        ));
-    } else if let Some(other) = settings::overriding_local_cluster() {
-        output::err(&format!("Note: {other}"));
+    let variables = format!("CLUSTER_HOST={} and CLIENT_API_KEY={}", server.host, server.key);
+    let note = match &published {
+        Ok(Some(_)) => settings::overriding_local_cluster(),
+        Ok(None) => Some(format!(
+            "commands and clients use your other local cluster. For this one, set {variables}"
+        )),
+        Err(error) => Some(format!(
+            "commands and clients cannot find this cluster, because its address cannot be saved in your home \
+             directory: {error}. For them, set {variables}"
+        )),
+    };
+    if let Some(note) = note {
+        output::err(&format!("Note: {note}"));
     }
-    Ok(published)
+    published.ok().flatten()
 }
 
 fn print_certificate(certificate: &CertificateFile, links: &Links) {

@@ -17,3 +17,30 @@ fn worker_starts_after_a_new_host_name_and_with_a_long_tmpdir() -> Result<()> {
     assert!(home.run("submit --a 2 --b 40").contains("42"));
     Ok(())
 }
+
+mod root {
+    use testkit::SmallDisk;
+
+    use super::*;
+
+    #[test]
+    fn read_only_home_needs_only_a_data_directory() -> Result<()> {
+        let home = Home::new()?;
+        let _disk = SmallDisk::mount(&home.at("home"), "size=1m,ro")?;
+        let command = |words: &str| {
+            let mut command = home.command(words);
+            command.env("HOME", home.at("home"));
+            command
+        };
+        let refused = String::from_utf8(command("up").output()?.stderr)?;
+        assert!(refused.contains("--data-dir"), "{refused}");
+
+        let up = Up::start(command("up --threads 1 --data-dir data"))?;
+        fs::write(home.at("times.js"), "export default (item) => item.n * 14;")?;
+        let mut map = command("map times.js --grid n=1..3");
+        map.env("CLUSTER_HOST", up.after("CLUSTER_HOST="))
+            .env("CLIENT_API_KEY", up.after("CLIENT_API_KEY="));
+        assert!(succeeded(map.output()?).contains("42"));
+        Ok(())
+    }
+}
