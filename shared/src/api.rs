@@ -104,7 +104,7 @@ pub use shards::{
     JobShards, ShardError, ShardHistory, ShardMap, ShardPoint, ShardRun, ShardStatistics,
     ShardWorker,
 };
-pub use storage::{StorageLimit, StorageMetrics};
+pub use storage::{DISK_RESERVE_BYTES, StorageLimit, StorageMetrics, disk_shortage};
 pub use submit::{Args, ExecutionModel, RunJsRequest};
 pub use time::{IsoTime, NotIsoTime};
 pub use timeline::{

@@ -5,7 +5,8 @@ use std::io;
 
 /// Returns once the file's content is on the disk, or with the server of a network share.
 pub(crate) fn sync(file: &File) -> io::Result<()> {
-    file.sync_all().or_else(|error| sync_after(&error, file).unwrap_or(Err(error)))
+    file.sync_all()
+        .or_else(|error| sync_after(&error, file).unwrap_or(Err(error)))
 }
 
 /// On macOS, `sync_all` is `F_FULLFSYNC`, which SMB shares do not support. Returns `None` for any other error, because a

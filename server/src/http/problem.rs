@@ -427,13 +427,12 @@ impl ApiError {
         if let Self::TooManyRequests { retry_after } = self {
             return Some(*retry_after);
         }
+        if let Self::Exhausted(why) = self {
+            return why.may_pass().then_some(SHORT_PAUSE);
+        }
         let is_passing = matches!(
             self,
-            Self::InProgress
-                | Self::TooManySockets
-                | Self::Overloaded(_)
-                | Self::Store(_)
-                | Self::Exhausted(_)
+            Self::InProgress | Self::TooManySockets | Self::Overloaded(_) | Self::Store(_)
         );
         is_passing.then_some(SHORT_PAUSE)
     }
@@ -546,7 +545,7 @@ impl From<BlobError> for ApiError {
             BlobError::Dataset(error) if error.is_too_large() => Self::TooLarge(error.to_string()),
             BlobError::Dataset(error) => Self::BadRequest(error.to_string()),
             BlobError::Store(error) => Self::Store(error),
-            BlobError::Io(error) if is_disk_full(&error) => Self::Exhausted(Exhausted::Disk),
+            BlobError::Io(error) if is_disk_full(&error) => Self::Exhausted(Exhausted::DiskFull),
             BlobError::Io(error) => {
                 tracing::error!(%error, "cannot read or write files and datasets");
                 Self::Store(StoreError::Disk)

@@ -2,6 +2,21 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::byte_size::bytes;
+
+/// Disk space that the server always leaves free, mainly for its database.
+pub const DISK_RESERVE_BYTES: u64 = 1 << 30;
+
+/// Explains why a disk with `free` bytes takes no more uploads or results, and what to do.
+pub fn disk_shortage(free: u64) -> String {
+    format!(
+        "The server's disk is nearly full: it has {} free, and the server always leaves {} unused. Free space on that \
+         disk, for example by deleting finished jobs, or move the data directory to a larger one.",
+        bytes(free),
+        bytes(DISK_RESERVE_BYTES)
+    )
+}
+
 /// The use of the storage quota, as it was measured within the last seconds.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]

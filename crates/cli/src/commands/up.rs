@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use sdk::supervision::CertificateFile;
 use sdk::{Client, PublicUrl};
-use shared::api::{InviteCreated, InviteRequest};
+use shared::api::{DISK_RESERVE_BYTES, InviteCreated, InviteRequest, disk_shortage};
 use shared::group::LOCAL_GROUP;
 use shared::ids::Digest32;
 
@@ -158,7 +158,7 @@ pub(super) fn run(args: &UpArgs) -> Result<(), Failure> {
         if !interrupt::is_requested() {
             match args.managed {
                 true => links::print_json(&server, &links, worker_error.as_deref()),
-                false => print_ready(args, &links, worker_error.as_deref()),
+                false => print_ready(args, data, &links, worker_error.as_deref()),
             }
         }
         let ended = supervise(args, &mut server, &client, &has_moved);
@@ -268,7 +268,10 @@ fn publish(server: &Server, data: &DataDir, links: &Links) -> Option<ConnectionF
     if let Some(certificate) = &server.certificate {
         print_certificate(certificate, links);
     }
-    let variables = format!("CLUSTER_HOST={} and CLIENT_API_KEY={}", server.host, server.key);
+    let variables = format!(
+        "CLUSTER_HOST={} and CLIENT_API_KEY={}",
+        server.host, server.key
+    );
     let note = match &published {
         Ok(Some(_)) => settings::overriding_local_cluster(),
         Ok(None) => Some(format!(
@@ -296,7 +299,7 @@ fn print_certificate(certificate: &CertificateFile, links: &Links) {
     }
 }
 
-fn print_ready(args: &UpArgs, links: &Links, worker_error: Option<&str>) {
+fn print_ready(args: &UpArgs, data: &DataDir, links: &Links, worker_error: Option<&str>) {
     match &links.invite {
         Some(invite) if invite.is_for_this_network => {
             output::err(
@@ -318,6 +321,14 @@ fn print_ready(args: &UpArgs, links: &Links, worker_error: Option<&str>) {
         output::err(
             "Note: as root, the browser runs without its process sandbox. Run only code that you trust.",
         );
+    }
+    if let Ok(free) = fs4::available_space(data.path())
+        && free < DISK_RESERVE_BYTES
+    {
+        output::err(&format!(
+            "Warning: files, datasets and results cannot be stored. {}",
+            disk_shortage(free)
+        ));
     }
     let next = match args.no_worker || worker_error.is_some() {
         true => format!(

@@ -323,8 +323,13 @@ fn start_error(stderr: &[String], fallback: &str) -> String {
     let is_cause = |line: &&String| line.contains("FATAL") || line.contains("process_singleton");
     let is_of_helper = |line: &&String| line.contains("zygote_linux") || line.contains("crashpad");
     let mut own = (stderr.iter()).filter(|line| !is_of_helper(line) && !line.trim().is_empty());
-    let line = (own.clone().find(is_cause)).or(own.next_back()).or(stderr.last());
-    format!("it did not start: {}", line.map_or(fallback, String::as_str))
+    let line = (own.clone().find(is_cause))
+        .or(own.next_back())
+        .or(stderr.last());
+    format!(
+        "it did not start: {}",
+        line.map_or(fallback, String::as_str)
+    )
 }
 
 #[cfg(unix)]
@@ -353,7 +358,10 @@ mod tests {
             "[1:1:FATAL:zygote_host_impl_linux.cc:128] No usable sandbox!",
         ] {
             let lines = ["no D-Bus", cause, "Trace/breakpoint trap", orphan].map(String::from);
-            assert_eq!(start_error(&lines, ""), format!("it did not start: {cause}"));
+            assert_eq!(
+                start_error(&lines, ""),
+                format!("it did not start: {cause}")
+            );
         }
         let lines = ["no D-Bus", "libnss3.so is missing", "", orphan].map(String::from);
         assert!(start_error(&lines, "").ends_with(": libnss3.so is missing"));

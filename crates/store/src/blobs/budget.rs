@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use shared::api::{DISK_RESERVE_BYTES, disk_shortage};
+
+use super::free_space::{DiskShortage, FreeSpace};
 use super::usage::{Account, Held};
 use crate::Stored;
 use crate::blob_index::DatabaseUsage;
 
-/// Disk space that is always left free, mainly for the database.
-const RESERVE_BYTES: u64 = 1 << 30;
 /// The cap on the default quota, which is otherwise half of the available disk space.
 const MAX_BYTES: u64 = 10 << 30;
 
@@ -20,6 +21,7 @@ const BARE_DATABASE_BYTES: u64 = 1 << 20;
 #[derive(Debug)]
 pub(super) struct Budget {
     pub(super) max: u64,
+    pub(super) disk: FreeSpace,
     taken: Mutex<u64>,
     /// Blobs that other nodes have received, and of which this node has no copy.
     elsewhere: Mutex<Held>,
@@ -60,32 +62,42 @@ pub enum Exhausted {
         "Storage quota reached: the jobs of this key, their results and its scripts have used up its share. Delete jobs or scripts that you do not need, or ask the operator to raise STORAGE_MAX_BYTES."
     )]
     Jobs,
+    #[error("{}", disk_shortage(.0.free_bytes))]
+    Disk(DiskShortage),
     #[error(
-        "The server's disk is nearly full; delete files and datasets that you do not need, or ask the operator to free disk space."
+        "The server's disk is full, or its user has reached a disk quota. Ask the operator to free disk space."
     )]
-    Disk,
+    DiskFull,
+}
+
+impl Exhausted {
+    /// Returns whether a client should wait and try again.
+    pub const fn may_pass(self) -> bool {
+        match self {
+            Self::Budget { .. } | Self::Share { .. } | Self::Jobs => true,
+            Self::Disk(shortage) => shortage.may_pass,
+            Self::DiskFull => false,
+        }
+    }
 }
 
 impl Budget {
     /// Creates a quota of `max` bytes, of which `taken` are in use. A `max` of 0 derives it from the free disk space.
     pub(super) fn new(max: u64, taken: u64, directory: &Path) -> Self {
-        let automatic = || (free_bytes(directory).saturating_add(taken) / 2).min(MAX_BYTES);
+        let disk = FreeSpace::of(directory);
+        let automatic = (disk.bytes().saturating_add(taken) / 2).min(MAX_BYTES);
         Self {
-            max: if max == 0 { automatic() } else { max },
+            max: if max == 0 { automatic } else { max },
+            disk,
             taken: Mutex::new(taken),
             elsewhere: Mutex::default(),
             database: Mutex::default(),
         }
     }
 
-    /// Reserves bytes that are about to be written to `directory`.
-    pub(super) fn take(
-        &self,
-        bytes: u64,
-        account: &Account,
-        directory: &Path,
-    ) -> Result<(), Exhausted> {
-        check_disk(bytes, directory)?;
+    /// Reserves bytes that are about to be written.
+    pub(super) fn take(&self, bytes: u64, account: &Account) -> Result<(), Exhausted> {
+        self.disk.check(bytes).map_err(Exhausted::Disk)?;
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let sum = taken.saturating_add(bytes);
         if account.is_for_copy {
@@ -111,7 +123,7 @@ impl Budget {
     }
 
     /// Records the database's usage, and returns the bytes that count against the quota and the space that is left.
-    pub(super) fn measure(&self, usage: DatabaseUsage, directory: &Path) -> Arc<Measurement> {
+    pub(super) fn measure(&self, usage: DatabaseUsage) -> Arc<Measurement> {
         let DatabaseUsage {
             mut by_key,
             file_bytes,
@@ -120,7 +132,7 @@ impl Budget {
         let (bytes, of_disk) = match file_bytes {
             Some(bytes) => (
                 bytes.saturating_sub(BARE_DATABASE_BYTES),
-                free_bytes(directory).checked_sub(RESERVE_BYTES),
+                self.disk.bytes().checked_sub(DISK_RESERVE_BYTES),
             ),
             None => (charged, Some(u64::MAX)),
         };
@@ -173,17 +185,4 @@ impl Budget {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         *taken = taken.saturating_sub(bytes);
     }
-}
-
-/// Checks that writing `bytes` to `directory` leaves `RESERVE_BYTES` free.
-pub(super) fn check_disk(bytes: u64, directory: &Path) -> Result<(), Exhausted> {
-    match free_bytes(directory) < bytes.saturating_add(RESERVE_BYTES) {
-        true => Err(Exhausted::Disk),
-        false => Ok(()),
-    }
-}
-
-/// Returns the disk space available to unprivileged users, or `u64::MAX` if that is unknown.
-fn free_bytes(directory: &Path) -> u64 {
-    fs4::available_space(directory).unwrap_or(u64::MAX)
 }

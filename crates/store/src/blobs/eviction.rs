@@ -48,7 +48,7 @@ impl Removed {
 impl BlobStore {
     /// Reserves `bytes` of the quota without evicting anything.
     pub(super) fn take(&self, bytes: u64, account: &Account) -> Result<(), Exhausted> {
-        self.budget.take(bytes, account, self.directory.path())
+        self.budget.take(bytes, account)
     }
 
     /// Reserves `bytes` of the quota, evicting unreferenced blobs if necessary, least recently used first.
@@ -75,7 +75,7 @@ impl BlobStore {
     /// Measures how much space the database uses, and records that in the accounting of the storage quota.
     pub(super) async fn measure_results(&self) -> Result<Arc<Measurement>, StoreError> {
         let usage = self.store.job_usage().await?;
-        Ok(self.budget.measure(usage, self.directory.path()))
+        Ok(self.budget.measure(usage))
     }
 
     /// Periodically calls [`Self::remove_expired`]. Runs until dropped.

@@ -50,8 +50,8 @@ impl BlobStore {
         if !self.results.is_over_quota(owner) {
             return Ok(());
         }
-        let exhausted = if self.metrics().full == Some(StorageLimit::Disk) {
-            Exhausted::Disk
+        let exhausted = if let Err(shortage) = self.budget.disk.check(self.margin()) {
+            Exhausted::Disk(shortage)
         } else if keys.claim(owner).is_contended {
             Exhausted::Jobs
         } else {
@@ -98,6 +98,10 @@ impl BlobStore {
             .clone()
     }
 
+    fn margin(&self) -> u64 {
+        (self.budget.max / MARGIN_PART).clamp(MIN_MARGIN_BYTES, MAX_MARGIN_BYTES)
+    }
+
     /// `blocked` are the keys with a job that waits for space, which may need more than the margin.
     fn metrics_of(
         &self,
@@ -105,8 +109,7 @@ impl BlobStore {
         blocked: &[Arc<str>],
         keys: &dyn Keys,
     ) -> StorageMetrics {
-        let max = self.budget.max;
-        let margin = (max / MARGIN_PART).clamp(MIN_MARGIN_BYTES, MAX_MARGIN_BYTES);
+        let (max, margin) = (self.budget.max, self.margin());
         let full = if self.check_disk(margin).is_err() {
             Some(StorageLimit::Disk)
         } else {

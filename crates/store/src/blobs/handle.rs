@@ -15,7 +15,7 @@ use tempfile::TempDir;
 use tokio::sync::{Notify, RwLock, Semaphore};
 
 use super::BlobLimits;
-use super::budget::{self, Budget};
+use super::budget::{Budget, Exhausted};
 use super::error::BlobError;
 use super::items::Items;
 use super::results::Results;
@@ -140,7 +140,7 @@ impl BlobStore {
 
     /// Checks that writing `bytes` more to a [`Self::scratch_dir`] leaves the disk's reserve free.
     pub fn check_disk(&self, bytes: u64) -> Result<(), BlobError> {
-        Ok(budget::check_disk(bytes, self.directory.path())?)
+        Ok(self.budget.disk.check(bytes).map_err(Exhausted::Disk)?)
     }
 
     /// Runs `read`, which parses an upload, on a blocking thread. Waits while `MAX_READING` others are running.

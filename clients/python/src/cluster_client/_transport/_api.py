@@ -204,6 +204,8 @@ class Backoff:
             self._api.outages.add(outage)
             seconds = self._api.retry_seconds
             limit = "without a time limit" if math.isinf(seconds) else f"for up to {seconds:g} s"
+            if is_quota_full(error) and math.isinf(seconds):
+                limit = "for as long as space may become free"
             _log.warning("Waiting for the server, %s. %s", limit, error)
         self._reported = outage
 

@@ -43,4 +43,29 @@ mod root {
         assert!(succeeded(map.output()?).contains("42"));
         Ok(())
     }
+
+    #[test]
+    fn nearly_full_disk_is_named_at_the_start_and_no_script_waits_for_it() -> Result<()> {
+        let home = Home::new()?;
+        let _disk = SmallDisk::mount(&home.at("data"), "size=900m")?;
+        let up = Up::start(home.command("up --no-worker --data-dir data"))?;
+        fs::write(home.at("times.js"), "export default (item) => item.n * 14;")?;
+        let script =
+            "import cluster_client as it; print(it.ClusterExecutor().submit(abs, 1).result())";
+        let mut python = home.command_of("timeout".into(), "60 python3 -c");
+        let sources = artifacts::root().join("clients/python/src");
+        let ended = python.arg(script).env("PYTHONPATH", sources).output()?;
+        assert_eq!(ended.status.code(), Some(1), "{ended:?}");
+        for said in [
+            &up.printed,
+            &home.fails("map times.js --grid n=1..3"),
+            &String::from_utf8(ended.stderr)?,
+        ] {
+            assert!(
+                said.contains(" MB free, and the server always leaves 1."),
+                "{said}"
+            );
+        }
+        Ok(())
+    }
 }
