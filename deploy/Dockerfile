@@ -5,7 +5,7 @@
 # The state is in /data. deploy/compose.yaml runs it behind Caddy, with automatic TLS certificates.
 # This file was linted; it was never built or run by its authors, who had no Docker daemon.
 
-FROM rust:1.95-slim-bookworm AS build
+FROM rust:1.95-slim-trixie AS build
 RUN rustup target add wasm32-unknown-unknown && \
     apt-get update && apt-get install --yes --no-install-recommends nodejs npm
 WORKDIR /source

@@ -5,6 +5,7 @@
 //! compile; this crate has no dependencies because every server build waits for it.
 
 mod inner_cargo;
+mod node;
 
 use std::fmt;
 use std::fs::{self, File};
@@ -13,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 
 pub use inner_cargo::inner_cargo;
+pub use node::{OLDEST_NODE, check_node_version};
 
 pub const WASM_TARGET: &str = "wasm32-unknown-unknown";
 

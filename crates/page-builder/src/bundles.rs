@@ -29,6 +29,7 @@ pub(crate) fn make(root: &Path, target: &Path, mode: Mode) -> Result<Vec<Runtime
     let languages = root.join(LANGUAGES);
     let mut bundles = vec![("wasm.pack", wasm(&languages.join("wasm"), mode)?)];
     if has_node() {
+        build_pages::check_node_version().map_err(anyhow::Error::msg)?;
         let directory = target.join("python");
         let bundle = python(root, &directory)?;
         bundles.push(("python.pack", bundle));

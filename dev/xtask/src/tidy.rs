@@ -2,6 +2,7 @@
 //!
 //! Each rule reads files and returns its violations, so that one run reports them all.
 
+mod build_tools;
 mod cycles;
 mod documents;
 mod headers;
@@ -29,6 +30,7 @@ pub(crate) fn run() -> Result<()> {
     faults.extend(routes::check(&files));
     faults.extend(shell_blocks::check(&files));
     faults.extend(versions::check(&files, &tools::root())?);
+    faults.extend(build_tools::check(&tools::root())?);
     for fault in &faults {
         println!("{fault}");
     }

@@ -158,9 +158,10 @@ pub(crate) fn require_node() -> Result<()> {
     let has_node = is_installed("node") || (install("nodejs")? && is_installed("node"));
     ensure!(
         has_node && ensure_npm()?,
-        "the Python runtime is built with Node.js 20 or later and npm: install them"
+        "the Python runtime is built with Node.js {} or later and npm: install them",
+        build_pages::OLDEST_NODE
     );
-    Ok(())
+    build_pages::check_node_version().map_err(anyhow::Error::msg)
 }
 
 /// Installs npm if it is missing and we can. Returns whether it is available.
