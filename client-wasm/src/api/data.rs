@@ -50,8 +50,10 @@ pub(crate) async fn upload_file(
             kind: Some(PIECES_CONTENT_TYPE),
         }
     };
-    let mut query = vec![("format", format_of(&file.name()))];
-    query.extend(options.iter().map(|(name, value)| (*name, value.as_str())));
+    let mut query = Vec::from_iter(options.iter().map(|(name, value)| (*name, value.as_str())));
+    if query.iter().all(|it| it.0 != "format") {
+        query.push(("format", format_of(&file.name())));
+    }
     let path = format!("api/datasets{}", browser::query(&query));
     parse_response(&fetch_text(key.into(), &path, Some(body)).await?)
 }

@@ -59,7 +59,6 @@ pub(crate) fn FileForm(fields: Fields) -> impl IntoView {
         >
             {input_fields(store, fields).view()}
             {chosen}
-            {fields.general_error()}
         </form>
     }
 }
@@ -143,6 +142,7 @@ fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) 
                 "Try the first item here"
             </button>
         </div>
+        {fields.general_error()}
         <div id="trial" aria-live="polite">
             {move || if is_trying.get() {
                 Some(hint("Running it here …".to_owned()))

@@ -9,7 +9,7 @@ use web_sys::File;
 use crate::api::{self, CallError};
 use crate::browser;
 use crate::components::elements::{Element, button, el, fold, labelled};
-use crate::components::field::{Fields, flag, text};
+use crate::components::field::{Fields, dynamic, flag, text};
 use crate::components::part::part_with_id;
 use crate::form::{Field, FieldError};
 use crate::storage;
@@ -51,6 +51,7 @@ pub(crate) fn input_fields(store: Store, fields: Fields) -> Element {
                 .map_or_else(|| typed.upload_status.get(), |table| table.summary.clone()),
         )
     });
+    let has_no_table = flag(move || typed.table.with(Option::is_none));
     el("div")
         .child(
             el("div#file-fields.row")
@@ -73,35 +74,56 @@ pub(crate) fn input_fields(store: Store, fields: Fields) -> Element {
                 .set("role", "status")
                 .live_text(state),
         )
+        // The reason why a file was rejected comes before the options that it advises.
+        .child(dynamic(move || has_no_table.get().map(|_| fields.general_error())))
         .child(reading_options(store, fields))
 }
 
+/// Each label starts with the option's name, because the server's messages advise `name=value`.
 fn reading_options(store: Store, fields: Fields) -> Element {
     let (file, error) = (fields.typed.file, fields.errors.text());
-    let row = el("div.row")
-        .child(fields.line(
-            Field::Types,
-            "Column types",
-            "Such as zip:text,price:number; also boolean and date.",
-        ))
-        .child(fields.choice(
-            Field::Ragged,
-            "Rows that omit their last cells",
+    let lines = [
+        (Field::Encoding, "Encoding", "Such as windows-1252 or shift_jis."),
+        (Field::Header, "Header", "Its line, such as 1, or none."),
+        (Field::Delimiter, "Delimiter", "One character, or tab."),
+        (Field::Sheet, "Sheet", "Its name in the workbook."),
+        (Field::Types, "Types of columns", "Such as zip:text,price:number."),
+        (Field::Missing, "Missing values", "Their mark, such as *** or -999."),
+        (Field::Comment, "Comment lines", "Their first character, such as #."),
+        (Field::List, "List in a JSON object", "Its key, such as data.rows."),
+    ];
+    let choices: [(_, _, &[_]); 3] = [
+        (
+            Field::Format,
+            "Format",
             &[
-                ("", "are not expected"),
-                ("fill", "are filled with empty cells"),
+                ("", "by the file's name"),
+                ("csv", "csv"),
+                ("xlsx", "xlsx"),
+                ("parquet", "parquet"),
+                ("json", "json"),
+                ("ndjson", "ndjson"),
+                ("lines", "lines"),
             ],
-        ))
-        .child(fields.line(
-            Field::Missing,
-            "Mark for missing values",
-            "Such as *** or -999.",
-        ))
-        .child(fields.line(
-            Field::List,
-            "Key of the list in a JSON object",
-            "Such as features, or data.rows.",
-        ));
+        ),
+        (
+            Field::Ragged,
+            "Ragged rows, which omit cells",
+            &[("", "reject"), ("fill", "fill with empty cells")],
+        ),
+        (
+            Field::Quote,
+            "Quote",
+            &[
+                ("", "detect"),
+                ("double", "double: as in CSV"),
+                ("none", "none: \" is ordinary text"),
+            ],
+        ),
+    ];
+    let lines = lines.map(|(field, label, hint)| fields.line(field, label, hint));
+    let choices = choices.map(|(field, label, values)| fields.choice(field, label, values));
+    let row = lines.into_iter().chain(choices).fold(el("div.row"), Element::child);
     let was_rejected = Memo::new(move |before: Option<&bool>| {
         (error.with(Option::is_some) && fields.typed.table.with(Option::is_none))
             || before == Some(&true)
@@ -114,7 +136,7 @@ fn reading_options(store: Store, fields: Fields) -> Element {
     };
     fold(
         "details#reading.fold",
-        "Column types and other reading options",
+        "Encoding, header, column types and other reading options",
     )
     .shown_if(move || file.get().is_some_and(|it| !it.name().ends_with('/')))
     .live("open", flag(move || was_rejected.get()))

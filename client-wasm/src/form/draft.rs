@@ -12,7 +12,7 @@ pub struct Draft([String; Field::ALL.len()]);
 const SEPARATOR: char = '\u{1f}';
 
 /// Field counts of the drafts that earlier versions and this one have stored.
-const FIELDS_KEPT: [usize; 9] = [8, 16, 20, 24, 27, 33, 35, 39, Field::ALL.len()];
+const FIELDS_KEPT: [usize; 10] = [8, 16, 20, 24, 27, 33, 35, 39, 49, Field::ALL.len()];
 
 /// Guesses from its length whether a program is the form's or the gallery's estimate of pi.
 pub const fn is_example(code_bytes: usize) -> bool {

@@ -97,6 +97,20 @@ pub enum Field {
     Missing,
     /// The key of the list in a JSON object.
     List,
+    /// The name of a text file's encoding.
+    Encoding,
+    /// The line number of a table's header, or `none`.
+    Header,
+    /// The name of a workbook's sheet.
+    Sheet,
+    /// One character, or `tab`.
+    Delimiter,
+    /// The file's format; empty to go by its name.
+    Format,
+    /// `double` or `none`; empty to detect the quoting.
+    Quote,
+    /// The character that starts a comment line.
+    Comment,
 }
 
 /// The script that the form starts with.
@@ -143,7 +157,7 @@ pub fn item_example(language: &str, code: &str) -> Option<&'static str> {
 
 impl Field {
     /// All fields, in the order in which a draft is stored. New fields must go at the end.
-    pub const ALL: [Self; 49] = [
+    pub const ALL: [Self; 56] = [
         Self::Code,
         Self::Args,
         Self::TimeoutMs,
@@ -193,10 +207,17 @@ impl Field {
         Self::Ragged,
         Self::Missing,
         Self::List,
+        Self::Encoding,
+        Self::Header,
+        Self::Sheet,
+        Self::Delimiter,
+        Self::Format,
+        Self::Quote,
+        Self::Comment,
     ];
 
     /// The options for reading a file. Their ids are their names in the API and in `cluster map`.
-    pub const READING: [Self; 4] = [Self::Types, Self::Ragged, Self::Missing, Self::List];
+    pub const READING: [Self; 11] = [Self::Types, Self::Ragged, Self::Missing, Self::List, Self::Encoding, Self::Header, Self::Sheet, Self::Delimiter, Self::Format, Self::Quote, Self::Comment];
 
     /// The fields that limit who runs, checks or sees a job. Both forms share them.
     pub const RESTRICTIONS: [Self; 3] = [Self::Group, Self::Private, Self::VerifyOn];
@@ -265,6 +286,13 @@ impl Field {
             Self::Ragged => "ragged",
             Self::Missing => "missing",
             Self::List => "list",
+            Self::Encoding => "encoding",
+            Self::Header => "header",
+            Self::Sheet => "sheet",
+            Self::Delimiter => "delimiter",
+            Self::Format => "format",
+            Self::Quote => "quote",
+            Self::Comment => "comment",
         }
     }
 
@@ -317,6 +345,13 @@ impl Field {
             | Self::Ragged
             | Self::Missing
             | Self::List
+            | Self::Encoding
+            | Self::Header
+            | Self::Sheet
+            | Self::Delimiter
+            | Self::Format
+            | Self::Quote
+            | Self::Comment
             | Self::AllowDowngrade => "",
         }
     }

@@ -176,7 +176,12 @@ impl Draft {
 
     /// Returns the name and value of each reading option that is set.
     pub fn reading_options(&self) -> Vec<(&'static str, String)> {
-        let options = Field::READING.map(|it| (it.id(), self.typed(it).to_owned()));
+        let options = Field::READING.map(|it| {
+            // A space can be the delimiter, or end the name of a sheet.
+            let keeps_spaces = matches!(it, Field::Delimiter | Field::Sheet);
+            let value = if keeps_spaces { &self[it] } else { self.typed(it) };
+            (it.id(), value.to_owned())
+        });
         options.into_iter().filter(|it| !it.1.is_empty()).collect()
     }
 
@@ -547,6 +552,21 @@ mod tests {
         };
         assert_eq!(invalid_field(Field::ItemCode, " "), Field::ItemCode);
         assert_eq!(invalid_field(Field::ItemArgs, "{"), Field::ItemArgs);
+    }
+
+    #[test]
+    fn reading_options_are_trimmed_unless_spaces_count() {
+        let draft = form(&[
+            (Field::Encoding, " windows-1254 "),
+            (Field::Header, " "),
+            (Field::Sheet, "Q1 "),
+            (Field::Delimiter, " "),
+        ]);
+        let expected = [("encoding", "windows-1254"), ("sheet", "Q1 "), ("delimiter", " ")];
+        assert_eq!(
+            draft.reading_options(),
+            expected.map(|(name, value)| (name, value.to_owned()))
+        );
     }
 
     #[test]
