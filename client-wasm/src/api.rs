@@ -4,8 +4,8 @@ mod bytes;
 mod call;
 mod data;
 
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use shared::api::{AuthCheck, InviteCreated, InviteRequest, JobList, Members, SessionList};
 use shared::ids::JobId;
 use wasm_bindgen::JsCast;
@@ -52,13 +52,17 @@ pub(crate) async fn missing_inputs(key: &Key, id: JobId) -> Option<String> {
 }
 
 /// The kinds of job that the forms submit.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Submission {
     #[default]
     Script,
-    Add,
     /// A program that runs for each item of a dataset.
     Items,
+    Add,
+}
+
+impl Submission {
+    pub(crate) const ALL: [Self; 3] = [Self::Script, Self::Items, Self::Add];
 }
 
 /// Posts a job to the route `path`. Returns its id and the server's note about its plan.

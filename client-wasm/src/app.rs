@@ -7,6 +7,7 @@ use web_sys::CustomEvent;
 
 use crate::browser;
 use crate::components::field::{flag, text};
+use crate::drafts;
 use crate::inputs::Inputs;
 use crate::navigation;
 use crate::pages::sign_in::SignIn;
@@ -23,6 +24,7 @@ pub(crate) fn App() -> impl IntoView {
     provide_context(store);
     let typed = Inputs::default();
     provide_context(typed);
+    drafts::save_changes(typed);
     store.apply(Event::Navigated(Route::of(&browser::fragment())));
     if !navigation::sign_in_from_address(store, typed)
         && let Some(key) = storage::load_key()
@@ -43,7 +45,7 @@ pub(crate) fn App() -> impl IntoView {
     let background_error = store.select(|state| state.background_error.clone());
     let sign_out = move |_| {
         store.sign_out();
-        typed.forget();
+        typed.close();
     };
     let title = store.select(|state| Some(status_text::title(state)));
     Effect::new(move |_| browser::set_title(&title.get().unwrap_or_default()));

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use js_sys::Promise;
+use shared::group::GroupName;
 use shared::time::UnixMillis;
 use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
@@ -46,6 +47,12 @@ pub(crate) fn focus(id: &str) {
         // If the element is not focusable, the focus stays where it was.
         let _ = element.focus();
     }
+}
+
+/// Like [`focus`], for an element that a change of state is about to render.
+pub(crate) async fn focus_when_rendered(id: &str) {
+    sleep(Duration::ZERO).await;
+    focus(id);
 }
 
 /// Returns the file selected in the file input `id`.
@@ -199,6 +206,16 @@ pub(crate) fn address(route: Route) -> String {
     let query = location.as_ref().and_then(|it| it.search().ok());
     let (path, query) = (path.unwrap_or_default(), query.unwrap_or_default());
     format!("{path}{query}#{route}")
+}
+
+/// Returns the URL of a view for one group of devices, or for none.
+pub(crate) fn group_address(route: Route, group: Option<&GroupName>) -> String {
+    address(route) + &query(&[("group", group.map_or("", GroupName::as_str))])
+}
+
+/// Returns the group that the current URL names.
+pub(crate) fn named_group() -> Option<GroupName> {
+    parameter(&fragment(), "group").parse().ok()
 }
 
 pub(crate) fn scroll_up() {

@@ -20,6 +20,8 @@ pub mod commands;
 pub mod devices;
 #[cfg(target_family = "wasm")]
 mod download;
+#[cfg(target_family = "wasm")]
+mod drafts;
 pub mod form;
 pub mod format;
 pub mod headline;

@@ -1,25 +1,21 @@
 //! Sign-in, navigation, and the choice of the job to track.
 
-use std::sync::Arc;
-use std::time::Duration;
-
 use leptos::prelude::{GetUntracked, Set};
 use leptos::task::spawn_local;
-use shared::api::{AuthCheck, DataFormat};
+use shared::api::AuthCheck;
 use shared::ids::JobId;
 
 use crate::api::{self, CallError};
 use crate::backoff::Backoff;
 use crate::browser;
+use crate::drafts;
 use crate::follow::follow;
-use crate::form::{Field, Source};
+use crate::form::Field;
 use crate::inputs::Inputs;
 use crate::route::Route;
 use crate::state::{Access, Event, Key};
 use crate::storage;
 use crate::store::Store;
-use crate::sweep::{Axis, MAX_ITEMS};
-use crate::table::Table;
 
 /// Checks a key with the server and signs in with it, or shows why that failed.
 pub(crate) async fn sign_in(store: Store, typed: Inputs, key: Key, is_remembered: bool) {
@@ -76,7 +72,10 @@ pub(crate) fn on_navigation(store: Store, typed: Inputs) {
     }
     let route = Route::of(&browser::fragment());
     if store.peek(|state| state.route != route) {
-        typed.is_cloned.set(false);
+        // A copy is loaded on each visit, because the job's inputs may have expired. "New job" goes on uploading.
+        if typed.route.get_untracked() != Some(Route::New) {
+            typed.close();
+        }
         store.apply(Event::Navigated(route));
         if store.key().is_some() {
             browser::scroll_up();
@@ -90,29 +89,27 @@ async fn prepare_view(store: Store, typed: Inputs) {
     let route = store.peek(|state| state.route);
     if let Route::Job(id) = route {
         show(store, id);
-    } else if let Route::CloneJob(id) = route {
-        let is_wanted =
-            || store.peek(|state| state.route == route) && !typed.is_cloned.get_untracked();
-        fill(store, typed, id, is_wanted).await;
-        // After a rejected key, the next sign-in fills them.
-        if !is_wanted() || store.key().is_none() {
+    } else if route.main() == Route::New {
+        drafts::open(store, typed, route).await;
+        if typed.route.get_untracked() != Some(route) {
             return;
         }
-        typed.is_cloned.set(true);
-    }
-    // Yields, so that the view is rendered first.
-    browser::sleep(Duration::ZERO).await;
-    match route {
-        Route::New | Route::CloneJob(_) => browser::focus("new-job"),
-        Route::Job(_) => browser::focus("job-title"),
-        Route::Devices | Route::Groups | Route::Keys | Route::Script(_) => {
-            browser::focus("view-title")
+        // The link of a group chooses it once, so that a reload keeps the user's later choice.
+        if let Some(group) = browser::named_group() {
+            typed.field(Field::Group).set(group.into());
+            browser::replace_url(&browser::address(route));
         }
-        Route::Jobs => browser::focus("jobs-title"),
-        Route::Invites => browser::focus("invites-heading"),
-        Route::Room => browser::focus("room-title"),
-        Route::Home => {}
     }
+    let heading = match route {
+        Route::New | Route::CloneJob(_) => "new-job",
+        Route::Job(_) => "job-title",
+        Route::Devices | Route::Groups | Route::Keys | Route::Script(_) => "view-title",
+        Route::Jobs => "jobs-title",
+        Route::Invites => "invites-heading",
+        Route::Room => "room-title",
+        Route::Home => return,
+    };
+    browser::focus_when_rendered(heading).await;
 }
 
 /// Follows a job unless it is already being followed. Signing in again ends the subscription, so it is renewed here.
@@ -124,73 +121,6 @@ fn show(store: Store, id: JobId) {
     if !is_known || !store.is_subscribed() {
         follow(store, id);
     }
-}
-
-/// Puts what was submitted as job `id` into the forms, with the file that it ran over. A response that arrives
-/// after the user has moved on is dropped.
-async fn fill(store: Store, typed: Inputs, id: JobId, is_wanted: impl Fn() -> bool) {
-    let Some(key) = store.key() else { return };
-    let request = api::job_request(&key, id).await;
-    let missing_inputs = api::missing_inputs(&key, id).await;
-    if !is_wanted() {
-        return;
-    }
-    typed.clone_error.set(None);
-    let request = match request {
-        Ok(request) => request,
-        Err(error) => return typed.clone_error.set(store.failed(error)),
-    };
-    let source = typed.load_request(&request);
-    typed.missing_inputs.set(missing_inputs);
-    let Some(Source { dataset, file }) = source else {
-        return;
-    };
-    let table = stored_input(&key, id, &dataset, &file).await;
-    if !is_wanted() {
-        return;
-    }
-    match table {
-        Ok(table) => {
-            if let Some(grid) = table.grid() {
-                typed.field(Field::Grid).set(grid);
-                typed.field(Field::ItemName).set(file);
-            }
-            typed.table.set(Some(Arc::new(table)));
-        }
-        Err(CallError::Rejected { status: 404, .. }) => {
-            let gone = "The dataset of that job is gone. Choose it again.";
-            typed.upload_status.set(gone.to_owned());
-        }
-        Err(error) => typed
-            .upload_status
-            .set(store.failed(error).unwrap_or_default()),
-    }
-}
-
-async fn stored_input(
-    key: &Key,
-    job: JobId,
-    dataset: &str,
-    name: &str,
-) -> Result<Table, CallError> {
-    let view = api::dataset(key, dataset, job).await?;
-    if view.format != DataFormat::Grid {
-        return Ok(Table::of(view, name));
-    }
-    let definitions = match view.items <= MAX_ITEMS {
-        true => api::grid_axes(key, &view, job)
-            .await?
-            .iter()
-            .map(Axis::definition)
-            .collect(),
-        // The dataset can still be used, but the user must type the values to change them.
-        false => view
-            .columns
-            .iter()
-            .map(|it| format!("{}=", it.name))
-            .collect(),
-    };
-    Ok(Table::of_grid(view, definitions))
 }
 
 /// Follows a job that the server has accepted, and navigates to it.

@@ -59,6 +59,15 @@ impl Route {
         }
     }
 
+    /// Returns the job that the view's forms were copied from.
+    pub const fn copied_job(self) -> Option<JobId> {
+        if let Self::CloneJob(id) = self {
+            Some(id)
+        } else {
+            None
+        }
+    }
+
     /// Returns the view's title.
     pub const fn name(self) -> &'static str {
         match self {

@@ -1,14 +1,16 @@
-//! Browser storage for the API key and the draft: per tab, or per device for a key that the user wants remembered.
+//! Browser storage for the API key and the forms: per tab, or per device for a key that the user wants remembered.
 
 use web_sys::Storage;
 
-use crate::form::Draft;
+use crate::inputs::Forms;
 use crate::invite::LatestInvite;
+use crate::route::Route;
 use crate::state::Key;
 
 const KEY: &str = "cluster_client_token";
 const INVITE: &str = "cluster_client_invite";
-const DRAFT: &str = "cluster_client_draft";
+/// The start of the name of each route's forms.
+const FORMS: &str = "cluster_client_forms:";
 /// The session token that the volunteer's page stores.
 const WORKER_TOKEN: &str = "cluster_session_token";
 
@@ -38,17 +40,17 @@ pub(crate) fn forget_key() {
     let _ = device_storage().map(|storage| storage.remove_item(KEY));
 }
 
-pub(crate) fn load_draft() -> Option<Draft> {
-    Draft::from_text(&load(DRAFT)?)
+pub(crate) fn load_forms(route: Route) -> Option<Forms> {
+    serde_json::from_str(&load(&format!("{FORMS}{route}"))?).ok()
 }
 
-/// Stores the draft, or removes the stored one if it equals the default.
-pub(crate) fn save_draft(form: &Draft) {
-    if *form == Draft::default() {
-        remove(DRAFT);
-    } else {
-        keep(DRAFT, &form.to_text());
-    }
+pub(crate) fn save_forms(route: Route, forms: &Forms) {
+    let json = serde_json::to_string(forms).expect("forms always serialize");
+    keep(&format!("{FORMS}{route}"), &json);
+}
+
+pub(crate) fn forget_forms(route: Route) {
+    remove(&format!("{FORMS}{route}"));
 }
 
 pub(crate) fn load_invite() -> Option<LatestInvite> {
@@ -68,7 +70,12 @@ pub(crate) fn forget_invite() {
 
 pub(crate) fn forget_all() {
     forget_key();
-    [INVITE, DRAFT].into_iter().for_each(remove);
+    forget_invite();
+    let Some(storage) = storage() else { return };
+    let names = (0..storage.length().unwrap_or(0)).filter_map(|at| storage.key(at).ok()?);
+    for name in Vec::from_iter(names.filter(|it| it.starts_with(FORMS))) {
+        remove(&name);
+    }
 }
 
 fn load(name: &str) -> Option<String> {

@@ -102,9 +102,14 @@ fn bytes(blob: &Blob) -> Body {
     }
 }
 
-/// Fetches the format, columns and sample of the dataset of `job`, which may belong to another key.
-pub(crate) async fn dataset(key: &Key, id: &str, job: JobId) -> Result<DatasetView, CallError> {
-    let path = format!("api/datasets/{id}?job={job}");
+/// Fetches the format, columns and sample of a dataset: the key's own, or that of `job`.
+pub(crate) async fn dataset(
+    key: &Key,
+    id: &str,
+    job: Option<JobId>,
+) -> Result<DatasetView, CallError> {
+    let query = job.map(|job| format!("?job={job}")).unwrap_or_default();
+    let path = format!("api/datasets/{id}{query}");
     parse_response(&fetch_text(key.into(), &path, None).await?)
 }
 

@@ -14,7 +14,7 @@ use crate::store::Store;
 pub(crate) fn AddForm() -> impl IntoView {
     let store = expect_context::<Store>();
     let is_busy = RwSignal::new(false);
-    let fields = Fields::new("add-error");
+    let fields = Fields::new(Submission::Add, "add-error");
     let send = move |event: SubmitEvent| {
         event.prevent_default();
         submit(Submission::Add, store, fields, is_busy);

@@ -9,7 +9,7 @@ use crate::components::field::{Fields, dynamic, flag, text};
 use crate::components::polled::{Polled, SLOWLY};
 use crate::form::Field;
 
-/// Both forms share these fields, so only the `form` that is shown renders them.
+/// These fields have the same ids in both forms, so only the `form` that is shown renders them.
 pub(crate) fn audience_fields(fields: Fields, form: Submission) -> AnyView {
     let is_shown = flag(move || fields.typed.kind.get() == form);
     dynamic(move || is_shown.get().map(|_| row(fields)))

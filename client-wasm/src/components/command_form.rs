@@ -8,7 +8,6 @@ use crate::browser;
 use crate::components::elements::{el, labelled};
 use crate::components::field::{Fields, flag};
 use crate::form::Field;
-use crate::storage;
 use crate::store::Store;
 
 /// Renders the file input `id`, which uploads a program and names it in `field`.
@@ -23,18 +22,19 @@ pub(crate) fn program_file(
         let Some((file, key)) = browser::chosen_file(id).zip(store.key()) else {
             return;
         };
+        let route = fields.typed.route.get_untracked();
         program.set(String::new());
         fields.errors.clear();
         spawn_local(async move {
             let uploaded = api::upload_program(&key, &file).await;
-            if browser::chosen_file(id).is_some_and(|latest| latest != file) {
+            let is_replaced = browser::chosen_file(id).is_some_and(|latest| latest != file);
+            if is_replaced || fields.typed.route.get_untracked() != route {
                 return;
             }
             match uploaded {
                 Ok(hash) => program.set(format!("{} {hash}", file.name())),
                 Err(error) => fields.errors.set_general(store.failed(error)),
             }
-            storage::save_draft(&fields.typed.peek());
         });
     };
     labelled(

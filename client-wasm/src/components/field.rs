@@ -7,7 +7,7 @@ use std::time::Duration;
 use leptos::prelude::*;
 use leptos::task::spawn_local;
 
-use crate::api::CallError;
+use crate::api::{CallError, Submission};
 use crate::form::{Field, FieldError};
 use crate::inputs::Inputs;
 use crate::store::Store;
@@ -126,9 +126,9 @@ pub(crate) struct Fields {
 }
 
 impl Fields {
-    pub(crate) fn new(error_id: &'static str) -> Self {
+    pub(crate) fn new(form: Submission, error_id: &'static str) -> Self {
         Self {
-            typed: expect_context(),
+            typed: expect_context::<Inputs>().of(form),
             errors: FormErrors::default(),
             error_id,
         }

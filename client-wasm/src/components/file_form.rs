@@ -22,7 +22,6 @@ use crate::components::submission::{over_items, submit};
 use crate::components::terminal::equivalent_commands;
 use crate::form::{Field, item_example};
 use crate::local_run::run_shard;
-use crate::storage;
 use crate::store::Store;
 use crate::table::Table;
 
@@ -54,7 +53,6 @@ pub(crate) fn FileForm(fields: Fields) -> impl IntoView {
             on:submit=on_submit
             on:dragover=move |event: DragEvent| event.prevent_default()
             on:drop=drop
-            on:change=move |_| storage::save_draft(&typed.peek())
             novalidate
         >
             {input_fields(store, fields).view()}

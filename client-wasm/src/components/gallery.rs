@@ -13,7 +13,6 @@ use crate::components::input_form;
 use crate::components::polled::{ON_DEMAND, Polled};
 use crate::form::{Draft, Field};
 use crate::lazy::{call_lazy, spawn_lazy};
-use crate::storage;
 use crate::store::Store;
 
 #[derive(Clone, Deserialize)]
@@ -157,17 +156,10 @@ impl Gallery {
         }
     }
 
-    /// Fills the forms. The user's restrictions stay.
     fn load(self, example: &Example) {
-        let typed = self.script.typed;
-        let before = typed.peek();
         self.script.errors.clear();
         self.items.errors.clear();
-        typed.load_request(example.request.get());
-        for field in Field::RESTRICTIONS {
-            typed.field(field).set(before[field].clone());
-        }
-        storage::save_draft(&typed.peek());
+        self.script.typed.load_example(example.request.get());
     }
 }
 

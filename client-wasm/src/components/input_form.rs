@@ -12,7 +12,6 @@ use crate::components::elements::{Element, button, el, fold, labelled};
 use crate::components::field::{Fields, dynamic, flag, text};
 use crate::components::part::part_with_id;
 use crate::form::{Field, FieldError};
-use crate::storage;
 use crate::store::Store;
 use crate::table::Table;
 
@@ -75,7 +74,9 @@ pub(crate) fn input_fields(store: Store, fields: Fields) -> Element {
                 .live_text(state),
         )
         // The reason why a file was rejected comes before the options that it advises.
-        .child(dynamic(move || has_no_table.get().map(|_| fields.general_error())))
+        .child(dynamic(move || {
+            has_no_table.get().map(|_| fields.general_error())
+        }))
         .child(reading_options(store, fields))
 }
 
@@ -83,14 +84,34 @@ pub(crate) fn input_fields(store: Store, fields: Fields) -> Element {
 fn reading_options(store: Store, fields: Fields) -> Element {
     let (file, error) = (fields.typed.file, fields.errors.text());
     let lines = [
-        (Field::Encoding, "Encoding", "Such as windows-1252 or shift_jis."),
+        (
+            Field::Encoding,
+            "Encoding",
+            "Such as windows-1252 or shift_jis.",
+        ),
         (Field::Header, "Header", "Its line, such as 1, or none."),
         (Field::Delimiter, "Delimiter", "One character, or tab."),
         (Field::Sheet, "Sheet", "Its name in the workbook."),
-        (Field::Types, "Types of columns", "Such as zip:text,price:number."),
-        (Field::Missing, "Missing values", "Their mark, such as *** or -999."),
-        (Field::Comment, "Comment lines", "Their first character, such as #."),
-        (Field::List, "List in a JSON object", "Its key, such as data.rows."),
+        (
+            Field::Types,
+            "Types of columns",
+            "Such as zip:text,price:number.",
+        ),
+        (
+            Field::Missing,
+            "Missing values",
+            "Their mark, such as *** or -999.",
+        ),
+        (
+            Field::Comment,
+            "Comment lines",
+            "Their first character, such as #.",
+        ),
+        (
+            Field::List,
+            "List in a JSON object",
+            "Its key, such as data.rows.",
+        ),
     ];
     let choices: [(_, _, &[_]); 3] = [
         (
@@ -123,7 +144,10 @@ fn reading_options(store: Store, fields: Fields) -> Element {
     ];
     let lines = lines.map(|(field, label, hint)| fields.line(field, label, hint));
     let choices = choices.map(|(field, label, values)| fields.choice(field, label, values));
-    let row = lines.into_iter().chain(choices).fold(el("div.row"), Element::child);
+    let row = lines
+        .into_iter()
+        .chain(choices)
+        .fold(el("div.row"), Element::child);
     let was_rejected = Memo::new(move |before: Option<&bool>| {
         (error.with(Option::is_some) && fields.typed.table.with(Option::is_none))
             || before == Some(&true)
@@ -149,15 +173,14 @@ pub(crate) fn take_file(store: Store, fields: Fields) {
     let Some(file) = browser::chosen_file(FILE) else {
         return;
     };
-    if fields
-        .typed
-        .file
-        .get_untracked()
-        .is_none_or(|it| it.name() != file.name())
-    {
+    let typed = fields.typed;
+    // After a reload, only the dataset is left of the earlier file.
+    let earlier = typed.file.get_untracked().map(|it| it.name());
+    let earlier = earlier.or_else(|| Some(typed.table.get_untracked()?.name.clone()));
+    if earlier != Some(file.name()) {
         Field::READING
             .into_iter()
-            .for_each(|it| fields.typed.field(it).set(String::new()));
+            .for_each(|it| typed.field(it).set(String::new()));
     }
     spawn_local(upload(store, fields, file));
 }
@@ -194,7 +217,6 @@ pub(crate) async fn create_grid(store: Store, fields: Fields) {
     let (draft, Some(key)) = (fields.typed.peek(), store.key()) else {
         return;
     };
-    storage::save_draft(&draft);
     browser::forget_file(FILE);
     let is_current = begin(fields, "Creating the grid …");
     match api::create_grid(&key, &draft.grid()).await {

@@ -13,8 +13,6 @@ use crate::components::script_form::ScriptFormView;
 use crate::inputs::Inputs;
 
 impl Submission {
-    const ALL: [Self; 3] = [Self::Script, Self::Items, Self::Add];
-
     const fn label(self) -> &'static str {
         match self {
             Self::Script => "Script",
@@ -52,7 +50,8 @@ impl Submission {
 #[component]
 pub(crate) fn NewJob() -> impl IntoView {
     let kind = expect_context::<Inputs>().kind;
-    let (script, items) = (Fields::new("form-error"), Fields::new("file-error"));
+    let script = Fields::new(Submission::Script, "form-error");
+    let items = Fields::new(Submission::Items, "file-error");
     let gallery = Gallery::new(script, items);
     let choose = move |chosen: Submission| {
         kind.set(chosen);

@@ -19,7 +19,7 @@ const REDUCERS: &[(&str, &str)] = &[
     ("histogram", "a histogram"),
 ];
 
-/// Both forms share the fields of the parameters, so only the `form` that is shown renders them.
+/// The fields of the parameters have the same ids in both forms, so only the `form` that is shown renders them.
 pub(crate) fn reducer_fields(fields: Fields, reducer: Field, form: Submission) -> AnyView {
     let inputs = dynamic(move || {
         let inputs = parameters(&fields.typed.field(reducer).get()).iter();

@@ -22,7 +22,6 @@ use crate::components::trial::trial;
 use crate::form::{Draft, Field};
 use crate::format;
 use crate::jobs;
-use crate::storage;
 use crate::store::Store;
 
 const MEANINGS: [&str; 8] = [
@@ -59,7 +58,6 @@ pub(crate) fn ScriptFormView(fields: Fields, gallery: Gallery) -> impl IntoView 
             send();
         }
     };
-    let keep = move |_| storage::save_draft(&typed.peek());
     after_typing(typed.field(Field::Args), move || {
         if let Err(error) = typed.peek().args(Field::Args) {
             fields.errors.set_field(error);
@@ -78,7 +76,7 @@ pub(crate) fn ScriptFormView(fields: Fields, gallery: Gallery) -> impl IntoView 
     let is_compiled = flag(move || typed.draft().language() == Language::Wasm);
     let hint = text(move || Some(hint(typed.draft().language()).to_owned()));
     view! {
-        <form on:submit=on_submit on:keydown=on_key on:input=keep on:change=keep novalidate>
+        <form on:submit=on_submit on:keydown=on_key novalidate>
             <div class="row dense" id="kind">
                 <div on:change=move |_| spawn_local(gallery.offer_starter())>
                     {fields.choice(Field::Language, "Language", &[

@@ -7,6 +7,7 @@ use shared::api::Language;
 use crate::api::{self, Submission};
 use crate::browser;
 use crate::components::field::Fields;
+use crate::drafts;
 use crate::form::{Field, FieldError, PROGRAMS};
 use crate::inputs::Inputs;
 use crate::local_run::{
@@ -29,7 +30,7 @@ pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: Rw
     let Some(key) = store.key().filter(|_| !is_busy.get_untracked()) else {
         return;
     };
-    let typed = fields.typed.peek();
+    let (route, typed) = (store.peek(|state| state.route), fields.typed.peek());
     let language = match what {
         Submission::Script => Some(typed.language()),
         Submission::Items => Some(typed.item_language()),
@@ -72,7 +73,12 @@ pub(crate) fn submit(what: Submission, store: Store, fields: Fields, is_busy: Rw
             _ => body,
         };
         match api::submit(&key, path, &body).await {
-            Ok((job, note)) => navigation::job_submitted(store, job, note),
+            Ok((job, note)) => {
+                if what != Submission::Add {
+                    drafts::submitted(store, route, job);
+                }
+                navigation::job_submitted(store, job, note);
+            }
             Err(error) => errors.set_general(store.failed(error)),
         }
         is_busy.try_set(false);

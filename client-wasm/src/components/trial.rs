@@ -12,7 +12,6 @@ use crate::components::field::{Fields, dynamic, truth};
 use crate::form::{Field, FieldError};
 use crate::format::{duration, grouped};
 use crate::local_run::run_shard;
-use crate::storage;
 use crate::store::Store;
 
 #[derive(Clone)]
@@ -110,7 +109,6 @@ fn report_view(
                     .typed
                     .field(Field::UnitsPerShard)
                     .set(units.to_string());
-                storage::save_draft(&fields.typed.peek());
             },
         )
     });

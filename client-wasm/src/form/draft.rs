@@ -1,18 +1,19 @@
 //! The draft of a job, which survives a reload.
 
+use std::collections::BTreeMap;
 use std::ops::{Index, IndexMut};
+
+use serde::{Deserialize, Serialize};
 
 use super::field::{EXAMPLE, Field};
 
-/// The raw text of every field of the job forms.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// The raw text of every field of a form.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "Changes", into = "Changes")]
 pub struct Draft([String; Field::ALL.len()]);
 
-/// Terminates each field of a serialized draft. It cannot be typed on a keyboard.
-const SEPARATOR: char = '\u{1f}';
-
-/// Field counts of the drafts that earlier versions and this one have stored.
-const FIELDS_KEPT: [usize; 10] = [8, 16, 20, 24, 27, 33, 35, 39, 49, Field::ALL.len()];
+/// The stored form of a draft: the fields that differ from their defaults, by id.
+type Changes = BTreeMap<String, String>;
 
 /// Guesses from its length whether a program is the form's or the gallery's estimate of pi.
 pub const fn is_example(code_bytes: usize) -> bool {
@@ -51,30 +52,27 @@ impl Draft {
         let is_chosen = |&field: &Field| !self[field].is_empty();
         Field::RARE.iter().any(is_chosen)
     }
+}
 
-    /// Serializes the draft for [`Self::from_text`].
-    pub fn to_text(&self) -> String {
-        let mut text = String::new();
-        for field in &self.0 {
-            text.push_str(field);
-            text.push(SEPARATOR);
-        }
-        text
+impl From<Changes> for Draft {
+    fn from(mut changes: Changes) -> Self {
+        Self::of(|field| {
+            changes
+                .remove(field.id())
+                .unwrap_or_else(|| field.first().to_owned())
+        })
     }
+}
 
-    /// Parses a stored draft. Returns `None` if no version has had that number of fields.
-    pub fn from_text(text: &str) -> Option<Self> {
-        let count = text.split_terminator(SEPARATOR).count();
-        if !FIELDS_KEPT.contains(&count) {
-            return None;
+impl From<Draft> for Changes {
+    fn from(draft: Draft) -> Self {
+        let mut changes = Self::new();
+        for (field, text) in Field::ALL.into_iter().zip(draft.0) {
+            if text != field.first() {
+                changes.insert(field.id().to_owned(), text);
+            }
         }
-        let mut draft = Self::default();
-        for (field, kept) in draft.0.iter_mut().zip(text.split_terminator(SEPARATOR)) {
-            kept.clone_into(field);
-        }
-        // Earlier versions stored restrictions among the copied fields.
-        draft.move_audience_to_fields();
-        Some(draft)
+        changes
     }
 }
 
@@ -91,25 +89,13 @@ mod tests {
     }
 
     #[test]
-    fn draft_round_trips_through_text() {
+    fn draft_is_stored_as_its_changes() {
         let mut draft = Draft::default();
-        draft[Field::Code] = "return '\"\\n\u{1f980}'".into();
-        draft[Field::Args] = "{\n}".into();
+        draft[Field::Code] = "return '\u{1f}\u{1f980}'".into();
         draft[Field::UnitsPerShard].clear();
-        draft[Field::Reducer] = "min".into();
-        draft[Field::ExtremeField] = "x".into();
-        assert_eq!(Draft::from_text(&draft.to_text()), Some(draft));
-        for other in ["", "only the code", &SEPARATOR.to_string().repeat(9)] {
-            assert_eq!(Draft::from_text(other), None);
-        }
-    }
-
-    #[test]
-    fn older_draft_gets_defaults_for_new_fields() {
-        let kept =
-            ["return 1", "", "0", "", "", "min", "a", "b"].map(|it| format!("{it}{SEPARATOR}"));
-        let draft = Draft::from_text(&kept.concat()).unwrap();
-        assert_eq!(draft[Field::ExtremeField], "b");
-        assert_eq!(draft[Field::FirstOperand], "2");
+        let stored = serde_json::to_value(&draft).unwrap();
+        let changes = serde_json::json!({"code": draft[Field::Code], "units-per-shard": ""});
+        assert_eq!(stored, changes);
+        assert_eq!(serde_json::from_value::<Draft>(stored).unwrap(), draft);
     }
 }

@@ -85,7 +85,7 @@ pub enum Field {
     ItemMaxFailures,
     /// The name of a job over items; empty to name it after its input.
     ItemName,
-    /// As [`Self::Reducer`], for items. Both share the fields of their parameters.
+    /// As [`Self::Reducer`], for items.
     ItemReducer,
     /// One `NAME=VALUES` per line.
     Grid,
@@ -156,7 +156,7 @@ pub fn item_example(language: &str, code: &str) -> Option<&'static str> {
 }
 
 impl Field {
-    /// All fields, in the order in which a draft is stored. New fields must go at the end.
+    /// All fields, in the order of their declaration.
     pub const ALL: [Self; 56] = [
         Self::Code,
         Self::Args,
@@ -217,7 +217,19 @@ impl Field {
     ];
 
     /// The options for reading a file. Their ids are their names in the API and in `cluster map`.
-    pub const READING: [Self; 11] = [Self::Types, Self::Ragged, Self::Missing, Self::List, Self::Encoding, Self::Header, Self::Sheet, Self::Delimiter, Self::Format, Self::Quote, Self::Comment];
+    pub const READING: [Self; 11] = [
+        Self::Types,
+        Self::Ragged,
+        Self::Missing,
+        Self::List,
+        Self::Encoding,
+        Self::Header,
+        Self::Sheet,
+        Self::Delimiter,
+        Self::Format,
+        Self::Quote,
+        Self::Comment,
+    ];
 
     /// The fields that limit who runs, checks or sees a job. Both forms share them.
     pub const RESTRICTIONS: [Self; 3] = [Self::Group, Self::Private, Self::VerifyOn];

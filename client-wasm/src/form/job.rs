@@ -179,7 +179,11 @@ impl Draft {
         let options = Field::READING.map(|it| {
             // A space can be the delimiter, or end the name of a sheet.
             let keeps_spaces = matches!(it, Field::Delimiter | Field::Sheet);
-            let value = if keeps_spaces { &self[it] } else { self.typed(it) };
+            let value = if keeps_spaces {
+                &self[it]
+            } else {
+                self.typed(it)
+            };
             (it.id(), value.to_owned())
         });
         options.into_iter().filter(|it| !it.1.is_empty()).collect()
@@ -562,7 +566,11 @@ mod tests {
             (Field::Sheet, "Q1 "),
             (Field::Delimiter, " "),
         ]);
-        let expected = [("encoding", "windows-1254"), ("sheet", "Q1 "), ("delimiter", " ")];
+        let expected = [
+            ("encoding", "windows-1254"),
+            ("sheet", "Q1 "),
+            ("delimiter", " "),
+        ];
         assert_eq!(
             draft.reading_options(),
             expected.map(|(name, value)| (name, value.to_owned()))

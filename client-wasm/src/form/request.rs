@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use shared::api::{Requires, RunRequest};
 
@@ -54,6 +55,30 @@ impl RawFields {
         let inner = self.0.get(name).and_then(|inner| Self::of(inner.get()));
         inner.unwrap_or(Self(BTreeMap::new()))
     }
+
+    /// Words a request field for the user; `None` if it has the value that a new job would get.
+    fn describe(&self, name: &str) -> Option<String> {
+        let value = self.typed(name);
+        Some(match (name, value.as_str()) {
+            ("timeoutMs", "0")
+            | ("priority", "1")
+            | ("random", "seeded")
+            | ("onShardError", "record")
+            | ("speculation" | "seedByItem", "true") => return None,
+            ("files", _) => {
+                let names = Vec::from_iter(self.object(name).0.into_keys());
+                format!("the files {}", names.join(", "))
+            }
+            ("packages", list) => {
+                let packages: Vec<String> = serde_json::from_str(list).unwrap_or_default();
+                format::counted(packages.len() as u64, "package")
+            }
+            ("seed" | "priority" | "locale", _) => format!("the {name} {value}"),
+            ("timeZone", _) => format!("the time zone {value}"),
+            ("timeoutMs", _) => format!("a time limit of {value} ms"),
+            _ => format!("{name}: {value}"),
+        })
+    }
 }
 
 /// A request, converted to form contents.
@@ -65,7 +90,7 @@ pub struct LoadedRequest {
 }
 
 /// The input of a job over items.
-#[derive(Debug)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Source {
     /// The dataset's id; empty if the user has yet to choose a file.
     pub dataset: String,
@@ -133,30 +158,24 @@ impl Draft {
             draft[gpu_field(is_over_items)] = "yes".to_owned();
         }
         parsed.0.retain(|name, _| !is_shown(name));
+        draft.take_audience(&mut parsed);
         draft[Field::Kept] = parsed.to_json();
-        draft.move_audience_to_fields();
         Some(LoadedRequest { draft, source })
     }
 
-    /// Moves the restrictions and the purpose from [`Field::Kept`] to their own fields.
-    pub(super) fn move_audience_to_fields(&mut self) {
-        let Some(mut kept) = self.kept_fields() else {
-            return;
-        };
+    /// Moves the restrictions and the purpose from `request` to their own fields.
+    fn take_audience(&mut self, request: &mut RawFields) {
         for (field, name) in [
             (Field::Private, "private"),
             (Field::VerifyOn, "verifyOn"),
             (Field::Purpose, "purpose"),
         ] {
-            let typed = kept.typed(name);
-            if kept.0.remove(name).is_some() {
-                self[field] = typed;
-            }
+            self[field] = request.typed(name);
+            request.0.remove(name);
         }
-        if let Some(group) = kept.edit_requires(|it| it.group.take()) {
+        if let Some(group) = request.edit_requires(|it| it.group.take()) {
             self[Field::Group] = group.into();
         }
-        self[Field::Kept] = kept.to_json();
     }
 
     /// The fields that were copied from an earlier job, and the requirements of `request`, as JSON without braces.
@@ -269,21 +288,13 @@ impl Draft {
         Some(draft)
     }
 
-    /// Describes the files and packages copied from a cloned job; empty if there are none.
+    /// Names the settings that were copied from another job and have no form field; empty if there are none.
     pub fn kept(&self) -> String {
         let Some(kept) = self.kept_fields() else {
             return String::new();
         };
-        let files: Vec<String> = kept.object("files").0.into_keys().collect();
-        let packages = kept
-            .0
-            .get("packages")
-            .map(|it| serde_json::from_str(it.get()));
-        let packages: Vec<String> = packages.and_then(Result::ok).unwrap_or_default();
-        let files = (!files.is_empty()).then(|| format!("the files {}", files.join(", ")));
-        let packages =
-            (!packages.is_empty()).then(|| format::counted(packages.len() as u64, "package"));
-        Vec::from_iter(files.into_iter().chain(packages)).join(" and ")
+        let described = kept.0.keys().filter_map(|name| kept.describe(name));
+        Vec::from_iter(described).join("; ")
     }
 }
 
@@ -350,11 +361,16 @@ mod tests {
     }
 
     #[test]
-    fn draft_of_an_earlier_version_keeps_its_group() {
-        let mut earlier = Draft::default();
-        earlier[Field::Kept] = r#""requires":{"group":"lab"}"#.into();
-        let draft = Draft::from_text(&earlier.to_text()).unwrap();
-        assert_eq!([&draft[Field::Group], &draft[Field::Kept]], ["lab", ""]);
+    fn every_copied_setting_without_a_field_is_named_unless_it_is_the_default() {
+        let request = json!({"code": "x", "items": "ab", "priority": 9, "timeoutMs": 7777, "packages": ["a", "b"],
+            "requires": {"memoryMb": 5}, "random": "seeded", "speculation": true});
+        assert_eq!(
+            Draft::of_request(&request.to_string())
+                .unwrap()
+                .draft
+                .kept(),
+            r#"2 packages; the priority 9; requires: {"memoryMb":5}; a time limit of 7777 ms"#
+        );
     }
 
     #[test]
@@ -406,7 +422,7 @@ mod tests {
             [&*dataset, &*file, &*parsed.draft[Field::Name]],
             ["ab", "a.csv", ""]
         );
-        assert_eq!(parsed.draft.kept(), "the files a.bin, b.bin");
+        assert_eq!(parsed.draft.kept(), "the files a.bin, b.bin; the seed 7");
         let round_tripped = parsed.draft.over_items(&dataset, &file).unwrap();
         let round_tripped: Value = serde_json::from_str(&round_tripped).unwrap();
         assert_eq!(round_tripped, request);

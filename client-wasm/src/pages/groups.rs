@@ -2,17 +2,15 @@
 
 use leptos::prelude::*;
 use serde::Deserialize;
-use shared::api::{GroupList, GroupRow, KeyRole};
+use shared::api::{GroupList, GroupRow};
+use shared::group::GroupName;
 
 use crate::browser;
-use crate::components::elements::{Element, alert, button, el, link, table, titled};
+use crate::components::elements::{Element, alert, el, link, table, titled};
 use crate::components::field::dynamic;
 use crate::components::polled::{Polled, SLOWLY};
-use crate::form::Field;
 use crate::format;
-use crate::inputs::Inputs;
 use crate::route::Route;
-use crate::storage;
 use crate::store::Store;
 
 const MAX_NAMES: usize = 12;
@@ -83,23 +81,17 @@ fn row(group: &GroupRow, workers: &[Worker]) -> Vec<Element> {
         el("b").text(name),
         el("span").text(connected),
         names,
-        actions(name.to_owned()),
+        actions(&group.name),
     ]
 }
 
-fn actions(group: String) -> Element {
-    let (store, typed) = (expect_context::<Store>(), expect_context::<Inputs>());
-    let mut actions = el("span.row-actions");
-    if store.peek(|state| state.may(KeyRole::Admin)) {
-        let address = format!("{}?group={group}", browser::address(Route::Invites));
-        actions = actions.child(link("a.button", address).text("Add devices"));
-    }
-    if store.peek(|state| state.may(KeyRole::Submit)) {
-        actions = actions.child(button("button", "New job", move || {
-            typed.field(Field::Group).set(group.clone());
-            storage::save_draft(&typed.peek());
-            browser::go(Route::New);
-        }));
-    }
-    actions
+fn actions(group: &GroupName) -> Element {
+    let store = expect_context::<Store>();
+    let links = [(Route::Invites, "Add devices"), (Route::New, "New job")]
+        .into_iter()
+        .filter(|(route, _)| store.peek(|state| state.may(route.needs())))
+        .map(|(route, label)| {
+            link("a.button", browser::group_address(route, Some(group))).text(label)
+        });
+    el("span.row-actions").children(links.collect())
 }

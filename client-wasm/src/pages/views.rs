@@ -1,15 +1,17 @@
 //! The view for each route.
 
 use leptos::prelude::*;
+use leptos::task::spawn_local;
 
-use crate::components::elements::{Element, alert, el, titled, when};
-use crate::components::field::{flag, text};
+use crate::components::elements::{Element, alert, button, el, titled, when};
+use crate::components::field::{dynamic, flag, text};
 use crate::components::new_job::NewJob;
-
+use crate::drafts;
 use crate::inputs::Inputs;
 use crate::pages::{devices, groups, home, invites, job, jobs, keys, script};
 use crate::route::Route;
 use crate::state::State;
+use crate::storage;
 use crate::store::Store;
 
 pub(crate) fn shown(route: Route) -> AnyView {
@@ -23,27 +25,7 @@ pub(crate) fn shown(route: Route) -> AnyView {
     }
     match route {
         Route::Home => alone(home::page),
-        Route::New => view! { <main><NewJob/></main> }.into_any(),
-        Route::CloneJob(_) => {
-            // The job replaces all fields, so they appear only once it has arrived.
-            let Inputs {
-                is_cloned,
-                clone_error,
-                missing_inputs,
-                ..
-            } = expect_context();
-            let is_cloned = flag(move || is_cloned.get());
-            let content = move || match is_cloned.get() {
-                Some(_) => match clone_error.get_untracked() {
-                    Some(why) => unavailable(route, why),
-                    None => view! { <NewJob/> }.into_any(),
-                },
-                None => view! { <p class="hint center" prop:textContent="Loading the job …"></p> }
-                    .into_any(),
-            };
-            let note = el("p#input-note.notice").live_text(text(move || missing_inputs.get()));
-            view! { <main>{note.view()}{content}</main> }.into_any()
-        }
+        Route::New | Route::CloneJob(_) => when(|| true, move || forms(store, route)),
         Route::Jobs => alone(jobs::page),
         Route::Job(id) => job::page(id),
         Route::Script(id) => script::page(id),
@@ -53,6 +35,39 @@ pub(crate) fn shown(route: Route) -> AnyView {
         Route::Invites => alone(invites::page),
         Route::Room => alone(invites::room::page),
     }
+}
+
+/// Renders the forms once their contents have loaded, because those replace all fields.
+fn forms(store: Store, route: Route) -> Element {
+    let typed = expect_context::<Inputs>();
+    let is_open = flag(move || typed.route.get() == Some(route));
+    let is_loading =
+        move || is_open.with(Option::is_none) && typed.clone_error.with(Option::is_none);
+    let has_earlier_changes = move || {
+        is_open.with(Option::is_some)
+            && route.copied_job().is_some()
+            && storage::load_forms(route).is_some()
+    };
+    let earlier_changes = move || {
+        let start_again = button(
+            "button#start-again",
+            "Start again from the job",
+            move || spawn_local(drafts::start_again(store, typed, route)),
+        );
+        el("div#earlier-changes.notice.row-end")
+            .child(el("span").text("This copy has your earlier changes."))
+            .child(start_again)
+    };
+    el("main")
+        .child(el("p#input-note.notice").live_text(text(move || typed.missing_inputs.get())))
+        .child(when(has_earlier_changes, earlier_changes))
+        .child(when(is_loading, || el("p.hint.center").text("Loading …")))
+        .child(dynamic(move || {
+            Some(unavailable(route, typed.clone_error.get()?))
+        }))
+        .child(dynamic(move || {
+            is_open.get().map(|_| view! { <NewJob/> }.into_any())
+        }))
 }
 
 /// Renders the content of the metrics page.

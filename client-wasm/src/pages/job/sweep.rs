@@ -70,7 +70,7 @@ async fn load(key: Key, job: Option<FollowedJob>) -> Result<Loaded, CallError> {
     else {
         return Ok(Loaded::default());
     };
-    let dataset = api::dataset(&key, dataset, job.id).await?;
+    let dataset = api::dataset(&key, dataset, Some(job.id)).await?;
     let without_chart = |note: &str| {
         Ok(Loaded {
             sweep: None,

@@ -39,7 +39,7 @@ async fn new_key_runs_jobs_on_a_new_group_and_sees_only_its_role() -> Result<()>
         texts(&ada, "#views a:not([hidden])").await?,
         ["Home", "New job", "Jobs", "Devices", "Groups"]
     );
-    ada.click("#groups button").await?;
+    ada.click("#groups a.button").await?;
     shows(&ada, "#run .audience", "Only devices of the group lab").await?;
     // An example must not widen the audience.
     ada.wait_until("document.querySelector('#gallery button')")
