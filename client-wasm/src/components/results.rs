@@ -99,6 +99,7 @@ pub(crate) fn all_results(id: JobId) -> Element {
     };
     let total = move || shards.get().map_or(1, |it| it.total);
     let paging = el("div.actions")
+        .set("data-repeats", "")
         .shown_if(move || total() > PAGE_ROWS as u64)
         .child(
             button("button", "Earlier", move || turn(None))

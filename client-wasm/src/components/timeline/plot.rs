@@ -154,6 +154,7 @@ impl Plot {
                 }));
             });
         el("div.tools")
+            .set("data-repeats", "")
             .child(button("button#zoom-in", "Zoom in", move || {
                 self.zoom(2.0, 0.5)
             }))
