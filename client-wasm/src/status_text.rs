@@ -167,6 +167,21 @@ pub fn partial_title(job: &FollowedJob) -> &'static str {
     }
 }
 
+/// Says how much of the job an aggregate or a selection covers, if the job has ended and that is not all of it.
+pub fn coverage(job: &FollowedJob) -> Option<String> {
+    let shards = job
+        .shards()
+        .filter(|_| job.is_partial() && job.reduced().is_some() && !job.keeps_results())?;
+    let included = shards.completed.saturating_sub(shards.failed);
+    (included > 0).then(|| {
+        let all = format::counted(shards.total, job.unit());
+        format!(
+            "Incomplete: this covers only {} of {all}.",
+            format::grouped(included)
+        )
+    })
+}
+
 /// Returns the heading for the results that a reducer has selected.
 pub fn selection(job: &FollowedJob) -> Option<String> {
     let result = job.reduced()?;
@@ -319,6 +334,10 @@ mod tests {
     const ID: &str = "0b1e0000-0000-4000-8000-000000000001";
 
     fn status_of(changes: serde_json::Value) -> String {
+        status(&job_with(changes))
+    }
+
+    fn job_with(changes: serde_json::Value) -> FollowedJob {
         let mut fields = Members::of(&json!({
             "jobId": ID, "status": "running", "controlState": "running",
             "executionModel": "single", "task": {"op": "add", "a": 1, "b": 2},
@@ -330,7 +349,7 @@ mod tests {
         state.apply(Event::JobReopened(id));
         let event = JobEvent::Snapshot(fields);
         state.apply(Event::Job { id, at, event });
-        status(&state.job.unwrap())
+        state.job.unwrap()
     }
 
     #[test]

@@ -5,7 +5,6 @@
 use leptos::prelude::*;
 use leptos::task::spawn_local;
 use shared::api::KeyRole;
-use shared::ids::JobId;
 
 use crate::api::{self, CallError};
 use crate::browser::{self, UNSAVED};
@@ -39,14 +38,14 @@ pub(crate) fn JobActions() -> impl IntoView {
     let is_copied = RwSignal::new(false);
     let errors = FormErrors::default();
     let act = move |action| {
-        let job = store.peek(|state| state.job.as_ref().map(|job| job.id));
-        let Some((key, id)) = store.key().zip(job).filter(|_| !is_busy.get_untracked()) else {
+        let job = store.peek(|state| state.job.clone());
+        let Some((key, job)) = store.key().zip(job).filter(|_| !is_busy.get_untracked()) else {
             return;
         };
         is_busy.set(true);
         errors.clear();
         spawn_local(async move {
-            let error_text = perform(store, key, id, action).await;
+            let error_text = perform(store, key, job, action).await;
             is_copied.try_set(matches!(action, Action::Copy) && error_text.is_none());
             errors.set_general(error_text);
             is_busy.try_set(false);
@@ -66,14 +65,17 @@ pub(crate) fn JobActions() -> impl IntoView {
         };
         Some(label.to_owned())
     });
-    let table = store.select(|state| state.job.as_ref()?.has_results().then(String::new));
+    let copied = store.select(|state| {
+        let job = state.job.as_ref()?;
+        let part = if job.lacks_entries() { "partial " } else { "" };
+        let what = if job.has_results() { "table" } else { "result" };
+        Some(format!("Copy {part}{what}"))
+    });
     let copy_label = text(move || {
-        let label = match (is_copied.get(), table.get()) {
-            (true, _) => "Copied",
-            (false, Some(_)) => "Copy table",
-            (false, None) => "Copy result",
-        };
-        Some(label.to_owned())
+        is_copied
+            .get()
+            .then(|| "Copied".to_owned())
+            .or_else(|| copied.get())
     });
     let retry_label =
         store.select(|state| Some(format!("Retry failed {}s", state.job.as_ref()?.unit())));
@@ -179,7 +181,8 @@ fn can(state: &State, job_action: JobAction) -> Option<String> {
 }
 
 /// Performs the action. Returns the error message, if there is one to show.
-async fn perform(store: Store, key: Key, id: JobId, action: Action) -> Option<String> {
+async fn perform(store: Store, key: Key, job: FollowedJob, action: Action) -> Option<String> {
+    let id = job.id;
     let failed = match action {
         Action::Job(job_action) => {
             let done = api::post_job_action(&key, id, job_action).await;
@@ -190,14 +193,13 @@ async fn perform(store: Store, key: Key, id: JobId, action: Action) -> Option<St
         }
         Action::Save => match api::file(&key, &format!("api/jobs/{id}")).await {
             Ok(blob) => {
-                let saved = browser::save(&blob, &format!("job-{id}.json"));
+                let saved = browser::save(&blob, &job.file_name("job", "json"));
                 return saved.is_err().then(|| UNSAVED.to_owned());
             }
             Err(error) => Some(error),
         },
         Action::Copy => {
-            let job = |state: &State| state.job.as_ref().map(FollowedJob::has_results);
-            let is_table = store.peek(job).unwrap_or_default();
+            let is_table = job.has_results();
             let arguments = [id.to_string().into(), (&*key.0).into(), is_table.into()];
             let error_text = call_lazy("copyResult", &arguments).await;
             let error_text = error_text.and_then(|error_text| error_text.as_string());
@@ -205,7 +207,7 @@ async fn perform(store: Store, key: Key, id: JobId, action: Action) -> Option<St
                 .filter(|it| !it.is_empty());
         }
         Action::SaveResults(format) => {
-            let name = format!("results-{id}.{format}");
+            let name = job.file_name("results", format);
             let saved = download::save(&name, api::results(&key, id, format)).await;
             match saved {
                 Ok(is_saved) => return (!is_saved).then(|| UNSAVED.to_owned()),

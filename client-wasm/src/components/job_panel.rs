@@ -133,11 +133,13 @@ fn answer(store: Store) -> Element {
         Some(job.id.to_string())
     });
     let selects = store.select(|state| state.job.as_ref()?.selects().then(String::new));
+    let coverage = store.select(|state| status_text::coverage(state.job.as_ref()?));
     el("div#job-answer")
         .child(when(move || partial.with(Option::is_some), so_far))
         .child(dynamic(move || Some(part("picture", pictured.get()?))))
         .child(when(move || selects.with(Option::is_some), best_result))
         .child(final_answer())
+        .child(el("p#job-coverage.error").live_text(coverage))
 }
 
 /// Renders the progress, the buttons and the small print.

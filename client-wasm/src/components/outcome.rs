@@ -48,8 +48,14 @@ pub(crate) fn final_answer() -> AnyView {
                 let is_about_pi =
                     store.peek(|state| state.job.as_ref().is_some_and(FollowedJob::is_about_pi));
                 let totals = Totals::of(result, is_about_pi);
+                let is_partial =
+                    store.peek(|state| state.job.as_ref().is_some_and(FollowedJob::is_partial));
                 (
-                    "Result",
+                    if is_partial {
+                        "Partial result"
+                    } else {
+                        "Result"
+                    },
                     totals_view(Memo::new(move |_| Some(totals.clone()))),
                 )
             }

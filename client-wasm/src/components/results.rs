@@ -370,17 +370,16 @@ fn archive_form(store: Store, id: JobId) -> Element {
         )
         .on("submit", move |event| {
             event.prevent_default();
-            let Some(key) = store.key() else { return };
+            let name = store.peek(|state| Some(state.job.as_ref()?.file_name("results", "zip")));
+            let Some((key, name)) = store.key().zip(name) else {
+                return;
+            };
             let format = format!(
                 "zip&name={}",
                 browser::encoded(browser::value_of("output-name").trim())
             );
             errors.attempt(store, is_busy, async move {
-                let is_saved = download::save(
-                    &format!("results-{id}.zip"),
-                    api::results(&key, id, &format),
-                )
-                .await?;
+                let is_saved = download::save(&name, api::results(&key, id, &format)).await?;
                 errors.set_general((!is_saved).then(|| browser::UNSAVED.into()));
                 Ok(())
             });

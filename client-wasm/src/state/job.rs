@@ -219,6 +219,32 @@ impl FollowedJob {
         self.shards().map_or(0, |it| it.failed)
     }
 
+    /// Whether the job has ended without the value of an item or shard: it was cancelled or has failed, or some of
+    /// those have. A search that ends at its hit lacks nothing.
+    pub fn is_partial(&self) -> bool {
+        self.has_ended_early() || (self.is_over() && self.failures() > 0)
+    }
+
+    /// Whether the job's table or JSON leaves something out. Those of a job that keeps all results list the failed
+    /// items with their errors.
+    pub fn lacks_entries(&self) -> bool {
+        self.has_ended_early() || (self.is_partial() && !self.keeps_results())
+    }
+
+    fn has_ended_early(&self) -> bool {
+        self.state
+            .as_ref()
+            .is_some_and(|it| it.status == JobStatus::Failed)
+    }
+
+    /// Names a download of the job, so that a part cannot pass for the whole.
+    pub fn file_name(&self, kind: &str, extension: &str) -> String {
+        // An archive has no entry for a failed item.
+        let is_partial = self.lacks_entries() || (extension == "zip" && self.is_partial());
+        let mark = if is_partial { ".partial" } else { "" };
+        format!("{kind}-{}{mark}.{extension}", self.id)
+    }
+
     pub fn condition(&self) -> JobCondition {
         self.state
             .as_ref()

@@ -370,7 +370,7 @@ async fn paused_and_stopped_job_keeps_its_partial_result() -> Result<()> {
     assert!(added_up > 0);
     assert_eq!(
         texts(&page, "#job-actions button:not([hidden])").await?,
-        ["Copy result", "Download as JSON"]
+        ["Copy partial result", "Download as JSON"]
     );
 
     go(&page, "new").await?;
