@@ -169,6 +169,8 @@ fn format_of(name: &str) -> &'static str {
 
 /// Requests the per-item or per-shard results of a job in `format`.
 pub(crate) async fn results(key: &Key, id: JobId, format: &str) -> Result<Response, CallError> {
-    let path = format!("api/jobs/{id}/results?format={format}");
+    // Without a byte order mark, Excel reads a CSV file in the system's code page.
+    let mark = if format == "csv" { "&bom=1" } else { "" };
+    let path = format!("api/jobs/{id}/results?format={format}{mark}");
     send(key.into(), &path, None).await
 }

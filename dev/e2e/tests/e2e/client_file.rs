@@ -90,7 +90,10 @@ async fn dashboard_maps_a_script_over_csv_rows() -> Result<()> {
     let name = format!("results-{}.csv", shown_job(&page).await?);
     let saved = saved(&files.path().join(name)).await?;
     let lines: Vec<&str> = saved.lines().collect();
-    assert_eq!(lines[..2], ["zip,price,twice,error", "01234,9.5,19,"]);
+    assert_eq!(
+        lines[..2],
+        ["\u{feff}zip,price,twice,error", "01234,9.5,19,"]
+    );
     assert_eq!(lines.len(), 4, "{saved}");
     page.check_console(&[])?;
     tab.check_console(&[])?;
