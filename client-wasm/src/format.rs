@@ -1,5 +1,6 @@
 //! Formatting of numbers, durations, rates and sizes.
 
+use shared::api::JsNumber;
 pub use shared::byte_size::bytes;
 pub use shared::digits::grouped;
 
@@ -138,6 +139,19 @@ pub fn capitalized(word: &str) -> String {
         first.make_ascii_uppercase();
     }
     word
+}
+
+/// Formats a number as JavaScript does. Leaving that to the browser saves 10 kB of tables.
+#[cfg(target_family = "wasm")]
+pub fn number(number: JsNumber) -> String {
+    let text = js_sys::JSON::stringify(&number.0.into());
+    text.map_or_else(|_| String::new(), String::from)
+}
+
+/// Formats a number as JavaScript does.
+#[cfg(not(target_family = "wasm"))]
+pub fn number(number: JsNumber) -> String {
+    serde_json::to_string(&number).expect("a number always serializes")
 }
 
 #[cfg(test)]

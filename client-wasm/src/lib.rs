@@ -25,6 +25,7 @@ mod drafts;
 pub mod form;
 pub mod format;
 pub mod headline;
+pub mod histogram;
 #[cfg(target_family = "wasm")]
 mod inputs;
 pub mod invite;

@@ -2,7 +2,9 @@
 
 use shared::api::{AggregateValue, AggregateView, JsNumber, ReducedResult};
 
+use crate::format::number;
 use crate::headline::Figure;
+use crate::histogram::Histogram;
 
 /// A partial or final aggregate.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -10,19 +12,22 @@ pub struct Totals {
     /// The estimate of pi from the `hits` and `samples` fields.
     pub pi: Option<String>,
     pub rows: Vec<Figure>,
+    pub histogram: Option<Histogram>,
 }
 
 impl Totals {
     /// Formats the aggregate; a collected list gives no rows. The estimate of pi is included only if `is_about_pi`.
     pub fn of(result: &ReducedResult, is_about_pi: bool) -> Self {
+        let histogram = Histogram::of(result);
         let rows = match &result.aggregate {
+            _ if histogram.is_some() => Vec::new(),
             AggregateView::Rows(_) | AggregateView::Best(_) | AggregateView::Hit(_) => Vec::new(),
             AggregateView::Numbers(numbers) => {
                 let numbers = numbers.0.iter();
                 numbers
-                    .map(|(name, value)| match value {
-                        AggregateValue::Number(nearest) => row(result, name, *nearest),
-                        AggregateValue::Counts(counts) => list(name, counts),
+                    .filter_map(|(name, value)| match value {
+                        AggregateValue::Number(nearest) => Some(row(result, name, *nearest)),
+                        AggregateValue::Counts(_) => None,
                     })
                     .collect()
             }
@@ -33,7 +38,12 @@ impl Totals {
                 .filter(|_| is_about_pi)
                 .map(|derived| number(derived.pi_estimate)),
             rows,
+            histogram,
         }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.rows.is_empty() && self.histogram.is_none()
     }
 }
 
@@ -64,30 +74,12 @@ fn row(result: &ReducedResult, name: &str, nearest: JsNumber) -> Figure {
     }
 }
 
-fn list(name: &str, counts: &[u64]) -> Figure {
-    let counts: Vec<String> = counts.iter().map(u64::to_string).collect();
-    Figure::new(name, &counts.join(" "))
-}
-
 fn or_none(value: String) -> String {
     if value == "null" {
         "no value".to_owned()
     } else {
         value
     }
-}
-
-/// Formats a number as JavaScript does. Leaving that to the browser saves 10 kB of tables.
-#[cfg(target_family = "wasm")]
-fn number(number: JsNumber) -> String {
-    let text = js_sys::JSON::stringify(&number.0.into());
-    text.map_or_else(|_| String::new(), String::from)
-}
-
-/// Formats a number as JavaScript does.
-#[cfg(not(target_family = "wasm"))]
-fn number(number: JsNumber) -> String {
-    serde_json::to_string(&number).expect("a number always serializes")
 }
 
 #[cfg(test)]
@@ -163,20 +155,12 @@ mod tests {
     }
 
     #[test]
-    fn mean_and_histogram_rows_are_labelled() {
+    fn mean_rows_are_labelled() {
         let mean = totals(
             json!({"type": "mean", "fields": ["x"]}),
             json!({"aggregate": {"x": null}}),
         );
         assert_eq!(mean.rows, rows(&[("mean x", "no value")]));
-        let histogram = totals(
-            json!({"type": "histogram", "field": "x", "from": 0, "to": 1, "bins": 3}),
-            json!({"aggregate": {"counts": [0, 7, 12], "below": 0, "above": 1}}),
-        );
-        assert_eq!(
-            histogram.rows,
-            rows(&[("counts", "0 7 12"), ("below", "0"), ("above", "1")])
-        );
     }
 
     #[test]

@@ -186,7 +186,7 @@ fn partial(state: &State) -> Option<Totals> {
         .filter(|job| job.outcome.is_none() && !job.selects())?;
     let partial = job.state.as_ref()?.partial.as_ref()?;
     let totals = Totals::of(partial, job.is_about_pi());
-    (partial.completed_shards > 0 && !totals.rows.is_empty()).then_some(totals)
+    (partial.completed_shards > 0 && !totals.is_empty()).then_some(totals)
 }
 
 fn figures(state: &State, now: UnixMillis) -> Option<JobStats> {

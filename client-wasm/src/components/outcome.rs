@@ -5,10 +5,12 @@ use std::sync::Arc;
 use leptos::prelude::*;
 use shared::api::JobOutcome;
 
-use crate::components::elements::el;
+use crate::components::elements::{Element, el, scrolling};
 use crate::components::envelope::{Position, collected_view, run_view};
 use crate::components::field::{dynamic, text};
 use crate::components::figures::{figures, sized};
+use crate::format::grouped;
+use crate::histogram::Histogram;
 use crate::state::{FollowedJob, Outcome, State};
 use crate::store::Store;
 use crate::totals::Totals;
@@ -87,5 +89,28 @@ pub(crate) fn totals_view(totals: Memo<Option<Totals>>) -> AnyView {
         )
     });
     let rows = dynamic(move || Some(figures(&totals.get()?.rows).view()));
-    el("div").child(estimate).child(rows).view()
+    let histogram = dynamic(move || Some(histogram_view(&totals.get()?.histogram?).view()));
+    el("div")
+        .child(estimate)
+        .child(rows)
+        .child(histogram)
+        .view()
+}
+
+fn histogram_view(histogram: &Histogram) -> Element {
+    let greatest = histogram.ranges.iter().map(|it| it.1).fold(1, u64::max);
+    let heading = |name: &str| el("th").set("scope", "col").text(name);
+    let head = el("tr").children(vec![heading(&histogram.field), heading("Count"), el("td")]);
+    let rows = histogram.ranges.iter().map(|(range, count)| {
+        let bar = el("div.bar").style(format!("--per-mille:{}", (count * 1000).div_ceil(greatest)));
+        el("tr").children(vec![
+            el("td").text(range),
+            el("td").text(grouped(*count)),
+            el("td").child(bar),
+        ])
+    });
+    let table = el("table")
+        .child(el("thead").child(head))
+        .child(el("tbody").children(rows.collect()));
+    scrolling("div.scroll.histogram", "Histogram").child(table)
 }
