@@ -28,7 +28,10 @@ fn row(fields: Fields) -> AnyView {
     let visibility = fields.choice(
         Field::Private,
         "Visible to",
-        &[("", "every key"), ("true", "this key and admins")],
+        &[
+            ("", "this key, admins and read keys"),
+            ("true", "this key and admins"),
+        ],
     );
     el("div.row")
         .child(group_choice(

@@ -14,7 +14,7 @@ pub fn audience(group: &str, verify_on: &str, is_private: bool) -> String {
     };
     let keys = match is_private || !group.is_empty() {
         true => "Only the job's key and admins see the job.",
-        false => "Every key sees the job and its results.",
+        false => "The job's key, admins and read keys see the job.",
     };
     match verify_on {
         "" => format!("{devices} {keys}"),
