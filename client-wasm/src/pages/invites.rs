@@ -23,6 +23,7 @@ use crate::components::polled::Polled;
 use crate::format::{ago, grouped, joined};
 use crate::invite::{DAY_SEC, lifetime, time_left};
 use crate::lazy::confirmed;
+use crate::route::Route;
 use crate::store::Store;
 
 /// Older invites are listed only while they are open or have members.
@@ -37,10 +38,7 @@ struct Invites {
 }
 
 pub(super) fn page() -> Element {
-    let group = browser::parameter(&browser::fragment(), "group")
-        .parse()
-        .ok();
-    let invites = Invites::new(group);
+    let invites = Invites::new();
     let creation = el("section")
         .set("aria-labelledby", "invites-heading")
         .child(
@@ -63,7 +61,7 @@ pub(super) fn page() -> Element {
 
 /// Shows the valid invite without a click, and creates one if there is none.
 pub(super) fn automatic() -> Element {
-    let invites = Invites::new(None);
+    let invites = Invites::new();
     if invites.store.invite().is_none() {
         requests::show_unasked(invites.store, None);
     }
@@ -73,16 +71,11 @@ pub(super) fn automatic() -> Element {
 }
 
 impl Invites {
-    /// With a `group`, its invite takes the place of the one that this tab has shown.
-    fn new(group: Option<GroupName>) -> Self {
+    fn new() -> Self {
         let store: Store = expect_context();
-        if group.is_some() && untrack(|| store.invite()).is_some_and(|it| it.created.group != group)
-        {
-            store.forget_invite();
-        }
         Self {
             store,
-            list: requests::poll(store, group, Renews::Any),
+            list: requests::poll(store, Renews::Any),
             is_creating: RwSignal::new(false),
         }
     }
@@ -151,6 +144,12 @@ impl Invites {
     }
 
     fn create(self, request: InviteRequest, errors: FormErrors) {
+        if self.store.peek(|state| state.route == Route::Invites) {
+            browser::replace_url(&browser::group_address(
+                Route::Invites,
+                request.group.as_ref(),
+            ));
+        }
         errors.attempt(
             self.store,
             self.is_creating,

@@ -38,12 +38,11 @@ pub(super) fn card(store: Store, invite: LatestInvite) -> Element {
     };
     let certificate = certificate_notice(&invite, &all[0]);
     let has_hosts = all.len() > 1;
+    let group = created.group.clone();
     let room = text(move || {
-        let address = browser::address(Route::Room);
-        Some(match has_hosts {
-            true => format!("{address}?host={}", host.get()),
-            false => address,
-        })
+        let host = if has_hosts { host.get() } else { String::new() };
+        let group = group.as_ref().map_or("", GroupName::as_str);
+        Some(browser::address(Route::Room) + &browser::query(&[("group", group), ("host", &host)]))
     });
     el("div#invite.card")
         .set("role", "group")

@@ -14,6 +14,7 @@ use crate::components::polled::{Polled, REGULARLY};
 use crate::format::counted;
 use crate::invite::{DAY_SEC, LatestInvite, time_left};
 use crate::lazy::confirmed;
+use crate::route::Route;
 use crate::store::Store;
 
 const LIST: &str = "api/invites";
@@ -53,7 +54,7 @@ pub(super) async fn show(store: Store, request: InviteRequest) -> Result<(), Cal
         return Ok(());
     };
     let shown_token = || untrack(|| store.invite()).map(|it| it.created.invite_token);
-    let shown_before = shown_token();
+    let (shown_before, address) = (shown_token(), browser::fragment());
     let list: InviteList = api::get(&key, LIST).await?;
     let ended = list.replaced_by(request.group.as_ref(), request.valid_days.is_some());
     if let Some(ended) = ended.filter(|_| request.reuse.is_none())
@@ -78,9 +79,11 @@ pub(super) async fn show(store: Store, request: InviteRequest) -> Result<(), Cal
     if let Some(reused) = row_of(&invite, &list) {
         invite.label = reused.label.clone().unwrap_or_default();
     }
-    // A slow response must not hide an invite that was created meanwhile, nor leave a credential after signing out.
+    // A slow response must not hide an invite that was created meanwhile, appear in the view of another group, or leave
+    // a credential after signing out.
     let is_overtaken = request.reuse.is_some() && shown_token() != shown_before;
-    if !is_overtaken && store.key().is_some() {
+    let is_elsewhere = browser::fragment() != address && browser::named_group() != request.group;
+    if !is_overtaken && !is_elsewhere && store.key().is_some() {
         store.set_invite(invite);
     }
     Ok(())
@@ -114,13 +117,35 @@ fn consequence(ended: &InviteRow, list: &InviteList) -> String {
     )
 }
 
-/// Polls the list of invites, and keeps this tab's invite current. A tab without one shows that of `group`.
-pub(super) fn poll(store: Store, group: Option<GroupName>, renews: Renews) -> Polled<InviteList> {
+/// Polls the list of invites, and keeps this tab's invite current.
+///
+/// A group's invite admits to its private jobs, and screens are shown to audiences. So each view starts with the invite
+/// of the group that its address names, and otherwise with the general one.
+pub(super) fn poll(store: Store, renews: Renews) -> Polled<InviteList> {
+    let group = RwSignal::new(None);
+    let follow_address = move || {
+        let named = browser::named_group();
+        if untrack(|| store.invite()).is_some_and(|it| it.created.group != named) {
+            store.forget_invite();
+        }
+        group.set(named);
+    };
+    follow_address();
+    // A change of only the query does not render the view again.
+    let route = Route::of(&browser::fragment());
+    let listener = window_event_listener_untyped("hashchange", move |_| {
+        if Route::of(&browser::fragment()) == route {
+            follow_address();
+        }
+    });
+    on_cleanup(move || listener.remove());
     let list = Polled::<InviteList>::new(LIST.into(), || REGULARLY);
     Effect::new(move |_| {
-        let Some(list) = list.get() else { return };
+        let (named, Some(list)) = (group.get(), list.get()) else {
+            return;
+        };
         let (group, is_outdated) = match untrack(|| store.invite()) {
-            None => (group.clone(), true),
+            None => (named, true),
             Some(invite) => (
                 invite.created.group.clone(),
                 update(store, invite, &list, renews),

@@ -33,8 +33,9 @@ struct Attendance {
 
 pub(crate) fn page() -> Element {
     let store = expect_context::<Store>();
-    let list = requests::poll(store, None, Renews::Replaced);
-    let group = untrack(|| store.invite()).and_then(|it| it.created.group);
+    let list = requests::poll(store, Renews::Replaced);
+    let group = browser::named_group();
+    let back = browser::group_address(Route::Invites, group.as_ref());
     let attendance = Polled::with(
         move |key, earlier| attendance(key, group.clone(), earlier),
         || 2 * OFTEN,
@@ -66,13 +67,15 @@ pub(crate) fn page() -> Element {
     let renew = button("button#renew-invite", "Show a valid invite", move || {
         let request = store
             .invite()
-            .map_or(requests::valid(None), |it| requests::valid_like(&it));
+            .map_or(requests::valid(browser::named_group()), |it| {
+                requests::valid_like(&it)
+            });
         errors.attempt(store, is_renewing, requests::show(store, request));
     });
     let actions = el("div.actions")
         .child(renew.shown_if(move || !is_open()))
         .optional(document().fullscreen_enabled().then_some(full_screen))
-        .child(link("a#leave-room.button", browser::address(Route::Invites)).text("Back"));
+        .child(link("a#leave-room.button", back).text("Back"));
     let code = dynamic(move || {
         let links = chosen_links(&store.invite()?);
         let image = el("img#room-qr")

@@ -86,7 +86,7 @@ async fn new_key_runs_jobs_on_a_new_group_and_sees_only_its_role() -> Result<()>
     visit(&ada, &format!("jobs/{private}")).await?;
     shows(&ada, "#job-status", "private to another key").await?;
 
-    go(&admin, "invites").await?;
+    visit(&admin, "invites?group=lab").await?;
     admin.click("#invites button").await?;
     admin.click("dialog [value=yes]").await?;
     shows(&admin, "#invite-closed", "This invite was revoked.").await?;
@@ -113,6 +113,7 @@ async fn admin_names_bans_and_unbans_a_device() -> Result<()> {
     page.click("dialog [value=yes]").await?;
     page.wait_until("document.querySelector('#no-workers').checkVisibility()")
         .await?;
+    shows(&page, "#banned .device-name", "Old <PC>").await?;
     page.click("#banned button").await?;
     page.wait_until("!document.querySelector('#banned tbody tr')")
         .await?;

@@ -6,8 +6,9 @@ use anyhow::Result;
 use serde_json::{Value, json};
 use testkit::{ApiClient, WorkerTab};
 
-use crate::client_page::create_invite;
+use crate::client_page::{create_invite, go};
 use crate::cluster::{Cluster, JOB_LIMIT, KEY, text};
+use crate::dashboard::{open_at, shows};
 
 pub(crate) const SHARDS: u64 = 12;
 const LIMIT: Duration = Duration::from_secs(60);
@@ -114,5 +115,29 @@ async fn job_for_a_group_reaches_only_its_tabs() -> Result<()> {
             .await?,
         true
     );
+    cluster.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn invite_of_a_group_is_shown_only_where_it_was_asked_for() -> Result<()> {
+    let cluster = Cluster::start().await?;
+    let general = cluster.api().invite()?;
+    invite_to(&cluster.api(), "lab")?;
+    let shows_general = format!(
+        "document.querySelector('#invite-words')?.value === {} && !document.querySelector('#invite-grants')",
+        general["phraseCode"]
+    );
+    let page = open_at(&cluster, "home").await?;
+    for view in ["home", "invites"] {
+        go(&page, "groups").await?;
+        page.click("#groups [href*='#invites']").await?;
+        page.click("#show-room").await?;
+        shows(&page, "#part-room #invite-grants", "lab").await?;
+        page.click("#leave-room").await?;
+        shows(&page, "#invite #invite-grants", "lab").await?;
+        go(&page, view).await?;
+        page.wait_until(&shows_general).await?;
+    }
+    page.check_console(&[])?;
     cluster.close().await
 }
