@@ -59,9 +59,9 @@ pub struct WorkersMetrics {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum WorkerPresence {
-    /// Connected, and a slot is free.
+    /// Connected, without an attempt.
     Idle,
-    /// Connected, and all slots are busy.
+    /// Connected, with at least one attempt.
     Busy,
     /// Not connected.
     Offline,

@@ -63,14 +63,14 @@ impl From<Vec<WorkerRow>> for WorkerList {
     }
 }
 
-/// Whether a worker has a free slot.
+/// Whether a worker has work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum WorkerActivity {
-    /// A slot is free.
+    /// It holds no attempt.
     Idle,
-    /// All slots are busy.
+    /// It holds at least one attempt.
     Busy,
 }
 
@@ -132,7 +132,7 @@ impl WorkerCondition {
 pub struct WorkerRow {
     /// The worker's id.
     pub worker_id: WorkerId,
-    /// Whether a slot is free.
+    /// Whether it has work.
     pub state: WorkerActivity,
     /// Milliseconds since it was last seen.
     pub last_seen_ms: u64,
@@ -193,7 +193,7 @@ impl WorkerRow {
         let available_slots = u16::try_from(available).unwrap_or(u16::MAX);
         Self {
             worker_id,
-            state: if available_slots > 0 {
+            state: if in_flight == 0 {
                 WorkerActivity::Idle
             } else {
                 WorkerActivity::Busy
@@ -324,10 +324,11 @@ mod tests {
     }
 
     #[test]
-    fn a_worker_is_busy_once_every_slot_has_an_attempt() {
+    fn a_worker_is_busy_once_it_has_an_attempt() {
+        assert_eq!(row(0).state, WorkerActivity::Idle);
         assert_eq!(
             (row(3).state, row(3).available_slots),
-            (WorkerActivity::Idle, 1)
+            (WorkerActivity::Busy, 1)
         );
         assert_eq!(
             (row(4).state, row(4).available_slots),

@@ -224,10 +224,10 @@ impl Worker {
         WorkerMetrics {
             worker_id: id.clone(),
             connected,
-            state: match (connected, available) {
+            state: match (connected, in_flight) {
                 (false, _) => WorkerPresence::Offline,
-                (true, 0) => WorkerPresence::Busy,
-                (true, _) => WorkerPresence::Idle,
+                (true, 0) => WorkerPresence::Idle,
+                (true, _) => WorkerPresence::Busy,
             },
             condition: WorkerCondition::default(),
             last_seen_ms: at.mono.since(last_seen),

@@ -113,7 +113,7 @@ pub(crate) fn sharded(code: &str, units: u64, per_shard: u64, reducer: Value) ->
 /// Returns the list entry of a worker that reported only its slots.
 pub(crate) fn worker_row(name: &str, slots: u32, in_flight: u32) -> Value {
     json!({
-        "workerId": name, "state": if in_flight < slots { "idle" } else { "busy" },
+        "workerId": name, "state": if in_flight == 0 { "idle" } else { "busy" },
         "lastSeenMs": "<int>", "inFlightCount": in_flight, "maxSlots": slots,
         "availableSlots": slots.saturating_sub(in_flight), "supportsAssignBatch": true,
         "dispatchScore": "<number>", "hardwareConcurrency": null, "deviceMemoryGB": null,
