@@ -73,7 +73,7 @@ pub fn refusals(list: &WorkerList, now: IsoTime) -> Vec<Row> {
 
 pub fn bans(list: &WorkerList, now: IsoTime) -> Vec<Row> {
     let row = |device: &BannedWorker| {
-        let mut row = device_row(&device.worker_id, None, Vec::new());
+        let mut row = device_row(&device.worker_id, device.device_name.as_ref(), Vec::new());
         row.cells.push(plain(age(device.banned_at, now)));
         row.actions.push(Action::Unban);
         row

@@ -66,14 +66,20 @@ fn row(worker: &WorkerMetrics, metrics: &ClusterMetrics, list: &WorkerList) -> R
     let mut details = vec![outline(worker, listed)];
     details.extend(worker.capabilities.as_ref().map(hardware));
     details.extend(listed.into_iter().flat_map(offer));
-    let mut row = device_row(
-        worker_id,
-        listed.and_then(|it| it.device.device_name.as_ref()),
-        details,
-    );
+    let banned = list.banned.iter().find(|it| it.worker_id == *worker_id);
+    let away = list
+        .away
+        .iter()
+        .flatten()
+        .find(|it| it.worker_id == *worker_id);
+    let name = listed
+        .and_then(|it| it.device.device_name.as_ref())
+        .or_else(|| banned?.device_name.as_ref())
+        .or_else(|| away?.device_name.as_ref());
+    let mut row = device_row(worker_id, name, details);
 
     let word = match (condition.word(), worker.state) {
-        _ if list.banned.iter().any(|it| it.worker_id == *worker_id) => "banned",
+        _ if banned.is_some() => "banned",
         (_, WorkerPresence::Offline) => "offline",
         (Some(word), _) => word,
         (None, WorkerPresence::Idle) => "idle",

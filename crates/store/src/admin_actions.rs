@@ -1,5 +1,6 @@
 //! Admin actions on invites and workers: revoke, drain, end, ban and pause.
 
+use shared::caption::DeviceName;
 use shared::ids::{Digest32, WorkerId, WorkerSessionId};
 use shared::time::UnixMillis;
 use shared::wire::AdminPause;
@@ -81,6 +82,8 @@ pub struct Profile {
 pub struct BannedDevice {
     /// The worker id that the device used last.
     pub worker: WorkerId,
+    /// An admin's name for the device, or else the volunteer's.
+    pub name: Option<DeviceName>,
     /// Wall time of the ban.
     pub since: UnixMillis,
     /// The number of jobs in which the device was outvoted.

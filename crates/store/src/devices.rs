@@ -26,7 +26,8 @@ pub trait DeviceStore {
     /// Returns up to `limit` devices, the most recently seen first.
     fn list_devices(&self, scope: DeviceScope, limit: usize) -> StoreFuture<Vec<ListedDevice>>;
 
-    /// Deletes the records of devices that have not been seen since this running time.
+    /// Deletes the records of devices that have not been seen since this running time. A banned device keeps its
+    /// record, so that an admin can still tell which it is.
     fn expire_devices(&self, since: UnixMillis) -> StoreFuture<()>;
 }
 

@@ -45,6 +45,7 @@ pub(crate) async fn list(
     };
     let banned = banned.into_iter().map(|device| BannedWorker {
         worker_id: device.worker,
+        device_name: device.name,
         banned_at: IsoTime(device.since),
         refuted: device.strikes,
     });

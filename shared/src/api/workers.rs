@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{AwayDevice, DeviceSummary, IsoTime, JsNumber, Language, Refusal};
 use crate::browser::Browser;
-use crate::caption::KeyName;
+use crate::caption::{DeviceName, KeyName};
 use crate::features::Feature;
 use crate::group::GroupName;
 use crate::ids::{JobId, WorkerId};
@@ -39,6 +39,9 @@ pub struct WorkerList {
 pub struct BannedWorker {
     /// The device's last worker id.
     pub worker_id: WorkerId,
+    /// An admin's name for the device, or else the volunteer's; omitted if it has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub device_name: Option<DeviceName>,
     /// Time of the ban.
     pub banned_at: IsoTime,
     /// Jobs in which it was outvoted; omitted if 0.

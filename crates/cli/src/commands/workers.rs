@@ -68,10 +68,19 @@ pub(super) fn list(WorkersArgs { all, list: args }: &WorkersArgs) -> Result<(), 
     listing::print_rows(&list.parsed.away, away_columns);
     listing::print_rows(&list.parsed.refusals, refusal_columns);
     for device in &list.parsed.banned {
-        let since = format!("banned since {}", device.banned_at);
-        let strikes = outvoted(device.refuted).unwrap_or_default();
-        let line = [device.worker_id.as_str(), &since, &strikes].join("  ");
-        output::out(&output::one_line(line.trim_end()));
+        let parts = [
+            Some(format!(
+                "{}  banned since {}",
+                device.worker_id, device.banned_at
+            )),
+            outvoted(device.refuted),
+            device
+                .device_name
+                .as_ref()
+                .map(|it| format!("\"{}\"", it.as_str())),
+        ];
+        let line = Vec::from_iter(parts.into_iter().flatten()).join("  ");
+        output::out(&output::one_line(&line));
     }
     Ok(())
 }

@@ -860,6 +860,7 @@ fn all_workers_include_absent_members_and_refusals() {
         200,
         r#"{"count":1,"totalSlots":2,"workers":[{"workerId":"a","state":"idle","maxSlots":2,"inFlightCount":0,
            "paused":true,"pausedBy":"ada","browser":"Firefox 115","languages":["javascript","wasm"]}],
+           "banned":[{"workerId":"c","deviceName":"Lab PC","bannedAt":"2027-01-01T04:00:00.000Z"}],
            "away":[{"workerId":"b","deviceName":"Moto","lastSeenAt":"2027-01-01T02:00:00.000Z","browser":"Chromium 95"}],
            "refusals":[{"reason":"too-old","detail":"no BigInt","browser":"Safari 12","count":2,"refusedAt":"2027-01-01T03:00:00.000Z"}]}"#,
     )]);
@@ -868,7 +869,8 @@ fn all_workers_include_absent_members_and_refusals() {
         0,
         "a  paused  2 slots  0 held  Firefox 115  javascript,wasm  paused by ada\n\
          b  away since 2027-01-01T02:00:00.000Z  \"Moto\"  Chromium 95\n\
-         Safari 12  refused at 2027-01-01T03:00:00.000Z  the browser is too old  2 times  \"no BigInt\"\n",
+         Safari 12  refused at 2027-01-01T03:00:00.000Z  the browser is too old  2 times  \"no BigInt\"\n\
+         c  banned since 2027-01-01T04:00:00.000Z  \"Lab PC\"\n",
         "",
     );
     assert!(server.requests()[0].starts_with("GET /api/workers?all=1"));

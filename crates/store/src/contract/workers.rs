@@ -105,6 +105,11 @@ pub(crate) async fn device_record_sums_its_workers_until_it_expires(location: &d
             totals: totals(10, 150)
         }
     );
+    store.ban_worker(named(1)).await.unwrap();
+    store.expire_devices(UnixMillis(u64::MAX)).await.unwrap();
+    let banned = store.banned_devices(9).await.unwrap();
+    assert_eq!(banned[0].name, "Büro".parse().ok());
+    store.unban_worker(named(1)).await.unwrap();
     store.expire_devices(UnixMillis(u64::MAX)).await.unwrap();
     assert_eq!(record().await, DeviceRecord::default());
 }

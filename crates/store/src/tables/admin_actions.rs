@@ -74,14 +74,16 @@ impl<S: SqlStore> AdminActionStore for S {
     fn banned_devices(&self, limit: usize) -> StoreFuture<Vec<BannedDevice>> {
         self.query(move |db| {
             // Each device is listed under the id that it used last.
-            let sql = "SELECT id, banned_ms, coalesce(strikes, 0) AS strikes FROM \
+            let sql = "SELECT id, coalesce(name, own_name) AS name, banned_ms, coalesce(strikes, 0) AS strikes FROM \
                        (SELECT *, row_number() OVER (PARTITION BY secret_digest ORDER BY last_seen_ms DESC) AS nth \
                        FROM workers WHERE banned_ms IS NOT NULL) banned \
+                       LEFT JOIN devices USING (secret_digest) \
                        LEFT JOIN device_strikes ON device = substr(secret_digest, 1, 16) \
                        WHERE nth = 1 ORDER BY banned_ms DESC LIMIT $1";
             db.all(sql, &[&limit], |row| {
                 Ok(BannedDevice {
                     worker: worker_id(row)?,
+                    name: row.parsed("name")?,
                     since: row.time("banned_ms")?,
                     strikes: row.get("strikes")?,
                 })

@@ -101,7 +101,7 @@ impl<S: SqlStore> DeviceStore for S {
     fn expire_devices(&self, since: UnixMillis) -> StoreFuture<()> {
         self.update(move |tx| {
             let sql = "DELETE FROM devices WHERE secret_digest IN (SELECT secret_digest FROM devices \
-                       EXCEPT SELECT secret_digest FROM workers WHERE last_seen_ms >= $1)";
+                       EXCEPT SELECT secret_digest FROM workers WHERE last_seen_ms >= $1 OR banned_ms IS NOT NULL)";
             tx.db.execute(sql, &[&since.0]).map(drop)
         })
     }
