@@ -57,11 +57,6 @@ pub(crate) async fn run_to_completion<T: Send + 'static>(
     tokio::spawn(work).await.unwrap_or(Err(ApiError::Internal))
 }
 
-/// Handles a path that matches no route.
-pub(crate) async fn not_found() -> ApiError {
-    ApiError::NotFound
-}
-
 /// Handles a method that the route does not support.
 pub(crate) async fn method_not_allowed() -> ApiError {
     ApiError::MethodNotAllowed

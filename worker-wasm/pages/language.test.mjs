@@ -1,4 +1,4 @@
-// Every catalogue has exactly the texts of the volunteer's page.
+// Every catalogue has exactly the texts of the volunteer's pages.
 import assert from 'node:assert/strict';
 import { readFileSync, readdirSync } from 'node:fs';
 import { test } from 'node:test';
@@ -7,7 +7,7 @@ const read = (path) => readFileSync(new URL(path, import.meta.url), 'utf8');
 const list = (path) => readdirSync(new URL(path, import.meta.url), { recursive: true }).sort();
 const found = (text, pattern) => Array.from(text.matchAll(pattern), (it) => it[1].trim());
 
-const html = read('worker.html').replace(/<noscript>.*/s, '');
+const html = read('not-found.html') + read('worker.html').replace(/<noscript>.*/s, '');
 const rust = list('../src/page').filter((it) => it.endsWith('.rs')).map((it) => read(`../src/page/${it}`)).join('');
 const english = new Set([
   ...found(html, />([^<]*[a-z][^<]*)</g),

@@ -34,10 +34,6 @@ fn for_people(app: &App, caller: Caller, headers: &HeaderMap, response: Response
         StatusCode::TOO_MANY_REQUESTS => "too_many_links",
         _ => return response,
     };
-    let accepted = headers.get(header::ACCEPT).and_then(|it| it.to_str().ok());
-    if !accepted.is_some_and(|accepted| accepted.contains("text/html")) {
-        return response;
-    }
     app.pages.of_dead_link(caller, headers, response, why)
 }
 

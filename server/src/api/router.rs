@@ -84,7 +84,7 @@ pub(crate) fn router(app: App) -> Router {
             .route("/readyz", get(health::ready))
     };
     routes = routes
-        .fallback(api::not_found)
+        .fallback(pages::not_found)
         .method_not_allowed_fallback(api::method_not_allowed)
         .layer(DefaultBodyLimit::disable())
         .layer(from_fn_with_state(app.clone(), throttle::throttle))

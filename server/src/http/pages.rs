@@ -16,7 +16,7 @@ use std::sync::Arc;
 use axum::body::Bytes;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use shared::job::Runtimes;
 
@@ -119,6 +119,24 @@ pub(crate) async fn screen(
     pages.page(caller, &headers, "screen.html")
 }
 
+/// Any path that matches no route. Outside the API, a browser gets a page that leads on.
+pub(crate) async fn not_found(
+    State(pages): State<Arc<Pages>>,
+    caller: Caller,
+    uri: Uri,
+    headers: HeaderMap,
+) -> Response {
+    let response = ApiError::NotFound.into_response();
+    let api = format!("{}/api/", pages.base_path.to_ascii_lowercase());
+    match pages.html("not-found.html") {
+        Some(page) if !uri.path().starts_with(&api) => {
+            let policy = csp::of_plain_pages(&Authority::of(&headers, caller));
+            for_browsers(&headers, response, page.bytes, policy)
+        }
+        Some(_) | None => response,
+    }
+}
+
 /// `/assets/<name>`
 pub(crate) async fn asset(
     State(pages): State<Arc<Pages>>,
@@ -179,8 +197,8 @@ impl Pages {
         }
     }
 
-    /// Replaces a response's body with the worker page, showing that the link is invalid for the reason `why`. The page
-    /// accepts another invite.
+    /// Gives a browser the worker page instead of a response's body, showing that the link is invalid for the reason
+    /// `why`. The page accepts another invite.
     pub(crate) fn of_dead_link(
         &self,
         caller: Caller,
@@ -191,13 +209,10 @@ impl Pages {
         let Some(page) = self.html("worker.html") else {
             return response;
         };
-        let html = String::from_utf8_lossy(&page.bytes);
-        let (mut head, _) = response.into_parts();
-        head.headers.insert(header::CONTENT_TYPE, HTML);
-        let policy = csp::of_pages(&Authority::of(headers, caller));
-        csp::set(&mut head.headers, policy, headers);
         let refusal = format!("data-refusal=\"{why}\"");
-        Response::from_parts(head, html.replace(REFUSAL_MARK, &refusal).into())
+        let html = String::from_utf8_lossy(&page.bytes).replace(REFUSAL_MARK, &refusal);
+        let policy = csp::of_pages(&Authority::of(headers, caller));
+        for_browsers(headers, response, html.into(), policy)
     }
 
     /// Loads a page, and fills in the base path and the operator's texts.
@@ -252,6 +267,23 @@ impl Pages {
         csp::set(response_headers, policy, headers);
         response
     }
+}
+
+/// Replaces the body of an error response with a page if the request accepts one. Programs get the response as it is.
+fn for_browsers(
+    headers: &HeaderMap,
+    response: Response,
+    page: Bytes,
+    policy: HeaderValue,
+) -> Response {
+    let accepted = headers.get(header::ACCEPT).and_then(|it| it.to_str().ok());
+    if !accepted.is_some_and(|accepted| accepted.contains("text/html")) {
+        return response;
+    }
+    let (mut head, _) = response.into_parts();
+    head.headers.insert(header::CONTENT_TYPE, HTML);
+    csp::set(&mut head.headers, policy, headers);
+    Response::from_parts(head, page.into())
 }
 
 /// Escapes text for an element or a quoted attribute, so that it cannot form a placeholder either.

@@ -275,6 +275,30 @@ async fn expired_invite_link_gets_410_even_after_newer_invite() {
 }
 
 #[tokio::test]
+async fn wrong_address_is_a_page_for_browsers_outside_the_api() {
+    let directory = tempfile::tempdir().unwrap();
+    std::fs::write(
+        directory.path().join("not-found.html"),
+        "<base href=\"/__BASE__/\">",
+    )
+    .unwrap();
+    let assets = ("ASSETS_DIR", directory.path().to_str().unwrap());
+    let server = TestServer::with(&[assets, ("BASE_PATH", "/Grid")]).await;
+    let browser = [("accept", "text/html,*/*;q=0.8")];
+    for path in ["/Grid/wroker", "/Grid/j", "/join"] {
+        let page = server.client.get_with(path, &browser).await;
+        assert_eq!((page.status, &*page.text), (404, "<base href=\"/Grid/\">"));
+        assert_eq!(
+            page.header("content-type"),
+            Some("text/html; charset=utf-8")
+        );
+        assert!(server.client.get(path).await.json()["error"].is_string());
+    }
+    let of_api = server.client.get_with("/Grid/api/jbos", &browser).await;
+    assert!(of_api.json()["error"].is_string());
+}
+
+#[tokio::test]
 async fn unknown_invite_link_shows_html_error_to_browsers() {
     let directory = tempfile::tempdir().unwrap();
     let page = "<base href=\"/__BASE__/\"><body data-refusal=\"\">__ASKER__ at this server";

@@ -474,6 +474,7 @@ async fn pages_pass_mozilla_observatory_header_checks() {
         ("/raytrace-viewer", 200),
         ("/licences", 200),
         ("/j/nothing", 404),
+        ("/wroker", 404),
     ] {
         let response = anyone.get_with(path, &https).await;
         assert_eq!(response.status, status, "{path}");
