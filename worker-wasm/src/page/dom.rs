@@ -68,6 +68,7 @@ impl Dom {
             ("headline", old.headline.as_str(), new.headline.as_str()),
             ("explanation", &old.explanation, &new.explanation),
             ("countdown", &old.countdown, &new.countdown),
+            ("dead-link", &old.dead_link, &new.dead_link),
             ("no-jit", old.no_jit, new.no_jit),
             ("abandoned-load", &old.abandoned_load, &new.abandoned_load),
             ("self-test", &old.self_test, &new.self_test),

@@ -172,9 +172,7 @@ impl Host {
         let body = self.document.body();
         let dead_link = body.and_then(|body| body.get_attribute(DEAD_LINK));
         self.dead_link = dead_link.filter(|reason| !reason.is_empty());
-        if let Some(reason) = self.dead_link.clone().filter(|_| !is_returning) {
-            self.block_invite(reason);
-        }
+        self.explain_link(invite, is_returning);
         self.state.apply(Event::Opened {
             has_credential: credential.is_some(),
             is_returning,

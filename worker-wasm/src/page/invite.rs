@@ -11,6 +11,11 @@ pub(super) fn tidy(text: &str) -> &str {
     text[..end].trim_end_matches(|c: char| !c.is_ascii_alphanumeric())
 }
 
+/// Whether an invite's claims can be read, which they cannot in a link that was cut short.
+pub(super) fn is_readable(invite: &str) -> bool {
+    claims(invite).is_some()
+}
+
 /// Returns the id of the signing key that an invite names, if any.
 pub(super) fn key_id(invite: &str) -> Option<String> {
     claims(invite)?.kid
@@ -86,6 +91,7 @@ mod tests {
     fn malformed_invite_has_no_key_id() {
         for text in ["", "v1", "v1.%.x", "v1._w.x"] {
             assert_eq!(key_id(text), None, "{text}");
+            assert!(!is_readable(text), "{text}");
         }
     }
 }

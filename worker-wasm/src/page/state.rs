@@ -43,6 +43,8 @@ pub(super) enum Event {
     /// The request for the signing key failed, and will be retried.
     ServerUnreachable,
     Blocked(BlockedReason),
+    /// The followed link is invalid for this reason, but the device has a session from an earlier invite.
+    DeadLink(String),
     AutoStart(AutoStart),
     /// The admission check has found nothing against the device's stored session.
     SessionAccepted,
@@ -80,6 +82,7 @@ struct Rejection {
 #[derive(Debug, Default)]
 pub(super) struct State {
     blocked_reason: Option<BlockedReason>,
+    dead_link: Option<String>,
     /// An assignment was signed with an unknown key, and the server's time has not been verified since.
     is_key_unknown: bool,
     has_credential: bool,
@@ -139,6 +142,7 @@ impl State {
             }
             Event::ServerUnreachable => self.is_server_unreachable = true,
             Event::Blocked(blocked_reason) => self.block(blocked_reason),
+            Event::DeadLink(reason) => self.dead_link = Some(reason),
             Event::AutoStart(auto_start) => self.auto_start = auto_start,
             Event::SessionAccepted => self.is_session_accepted = true,
             Event::Upgraded => self.is_upgraded = true,

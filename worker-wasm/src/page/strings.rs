@@ -60,7 +60,15 @@ BlockedReason::OldBrowser(missing) => fill(tr("It lacks {}. A current version of
     }
 }
 
-fn dead_invite() -> &'static str {
+/// Explains an invalid link to a device that can do without it.
+pub(super) fn dead_link(why: &str) -> String {
+    fill(
+        tr("{} This device can still take part with its earlier invite."),
+        &[&unauthorized(why)],
+    )
+}
+
+pub(super) fn dead_invite() -> &'static str {
     tr("This invite does not work")
 }
 

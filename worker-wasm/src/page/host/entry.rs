@@ -130,6 +130,7 @@ impl Host {
         let worker = self.persisted.worker(&self.random16());
         if let Some(Credential::Session { .. }) = self.persisted.fallback(&worker) {
             self.persisted.mark_invite_tried();
+            self.state.apply(Event::DeadLink(reason));
             return self.check_entry();
         }
         self.require_consent();
@@ -145,6 +146,19 @@ impl Host {
     pub(super) fn show_group(&self, group: Option<&str>) {
         self.dom.set_text("group-name", group.unwrap_or_default());
         self.dom.set_hidden("group", group.is_none());
+    }
+
+    /// Says if the followed link is invalid. A device with a session may still start, because one that runs unattended
+    /// keeps its first link as its start page.
+    pub(super) fn explain_link(&mut self, invite: Option<&str>, is_returning: bool) {
+        // A device with a session never presents an invite that it cannot read, so the server cannot object to it.
+        let is_cut = invite.is_some_and(|it| !invite::is_readable(it));
+        match self.dead_link.clone() {
+            Some(reason) if is_returning => self.state.apply(Event::DeadLink(reason)),
+            Some(reason) => self.block_invite(reason),
+            None if is_returning && is_cut => self.state.apply(Event::DeadLink(String::new())),
+            None => {}
+        }
     }
 
     pub(super) fn block_invite(&mut self, reason: String) {

@@ -705,3 +705,15 @@ fn page_that_has_left_does_not_claim_that_nothing_runs_if_a_program_may() {
         assert!(state.view().explanation.starts_with(start), "{start}");
     }
 }
+
+#[test]
+fn dead_link_is_explained_before_and_after_a_start_with_the_earlier_invite() {
+    let mut state = ready();
+    state.apply(Event::DeadLink("expired_token".into()));
+    let view = state.view();
+    assert_eq!(view.headline, "This invite does not work");
+    assert!(view.explanation.starts_with("The invite has expired."));
+    assert!(view.can_start && view.is_invite_asked && view.dead_link.is_empty());
+    state.apply(Event::Started);
+    assert_eq!(state.view().dead_link, view.explanation);
+}

@@ -39,6 +39,8 @@ pub(in crate::page) struct View {
     pub(in crate::page) cores: String,
     /// The notice that the browser only interprets; empty for none.
     pub(in crate::page) no_jit: &'static str,
+    /// The notice that the followed link is invalid, once the headline says something else; empty for none.
+    pub(in crate::page) dead_link: String,
     /// The notice that a program took too long to load; empty for none.
     pub(in crate::page) abandoned_load: String,
     pub(in crate::page) has_runaway_code: bool,
@@ -178,6 +180,11 @@ impl State {
                 .no_jit
                 .filter(|_| is_lending)
                 .map_or("", strings::no_jit),
+            dead_link: self
+                .dead_link
+                .as_deref()
+                .filter(|_| can_leave)
+                .map_or_else(String::new, strings::dead_link),
             abandoned_load: match status.and_then(|it| it.abandoned_load_s) {
                 Some(seconds) if can_leave => fill(
                     tr(
@@ -264,7 +271,7 @@ impl State {
             || matches!(&self.blocked_reason, Some(BlockedReason::DeadInvite(why)) if why == strings::BANNED)
     }
 
-    /// Whether the volunteer needs a new invite to continue.
+    /// Whether the volunteer needs a new invite to continue, or has just tried one in vain.
     fn needs_invite(&self, mode: Mode) -> bool {
         match mode {
             Mode::Blocked => match &self.blocked_reason {
@@ -272,8 +279,8 @@ impl State {
                 other => *other == Some(BlockedReason::NoInvite),
             },
             Mode::Dismissed => self.bye().is_some_and(strings::needs_invite),
+            Mode::Ready => self.dead_link.is_some(),
             Mode::Preparing
-            | Mode::Ready
             | Mode::Connecting
             | Mode::Checking
             | Mode::Idle
@@ -312,6 +319,9 @@ impl State {
     }
 
     fn words(&self, mode: Mode) -> (&'static str, String) {
+        if let Some(why) = self.dead_link.as_deref().filter(|_| mode == Mode::Ready) {
+            return (strings::dead_invite(), strings::dead_link(why));
+        }
         match mode {
             Mode::Preparing if self.is_server_unreachable => (
                 tr("The server is not responding"),
