@@ -32,6 +32,13 @@ pub(super) fn take_invite(window: &Window) -> Option<String> {
     Some(invite.to_owned())
 }
 
+/// Returns the words or the code in the URL of a short link.
+pub(super) fn typed_invite(window: &Window) -> Option<String> {
+    let path = window.location().pathname().ok()?;
+    let typed = path.trim_end_matches('/').rsplit('/').next()?;
+    Some(js_sys::decode_uri_component(typed).map_or_else(|_| typed.to_owned(), String::from))
+}
+
 /// Resolves `path` against the deployment's base path.
 pub(super) fn below_base(document: &Document, path: &str) -> Option<Url> {
     let base = document.base_uri().ok()??;

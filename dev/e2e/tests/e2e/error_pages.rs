@@ -147,6 +147,10 @@ async fn invalid_invite_shows_its_reason_before_consent() -> Result<()> {
         .await?;
     check(&page, "blocked", &dead_invite("No invite matches")).await?;
     page.check_console(&["404"])?;
+    let kept = page
+        .evaluate("document.querySelector('#invite-words').value")
+        .await?;
+    assert_eq!(kept, "no such words");
     page.fill("#invite-words", text(&newest, "phraseCode")?)
         .await?;
     page.click("#invite button").await?;
@@ -172,6 +176,12 @@ async fn disconnected_or_banned_device_shows_cause_and_remedy() -> Result<()> {
     returning
         .wait_until("document.body.dataset.state === 'ready'")
         .await?;
+    assert!(
+        returning
+            .text("#explanation")
+            .await?
+            .starts_with("No invite matches")
+    );
     action("disconnect").await?;
     let disconnected = ErrorPage {
         headline: "Disconnected",

@@ -16,7 +16,7 @@ use crate::bearer::request;
 use crate::messages::{FromRuntime, LinkView};
 use crate::page::blocked::BlockedReason;
 use crate::page::state::Event;
-use crate::page::{invite, strings};
+use crate::page::{address, invite, strings};
 
 /// Delay before the request for the signing key is retried.
 const RETRY_MS: i32 = 4_000;
@@ -151,6 +151,9 @@ impl Host {
     /// Says if the followed link is invalid. A device with a session may still start, because one that runs unattended
     /// keeps its first link as its start page.
     pub(super) fn explain_link(&mut self, invite: Option<&str>, is_returning: bool) {
+        if self.dead_link.is_some() {
+            self.offer_correction();
+        }
         // A device with a session never presents an invite that it cannot read, so the server cannot object to it.
         let is_cut = invite.is_some_and(|it| !invite::is_readable(it));
         match self.dead_link.clone() {
@@ -158,6 +161,15 @@ impl Host {
             Some(reason) => self.block_invite(reason),
             None if is_returning && is_cut => self.state.apply(Event::DeadLink(String::new())),
             None => {}
+        }
+    }
+
+    /// Puts the words of a rejected link back into their field, since one of them may be mistyped.
+    fn offer_correction(&self) {
+        let field = self.dom.element("invite-words");
+        if let Some((field, typed)) = field.zip(address::typed_invite(&self.window)) {
+            // This fails only for an invalid attribute name.
+            let _ = field.set_attribute("value", &typed);
         }
     }
 
