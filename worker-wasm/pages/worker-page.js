@@ -58,6 +58,18 @@ self.setGpuState = (isWorking, hasOverrun) => {
   updateGpuSwitch();
 };
 
+// A button's action moves other controls under the finger, such as "Finish and leave" after Start. So its place is
+// covered for as long as the second half of a double tap may take.
+const DOUBLE_TAP_MS = 1000;
+addEventListener('click', ({ target, detail, clientX, clientY }) => {
+  // A keyboard's click has no detail.
+  if (detail === 0 || !target.closest('button')) return;
+  const guard = Object.assign(document.createElement('div'), { className: 'tap-guard' });
+  Object.assign(guard.style, { left: `${clientX}px`, top: `${clientY}px` });
+  document.body.append(guard);
+  setTimeout(() => guard.remove(), DOUBLE_TAP_MS);
+}, { capture: true });
+
 Object.assign(self, { allowDarkView, keepScreenOn });
 
 const translated = chooseLanguage();

@@ -34,7 +34,7 @@ pub struct Page {
 }
 
 /// A script that scrolls an element into view, returns its centre, and suppresses clicks that land on any other
-/// element.
+/// element. The volunteer's page covers the place of the last click for a second, which only delays the next one.
 const AIM: &str = r"it => {
     it?.scrollIntoView({block: 'center', behavior: 'instant'});
     const r = it?.getBoundingClientRect();
@@ -59,7 +59,7 @@ const AIM: &str = r"it => {
             return this.landed;
         },
     };
-    return {x, y, hit: it === top || it.contains(top)};
+    return {x, y, hit: it === top || it.contains(top) || top?.className === 'tap-guard'};
 }";
 
 impl Page {

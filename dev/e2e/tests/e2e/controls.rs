@@ -356,3 +356,19 @@ async fn volunteer_settings_survive_a_reload() -> Result<()> {
     tab.check_console(&[])?;
     cluster.close().await
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn place_of_a_pressed_button_takes_no_second_tap() -> Result<()> {
+    let cluster = Cluster::start().await?;
+    let tab = open(&cluster).await?;
+    // What a second tap would hit is noted at once, so that the test does not race the guard's timer.
+    let watch = "addEventListener('click', ({clientX, clientY}) => { \
+        globalThis.below = document.elementFromPoint(clientX + 10, clientY + 10).className }, {once: true})";
+    tab.page().evaluate(watch).await?;
+    tab.start().await?;
+    assert_eq!(tab.page().evaluate("below").await?, "tap-guard");
+    tab.page()
+        .wait_until("!document.querySelector('.tap-guard')")
+        .await?;
+    cluster.close().await
+}
