@@ -167,7 +167,7 @@ pub(crate) async fn texts(page: &Page, selector: &str) -> Result<Vec<String>> {
     Ok(serde_json::from_value(page.evaluate(&all).await?)?)
 }
 
-async fn value_of(page: &Page, selector: &str) -> Result<String> {
+pub(crate) async fn value_of(page: &Page, selector: &str) -> Result<String> {
     let value = format!("document.querySelector({}).value", json!(selector));
     let value = page.evaluate(&value).await?;
     Ok(value.as_str().context("a field has a text")?.to_owned())

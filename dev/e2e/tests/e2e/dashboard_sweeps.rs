@@ -9,7 +9,7 @@ use crate::client_page::{choose, go, open_signed_in, texts};
 use crate::cluster::Cluster;
 use crate::dashboard::shows;
 
-async fn enter_grid(page: &Page, grid: &str, code: &str) -> Result<()> {
+pub(crate) async fn enter_grid(page: &Page, grid: &str, code: &str) -> Result<()> {
     page.click("#tab-items").await?;
     page.fill("#grid", grid).await?;
     page.click("#make-grid").await?;
