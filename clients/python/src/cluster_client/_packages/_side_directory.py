@@ -10,9 +10,12 @@ import os
 import sys
 import sysconfig
 import tempfile
+from functools import partial
 from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
+from typing import Any
 
+from .._device._import_hooks import when_imported
 from .._errors import ClusterError
 from .._support._display import write_line
 from .._transport._settings import cache_directory
@@ -39,14 +42,42 @@ def directory_with(pins: Pins, constraints: Pins) -> Path:
 
 
 def put_first_on_path(directory: Path) -> None:
-    """Makes this process and its children prefer a directory to the environment. The script's own stays ahead of it."""
+    """Makes this process and those of its pools prefer a directory to the environment. The script's own stays ahead.
+
+    `multiprocessing` passes `sys.path` on. `PYTHONPATH` would also reach the interpreters of other environments.
+    """
     sys.path.insert(1, str(directory))
-    inherited = os.environ.get("PYTHONPATH")
-    if inherited:
-        os.environ["PYTHONPATH"] = f"{directory}{os.pathsep}{inherited}"
-    else:
-        os.environ["PYTHONPATH"] = str(directory)
     importlib.invalidate_caches()
+    for package in ("loky", "joblib.externals.loky"):
+        when_imported(f"{package}.backend.process", partial(_pass_to_loky, directory))
+
+
+def _pass_to_loky(directory: Path, module: Any) -> None:
+    """A process of loky imports joblib, and so NumPy, before it gets `sys.path`. It has `PYTHONPATH` until then."""
+    start = module.LokyProcess.start
+
+    def start_with_directory(process: Any) -> None:
+        own = process.env.get("PYTHONPATH", os.environ.get("PYTHONPATH"))
+        process.env = {**process.env, "PYTHONPATH": os.pathsep.join(filter(None, (str(directory), own)))}
+        process.python_path = _RestoredWhenUnpickled(own)
+        start(process)
+
+    module.LokyProcess.start = start_with_directory
+
+
+class _RestoredWhenUnpickled:
+    def __init__(self, python_path: str | None) -> None:
+        self._python_path = python_path
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _restore_python_path, (self._python_path,)
+
+
+def _restore_python_path(value: str | None) -> None:
+    if value is None:
+        os.environ.pop("PYTHONPATH", None)
+    else:
+        os.environ["PYTHONPATH"] = value
 
 
 def last_offer(server: str) -> Offer | None:
