@@ -45,6 +45,20 @@ def test_paths_cover_later_calls_but_little_else(tmp_path, monkeypatch, tasks, w
     assert expected in text and "forged" not in text
 
 
+@pytest.mark.parametrize(
+    ("files", "expected"),
+    [
+        (["src/model/data/a.txt", "src/model/data/b.txt"], "{'share': ['src/model/data']}"),
+        (["src/model/a.txt", "src/model/b.txt"], "{'share': ['src/model/a.txt', 'src/model/b.txt']}"),
+        ([f"src/model/{it}.txt" for it in range(30)], "No option is enough, because it reads files in src/model"),
+    ],
+)
+def test_source_code_is_not_shared_for_the_sake_of_data(tmp_path, monkeypatch, files, expected):
+    (tmp_path / "project/src/model").mkdir(parents=True)
+    (tmp_path / "project/src/model/licensing.py").touch()
+    assert expected in advised(tmp_path / "project", monkeypatch, [[it] for it in files])
+
+
 def test_text_in_another_font_gets_a_command_without_the_comparison():
     advisor = Advisor(
         {"share": [], "outputs": []}, lambda added: str({name: it for name, it in added.items() if it != []})

@@ -28,6 +28,8 @@ from .._support._display import counted
 
 _MAX_TASKS = 200
 _MAX_COUNTED_FILES = 10_000
+#: The most files that a command names one by one, because their directory has source code too.
+_MAX_NAMED_FILES = 20
 #: Libraries read fonts, time zones and settings there, of which devices have their own.
 _SYSTEM = ("/usr", "/etc", "/lib", "/var/cache", "/System", "/Library", "C:/Windows", sys.prefix, sys.base_prefix)
 _OTHER_FONT = "drew text with FreeType"
@@ -105,7 +107,10 @@ class Advisor:
         common = [it for it in read if counts[it] == len(tasks) > 1 or not self._has_relatives(it)]
         inputs = [*(it.parent for it in read if it not in common), *self._among(uses.listed, "share")]
         targets = [it if it.is_dir() else it.parent for it in written]
-        share = _outermost([*common, *self._widened(inputs, apart_from=targets)])
+        directories = self._widened(inputs, apart_from=targets)
+        listed = set(map(Path, uses.listed))
+        files = [file for it in directories for file in ([it] if it in listed else _without_modules(it, read))]
+        share = _outermost([*common, *files])
         return share, self._widened(targets, apart_from=inputs)
 
     def _among(self, paths: Iterable[str], option: str) -> list[Path]:
@@ -139,6 +144,7 @@ class Advisor:
                 it
                 for it in reversed((directory, *directory.parents))
                 if not any(other.is_relative_to(it) for other in (self._start, home(), *apart_from))
+                and not _has_modules(it)
             ]
             likely = (it for it in wider if it.is_relative_to(self._start) or parents[it] > 1)
             return next((it for it in wider if it in named), None) or next(likely, directory)
@@ -148,6 +154,8 @@ class Advisor:
     def _obstacles(self, share: list[Path], outputs: list[Path], written: list[Path], uses: Uses) -> Iterator[str]:
         for path in filter(home().is_relative_to, share):
             yield f"it reads files directly in {path}, which is too much to share. Move them to a subdirectory"
+        for path in filter(_has_modules, share):
+            yield f"it reads files in {self._spelled(path)}, beside your source code. Move them to a subdirectory"
         for path in outputs:
             for risk in risks(Root(path, path.resolve())):
                 yield f"it writes to {path}, which {risk}. Write to a directory of its own"
@@ -186,16 +194,35 @@ def _outermost(paths: Iterable[Path]) -> list[Path]:
     return sorted(it for it in distinct if distinct.isdisjoint(it.parents) or it.name.startswith("."))
 
 
-def _extent(path: Path) -> str:
-    """Describes the number and size of the files that sharing a path would publish."""
+def _published(path: Path) -> Iterator[Path]:
+    """Yields the first of the files that sharing a path would publish."""
 
     def files() -> Iterator[Path]:
         for directory, subdirectories, names in os.walk(path):
             subdirectories[:] = [it for it in subdirectories if not it.startswith(".")]
             yield from (Path(directory, it) for it in names if not it.startswith("."))
 
-    published = files() if path.is_dir() else [path]
-    sizes = [it.lstat().st_size for it in islice(published, _MAX_COUNTED_FILES)]
+    return islice(files() if path.is_dir() else [path], _MAX_COUNTED_FILES)
+
+
+def _has_modules(directory: Path) -> bool:
+    """Whether sharing a directory would publish other source code than the script."""
+    script = Path(getattr(sys.modules["__main__"], "__file__", ""))
+    return directory.is_dir() and any(it.suffix == ".py" and it != script for it in _published(directory))
+
+
+def _without_modules(directory: Path, read: Sequence[Path]) -> list[Path]:
+    """Replaces a directory that has modules with its files of the kinds that calls have read, if those are few."""
+    if not _has_modules(directory):
+        return [directory]
+    kinds = {(it.parent, it.suffix) for it in read}
+    files = [it for it in _published(directory) if (it.parent, it.suffix) in kinds]
+    return files if 0 < len(files) <= _MAX_NAMED_FILES else [directory]
+
+
+def _extent(path: Path) -> str:
+    """Describes the number and size of the files that sharing a path would publish."""
+    sizes = [it.lstat().st_size for it in _published(path)]
     total = sum(sizes)
     size = f"{total / 1e6:,.0f} MB" if total >= 1e7 else f"{math.ceil(total / 1000):,} kB"
     text = f"{counted(len(sizes), 'file')}, {size}"
