@@ -1,6 +1,6 @@
 """Counts the primes below five million with an ordinary process pool.
 
-python -m cluster_client run --hybrid examples/primes.py
+python -m cluster_client run examples/primes.py
 """
 
 import math

@@ -24,6 +24,7 @@ import numpy as np
 from IPython.lib.pretty import pretty
 
 import cluster_client
+from cluster_client import DeviceDiffers
 from cluster_client._codec import _registry
 from cluster_client._codec._decoder import loads
 
@@ -102,6 +103,7 @@ def main():
     for name in LIBRARIES.split():
         importlib.import_module(name)
     warnings.simplefilter("ignore")
+    warnings.simplefilter("ignore", DeviceDiffers)
     sys.dont_write_bytecode = True
     # The worst case: the function has imported all of these libraries.
     packages = frozenset(it.partition(".")[0] for it in LIBRARIES.split())

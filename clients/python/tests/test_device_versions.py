@@ -96,7 +96,7 @@ def test_printed_command_uses_the_devices_versions_and_leaves_the_environment_al
     publish(tmp_path, "acme_base", "1")
     publish(tmp_path, "acme_base", "2")
     (tmp_path / "script.py").write_text(SCRIPT)
-    first = run(sys.executable, "-m", "cluster_client", "run", "script.py", "seed=True")
+    first = run(sys.executable, "-m", "cluster_client", "run", "--no-hybrid", "script.py", "seed=True")
     assert first.stdout == "2 2 seed=True\n"
     [command] = re.findall(r"for one run: `(.*)`", first.stderr)
 
@@ -162,6 +162,29 @@ def test_remedy_is_another_python_only_if_this_one_lacks_the_versions(monkeypatc
     remedy = _remedy.versions_remedy(["scikit-learn"])
     assert "uv venv --python 3.14" in remedy and "device_versions" not in remedy
     assert "use_device_versions(['lxml'])" in _remedy.versions_remedy(["lxml"])
+
+
+def test_only_the_processes_of_pools_get_the_devices_versions(tmp_path):
+    (tmp_path / "side").mkdir()
+    (tmp_path / "side/acme.py").touch()
+    (tmp_path / "script.py").write_text("""
+import importlib.util, joblib, multiprocessing, os, pathlib, subprocess, sys
+from cluster_client._packages._side_directory import put_first_on_path
+
+def look():
+    tool = subprocess.run([sys.executable, "-c", "import acme"], capture_output=True)
+    return bool(importlib.util.find_spec("acme")), tool.returncode == 0
+
+def path_at_start():
+    return "side" in open("/proc/self/environ").read() if sys.platform == "linux" else True
+
+if __name__ == "__main__":
+    put_first_on_path(pathlib.Path("side").absolute())
+    with multiprocessing.get_context("spawn").Pool(1) as pool:
+        print(look(), pool.apply(look), *joblib.Parallel(2)(joblib.delayed(it)() for it in (look, path_at_start)))
+""")
+    output = subprocess.check_output([sys.executable, "script.py"], cwd=tmp_path, text=True, timeout=200)
+    assert output == "(True, False) " * 3 + "True\n"
 
 
 def test_hybrid_note_gets_the_command_on_its_own_line_and_only_for_a_real_difference(monkeypatch):

@@ -276,9 +276,10 @@ def test_reported_paths_are_not_looked_up(state, root, monkeypatch):
     for name in "stat", "lstat", "listdir", "scandir":
         monkeypatch.setattr(os, name, spy(getattr(os, name)))
     for options in {}, {"share": "data", "outputs": "out"}:
-        with ClusterExecutor(**options) as pool, pytest.warns(UserWarning, match="secret") as caught:
+        with ClusterExecutor(**options) as pool, pytest.raises(DeviceDiffers) as caught:
             pool.submit(abs, 1).result()
-        assert len(caught) == 4 and "\x1b" not in "".join(str(it.message) for it in caught)
+        texts = [it for it in (str(caught.value), *caught.value.__notes__) if "secret" in it]
+        assert len(texts) == 4 and "\x1b" not in "".join(texts)
     assert [it for it in looked_up if "secret" in it] == []
 
 
@@ -376,8 +377,7 @@ def test_change_after_submission_is_never_used_silently(
     monkeypatch.setattr(_sharing, "_FEW_ENTRIES", 1)
     for name in "01":
         (root / "data" / name).touch()
-    with ClusterExecutor(share="data") as pool, warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always", DeviceDiffers)
+    with ClusterExecutor(share="data") as pool:
         state.forged = forged()
         pool.submit(abs, 1).result()
         for name in before:
@@ -394,8 +394,8 @@ def test_change_after_submission_is_never_used_silently(
             for module in "_contents", "_snapshot":
                 monkeypatch.setattr(f"cluster_client._files.{module}.changed_at", lambda it: min(exact(it), tick))
         state.set(permits=None)
-        future.result()
-    assert ["after submitting" in str(it.message) for it in caught] == [True] * is_reported
+        error = future.exception()
+    assert isinstance(error, DeviceDiffers) and "after submitting" in str(error) if is_reported else error is None
 
 
 def test_shared_file_changed_without_a_copy_fails_the_call(state, root, monkeypatch):

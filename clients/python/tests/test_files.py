@@ -18,6 +18,7 @@ from pathlib import Path
 
 import pytest
 from conftest import REAL
+from doubts import doubts_of, texts_of
 
 from cluster_client import ClusterError, ClusterExecutor, DeviceDiffers
 from cluster_client._calls._batch_options import Options
@@ -52,7 +53,7 @@ def warned():
 
 
 def notes(future):
-    return " ".join(getattr(future.exception(), "__notes__", ()))
+    return " ".join(texts_of(future.exception()))
 
 
 @pytest.fixture(autouse=True)
@@ -111,12 +112,13 @@ def test_shared_files_match_the_callers_file_system(sharing, tmp_path):
     with warned() as texts:
         assert pool.submit(survey, tmp_path).result() == survey(tmp_path)
     assert texts == []
-    assert notes(pool.submit(read, "data/none")) == ""
+    error = pool.submit(read, "data/none").exception()
+    assert type(error) is FileNotFoundError and not getattr(error, "__notes__", None)
     os.symlink("../private", "data/leaves")
     os.symlink(".secret", "data/reveals")
     with warned() as texts:
         futures = [pool.submit(read, it) for it in ("data/.secret", "private", "data/leaves", "data/reveals")]
-        assert [type(it.exception()) for it in futures] == [FileNotFoundError] * 4
+        assert [type(it.exception().__cause__) for it in futures] == [FileNotFoundError] * 4
     assert "Hidden files" in notes(futures[0]) and "private'" in notes(futures[1]) and "share=" in notes(futures[1])
     assert len(texts) == 2 and all("share= skips" in it and "link" in it for it in texts)
     assert all("which share= skips: it is a link" in notes(it) for it in futures[2:])
@@ -249,9 +251,8 @@ def test_outputs_arrive_or_fail_their_call(sharing):
     failed = pool.submit(lambda: (write({"out/half": ""}), 1 / 0))
     assert "half" in notes(failed) and "discarded" in notes(failed)
     assert (read("out/old"), read("out/same"), len(os.listdir("out"))) == ("old", "a", 8)
-    with warned() as texts:
-        pool.submit(lambda: (append("data/a"), os.remove("out/shared"), os.path.exists("out/old"))).result()
-        assert pool.submit(lambda: (read("data/a"), os.path.exists("out/none"))).result() == ("a", False)
+    texts = doubts_of(pool.submit(lambda: (append("data/a"), os.remove("out/shared"), os.path.exists("out/old"))))
+    assert pool.submit(lambda: (read("data/a"), os.path.exists("out/none"))).result() == ("a", False)
     assert sorted(it.split()[1] for it in texts) == ["looked", "removed", "wrote"]
 
 
@@ -268,12 +269,13 @@ def quiet():
 
     tempfile.mkstemp()
     write({Path(tempfile.gettempdir(), "named"): "", "/home/pyodide/.cache/library/index": "", "scratch": ""})
+    read(Path(tempfile.gettempdir(), "named"))
     os.remove("scratch")
     inspect.stack(), traceback.format_stack(), mimetypes.init(), list(importlib.metadata.distributions())
     return os.path.exists("nowhere"), glob.glob("nowhere/*")
 
 
-def test_missing_file_warnings_suggest_share_or_outputs(sharing, tmp_path):
+def test_doubts_about_files_suggest_share_or_outputs(sharing, tmp_path):
     write({"data/a.csv": "", "photos/a.png": "", "app.ini": "", "shop.db": "", "config.py": ""})
     pool = sharing(session="test-files-plain")
     for call, path, option in [
@@ -288,9 +290,9 @@ def test_missing_file_warnings_suggest_share_or_outputs(sharing, tmp_path):
         (lambda: os.getcwd(), "working directory", "share="),
         (lambda: append("log.txt"), "log.txt", "outputs="),
         (lambda: write({tmp_path / "results/1.txt": ""}), "1.txt", "outputs="),
+        (lambda: write({Path(tempfile.gettempdir(), "2.txt"): ""}), "2.txt", "outputs="),
     ]:
-        with warned() as texts:
-            pool.submit(call).result()
+        texts = doubts_of(pool.submit(call))
         assert len(texts) == 1 and path in texts[0] and option in texts[0], (path, texts)
     assert "shop.db" in notes(pool.submit(lambda: sqlite3.connect("shop.db").execute("select * from prices")))
     assert re.search("outputs=.*one file for each call", notes(pool.submit(append, "data/b.csv")))
@@ -298,6 +300,18 @@ def test_missing_file_warnings_suggest_share_or_outputs(sharing, tmp_path):
     with warned() as texts:
         assert pool.submit(quiet).result() == (False, [])
     assert texts == []
+
+
+@functools.cache
+def calibration():
+    return int(read("calibration.txt")) if os.path.exists("calibration.txt") else 1
+
+
+def test_default_for_a_missing_file_is_doubted_in_the_calls_that_find_it_in_a_cache(sharing):
+    write({"calibration.txt": "10"})
+    pool = sharing(session="test-files-plain")
+    futures = [pool.submit(lambda: calibration()) for _ in range(12)]
+    assert all("calibration.txt" in doubts_of(it)[0] for it in futures)
 
 
 @functools.cache
@@ -309,10 +323,12 @@ def unpacked():
 @pytest.mark.slow
 def test_calls_do_not_silently_find_leftovers(sharing):
     pool = sharing(session="test-files-plain")
+    warnings.filterwarnings("ignore", ".* where it is lost")
     assert list(pool.map(lambda _: (append("log"), read("log"))[1], range(3), chunksize=3)) == ["+"] * 3
-    with warned() as texts:
-        assert list(pool.map(lambda _: read(unpacked()), range(2), chunksize=2)) == ["weights"] * 2
-    assert any(os.path.normpath("model/weights") in it and "earlier call" in it for it in texts)
+    results = pool.map(lambda _: read(unpacked()), range(2), chunksize=2)
+    assert next(results) == "weights"
+    with pytest.raises(DeviceDiffers, match=r"model.+weights.* earlier call"):
+        next(results)
 
 
 @pytest.mark.slow
@@ -320,10 +336,10 @@ def test_calls_do_not_silently_find_changed_job_files(sharing):
     def change_and_read(position):
         return read("/data/counts") if position else append("/data/counts")
 
-    with warned() as texts:
-        pool = sharing(session="test-files-plain")
+    warnings.filterwarnings("ignore", ".* where it is lost")
+    pool = sharing(session="test-files-plain")
+    with pytest.raises(DeviceDiffers, match=r"data.+counts.* earlier call"):
         list(pool.map(change_and_read, range(2), chunksize=2, files={"counts": b"1"}))
-    assert any(os.path.normpath("/data/counts") in it and "earlier call" in it for it in texts)
 
 
 def prepare():
@@ -359,9 +375,9 @@ def test_initializer_and_caches_read_shared_files(sharing, is_checked, monkeypat
     monkeypatch.setattr(Dispatcher, "_fulfil", recorded)
     os.mkdir("out")
     pool = sharing(share="data", outputs="out", initializer=prepare, session=f"test-files-{is_checked}", **options)
-    with warned() as texts:
-        assert list(pool.map(scaled, [0, 1] * 3)) == [(20, False), (21, False)] * 3
-    assert len(texts) == 1 and "private" in texts[0]
+    assert "private" in doubts_of(pool.submit(scaled, 0))[0] and os.listdir("out") == []
+    warnings.filterwarnings("ignore", ".* looked for .*private")
+    assert list(pool.map(scaled, [0, 1] * 3)) == [(20, False), (21, False)] * 3
     assert sorted(os.listdir("out")) == ["0", "1"]
     assert not is_checked or {len(it) for it in results.values()} == {1}
 

@@ -56,6 +56,7 @@ def forged(name, content, *fields, packages=("acme",)):
     return loads(message, (), Policy(packages=frozenset(packages)))
 
 
+@pytest.mark.filterwarnings("ignore::cluster_client.DeviceDiffers")
 def test_special_methods_and_overrides_of_an_unlisted_class_never_run(acme, tmp_path):
     (file := tmp_path / "a").write_text("secret")
     name, path = str(file), ["path", False, str(file)]

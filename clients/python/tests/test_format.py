@@ -113,6 +113,7 @@ def test_unsent_classes_and_library_subclasses_are_unsupported():
         loads(message(["object", 0, None]), [Extended])
 
 
+@pytest.mark.filterwarnings("ignore::cluster_client.DeviceDiffers")
 def test_no_constructor_setter_or_import_runs():
     class Guarded:
         def __new__(cls):

@@ -330,7 +330,7 @@ def test_a_program_waits_for_its_calls_at_exit(state, tmp_path):
 def test_a_script_that_fails_during_a_map_shows_only_its_own_traceback(state, tmp_path):
     body = "import multiprocessing\npool = multiprocessing.Pool(2)\npool.map_async(abs, range(6))\n{}['own']"
     state.permits = 0
-    errors = script(tmp_path, body, "-m", "cluster_client", "run").communicate(timeout=60)[1]
+    errors = script(tmp_path, body, "-m", "cluster_client", "run", "--no-hybrid").communicate(timeout=60)[1]
     assert errors.count("Traceback") == 1 and "KeyError: 'own'" in errors, errors
 
 

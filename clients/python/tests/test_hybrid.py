@@ -17,7 +17,6 @@ from types import SimpleNamespace
 
 import psutil
 import pytest
-import server
 
 from cluster_client import ClusterExecutor, replace_pools
 
@@ -324,7 +323,7 @@ def test_pool_created_before_a_group_restriction_sends_nothing_to_the_server(sta
 
 
 def test_error_for_a_call_that_devices_cannot_run_suggests_the_hybrid_flag(state, directory):
-    with start(directory, "multiprocessing.Pool().map(len, [open(__file__)])", "--key", server.KEY) as script:
+    with start(directory, "multiprocessing.Pool().map(len, [open(__file__)])", "--no-hybrid") as script:
         assert "With --hybrid, calls that devices cannot run" in script.communicate(timeout=120)[1]
 
 

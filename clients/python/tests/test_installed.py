@@ -9,6 +9,7 @@ import warnings
 import zipfile
 
 import pytest
+from doubts import texts_of
 from environment import COMPILED, Site
 
 from cluster_client import CannotTravel, ClusterError, ClusterExecutor, DeviceDiffers, PackageUpload
@@ -278,12 +279,14 @@ def test_devices_run_a_fork_and_missing_imports_are_explained(site, real_pool, a
         site.install(name, {f"{name}.py": ""}, url=FORK)  # So devices cannot ask for them.
     acme = importlib.import_module("acme")
     with ClusterExecutor(**account, progress=False) as pool:
-        with pytest.warns(PackageUpload), pytest.warns(DeviceDiffers, match=r'packages=\["acme-speedup"\]'):
-            assert pool.submit(acme.rate).result() == ("19", "1")
+        with pytest.warns(PackageUpload), pytest.raises(DeviceDiffers, match=r'packages=\["acme-speedup"\]'):
+            pool.submit(acme.rate).result()
+        warnings.filterwarnings("ignore", ".* without the optional module acme_speedup")
+        assert pool.submit(acme.rate).result() == ("19", "1")
         calls = (acme.fast,), (acme.load, "acme_plugin"), (acme.plot,), (acme.load, "acme_nowhere")
         errors = [pool.submit(*it).exception() for it in calls]
         assert all(isinstance(it, ImportError) for it in errors)
-        notes = [" ".join(getattr(it, "__notes__", ())) for it in errors]
+        notes = [" ".join(text for text in texts_of(it)[1:] if "cannot import" in text) for it in errors]
         assert "There is no wheel of acme-fast>=1 that runs in browsers" in notes[0]
         assert 'packages=["acme-plugin"]' in notes[1] and 'packages=["acme-plots"]' in notes[2] and not notes[3]
         with pytest.warns(PackageUpload):

@@ -48,6 +48,7 @@ with cluster_client.ClusterExecutor() as pool:
     for scale in 1000, 7, 1000:
         tune(config, scale)
         found.append(pool.submit(work).result())
+warnings.simplefilter("ignore", cluster_client.DeviceDiffers)  # With this initializer, `tune` has no effect there.
 with cluster_client.ClusterExecutor(initializer=initialize) as pool:
     found.append(pool.submit(work).result()[0])
 print(json.dumps(found))

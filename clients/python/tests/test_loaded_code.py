@@ -121,7 +121,7 @@ def test_source_of_the_script_and_of_modules_imported_before_the_client_is_saved
     )
     done = subprocess.run([sys.executable, "script.py"], cwd=directory, capture_output=True, text=True, timeout=120)
     assert done.stdout == "[20, 20]\n"
-    assert done.stderr.count("DeviceDiffers") == 1 and "outdated.py, which differs from the code" in done.stderr
+    assert done.returncode and "outdated.py, which differs from the code" in done.stderr
 
 
 @pytest.mark.parametrize("client", [ClusterExecutor, Cluster])

@@ -60,7 +60,7 @@ def test_dropped_records_are_reported(state, caplog):
         with pytest.warns(DeviceDiffers, match="'survey.rows' below its level"):
             pool.submit(verbose).result()
         assert "detail" not in caplog.text
-        with pytest.warns(DeviceDiffers, match="more than 4 MiB"):
+        with pytest.raises(DeviceDiffers, match="more than 4 MiB"):
             pool.submit(lambda: log.error("x" * (5 << 20))).result()
         with pytest.warns(DeviceDiffers, match="job's log"):
             list(pool.map(work, [1], redundancy="quorum"))

@@ -267,18 +267,17 @@ def test_globals_that_strings_name_are_sent(pool):
     assert is_sent(lambda: eval("SECRET")) and math.pi and helper_text
 
 
-def test_computed_names_find_functions_and_warn_of_values(pool):
+def test_computed_names_find_functions_and_doubt_values(pool):
     with warnings.catch_warnings():
         warnings.simplefilter("error", DeviceDiffers)
         assert list(pool.map(by_name, ["step_double", "nothing"], [1] * 2)) == [2, None]
         assert type(pool.submit(lambda name: by_name(name.title()), "unit").result()) is Unit
-    with pytest.warns(DeviceDiffers, match="global `SECRET` of test_meaning"):
-        assert pool.submit(lambda name: globals().get(name), "SECRET").result() is None
-    with pytest.warns(DeviceDiffers, match="global `FACTOR`"):
-        assert pool.submit(lambda name: getattr(sys.modules[__name__], name, 0), "FACTOR").result() == 0
-    with pytest.warns(DeviceDiffers, match="went through the globals"):
-        steps = pool.submit(lambda: [it for it in globals() if it.startswith("step_")]).result()
-    assert steps == ["step_double", "step_scale"]
+    with pytest.raises(DeviceDiffers, match="global `SECRET` of test_meaning"):
+        pool.submit(lambda name: globals().get(name), "SECRET").result()
+    with pytest.raises(DeviceDiffers, match="global `FACTOR`"):
+        pool.submit(lambda name: getattr(sys.modules[__name__], name, 0), "FACTOR").result()
+    with pytest.raises(DeviceDiffers, match="went through the globals"):
+        pool.submit(lambda: [it for it in globals() if it.startswith("step_")]).result()
     for function, argument in (lambda it: eval(it), "SECRET"), (by_name, "upload"):
         error = pool.submit(function, argument).exception()
         assert isinstance(error, NameError) and "global `SECRET`" in error.__notes__[0]

@@ -24,20 +24,13 @@ from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
+from doubts import doubts_of, texts_of
 
 from cluster_client import ClusterExecutor, DeviceDiffers
 from cluster_client._device import _facts, _fonts, _notices
-from cluster_client._support._notices import KINDS, Notices, Origin
-
-
-@contextlib.contextmanager
-def differences():
-    """Yields a list, which then gets the texts of the `DeviceDiffers` warnings."""
-    texts = []
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always")
-        yield texts
-    texts += [str(it.message) for it in caught if it.category is DeviceDiffers]
+from cluster_client._results._outcomes import Message
+from cluster_client._results._verdict import notices_in
+from cluster_client._support._notices import KINDS
 
 
 def test_env_sends_only_the_named_variables(state, monkeypatch):
@@ -45,7 +38,7 @@ def test_env_sends_only_the_named_variables(state, monkeypatch):
         return os.environ.get(name)
 
     monkeypatch.setenv("UNSENT_NAME", "unsent value")
-    with ClusterExecutor(env=["SCALE"]) as pool, differences() as messages:
+    with ClusterExecutor(env=["SCALE"]) as pool:
         futures = []
         for value in "1", "2":
             monkeypatch.setenv("SCALE", value)
@@ -55,7 +48,6 @@ def test_env_sends_only_the_named_variables(state, monkeypatch):
         assert list(pool.map(read, ["LONG"], env={"LONG": long})) == [long]
         monkeypatch.delenv("SCALE")
         assert list(pool.map(read, ["SCALE", "LONG"])) == [None, None]
-    assert messages == []
     states = [job.fields["args"]["calls"]["state"] for job in state.jobs]
     sent = [base64.b64decode(text) if text else state.files[key] for key, text in states]
     sent += [*state.files.values(), *(json.dumps(job.fields).encode() for job in state.jobs)]
@@ -90,23 +82,19 @@ def test_each_unsent_variable_is_named_once(account, monkeypatch):
         pool.submit(abs, 1).result()  # A device on this machine must not inherit the variables.
         for name in *names, "ASSIGNED", "TEMP", "APP_A", "APP_B", "DIRECT":
             monkeypatch.setenv(name, "/tmp")
-        with differences() as messages:
-            for _ in range(2):
-                pool.submit(read_by_all_routes).result()
+        messages = doubts_of(pool.submit(read_by_all_routes))
         assert [re.search(r'env=\["(\w+)"\]$', it)[1] for it in messages] == names
-        with differences() as messages:
-            pool.submit(lambda: [name for name in os.environ if name.startswith("APP_")]).result()
-            pool.submit(lambda: dict(os.environ).get("APP_B")).result()
-            pool.submit(lambda: len(os.environ.copy())).result()
+        listings = [
+            lambda: [name for name in os.environ if name.startswith("APP_")],
+            lambda: dict(os.environ).get("APP_B"),
+            lambda: len(os.environ.copy()),
+        ]
+        messages = [text for it in listings for text in doubts_of(pool.submit(it))]
         assert [it.partition("env=")[2] for it in messages] == ['["APP_A", "APP_B"]', '["APP_B"]', '["NAME"]']
         error = pool.submit(lambda: os.environ["APP_A"]).exception()
-        assert type(error) is KeyError and 'env=["APP_A"]' in error.__notes__[0]
-        with pytest.warns(DeviceDiffers, match="variable DIRECT") as caught:
-            pool.submit(os.getenv, "DIRECT").result()
-        assert caught[0].filename == __file__
-        with warnings.catch_warnings():
-            warnings.simplefilter("error", DeviceDiffers)
-            assert [type(pool.submit(os.getenv, "APP_A").exception()) for _ in range(2)] == [DeviceDiffers] * 2
+        assert (type(error), type(error.__cause__)) == (DeviceDiffers, KeyError) and 'env=["APP_A"]' in str(error)
+        for _ in range(2):
+            assert "variable DIRECT" in doubts_of(pool.submit(os.getenv, "DIRECT"))[0]
 
 
 def working_memory(value=None):
@@ -125,14 +113,14 @@ def prepare_variables():
 @pytest.mark.usefixtures("science")
 def test_variable_that_is_set_after_a_library_has_read_it_is_named(account):
     def late_variables(*arguments, **options):
-        with differences() as messages, ClusterExecutor(1, **account, progress=False, **options) as pool:
-            value = pool.submit(working_memory, *arguments).result()
-        return value, re.findall(r"variable (\w+), but devices had already imported (\w+)", " ".join(messages))
+        with ClusterExecutor(1, **account, progress=False, **options) as pool:
+            messages = doubts_of(future := pool.submit(working_memory, *arguments))
+        pattern = r"variable (\w+), but devices had already imported (\w+)"
+        return re.findall(pattern, " ".join(messages)) or future.result()
 
     named = [("SKLEARN_WORKING_MEMORY", "sklearn")]
-    assert late_variables(initializer=prepare_variables) == (1024, named)
-    assert late_variables("55") == (1024, named)
-    assert late_variables(initializer=prepare_variables, env={"SKLEARN_WORKING_MEMORY": "55"}) == (55, [])
+    assert late_variables(initializer=prepare_variables) == late_variables("55") == named
+    assert late_variables(initializer=prepare_variables, env={"SKLEARN_WORKING_MEMORY": "55"}) == 55
 
 
 @functools.cache
@@ -152,22 +140,17 @@ def test_notices_of_checked_jobs_do_not_depend_on_earlier_calls(state, monkeypat
     monkeypatch.setenv("AT_START", "1")
     options = {"redundancy": "quorum", "initializer": os.getenv, "initargs": ["AT_START"]}
     with ClusterExecutor(**options) as pool, pytest.warns(Warning) as caught:
-        assert list(pool.map(checked, range(3))) == ["1"] * 3
-    assert len({json.dumps(it["value"]) for it in state.jobs[0].results}) == 1
-    messages = " ".join(str(it.message) for it in caught)
-    assert "overflow encountered" in messages and '["AT_START"]' in messages and '["CACHED"]' in messages
+        [messages] = {" ".join(doubts_of(pool.submit(checked, 0))) for _ in range(3)}
+    assert len({json.dumps(it["value"]) for job in state.jobs for it in job.results}) == 1
+    assert '["AT_START"]' in messages and '["CACHED"]' in messages
+    assert any("overflow encountered" in str(it.message) for it in caught)
 
 
 def test_hostile_notices_are_bounded_and_harmless():
-    malformed = [None, (0, "unknown", ""), (1, "setting", ""), (-1, "setting", ""), (0, "sandbox", "x"), (0, [], 1)]
+    malformed = [None, (-2, "setting", ""), (0, [], 1), (0, "setting")]
     notices = [*malformed, *((0, "setting", f"\x1b{it}{'x' * 5000}") for it in range(1000))]
-    failed = [(None, ValueError())]
-    with differences() as messages:
-        Notices().read(Origin.here("f()"), KINDS, notices, [(1, None)])
-    with differences():
-        Notices().read(Origin.here("f()"), KINDS, notices, failed)
-    assert (len(messages), len(failed[0][1].__notes__)) == (50, 150)
-    assert all(len(it) < 1200 and "\x1b" not in it for it in messages)
+    texts = [text for _, _, text in notices_in(Message([(1, None)], [], [], {"notices": notices}, b""))]
+    assert len(texts) == 150 and all(len(it) <= 1000 and "\x1b" not in it for it in texts)
 
 
 def test_the_modules_for_locks_and_shared_memory_can_be_imported(real_pool):
@@ -216,11 +199,8 @@ def test_unavailable_system_functions_name_an_alternative(account, real_pool):
         ("zoneinfo", lambda: time.tzset()),
     ]
 
-    def text_of(error):
-        return " ".join([str(error), *getattr(error, "__notes__", ())])
-
     futures = [real_pool.submit(attempt) for _, attempt in attempts]
-    texts = [text_of(it.exception()) for it in futures]
+    texts = [" ".join(texts_of(it.exception())) for it in futures]
     assert [(number, text) for number, text in enumerate(texts) if attempts[number][0] not in text] == []
 
     assert real_pool.submit(lambda: sys.stdin.read()).result() == ""
@@ -230,8 +210,7 @@ def test_unavailable_system_functions_name_an_alternative(account, real_pool):
             urllib.request.urlopen(url)
         return hasattr(signal, "alarm")
 
-    with differences() as messages:
-        assert real_pool.submit(swallow).result() is False
+    messages = doubts_of(real_pool.submit(swallow))
     assert len(messages) == 2 and "no network" in messages[0] and "timeout_ms=" in messages[1]
 
 
@@ -253,13 +232,13 @@ def test_floating_point_errors_that_devices_miss_are_announced(real_pool, scienc
         with np.errstate(divide="raise"):
             return np.zeros(1).size
 
-    with pytest.warns(DeviceDiffers, match=r"strict\(\) tried .* np\.isfinite"):
+    with pytest.raises(DeviceDiffers, match=r"strict\(\) tried .* np\.isfinite"):
         science.submit(strict).result()
-    with np.errstate(invalid="raise"), pytest.warns(DeviceDiffers, match=r"^Devices cannot detect"):
+    with np.errstate(invalid="raise"), pytest.raises(DeviceDiffers, match=r"^Devices cannot detect"):
         science.submit(np.zeros, 1).result()
 
 
-def test_explicit_requests_for_floating_point_warnings_are_announced(real_pool, science, monkeypatch):
+def test_explicit_requests_for_floating_point_warnings_are_announced(real_pool, science):
     import numpy as np
 
     def request(way):
@@ -276,8 +255,7 @@ def test_explicit_requests_for_floating_point_warnings_are_announced(real_pool, 
 
     errors = [science.submit(request, it).exception() for it in ("mode", "error", "message", "defaults", "other")]
     assert ["np.isfinite" in str(vars(it).get("__notes__")) for it in errors] == [True] * 3 + [False] * 2
-    monkeypatch.setattr(science._context.pool.warned, "texts", set())
-    with np.errstate(all="warn"), pytest.warns(DeviceDiffers, match=r"^Devices cannot detect"):
+    with np.errstate(all="warn"), pytest.raises(DeviceDiffers, match=r"^Devices cannot detect"):
         science.submit(np.zeros, 1).result()
 
 

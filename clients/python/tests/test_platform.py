@@ -91,7 +91,7 @@ def test_outputs_have_the_bytes_of_local_files(account):
     assert Path("out", "é.txt").read_bytes() == Path("local.txt").read_bytes()
 
 
-@pytest.mark.parametrize("options", ["", "--hybrid --no-compare"], ids=["devices", "hybrid"])
+@pytest.mark.parametrize("options", ["--no-hybrid", "--no-compare"], ids=["devices", "hybrid"])
 def test_unchanged_script_converts_a_folder(options):
     [rounds] = run(CONVERTER, f"--share data --outputs out {options}")
     expected = {f"{n}-{it.name}": it.read_bytes().upper() for n in range(int(rounds)) for it in Path("data").iterdir()}

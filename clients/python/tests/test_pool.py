@@ -197,6 +197,7 @@ def start(name):
     STARTS.append(name)
 
 
+@pytest.mark.filterwarnings("ignore::cluster_client.DeviceDiffers")
 def test_initializer_runs_in_each_new_interpreter(state):
     with Pool(1, start, ["ready"], 2, multiprocessing.get_context("spawn")) as pool:
         assert [len(it) for it in pool.map(count_starts, range(3))] == [2, 3, 2]

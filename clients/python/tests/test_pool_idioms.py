@@ -11,7 +11,7 @@ from cluster_client import ClusterExecutor, Pool
 
 
 def run(directory, script):
-    command = [sys.executable, "-m", "cluster_client", "run", script]
+    command = [sys.executable, "-m", "cluster_client", "run", "--no-hybrid", script]
     return subprocess.run(command, cwd=directory, capture_output=True, text=True, timeout=200, check=False)
 
 

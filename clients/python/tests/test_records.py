@@ -91,7 +91,7 @@ def test_generated_methods_are_recognized_on_devices(pool):
     assert back == local and [*map(type, back)] == [*map(type, local)]
 
 
-def test_skipped_pickling_hook_gives_a_warning():
+def test_skipped_pickling_hook_is_doubted():
     class Interned:
         def __new__(cls):
             return object.__new__(cls)
@@ -116,7 +116,7 @@ def test_skipped_pickling_hook_gives_a_warning():
 
     methods = {Interned: "__new__", Missing: "__reduce__", Restored: "__setstate__", Trimmed: "__getstate__"}
     for kind, method in methods.items():
-        with pytest.warns(DeviceDiffers, match=f"{kind.__name__}, which was copied .* its {method} did not run"):
+        with pytest.raises(DeviceDiffers, match=f"{kind.__name__}, which was copied .* its {method} did not run"):
             returned(kind(), kind)
     with warnings.catch_warnings():
         warnings.simplefilter("error")
@@ -217,7 +217,10 @@ def test_library_class_with_a_pickling_hook_is_rejected_by_encoder_and_decoder(a
     message = hostile.message(["library.record", "acme", "Restores", None, ["dict"]])
     with pytest.raises(ClusterError, match="cannot be rebuilt"):
         loads(message)
-    with pytest.warns(DeviceDiffers, match="its __setstate__ did not run"):
+    with pytest.raises(DeviceDiffers, match="its __setstate__ did not run"):
+        loads(message, (), Policy([acme.Restores]))
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore", DeviceDiffers)
         assert type(loads(message, (), Policy([acme.Restores]))) is acme.Restores
 
 
@@ -235,11 +238,14 @@ def test_stand_in_names_the_remedy_for_each_difference(acme):
             use()
     with pytest.raises(CannotTravel, match=r"result_types=\[acme.Bag"):
         list(loads(dumps(acme.Bag(), ())))
-    with pytest.warns(DeviceDiffers, match="Code.__eq__ does not run"):
-        assert (code == "ab") is False
+    with pytest.raises(DeviceDiffers, match=r"Code\.__eq__ does not run"):
+        _ = code == "ab"
     money.cents = 1
-    with pytest.warns(DeviceDiffers, match="Money.__str__ does not run"):
-        assert str(money) == "Money(cents=1)"
+    with pytest.raises(DeviceDiffers, match=r"Money\.__str__ does not run"):
+        str(money)
+    with warnings.catch_warnings():
+        warnings.simplefilter("ignore", DeviceDiffers)
+        assert (code == "ab", str(money)) == (False, "Money(cents=1)")
 
 
 class Narrow(textwrap.TextWrapper):

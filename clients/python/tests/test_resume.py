@@ -82,7 +82,8 @@ def real_project(real_pool, project, account, monkeypatch):
 
 
 def command(*options):
-    return [sys.executable, "-m", "cluster_client", "run", *options, "sweep.py"]
+    mode = [] if "--hybrid" in options else ["--no-hybrid"]
+    return [sys.executable, "-m", "cluster_client", "run", *mode, *options, "sweep.py"]
 
 
 def run(directory, text, *options, status=0):
@@ -108,7 +109,7 @@ def draws(items, body="pass", chunksize=1):
 
 def test_results_of_a_script_that_fails_in_its_last_line_are_reused(project, state):
     _, errors = run(project, draws([1, 2, 3]).replace("json.dumps", "(lambda _: json.dunps)"), status=1)
-    assert errors.startswith("note: 3 results are kept. Run the script again with `run --resume`")
+    assert errors.startswith("note: 3 results are kept. Run the script again with `run --resume --no-hybrid`")
     results, errors = run(project, "# A comment.\n" + draws([0, 1, 2, 3, 4], chunksize=4), "--resume")
     assert [number for number, _ in results] == [0, 1, 2, 3, 4]
     reason = "because argument `number` of draw() has a new value\n"
@@ -325,7 +326,7 @@ os._exit(0)
 def test_exit_with_an_error_gives_the_command_that_resumes(project):
     _, errors = run(project, draws([1]) + "sys.exit('failed')", "--env", "A=b c", status=1)
     quote = '"' if os.name == "nt" else "'"
-    assert f"-m cluster_client run --resume --env {quote}A=b c{quote} sweep.py\n" in errors
+    assert f"-m cluster_client run --no-hybrid --resume --env {quote}A=b c{quote} sweep.py\n" in errors
 
 
 def test_seeded_chunk_is_reused_whole_or_not_at_all(project):

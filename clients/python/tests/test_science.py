@@ -43,7 +43,7 @@ def test_choosing_the_scheduler_of_dask_is_not_reported():
     import dask
 
     with dask.config.set(scheduler="sync"):
-        assert Statements().warning(packed(dask.delayed), None) is None
+        assert Statements().unsent(packed(dask.delayed), None) == []
 
 
 @pytest.mark.usefixtures("real_pool")  # The test server's device has 64 bits.

@@ -1,7 +1,6 @@
-"""Tests that the API key is never uploaded with code or data, and that uploading other secrets gives a warning."""
+"""Tests that the API key is never uploaded with code or data, and other secrets only if `env` names them."""
 
 import base64
-import gc
 import io
 import json
 import os
@@ -46,20 +45,19 @@ def read_config(name):
     return CONFIG[name]
 
 
-@pytest.fixture
-def caught():
-    gc.collect()  # Collect objects of earlier tests now, so that their warnings are not recorded below.
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always")
-        yield caught
-
-
-def texts(caught, category):
-    return [str(warning.message) for warning in caught if warning.category is category]
+accepts_asterisks = pytest.mark.filterwarnings("ignore::cluster_client.DeviceDiffers")
 
 
 @pytest.mark.parametrize("client", [ClusterExecutor, Cluster])
-def test_the_key_is_masked_in_globals_and_arguments_and_the_rest_arrives(state, monkeypatch, caught, client):
+def test_a_call_with_the_key_is_refused(state, client):
+    with client(progress=False) as pool, pytest.raises(SecretUpload, match="contains your API key"):
+        pool.submit(echo, {"key": server.KEY}).result()
+    assert (state.jobs, state.files) == ([], {})
+
+
+@accepts_asterisks
+@pytest.mark.parametrize("client", [ClusterExecutor, Cluster])
+def test_the_key_is_masked_in_globals_and_arguments_and_the_rest_arrives(state, monkeypatch, client):
     monkeypatch.setitem(globals(), "CONFIG", {"scale": 3, "key": server.KEY})
     # These lengths cover the three alignments of base64, and values that travel inline or as files.
     paddings = ["", "a", "ab", "a" * 20_000, "a" * 300_000]
@@ -73,11 +71,9 @@ def test_the_key_is_masked_in_globals_and_arguments_and_the_rest_arrives(state, 
         monkeypatch.setitem(CONFIG, "large", "a" * 100_000)
         assert pool.submit(read_config, "key").result() == MASK
     assert server.KEY.encode() not in stored(state)
-    assert texts(caught, DeviceDiffers) == [
-        "A call contains your API key, which is never sent. Devices get asterisks in its place"
-    ]
 
 
+@accepts_asterisks
 def test_the_key_is_masked_in_settings_initializers_source_code_and_files(state, tmp_path_factory):
     def look(directory):
         files = [Path(directory, name).read_text() for name in ("given.txt", "settings.env")]
@@ -93,16 +89,17 @@ def test_the_key_is_masked_in_settings_initializers_source_code_and_files(state,
     assert server.KEY.encode() not in stored(state)
 
 
-def test_the_key_is_masked_in_a_shared_file(state, tmp_path_factory, caught):
+@accepts_asterisks
+def test_the_key_is_masked_in_a_shared_file(state, tmp_path_factory):
     (file := tmp_path_factory.mktemp("caller").resolve() / ".env").write_text(f"KEY={server.KEY}\nSCALE=3\n")
     state.forged = {"error": {"type": "Error", "message": "only the upload matters"}}
     with ClusterExecutor(share=file) as pool:
         assert "only the upload" in str(pool.submit(echo, file).exception())
     assert f"KEY={MASK}{os.linesep}SCALE=3{os.linesep}".encode() in state.files.values()
     assert server.KEY.encode() not in stored(state)
-    assert f"The file {file} contains your API key" in texts(caught, DeviceDiffers)[0]
 
 
+@accepts_asterisks
 def test_the_key_is_masked_in_the_modules_of_a_wheel(state, tmp_path_factory):
     wheel = tmp_path_factory.mktemp("caller") / "settings-1-py3-none-any.whl"
     write_wheel(wheel, [("settings.py", f"KEY = {server.KEY!r}\n".encode())])
@@ -112,6 +109,7 @@ def test_the_key_is_masked_in_the_modules_of_a_wheel(state, tmp_path_factory):
     assert server.KEY.encode() not in stored(state)
 
 
+@accepts_asterisks
 def test_the_key_is_masked_in_datasets_also_across_their_parts(state, tmp_path_factory, monkeypatch):
     monkeypatch.setattr(_storage, "PART_BYTES", 100)
     items = [f"{number} {server.KEY}" for number in range(40)]
@@ -125,7 +123,7 @@ def test_the_key_is_masked_in_datasets_also_across_their_parts(state, tmp_path_f
 
 @pytest.mark.parametrize("key", ['"quoted\\key with/signs"', "0123456789abcdef"])
 def test_a_masked_key_leaves_json_and_pickles_valid(key):
-    secrets = Secrets(key, pytest.fail)
+    secrets = Secrets(key)
     [text] = json.loads(secrets.scan(json.dumps([f"<{key}>"]).encode()).content)
     assert re.fullmatch(r"<\*+>", text)
     assert pickle.loads(secrets.scan(pickle.dumps([key, 1])).content) == ["*" * len(key), 1]
@@ -133,23 +131,30 @@ def test_a_masked_key_leaves_json_and_pickles_valid(key):
 
 
 @pytest.mark.parametrize("client", [ClusterExecutor, Cluster])
-def test_a_secret_warns_once_without_showing_its_value(state, monkeypatch, caught, client):
+def test_a_secret_is_refused_without_showing_its_value(state, monkeypatch, client):
     with client(progress=False) as pool:
         assert pool.submit(echo, TOKEN).result() == TOKEN
-        assert not caught
         monkeypatch.setenv("GITHUB_TOKEN", TOKEN)
-        assert [pool.submit(echo, {"token": TOKEN}).result() for _ in range(2)] == [{"token": TOKEN}] * 2
-    [text] = texts(caught, SecretUpload)
-    assert "environment variable GITHUB_TOKEN" in text and TOKEN not in text
+        [text] = {str(pool.submit(echo, {"token": TOKEN}).exception()) for _ in range(2)}
+    assert "environment variable GITHUB_TOKEN" in text and TOKEN not in text and len(state.jobs) == 1
     assert text.endswith('env=["GITHUB_TOKEN"]') == (client is ClusterExecutor)
-    assert caught[0].filename == __file__
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-32-le"])
+def test_a_secret_in_a_shared_file_is_refused(state, monkeypatch, tmp_path_factory, encoding):
+    monkeypatch.setenv("GITHUB_TOKEN", TOKEN)
+    (file := tmp_path_factory.mktemp("caller").resolve() / "settings").write_text(f"token: {TOKEN}", encoding)
+    with ClusterExecutor(share=file) as pool, pytest.raises(SecretUpload, match=r"settings contains .* GITHUB_TOKEN"):
+        pool.submit(echo, file).result()
+    assert (state.jobs, state.files) == ([], {})
 
 
 @pytest.mark.parametrize("padding", [0, 1, 2, 100_000])
-def test_a_secret_is_not_sent_if_the_warning_is_an_error(state, monkeypatch, padding):
+def test_a_secret_is_not_sent_despite_any_filter(state, monkeypatch, padding):
     monkeypatch.setattr(sys, "argv", ["train.py", "--token", TOKEN])
     with ClusterExecutor() as pool, warnings.catch_warnings():
-        warnings.simplefilter("error", SecretUpload)
+        warnings.simplefilter("ignore", SecretUpload)
+        warnings.simplefilter("ignore", DeviceDiffers)
         for _ in range(2):
             with pytest.raises(SecretUpload, match=r'option --token.*env=\["sys.argv"\]'):
                 pool.submit(echo, "a" * padding + TOKEN).result()
@@ -157,12 +162,11 @@ def test_a_secret_is_not_sent_if_the_warning_is_an_error(state, monkeypatch, pad
 
 
 @pytest.mark.parametrize("env", [["GITHUB_TOKEN"], ["sys.argv"], {"OTHER": TOKEN}])
-def test_a_secret_listed_in_the_env_option_gives_no_warning(state, monkeypatch, caught, env):
+def test_a_secret_listed_in_the_env_option_is_sent(state, monkeypatch, env):
     monkeypatch.setenv("GITHUB_TOKEN", TOKEN)
     monkeypatch.setattr(sys, "argv", ["train.py", f"--token={TOKEN}"])
     with ClusterExecutor(env=env) as pool:
         assert pool.submit(echo, TOKEN).result() == TOKEN
-    assert not caught
 
 
 @pytest.mark.parametrize(
@@ -190,6 +194,6 @@ def test_names_and_values_decide_what_counts_as_a_secret(monkeypatch, place, nam
     else:
         arguments = [f"--{name.replace('_', '-')}", value] if place == "option" else [f"{name}={value}"]
         monkeypatch.setattr(sys, "argv", ["train.py", *arguments])
-    secrets = Secrets(server.KEY, pytest.fail)
+    secrets = Secrets(server.KEY)
     for content in pickle.dumps([sent], 5), json.dumps([sent], ensure_ascii=False).encode():
         assert bool(secrets.scan(content).secrets) == is_found

@@ -170,9 +170,9 @@ def test_options_of_libraries_apply_and_return_to_their_defaults(science):
     assert changed.result() == expected != shown() == science.submit(shown).result()
 
     lock = threading.Lock()
-    with pd.option_context("display.float_format", lambda _: str(lock)), pytest.warns(DeviceDiffers) as caught:
+    with pd.option_context("display.float_format", lambda _: str(lock)), pytest.raises(DeviceDiffers) as caught:
         science.submit(shown).result()
-    assert any("'display.float_format'" in str(it.message) and "initializer=" in str(it.message) for it in caught)
+    assert "'display.float_format'" in str(caught.value) and "initializer=" in str(caught.value)
 
 
 STARTS = []
@@ -188,6 +188,7 @@ def count(_):
     return len(STARTS), sys.calls
 
 
+@pytest.mark.filterwarnings("ignore::cluster_client.DeviceDiffers")
 def test_interpreter_is_replaced_after_max_tasks_per_child(state):
     with ClusterExecutor(1, initializer=start, max_tasks_per_child=2, mp_context=get_context("spawn")) as pool:
         assert [pool.submit(count, 0).result() for _ in range(3)] == [(2, 1), (3, 2), (2, 1)]

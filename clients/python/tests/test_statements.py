@@ -80,9 +80,9 @@ def main():
     csv.field_size_limit(10)  # !
     with mock.patch("time.timezone", 0):  # !
         pool = cluster_client.ClusterExecutor(initializer=initialize)
-        with pool, warnings.catch_warnings(record=True) as said:
-            assert [pool.submit(work).result() for _ in range(2)] + list(pool.map(lambda _: work(), [0])) == [1] * 3
-    print(json.dumps([str(it.message) for it in said], separators=(",", ":")))
+        with pool:
+            errors = [pool.submit(it).exception() for it in (work, work, lambda: work())]
+    print(json.dumps([*{f"{type(it).__name__}: {it}" for it in errors}], separators=(",", ":")))
     math.pi = 3
 
 if __name__ == "__main__":
@@ -99,14 +99,14 @@ if __name__ == "__main__":
 """
 
 
-def test_statements_of_scripts_and_modules_are_named_in_one_warning(state, tmp_path):
+def test_statements_of_scripts_and_modules_are_named_in_one_error(state, tmp_path):
     files = {"script.py": SCRIPT, "settings.py": SETTINGS}
     for name, text in files.items():
         (tmp_path / name).write_text(text)
     done = subprocess.run([sys.executable, "script.py"], cwd=tmp_path, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     [warning] = json.loads(done.stdout)
-    assert "initializer=" in warning and "line 9: random.seed(1)" in warning
+    assert warning.startswith("DeviceDiffers") and "initializer=" in warning and "line 9: random.seed(1)" in warning
     lines = [(name, number, it) for name, text in files.items() for number, it in enumerate(text.split("\n"), 1)]
     expected = {(name, str(number)) for name, number, it in lines if it.endswith("# !")}
     assert set(re.findall(r"(\S+), line (\d+)", warning)) == expected, warning
@@ -116,21 +116,18 @@ def test_statements_of_scripts_and_modules_are_named_in_one_warning(state, tmp_p
 @pytest.mark.slow
 def test_statements_of_earlier_cells_are_reported_where_they_matter(state):
     cells = [
-        "import random, csv, warnings\nfrom cluster_client import ClusterExecutor\npool = ClusterExecutor()",
-        "warnings.showwarning = lambda message, *_: print(repr(str(message)))",
+        "import random\nfrom cluster_client import ClusterExecutor\npool = ClusterExecutor()",
         "random.seed(5)",
         "print(pool.submit(lambda: random.Random(1).randrange(1)).result())",
         "print(pool.submit(lambda: (random.seed(1), random.randrange(1))[1]).result())",
-        "print(pool.submit(lambda: random.randrange(1)).result())",
+        "print(repr(pool.submit(lambda: random.randrange(1)).exception()))",
     ]
     shell = (
         "import sys, json\nfrom IPython.core.interactiveshell import InteractiveShell\n"
         "for cell in json.load(sys.stdin): InteractiveShell.instance().run_cell(cell, store_history=True).raise_error()"
     )
     done = subprocess.run([sys.executable, "-c", shell], input=json.dumps(cells), text=True, capture_output=True)
-    assert [it if it == "0" else "random.seed(5)" in it for it in done.stdout.splitlines()] == ["0", "0", True, "0"], (
-        done
-    )
+    assert [it if it == "0" else "random.seed(5)" in it for it in done.stdout.splitlines()] == ["0", "0", True], done
 
 
 @pytest.mark.scientific
@@ -139,12 +136,13 @@ def test_seeds_and_settings_are_reported_for_libraries_that_use_them_indirectly(
     import pandas as pd
 
     np.random.seed(0)
+    np.setbufsize(8192)
     np.set_printoptions()
 
     def reported(function):
-        return re.findall(r"np\.[\w.]+", Statements().warning(packed(function), None) or "")
+        return re.findall(r"np\.[\w.]+", " ".join(it.text for it in Statements().unsent(packed(function), None)))
 
-    assert reported(lambda: pd.Series([1]).sample()) == ["np.random.seed", "np.set_printoptions"]
+    assert reported(lambda: pd.Series([1]).sample()) == ["np.random.seed", "np.setbufsize"]
     assert "np.random.seed" not in reported(lambda: pd.Series([1]).sample(random_state=1))
     assert "np.random.seed" not in reported(lambda: np.random.default_rng().random())
     assert "np.random.seed" in reported(lambda: np.random.rand())
@@ -170,13 +168,13 @@ def test_seeds_and_settings_are_reported_for_libraries_that_use_them_indirectly(
 def test_statements_are_reported_if_they_may_have_run_and_the_call_does_not_repeat_them(
     tmp_path, monkeypatch, task, rest, expected
 ):
-    script, statements, messages = tmp_path / "script.py", Statements(), []
+    script, statements, found = tmp_path / "script.py", Statements(), set()
     script.write_text(f"import csv\ndef work(name, more):\n  {task}\n{rest}\n")
     monkeypatch.delitem(sys.modules, "csv", raising=False)  # The script changes a copy of the module.
     monkeypatch.setattr("_csv.field_size_limit", lambda _: None)
-    space = {"__name__": "__main__", "check": lambda: messages.append(statements.warning(packed(space["work"]), None))}
+    space = {"__name__": "__main__", "check": lambda: found.update(statements.unsent(packed(space["work"]), None))}
     exec(compile(script.read_text(), script, "exec"), space)
-    assert "".join(filter(None, messages)).count("script.py, line") == expected, messages
+    assert sum(it.file == str(script) for it in found) == expected, found
 
 
 _digits = 3

@@ -243,9 +243,9 @@ def test_subclass_that_cannot_be_sent_is_an_error_that_names_the_cause(pool):
         pool.submit(lambda: len(Model.__subclasses__())).result()
 
 
-@pytest.mark.parametrize("options", [["--hybrid"], []], ids=["locally", "on a device"])
+@pytest.mark.parametrize("options", [[], ["--no-hybrid"]], ids=["locally", "on a device"])
 def test_subclasses_are_inputs_for_resuming(directory, state, options):
-    if options:
+    if not options:
         state.workers = []
     definitions = """
         class Model: pass

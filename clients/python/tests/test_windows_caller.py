@@ -229,12 +229,11 @@ def test_resolving_and_renaming_give_the_case_that_windows_does(sharing):
     assert sharing.submit(os.path.realpath, r"DATA\sub\New").result() == os.path.abspath(r"data\Sub\New")
 
 
-def test_what_devices_cannot_imitate_warns_with_the_callers_line(sharing):
+def test_what_devices_cannot_imitate_is_doubted(sharing):
     calls = [(os.path.exists, rf"data\{it}") for it in ("a.csv.", "a.csv ", "a.csv::$DATA", "aux")]
     for call in *calls, (os.path.abspath, "Q:a"), (os.path.relpath, "a."), (datetime.date.max.strftime, "%#x"):
-        with pytest.warns(DeviceDiffers) as caught:
+        with pytest.raises(DeviceDiffers):
             sharing.submit(*call).result()
-        assert caught[0].filename == __file__
 
 
 def test_paths_of_the_files_option_stay_as_they_are(account, real_pool):

@@ -17,7 +17,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     is_asked = "--version" in (arguments or sys.argv)  # Computing the version reads all source files.
     parser.add_argument("--version", action="version", version=_version.version() if is_asked else "")
     commands = parser.add_subparsers(required=True, dest="command")
-    about = "Runs an unchanged script, with its process pools on the cluster. With --hybrid, this machine computes too."
+    about = "Runs an unchanged script, and lets devices help its process pools. With --no-hybrid, only devices compute."
     _run.add_arguments(commands.add_parser("run", help=about, description=about, allow_abbrev=False))
     about = "Installs the versions of packages that devices have into this Python environment, with pip or uv."
     _install.add_arguments(commands.add_parser("install", help=about, description=about))

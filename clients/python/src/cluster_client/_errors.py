@@ -7,6 +7,7 @@ import builtins
 import concurrent.futures
 import re
 import sys
+import warnings
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -98,7 +99,36 @@ class JobFailed(ClusterError):
 
 
 class DeviceDiffers(_WarningWithAdvice):
-    """Devices may compute other results than this machine: they lack a file, or have another version of a package."""
+    """Devices may compute other results than this machine.
+
+    It is raised for a call that has met such a difference, such as a missing file. It is issued as a warning for
+    differences that any two machines may have, such as the version of a package.
+    """
+
+
+def active_filters() -> Any:
+    """Returns the list of warning filters that is in effect, not a copy.
+
+    With Python's flag `context_aware_warnings`, that list is not `warnings.filters` inside `catch_warnings`.
+    """
+    return getattr(warnings, "_get_filters", lambda: warnings.filters)()
+
+
+def has_consent(text: str) -> bool:
+    """Whether a filter ignores a `DeviceDiffers` by its class or its text. One that ignores all does not count."""
+    for action, message, category, *_ in list(active_filters()):
+        names_class = getattr(category, "__name__", None) == DeviceDiffers.__name__  # On a device, it is a stand-in.
+        matches_text = message is None or message.match(advice(text))
+        names_text = message is not None and not message.match("")
+        if issubclass(DeviceDiffers, category) and matches_text and (names_class or names_text):
+            return bool(action == "ignore")
+    return False
+
+
+def doubt(text: str) -> None:
+    """Raises `DeviceDiffers` for a difference that may make a result wrong, unless the user has consented to it."""
+    if not has_consent(text):
+        raise DeviceDiffers(text)
 
 
 class RanLocally(UserWarning):
@@ -112,8 +142,8 @@ class UntrustedOutput(_WarningWithAdvice):
     """
 
 
-class SecretUpload(_WarningWithAdvice):
-    """The value of an environment variable or an option that looks like a secret is about to be sent to devices."""
+class SecretUpload(CannotTravel, UserWarning):
+    """A call or a file holds a secret from an environment variable or an option, and so was not sent."""
 
 
 class RemoteError(ClusterError):

@@ -34,7 +34,7 @@ from ._api._joblib_options import hybrid_options, inheritable_options, initializ
 from ._api._open_calls import abandon
 from ._calls._joblib import check_scikit_learn, joblib_batch
 from ._calls._seeds import seed_of
-from ._errors import CannotTravel, ClusterError, RanLocally
+from ._errors import CannotTravel, ClusterError, DeviceDiffers, RanLocally
 from ._packages._missing import missing_module_note
 from ._pickling._program import Packed, name_of
 from ._processes._pool import LocalPool
@@ -254,7 +254,7 @@ class ClusterBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[mi
         error = future.exception()
         if error is None:
             return None
-        if isinstance(error, CannotTravel):
+        if isinstance(error, CannotTravel | DeviceDiffers):
             return str(error)
         return missing_module_note(error)
 

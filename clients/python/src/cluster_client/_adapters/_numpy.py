@@ -290,14 +290,26 @@ def _reduce(value: Any) -> Any:
     return None
 
 
+#: numpy's own print options. Only changes to them are sent.
+_PRINT_DEFAULTS = {
+    **{"precision": 8, "threshold": 1000, "edgeitems": 3, "linewidth": 75, "suppress": False, "nanstr": "nan"},
+    **{"infstr": "inf", "sign": "-", "floatmode": "maxprec", "formatter": None, "legacy": False},
+}
+
+
 def _read_modes(numpy: Any) -> Values:
     modes: Values = numpy.geterr()
-    return modes | {"call": numpy.geterrcall()} if {"call", "log"} & set(modes.values()) else modes
+    options = numpy.get_printoptions()
+    if changed := [(name, options[name]) for name, default in _PRINT_DEFAULTS.items() if options[name] != default]:
+        modes["print"] = changed
+    return modes | {"call": numpy.geterrcall()} if any(it in ("call", "log") for it in modes.values()) else modes
 
 
-def _write_modes(numpy: Any, values: Values, _: Values) -> None:
+def _write_modes(numpy: Any, values: Values, before: Values) -> None:
     numpy.seterrcall(values.get("call"))
-    numpy.seterr(**{name: mode for name, mode in values.items() if name != "call"})
+    numpy.seterr(**{name: mode for name, mode in values.items() if name not in ("call", "print")})
+    if "print" in values or "print" in before:
+        numpy.set_printoptions(**_PRINT_DEFAULTS | dict(values.get("print", ())))
 
 
 _DECODERS: dict[str, Callable[..., Any]] = {
@@ -326,5 +338,5 @@ ADAPTER = Adapter(
     finish=_check_symbols,
     is_numeric=True,
     reduce=_reduce,
-    setting=Setting(_read_modes, _write_modes, "numpy.errstate"),
+    setting=Setting(_read_modes, _write_modes, "numpy.errstate and print options"),
 )

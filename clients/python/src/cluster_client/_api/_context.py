@@ -36,6 +36,7 @@ class JobContext:
     journal: JobJournal | None = None
     #: Whether `shutdown` and the end of the program wait for the calls.
     awaits_calls: bool = True
+    watches_globals: bool = False
     #: The latest result of `submitting`, with the restrictions under which it was made.
     _submissions: tuple[object, BatchOptions] | None = None
 
@@ -64,7 +65,15 @@ class JobContext:
     def batch_options(self, options: Options) -> BatchOptions:
         finder = self.connection.finder
         uploads = self.connection.uploads
-        return BatchOptions(finder, uploads, options, self.task_limit, self.journal, is_awaited=self.awaits_calls)
+        return BatchOptions(
+            finder,
+            uploads,
+            options,
+            self.task_limit,
+            self.journal,
+            is_awaited=self.awaits_calls,
+            watches_globals=self.watches_globals,
+        )
 
     def submitting(self) -> BatchOptions:
         """Returns the job settings that all `submit` calls of the executor share.
@@ -88,6 +97,10 @@ class ExecutorContext:
     cache: ResultCache | None = None
     #: None unless local processes compute too.
     hybrid_run: HybridRun | None = None
+
+    def set_size(self, processes: int | None, max_tasks_per_child: int | None) -> None:
+        """Takes note of a pool whose calls all see each other's changes to variables, as they share one process."""
+        self.pool.has_one_process = self.jobs.watches_globals = processes == 1 and max_tasks_per_child != 1
 
     def use_cache(self, cache: ResultCache | None) -> None:
         self.cache = cache

@@ -96,7 +96,7 @@ class ClusterExecutor(BaseExecutor):
     def __init__(
         self,
         max_workers: int | None = None,
-        mp_context: object = None,  # noqa: ARG002
+        mp_context: object = None,
         initializer: Callable[..., object] | None = None,
         initargs: Iterable[Any] = (),
         *,
@@ -116,7 +116,7 @@ class ClusterExecutor(BaseExecutor):
         retry_seconds: float | None = None,
         **submission_fields: Unpack[ExecutorOptions],
     ) -> None:
-        """No interpreter runs more than `max_tasks_per_child` calls or chunks. `mp_context` has no meaning here."""
+        """No interpreter runs more than `max_tasks_per_child` calls or chunks. `mp_context` is only for `hybrid`."""
         if max_workers is not None and not isinstance(max_workers, int):
             raise TypeError(f"max_workers must be an integer, not {max_workers!r}. Pass a server's address as url=…")
         if max_workers is not None and max_workers <= 0:
@@ -158,6 +158,7 @@ class ClusterExecutor(BaseExecutor):
             needs_server=not hybrid,
         )
         self._context = ExecutorContext(self._jobs, pool)
+        self._context.set_size(max_workers, max_tasks_per_child)
         self._api.limit_retries(retry_seconds)
         if max_tasks_per_child:
             self._jobs.task_limit = TaskLimit(self._session_prefix, max_tasks_per_child)
@@ -165,7 +166,7 @@ class ClusterExecutor(BaseExecutor):
         store = store_for(resume)
         policy = DEVICES_ONLY
         if hybrid:
-            run = self._start_hybrid(local_workers, initializer, initargs, compare=compare)
+            run = self._start_hybrid(local_workers, initializer, initargs, mp_context, compare=compare)
             policy = with_local_processes(run.is_reachable)
         self._open(self._local_workers or self._dispatcher)
         self._hashed_initializer = None
@@ -174,15 +175,22 @@ class ClusterExecutor(BaseExecutor):
             self._start_cache(ResultCache(store, self._api, policy, reuses=resume is not Keeping.ONLY))
 
     def _start_hybrid(
-        self, processes: int | None, initializer: Callable[..., object] | None, initargs: Any, *, compare: bool
+        self,
+        processes: int | None,
+        initializer: Callable[..., object] | None,
+        initargs: Any,
+        mp_context: object,
+        *,
+        compare: bool,
     ) -> HybridRun:
         run = HybridRun(self._connection, self._dispatcher, self._options.fields, compares=compare)
         try:
-            workers = LocalWorkers(run, processes, self._max_in_flight, initializer, initargs)
+            workers = LocalWorkers(run, processes, self._max_in_flight, initializer, initargs, mp_context)
         except BaseException:
             run.close()
             raise
         workers.close_with(self)
+        self._context.set_size(workers.processes, None)
         self._context.hybrid_run = run
         self._local_workers = workers
         return run

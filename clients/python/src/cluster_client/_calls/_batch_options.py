@@ -115,6 +115,8 @@ class BatchOptions:
     needs_other_machine: bool = False
     #: Whether devices report the state that calls leave behind.
     watches_state: bool = False
+    #: Whether they report changed variables in any case, because the pool has one process.
+    watches_globals: bool = False
     #: Whether a device hands back the unstarted calls of a task that overruns.
     stops_overruns: bool = False
     progress: MapProgress = field(default_factory=MapProgress)

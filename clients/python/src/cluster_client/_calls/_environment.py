@@ -1,13 +1,17 @@
-"""The option `env`, and the warnings about variables that it does not name."""
+"""The option `env`, and the messages about variables that it does not name."""
 
 from __future__ import annotations
 
 import functools
+import json
 import os
-from collections.abc import Iterable, Mapping
+import re
+from collections.abc import Iterable, Iterator, Mapping
 
-from .._errors import DeviceDiffers
-from .._support._values import warn
+from .._codec._exceptions import printable
+from .._errors import doubt
+from .._pickling._program import Packed
+from ._machine_variables import is_of_machine
 
 #: The names of variables whose values are read at each submission, or names with values.
 Env = Iterable[str] | Mapping[str, str]
@@ -15,6 +19,7 @@ Env = Iterable[str] | Mapping[str, str]
 Variables = Mapping[str, str | None]
 
 _MAX_NAMED = 10
+_MAX_REPORT_CHARACTERS = 200_000
 
 
 class _Flags(dict[str, str | None]):
@@ -44,8 +49,7 @@ def variables_of(env: Env | None) -> Variables:
         if value and "\0" in value:
             raise ValueError(f"env[{name!r}] contains a NUL character, which no variable can hold")
     if variables.get("TZ") not in (None, os.environ.get("TZ")):
-        text = "TZ in env= does not change the time zone of devices. Set os.environ['TZ'] and call time.tzset() here"
-        warn(DeviceDiffers(text))
+        doubt("TZ in env= does not change the time zone of devices. Set os.environ['TZ'] and call time.tzset() here")
     return variables
 
 
@@ -56,6 +60,23 @@ def _decoded(names: tuple[str | bytes, ...]) -> frozenset[str]:
     It is cached so that the snapshots of many pending `submit` calls share one set in memory.
     """
     return frozenset(map(os.fsdecode, names))
+
+
+@functools.lru_cache(maxsize=16)
+def _unsent_reads(report: str, unsent: frozenset[str]) -> list[tuple[str, str, object]]:
+    """Picks the `unsent` variables from the section `variables`, each with its reader and its value on the device."""
+    try:
+        entries = json.loads(report)
+    except (ValueError, RecursionError):
+        return []
+    found = []
+    for entry in entries if isinstance(entries, list) else ():
+        match entry:
+            case [str(name), str(package), value]:
+                name = name.upper() if os.name == "nt" else name
+                names = [it for it in unsent if it.startswith(name[:-1])] if name.endswith("_*") else unsent & {name}
+                found += [(it, printable(package[:100]), value) for it in sorted(names) if not is_of_machine(it)]
+    return found
 
 
 class Environment:
@@ -74,12 +95,35 @@ class Environment:
             return None
         return f'read the environment variable {name}, which is set here but was not sent. Pass env=["{name}"]'
 
+    @functools.cached_property
+    def _unsent(self) -> frozenset[str]:
+        return self.names.difference(self.sent) if self.sent else self.names
+
+    def explain_library_reads(self, section: object) -> Iterator[str]:
+        """The messages for the variables that libraries have read, if this machine has other values."""
+        if not isinstance(section, str) or len(section) > _MAX_REPORT_CHARACTERS:
+            return
+        for name, package, value in _unsent_reads(section, self._unsent):
+            if value is None or value != os.environ.get(name):
+                yield (
+                    f"uses {package}, which read the environment variable {name}. That is set here but was not sent. "
+                    f'Pass env=["{name}"]'
+                )
+
+    def explain_library_listing(self, code: Packed, package: str) -> str | None:
+        """The message for a library's listing of all variables. Their names often end in a word of the calls' code."""
+        words = {f"_{it.upper()}" for text, _ in code.code for it in re.findall(r"\w{2,}", text.text)}
+        likely = [it for it in self._unsent if f"_{it.upper()}".endswith(tuple(words)) and not is_of_machine(it)]
+        return self._listing(f"uses {package[:100]}, which listed or copied os.environ", likely)
+
     def explain_listing(self, words: str) -> str | None:
         """The message for a copy or listing of all variables, by code that contains these strings."""
-        unsent = self.names - self.sent.keys()
-        if not unsent:
-            return None
         prefixes = tuple(words.split())
-        likely = sorted(name for name in unsent if name.startswith(prefixes))[:_MAX_NAMED]
-        names = ", ".join(f'"{name}"' for name in likely or ["NAME"])
-        return f"listed or copied os.environ, which has only the variables that were sent. Pass env=[{names}]"
+        return self._listing("listed or copied os.environ", [it for it in self._unsent if it.startswith(prefixes)])
+
+    def _listing(self, event: str, likely: list[str]) -> str | None:
+        # Nothing shows which entries of a copy are read. Once `env` names some, it is taken to name all that matter.
+        if not self._unsent or (self.sent and not likely):
+            return None
+        names = ", ".join(f'"{name}"' for name in sorted(likely)[:_MAX_NAMED] or ["NAME"])
+        return f"{event}, which has only the variables that were sent. Pass env=[{names}]"

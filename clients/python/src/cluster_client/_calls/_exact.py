@@ -7,25 +7,29 @@ import math
 import os
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from functools import cache, partial
 from typing import Any
 
 from .._adapters import UNPICKLING
 from .._codec import _registry
-from .._errors import CannotTravel
+from .._errors import CannotTravel, doubt, has_consent
 from .._files._sharing import ItemFiles, Sharing, Submission
 from .._packages._missing import Requests, import_kinds
 from .._pickling._modules import PACKAGE
 from .._pickling._program import Packed, packed_all
-from .._pickling._statements import Statements
+from .._pickling._scanner import Statement
+from .._pickling._statements import Statements, message_of
 from .._results._globals import lookups_of
 from .._results._outcomes import SentCode
 from .._results._reading import ExactReader, Listener, Reporting, TentativeReader
 from .._results._unpickling import ResultIsPickle, pickles_results
+from .._results._verdict import Caller
 from .._support._forking import no_fork
-from .._support._notices import KINDS, Notices, Origin
+from .._support._notices import KINDS, Explain, Notices, Origin
 from .._support._task import Part
 from .._transport._groups import group_of
 from ._batch_options import BatchOptions
+from ._lost_state import LostState
 from ._packing import ExactPacker, Packer
 from ._request import Request, ResultReader
 from ._snapshot import ProcessSettings
@@ -79,9 +83,10 @@ class PoolState:
     is_replaced: bool = False
     #: Whether a local process takes over the calls that devices cannot run exactly.
     can_run_locally: bool = False
-    #: Whether hybrid mode checks devices' results against local ones. If so, the client omits the warnings about
-    #: possible differences that it derives from the user's source code.
+    #: Whether hybrid mode checks devices' results against local ones.
     is_compared: bool = False
+    #: Whether the program has asked for one process, so that each call may rely on the changes of the earlier ones.
+    has_one_process: bool = False
     #: The error from serializing the initializer of a `hybrid=True` executor. If set, all calls must run locally.
     refusal: CannotTravel | None = None
 
@@ -107,7 +112,7 @@ class ExactRequests:
         self._options = options = batch_options.options
         self.state, self._origin = ProcessSettings(options.variables, pool.generation), Origin.here()
         has_data, has_group = bool(options.files), group_of(options.fields) is not None
-        self.files = Submission(pool.sharing, batch_options.uploads, pool.warned.notices, has_data, has_group)
+        self.files = Submission(pool.sharing, batch_options.uploads, has_data, has_group)
         self.directory = working_directory()
         self._refuses_pickles = pool.is_replaced and not options.unpickles
         #: Whether the function must run locally because it pickles its results, which is unsafe to accept from devices.
@@ -115,6 +120,7 @@ class ExactRequests:
         #: The most recently used serialized code, with the settings for decoding its results and reporting its
         #: warnings. Consecutive tasks with the same code share them.
         self._latest: tuple[Packed, SentCode, Reporting] | None = None
+        self._statements: dict[str, list[Statement]] = {}
 
     @property
     def is_reusable(self) -> bool:
@@ -175,11 +181,21 @@ class ExactRequests:
 
     def request(self, name: str, definitions: Packed, parts: Sequence[Part]) -> Request:
         self._payload_bytes = len(definitions.payload)
+        self.statements(definitions)  # The program is still at the line that has submitted the calls.
         return Request(self.batch_options, name, definitions, parts, len(parts) - 1, self, state=self.state)
 
+    def statements(self, definitions: Packed) -> list[Statement]:
+        """Returns the statements that have configured a library of the code, and that devices do not run."""
+        if definitions.key not in self._statements:
+            found = self.pool.warned.statements.unsent(definitions, self._options.initializer)
+            self._statements[definitions.key] = found
+        return self._statements[definitions.key]
+
     def prepare(self, request: Request, listener: Listener | None) -> tuple[Request, ResultReader]:
-        if not self._is_local and (self._latest is None or self._latest[0] is not request.definitions):
-            self._warn_of_differences(request.definitions)
+        if not self._is_local:
+            for problem in self._unsent_settings(request.definitions):
+                doubt(problem)
+            self._warn_of_checks(request.definitions)
         return self._prepared(request, listener)
 
     def prepare_tentative(self, request: Request, listener: Listener | None) -> tuple[Request, ResultReader]:
@@ -190,8 +206,9 @@ class ExactRequests:
         if self._is_local:
             raise ResultIsPickle(request.name)
         for problem in self._unsent_settings(request.definitions):
-            raise CannotTravel(problem)
-        self._warn_of_differences(request.definitions)
+            if not has_consent(problem):
+                raise CannotTravel(problem)
+        self._warn_of_checks(request.definitions)
         prepared, reader = self._prepared(request, listener)
         return prepared, TentativeReader(reader)
 
@@ -236,34 +253,34 @@ class ExactRequests:
 
     def _reporting(self, name: str, definitions: Packed) -> Reporting:
         initializer, environment, warned = self._options.initializer, self.state.environment, self.pool.warned
-        kinds = {
+        kinds: dict[str, Explain] = {
             **KINDS,
             **import_kinds(self.batch_options.finder, self._options.packages),
             "variable": environment.explain_read,
             "environment": environment.explain_listing,
+            "library environment": cache(partial(environment.explain_library_listing, definitions)),
             "global": lookups_of(definitions, initializer),
         }
         withheld = {**initializer.withheld, **definitions.withheld} if initializer else definitions.withheld
-        origin = self._origin._replace(name=name)
-        return Reporting(
-            origin, warned.notices, kinds, withheld, self.state.logs, warned.registry, self.pool.is_compared
-        )
+        pool = self.pool
+        lists = LostState(definitions, initializer).explainers(has_one_process=pool.has_one_process)
+        reads = environment.explain_library_reads
+        caller = Caller(name, kinds, withheld, lists, reads, pool.is_compared, pool.has_one_process)
+        return Reporting(self._origin._replace(name=name), warned.notices, caller, self.state.logs, warned.registry)
 
-    def _warn_of_differences(self, definitions: Packed) -> None:
+    def _warn_of_checks(self, definitions: Packed) -> None:
         warned = self.pool.warned
-        for problem in self._unsent_settings(definitions):
-            warned.warn_once(problem)
         if "logging" in definitions.needs.imports and not self._options.is_captured:
             warned.warn_once(_CHECKED_LOGS)
         if self.batch_options.task_limit and not self._options.is_captured:
             warned.warn_once(_CHECKED_LIMIT)
-        if not self.pool.is_compared and (text := warned.statements.warning(definitions, self._options.initializer)):
-            warned.warn_once(text)
 
     def _unsent_settings(self, definitions: Packed) -> list[str]:
         """Returns a message for each library setting that cannot be sent to devices, if the code uses the library."""
         packages = {module.partition(".")[0] for module in definitions.needs.imports}
-        return [problem for package, problem in self.state.problems if package in packages]
+        problems = [problem for package, problem in self.state.problems if package in packages]
+        statements = self.statements(definitions)
+        return [*problems, message_of(statements)] if statements else problems
 
 
 def working_directory() -> str:

@@ -23,12 +23,11 @@ import re
 import struct
 import sys
 import types
-import warnings
 from collections.abc import Callable, Iterator, Sequence
 from importlib import import_module
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from .._errors import CannotTravel, ClusterError, DeviceDiffers
+from .._errors import CannotTravel, ClusterError, DeviceDiffers, doubt
 from . import _exceptions, _exposure, _format, _hashing, _records, _registry
 from ._exposure import Exposed
 from ._registry import Policy
@@ -77,7 +76,7 @@ def loads(message: bytes | bytearray, classes: Sequence[type] = (), policy: Poli
                 f"A result has an instance of {kind.__qualname__}, which was copied attribute by attribute: its "
                 f"{method} did not run. If that matters, return plain data and build the instance here"
             )
-            warnings.warn(DeviceDiffers(text), stacklevel=1)
+            doubt(text)
     return value
 
 

@@ -14,11 +14,10 @@ import operator
 import reprlib
 import sys
 import types
-import warnings
 from collections.abc import Callable, Iterable
 from typing import Any, NoReturn, TypeVar
 
-from .._errors import CannotTravel, DeviceDiffers
+from .._errors import CannotTravel, doubt
 from . import _format
 from ._members import code_of, is_built_in
 
@@ -200,9 +199,9 @@ def _explained(kind: type, name: str) -> str:
     )
 
 
-def _warn(kind: type, name: str) -> None:
-    if name in code_of(kind) and not issubclass(kind, Exception):  # Printing a traceback must not warn.
-        warnings.warn(DeviceDiffers(f"Python's default is used, because {_explained(kind, name)}"), stacklevel=1)
+def _doubt_default(kind: type, name: str) -> None:
+    if name in code_of(kind) and not issubclass(kind, Exception):  # Printing a traceback must not fail.
+        doubt(f"Python's default may give another value, and {_explained(kind, name)}")
 
 
 class _Hidden:
@@ -220,7 +219,7 @@ class _Hidden:
     def _member(self, owner: type, frame: types.FrameType) -> Any:
         kind, name = self._kind, self._name
         if (member := _built_in(kind, name)) is not None:
-            _warn(kind, name)
+            _doubt_default(kind, name)
             return member
         if _format.is_special(name) or name in _OF_PLAIN_DATA or not _is_trusted(owner, frame, name):
             raise Withheld(_explained(kind, name))
@@ -276,7 +275,7 @@ def _compare(name: str) -> Callable[[Any, Any], Any]:
         else:
             result = NotImplemented
         if result is False or name in _ORDER:
-            _warn(kind, name)
+            _doubt_default(kind, name)
         return result
 
     return compare
@@ -296,7 +295,7 @@ def _hash(self: Any) -> int:
         return _hash_by(self, form)
     if class_of(self).__eq__ is object.__eq__:
         return object.__hash__(self)
-    _warn(class_of(self), "__hash__")
+    _doubt_default(class_of(self), "__hash__")
     if isinstance(key := _key(self), dict):
         key = tuple(it for it in key.values() if type(it).__hash__ is not None)
     if key.__hash__ is None:

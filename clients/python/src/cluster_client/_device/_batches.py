@@ -16,7 +16,7 @@ from ._chunks import until_overrun
 from ._files import DEVICE_TEMPORARY
 from ._state import Call, Monitor, Watch, shared_among
 
-#: The monitor of the running item, in a hybrid run.
+#: The monitor of the running item, in a hybrid run or a pool of one process.
 monitor: Monitor | None = None
 
 
@@ -51,31 +51,47 @@ def call_each(calls: Sequence[Call], others: Sequence[Call] = (), stops_overruns
 
 
 class Leftovers(CallHooks):
-    """Reports, in the section `state`, a variable that a hybrid run's item has changed or a temporary file it left."""
+    """Reports the variables that an item has changed, in the section `changed`.
 
-    #: The variables and temporary files after the previous item, if that was watched and changed nothing.
-    _clean: tuple[Watch | None, set[Path]] | None = None
+    In a hybrid run, the section `state` also names one of them, or a temporary file that was left, and both are undone.
+    """
+
+    #: The variables after the previous item, if that was watched and changed nothing.
+    _unchanged: Watch | None = None
+    #: The temporary files after the previous item, if that was of a hybrid run.
+    _files: set[Path] | None = None
 
     def begin_item(self, item: Item) -> None:
         global monitor
-        monitor = Monitor() if item.args.get("watchesState") else None
-        clean, self._clean = self._clean, None
+        is_hybrid = item.args.get("watchesState")
+        monitor = Monitor() if is_hybrid or item.args.get("watchesGlobals") else None
+        unchanged, self._unchanged = self._unchanged, None
         if monitor:
-            monitor.unchanged, self._files = clean or (None, _temporary_files())
+            monitor.unchanged = unchanged
+        if not is_hybrid:
+            self._files = None
+        elif self._files is None:
+            self._files = _temporary_files()
 
     def end_item(self, item: Item) -> None:
         global monitor
         ended, monitor = monitor, None
         if ended is None:
             return
-        for path in (left := _temporary_files() - self._files):
-            path.unlink()
-        change = "the temporary directory" if left else ended.possible_change()
-        if change:
-            item.sections["state"] = change
+        changed = ended.watch.changes() if ended.watch else []
+        if changed:
+            item.sections["changed"] = changed
+        if self._files is not None:
+            for path in (left := _temporary_files() - self._files):
+                path.unlink()
+            uncomparable = ended.watch.uncomparable if ended.watch else {}
+            if changed := ["the temporary directory"] if left else [*changed, *uncomparable]:
+                item.sections["state"] = changed[0]
+        # Devices that check each other must report the same, whichever items they have run before.
+        if changed and (self._files is not None or item.is_checked):
             item.drops_definitions = item.drops_initializer = True
-        elif not (item.again or item.drops_definitions):
-            self._clean = ended.watch, self._files
+        elif not (changed or item.again or item.drops_definitions):
+            self._unchanged = ended.watch
 
 
 def _temporary_files() -> set[Path]:

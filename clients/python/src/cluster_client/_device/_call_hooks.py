@@ -12,7 +12,7 @@ from .._origins import is_own_namespace
 if TYPE_CHECKING:
     from ._remote import Scope
 
-#: The position of the initializer and the definitions, which precede the calls of an item.
+#: The position of the initializer and the definitions, which precede the calls of an item, and so concern them all.
 SETUP = -1
 
 

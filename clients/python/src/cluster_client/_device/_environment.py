@@ -1,11 +1,14 @@
 """The variables that the caller has sent, notices of the reads of others, and of those that are set too late.
 
 Devices do not know which variables the caller has. They report each name, and the client picks those that matter.
+A library may read a variable once and keep its value, so every item reports all that libraries have read so far, in the
+section `variables`.
 """
 
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import re
 import sys
@@ -20,6 +23,7 @@ from ._call_hooks import CallHooks, Item, is_importing, is_library, module_of, s
 _PROXIES = frozenset(("os", "posixpath", "ntpath", "pathlib", "collections", "_collections_abc", "copy", "string"))
 # Modules that read variables for their caller when they are given the whole environment.
 _READERS_OF_ALL = frozenset(("json", "pprint", "configparser"))
+_MAX_READ = 1000
 _NAME = re.compile(r"\w{2,}", re.ASCII)
 
 _Environ: Any = type(os.environ)
@@ -33,7 +37,9 @@ _listed: set[str] = set()
 #: The variables that packages have read while they were imported ahead of the calls, each with the package and the
 #: value. `PACKAGE_*` stands for a package that has listed all variables. The runtime's early imports come first.
 _read_ahead: dict[str, tuple[str, str | None]] = dict(getattr(sys.modules.get("_cluster.early"), "read_variables", {}))
-_is_initializing = False
+#: The variables that libraries have read, each with the package. `PACKAGE_*` has the same meaning.
+_read_by_libraries: dict[str, str] = {}
+_is_initializing = _is_checked = False
 
 
 def read(_: object) -> dict[str, str]:
@@ -140,13 +146,23 @@ class _Watched(_Environ):  # type: ignore[misc]
 
     def __getitem__(self, key: Any) -> Any:
         name = os.fsdecode(self.encodekey(key))
-        if name not in _sent and name not in _assigned and name not in _listed and reader(_PROXIES)[0]:
-            _notices.add("variable", name)
+        if name not in _sent and name not in _assigned and name not in _listed:
+            is_own, frame = reader(_PROXIES)
+            if is_own:
+                _notices.add("variable", name)
+            elif frame and len(_read_by_libraries) < _MAX_READ:
+                _read_by_libraries.setdefault(name, module_of(frame).partition(".")[0])
         return super().__getitem__(key)
 
     def __iter__(self) -> Iterator[Any]:
         is_own, frame = reader(_PROXIES | _READERS_OF_ALL)
-        if is_own:
+        package = "" if is_own or frame is None else module_of(frame).partition(".")[0]
+        if package and is_importing():
+            package = _importing_package() or package
+            _read_by_libraries.setdefault(f"{package.upper()}_*", package)
+        elif package and package not in sys.stdlib_module_names and not _is_checked:
+            _notices.add("library environment", package)
+        elif is_own:
             # Reads of a copy cannot be seen, but the code probably spells the names or their prefix.
             _notices.add("environment", " ".join(sorted(set(_words(frame and frame.f_code)) - _sent)))
             _listed.update(_Environ.__iter__(os.environ))
@@ -179,7 +195,11 @@ class _Watched(_Environ):  # type: ignore[misc]
 class Environment(CallHooks):
     """Reports reads of environment variables that the caller did not send."""
 
-    def begin_item(self, item: Item) -> None:  # noqa: ARG002
+    _report: tuple[tuple[int, int], str] = (0, 0), ""
+
+    def begin_item(self, item: Item) -> None:
+        global _is_checked
+        _is_checked = item.is_checked
         for variables in os.environ, getattr(os, "environb", None):
             if type(variables) is _Environ:
                 variables.__class__ = _Watched
@@ -192,3 +212,14 @@ class Environment(CallHooks):
         global _is_initializing
         _is_initializing = False
         _listed.clear()
+
+    def end_item(self, item: Item) -> None:
+        if item.is_checked:  # Devices that check each other have run different items before, but must report the same.
+            return
+        if (counts := (len(_read_ahead), len(_read_by_libraries))) != self._report[0]:
+            packages = {name: package for name, (package, _) in _read_ahead.items()} | _read_by_libraries
+            # A library may have set a default itself, as it then has on the caller's machine.
+            values = read(os)
+            self._report = counts, json.dumps([(name, it, values.get(name)) for name, it in packages.items()])
+        if self._report[1]:
+            item.sections["variables"] = self._report[1]

@@ -14,13 +14,11 @@ import importlib
 import json
 import os
 import sys
-import weakref
 from collections.abc import Iterator
 from typing import Any
 
 from ._call_hooks import SETUP, CallHooks, Item, is_library, module_of, stack
 from ._import_hooks import when_imported
-from ._remote import Scope
 from ._variables import Variables
 
 #: The working directory and home of a device without `share` and `outputs`.
@@ -29,6 +27,8 @@ DEVICE_HOME = "/home/pyodide"
 _MODULE_DIRECTORY, DEVICE_TEMPORARY = "/home//pyodide", "/tmp/device"
 _SOURCE_ENDINGS = (".py", ".pyc", ".pyi", ".pyw", ".so", ">")
 _MAX_EVENTS = 1_000
+#: The events in which a call has learned something about the caller's files, which a variable may then hold.
+_MISSES = ("open", "stat", "list", "cwd")
 
 # The `Overlay` instance of `_overlay.js`. None outside Pyodide.
 _overlay: Any = None
@@ -128,6 +128,7 @@ class _Record:
 
     def __init__(self) -> None:
         self.events: list[tuple[int, str, str]] = []
+        self.failed: set[int] = set()
         self.outputs: list[tuple[int, str, int, str]] = []
         self.contents: list[bytes] = []
         self.needed: list[str] = []
@@ -154,7 +155,6 @@ class Files(CallHooks):
         self._home = DEVICE_HOME
         #: The working directory, if the initializer has changed it.
         self._initial_cwd: str | None = None
-        self._first: weakref.WeakKeyDictionary[Scope, Variables] = weakref.WeakKeyDictionary()
 
     def is_aborted(self) -> bool:
         """Whether the item must run again, in which case the rest of this attempt's output is suppressed."""
@@ -191,10 +191,9 @@ class Files(CallHooks):
             return
         record, scope = self._record, self._item.scope
         if scope and record.first is None:
-            if self._attached or scope not in self._first:
+            if self._attached:
                 record.before = Variables([*scope.modules.values()], scope.definitions)
-                self._first.setdefault(scope, record.before)
-            record.first, record.kept = self._first[scope], _overlay.keptCount()
+            record.first, record.kept = scope.first, _overlay.keptCount()
         self.has_asked_for_cwd = False
         _begin()
 
@@ -202,6 +201,8 @@ class Files(CallHooks):
         if _overlay is None:
             return
         position = self._item.position
+        if error is not None:
+            self._record.failed.add(position)
         if self.has_asked_for_cwd and not self._attached:
             self._record.events.append((position, "cwd", DEVICE_HOME))
         if self._attached and isinstance(error, FileNotFoundError):
@@ -255,6 +256,8 @@ class Files(CallHooks):
         for kind, path, is_of_library in events:
             if kind == "stat" and (path in parents or self._is_source(path)):
                 continue
+            if kind == "left" and self._item.position == SETUP and path.startswith(f"{DEVICE_TEMPORARY}/"):
+                continue  # The initializer has made it for the calls of this interpreter.
             if kind == "stale" and self._item.is_checked and path.startswith("/data/"):
                 continue  # Devices that check each other have run different items before.
             if not (kind == "open" and path.endswith(">")) and (not is_of_library or self._is_mentioned(path)):
@@ -281,6 +284,7 @@ class Files(CallHooks):
         is_reset = item.is_checked and bool(record.events or record.outputs or record.seen)
         if record.needed or is_reset:
             self._undo(item, record, is_reset=is_reset)
+        self._spread_misses(item, record)
         if record.needed:
             shortage = [list(dict.fromkeys(record.needed)), sorted(record.used), record.has_listed, not record.first]
             item.again["needed"] = json.dumps(shortage).encode()
@@ -289,6 +293,23 @@ class Files(CallHooks):
             item.sections["seen"] = json.dumps(sorted(record.seen)).encode()
         if record.events or record.outputs:
             item.sections["files"] = json.dumps([record.events, record.outputs]).encode(), b"".join(record.contents)
+
+    def _spread_misses(self, item: Item, record: _Record) -> None:
+        """Reports for all calls the misses whose effect may outlast their call, as when a default is cached."""
+        scope = item.scope
+        if scope is None or not (record.events or scope.misses):
+            return
+        misses = [it for it in record.events if it[1] in _MISSES and it[0] not in record.failed]
+        of_calls = {(kind, path) for position, kind, path in misses if position != SETUP}
+        if item.is_checked:  # It is reset, because its result must not depend on earlier items.
+            record.events += [(SETUP, *it) for it in sorted(of_calls)]
+            return
+        if len(scope.misses) < _MAX_EVENTS:
+            scope.misses.update((kind, path) for position, kind, path in misses if position == SETUP)
+            if not of_calls <= scope.misses and scope.has_changed():
+                scope.misses |= of_calls
+        own = set(record.events)
+        record.events += [(SETUP, *it) for it in sorted(scope.misses) if (SETUP, *it) not in own]
 
     def _undo(self, item: Item, record: _Record, *, is_reset: bool) -> None:
         """Restores the variables if that is possible. Otherwise the next item starts with the initializer."""

@@ -14,20 +14,14 @@ from types import CodeType
 from typing import Any
 from warnings import warn_explicit
 
+from .._errors import active_filters
+
 _SENT_SOURCE = "<sent source>"
 
 
 def current() -> list[Any]:
     """Returns a copy of the warning filters that are currently in effect."""
-    return list(_active())
-
-
-def _active() -> Any:
-    """Returns the list of warning filters that is in effect, not a copy.
-
-    With Python's flag `context_aware_warnings`, that list is not `warnings.filters` inside `catch_warnings`.
-    """
-    return getattr(warnings, "_get_filters", lambda: warnings.filters)()
+    return list(active_filters())
 
 
 @contextlib.contextmanager
@@ -35,7 +29,7 @@ def _ignoring(file: str) -> Iterator[None]:
     """Ignores the compiler's warnings about one file. `catch_warnings` would affect the warnings of other threads."""
     # Only a pattern matches a file's path in all versions. Python 3.15 compares a string with the module's name.
     module = re.compile(re.escape(file.removesuffix(".py")) + r"\Z")
-    filters = _active()
+    filters = active_filters()
     ignore = ("ignore", None, Warning, module, 0)
     filters.insert(0, ignore)
     try:

@@ -83,12 +83,13 @@ class Logs(CallHooks):
 
     def __init__(self) -> None:
         self._records: list[str] = []
+        self.max_characters = MAX_CHARACTERS
         self._remaining = 0
         self._latest: logging.LogRecord | None = None
         self._is_checked = False
 
     def begin_item(self, item: Item) -> None:
-        self._records, self._remaining, self._is_checked = [], MAX_CHARACTERS, item.is_checked
+        self._records, self._remaining, self._is_checked = [], self.max_characters, item.is_checked
 
     def end_item(self, item: Item) -> None:
         self._latest = None

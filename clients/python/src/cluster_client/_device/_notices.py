@@ -1,6 +1,6 @@
 """Notices: reports from a call to the caller, such as that it has read a variable that was not sent.
 
-`_notices.py` has the text of each kind, and makes it a warning or a note on the call's exception.
+`_support/_notices.py` has the text of each kind, and `_results/_verdict.py` decides whether the call's result counts.
 
 Notices are part of the result, also in checked jobs, where the results of devices must be equal. So add a notice each
 time its cause occurs, never once per interpreter, keep times and random names out of it, and add none for the one-time
@@ -12,6 +12,8 @@ from __future__ import annotations
 # The limit for each kind of notice in one call.
 MAX_NOTICES = 50
 MAX_CHARACTERS = 1000
+#: The kinds whose cause occurs once in an interpreter, and lasts.
+LASTING = frozenset(("fork", "late variable", "library environment", "optional import", "setting"))
 
 Notice = tuple[str, str]
 

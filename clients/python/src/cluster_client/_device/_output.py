@@ -48,6 +48,7 @@ class Output(CallHooks):
         self._streams: list[Any] = [None, None]
         self._output: list[tuple[int, bytearray]] = []
         self._size = 0
+        self.max_bytes = MAX_OUTPUT_BYTES
         self._is_checked = False
         self._before: tuple[Any, Any, Any] = (None, None, None)
         self.warnings: list[Warned] = []
@@ -73,9 +74,9 @@ class Output(CallHooks):
 
     def record(self, number: int, content: bytes) -> None:
         """Adds bytes of standard output (1) or error (2)."""
-        if self._size > MAX_OUTPUT_BYTES:
+        if self._size > self.max_bytes:
             return
-        remaining = MAX_OUTPUT_BYTES - self._size
+        remaining = self.max_bytes - self._size
         self._size += len(content)
         if len(content) > remaining:
             content = content[:remaining] + b"\n[output beyond 1 MiB is omitted]\n"

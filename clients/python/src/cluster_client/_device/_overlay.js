@@ -22,6 +22,8 @@ const [EIO, ENOENT, ENOTDIR, ENOTEMPTY, EXDEV] = [29, 44, 54, 55, 75];
 const [O_ACCMODE, O_CREAT, O_EXCL, O_TRUNC, O_APPEND, O_DIRECTORY] = [3, 64, 128, 512, 1024, 65536];
 const [PROT_WRITE, MAP_PRIVATE] = [2, 2];
 const MODES = { file: 0o100644, directory: 0o40755, link: 0o120777, private: 0o40700 };
+/** The bits of a mode for the group and for others. */
+const OF_OTHERS = 0o077;
 const DEVICE_HOME = '/home/pyodide';
 /** The spelling of that directory in `sys.path`, by which searches for modules are recognised. */
 const MODULE_DIRECTORY = '/home//pyodide';
@@ -214,7 +216,7 @@ class Overlay {
       } else if (this.isOutput(path)) {
         if (FS.isLink(node.mode)) events.push(['link', path]);
         else outputs.push([path, FS.isDir(node.mode) ? -1 : node.usedBytes, node.origin ?? 'new']);
-      } else if (!FS.isDir(node.mode) && !OF_RUNTIME.test(path) && !node.isOfImport) {
+      } else if (!FS.isDir(node.mode) && !node.isOfImport && (!OF_RUNTIME.test(path) || this.isLostTemporary(node, path))) {
         events.push(['left', path]);
       }
     }
@@ -370,6 +372,7 @@ class Overlay {
     const kind = isCreating ? 'write' : flags & O_DIRECTORY ? 'list' : 'open';
     const stream = this.attempt(kind, path, () => original(path, flags, mode));
     const { node } = stream;
+    node.wasRead = isReading;
     if (isNew) {
       this.create(node);
       if (!(flags & O_TRUNC)) node.origin = 'appended';
@@ -686,6 +689,17 @@ class Overlay {
     const matches = (/** @type {string} */ it) =>
       OF_SYSTEM.test(it) || it.startsWith(joined(home, '.')) || it.startsWith(`${DEVICE_HOME}/.`);
     return matches(path) && ![cwd, ...directories, ...outputs].some((root) => matches(root) && isWithin(path, root));
+  }
+
+  /**
+   * Whether a temporary file is meant for the caller: the call has chosen its name, and has not read it again. The files
+   * and directories of `tempfile` have random names, and only their owner may use them.
+   * @type {(node: FileNode, path: string) => boolean}
+   */
+  isLostTemporary(node, path) {
+    if (!isWithin(path, TEMPORARY) || node.wasRead) return false;
+    const top = joined(TEMPORARY, path.slice(TEMPORARY.length + 1).replace(/\/.*/s, ''));
+    return (this.existing(top, false).mode & OF_OTHERS) !== 0;
   }
 
   /** @param {FileNode} node Returns whether the node is still reachable from the root. */

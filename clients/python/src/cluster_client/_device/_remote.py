@@ -26,6 +26,7 @@ from typing import Any
 
 from . import _annotations, _exports, _lookups, _subclass_lookups
 from ._filters import compile_quietly, parse_quietly
+from ._variables import Variables
 
 #: File, first line and text of a definition, and whether it has `from __future__ import annotations`.
 Source = tuple[str, int, str, bool]
@@ -76,6 +77,15 @@ class Scope:
         self.annotators: list[_annotations.Annotator] = []
         #: Whether the definitions that are being loaded may fail.
         self.is_optional = False
+        #: The variables before the first call.
+        self.first: Variables | None = None
+        #: The notices and the missed files that may affect all later calls, because a variable may hold their effect.
+        self.notices: set[tuple[str, str]] = initialized.notices if initialized else set()
+        self.misses: set[tuple[str, str]] = initialized.misses if initialized else set()
+
+    def has_changed(self) -> bool:
+        """Whether calls have changed a variable or filled a cache."""
+        return self.first is not None and self.first.have_changed()
 
     def load(self, payload: bytes) -> None:
         """Rebuilds the definitions that `_payload.Payload` wrote."""

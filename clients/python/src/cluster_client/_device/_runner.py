@@ -21,6 +21,7 @@ import functools
 import json
 import math
 import pickle
+import sys
 import traceback
 from collections.abc import Callable, Collection, Sequence
 from typing import Any
@@ -29,10 +30,11 @@ from .. import _adapters, _current  # noqa: F401 (fills the registry)
 from .._codec._encoder import Encoder, dumps, types_to_admit
 from .._codec._format import Unsupported
 from . import _batches, _facts, _lookups, _notices, _pickled, _random
-from ._call_hooks import CallHooks, Item
+from ._call_hooks import SETUP, CallHooks, Item
 from ._chunks import ItemCalls
 from ._environment import Environment
 from ._files import files
+from ._generators import Draws
 from ._imports import Imports
 from ._logs import logs
 from ._notices import Notice
@@ -41,9 +43,11 @@ from ._remote import Scope, is_own_namespace
 from ._sandbox import Sandbox
 from ._settings import Settings
 from ._state import Call, Monitor
+from ._variables import Variables
 
 _DIRECTORY = "/data/cluster-client"
 _MAX_SCOPES = 8
+_MAX_LASTING_NOTICES = 200
 #: Large definitions are kept only while they are the latest.
 _MAX_KEPT_BYTES = 16 << 20
 
@@ -92,6 +96,7 @@ def run_natively() -> None:
     """
     global _HOOKS, _BEGIN_CALL, _END_CALL, _runs_on_callers_machine
     _HOOKS, _runs_on_callers_machine = (_output, logs, MissingGlobals(), Settings()), True
+    _output.max_bytes = logs.max_characters = sys.maxsize
     _BEGIN_CALL, _END_CALL = _hooks("begin_call"), _hooks("end_call")[::-1]
 
 
@@ -143,6 +148,7 @@ def _scope(entry: Sequence[Any], initialized: Scope | None, generation: int = 0)
             del _scopes[next(iter(_scopes))]
         scope, payload = Scope(initialized), _payload(entry)
         scope.load(payload)
+        scope.first = Variables([*scope.modules.values()], scope.definitions)
         _scopes[key] = scope, len(payload)
     _scopes[key] = _scopes.pop(key)
     scope = _scopes[key][0]
@@ -181,7 +187,7 @@ def run_exact(item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[Any
     warnings, sections)`.
     """
     global _tasks_started
-    notices: list[list[Notice]] = [[] for _ in calls]
+    notices: list[list[Notice]] = [[] for _ in range(len(calls) + 1)]  # The last list is at `SETUP`.
     with contextlib.ExitStack() as ends:
         for hooks in _HOOKS:
             hooks.begin_item(item)
@@ -192,7 +198,9 @@ def run_exact(item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[Any
         if not item.again:
             _tasks_started += 1
             encoder, values, failures = _run_calls(item, entry, callee, calls, job, notices)
-    notices[-1] += _notices.taken()
+    notices[SETUP] += _notices.taken()
+    if item.scope and not item.again:
+        _spread(item, item.scope, notices, failures)
     if item.drops_definitions:
         _scopes.clear()
     if item.drops_initializer:
@@ -200,9 +208,25 @@ def run_exact(item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[Any
     if item.again:
         return dumps(([None] * len(calls), {}, [], [], item.again))
     if any(notices):
-        item.sections["notices"] = [(position, *it) for position, own in enumerate(notices) for it in own]
+        item.sections["notices"] = [(n, *it) for n in range(SETUP, len(calls)) for it in notices[n]]
     rest = encoder.members((failures, _output.pieces(), _output.warnings, item.sections))
     return encoder.message(["tuple", ["list", *values], *rest])
+
+
+def _spread(item: Item, scope: Scope, notices: list[list[Notice]], failures: Collection[int]) -> None:
+    """Gives all calls the notices whose cause may outlast its call, as when a default value goes into a cache."""
+    if not (scope.notices or any(notices)):
+        return
+    lasting = {it for position, own in enumerate(notices[:SETUP]) if position not in failures for it in own}
+    if item.is_checked:  # Its definitions are dropped, because the result must not depend on earlier items.
+        notices[SETUP] = sorted({*notices[SETUP], *lasting})
+        return
+    lasting -= scope.notices
+    if lasting and not scope.has_changed():
+        lasting = {it for it in lasting if it[0] in _notices.LASTING}
+    if len(scope.notices) < _MAX_LASTING_NOTICES:
+        scope.notices.update(notices[SETUP], lasting)
+    notices[SETUP] = sorted({*notices[SETUP], *scope.notices})
 
 
 def _may_succeed_elsewhere(error: BaseException) -> bool:
@@ -224,21 +248,20 @@ def _run_calls(
     initialized, stage = None, "initializer"
     try:
         if initializer := item.args.get("initializer"):
-            initialized = _initialize(initializer, notices[0])
-        stage, of_initializer = "call", len(notices[0])
-        with _Call(notices[0]):
+            initialized = _initialize(initializer, notices[SETUP])
+        stage, of_initializer = "call", len(notices[SETUP])
+        with _Call(notices[SETUP]):
             item.scope = _scope(entry, initialized, _facts.sent.get("generation", 0))
             classes = item.scope.classes + (initialized.classes if initialized else [])
             references = item.scope.references + (initialized.references if initialized else [])
     except BaseException as error:
         if _may_succeed_elsewhere(error):
             raise
-        for own in notices[1:]:
-            own += notices[0]
         return Encoder(is_result=True), values, dict.fromkeys(range(len(calls)), (stage, error, _traceback(error)))
     encoder = Encoder(classes, item.args.get("types", ()), references, is_result=True)
     failures: dict[int, Any] = dict.fromkeys(range(len(calls)))
     chunk = ItemCalls(calls, item.args)
+    draws = Draws(item.scope, with_default=bool(item.args.get("watchesSeed")))
     for position, call in chunk:
         del failures[position]
         if item.again:
@@ -263,6 +286,8 @@ def _run_calls(
                 failures[position] = ("call", error, _traceback(error))
     if chunk.is_job_slow:
         item.sections["slow"] = True
+    if advanced := draws.advanced():
+        item.sections["generators"] = advanced
     if item.is_checked and (sum(map(len, notices)) > of_initializer or _output.warnings):
         # A cache or flag among the caller's variables would hide the cause from the next item, on this device only.
         item.drops_definitions = True

@@ -57,6 +57,8 @@ class Watch:
         self.sampled: dict[str, list[Any]] = {}
         #: The variables whose changes nothing would show, each with the reason.
         self.uncomparable: dict[str, str] = {}
+        #: The random generators, each with its variable and a function that reads its state.
+        self.generators: list[tuple[str, Callable[[], object]]] = []
         #: The caches of `functools`, which are no state.
         self.caches: list[Any] = []
         #: The names that the code uses, and the strings among its constants and globals.
@@ -131,6 +133,8 @@ class Watch:
             self._visit_buffer(name, value)
         elif read := self._position_reader(value):
             self._probe(name, lambda: [read()])
+            if _generator_reader(value):
+                self.generators.append((name, read))
         elif not (_is_own_class(kind) or _is(value, _CODE[1:]) or kind.__module__ == "logging"):
             self._visit_library_object(name, value)
         if _is_own_class(kind) and not _is(value, type):

@@ -15,6 +15,7 @@ from .._calls._facts import windows_code_pages
 from .._calls._snapshot import ProcessSettings
 from .._pickling._modules import Needs
 from .._pickling._program import SOURCES_FILE, Packed, program, sources
+from .._pickling._state_uses import seeds_with_constant
 from .._support._task import Blob
 from .._tasks._attempt import Attempt
 
@@ -154,6 +155,8 @@ class Batch:
         calls |= {"types": [it.__qualname__ for it in options.result_types]} if options.result_types else {}
         calls |= {"maySplit": uuid.uuid4().hex} if batch_options.may_split else {}
         calls |= {"watchesState": True} if batch_options.watches_state else {}
+        calls |= {"watchesGlobals": True} if batch_options.watches_globals else {}
+        calls |= {"watchesSeed": True} if seeds_with_constant(options.initializer) else {}
         calls |= {"stopsOverruns": True} if batch_options.stops_overruns else {}
         calls |= {"maxTasks": batch_options.task_limit.max_tasks} if batch_options.task_limit else {}
         job = {

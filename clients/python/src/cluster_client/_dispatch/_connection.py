@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from .._errors import ClusterError
 from .._packages._finder import Finder
-from .._support._notices import Origin
 from .._transport._api import ApiClient
 from .._transport._groups import Guard
 from .._transport._http import Http
@@ -37,6 +36,6 @@ class Connection:
         self.guard = Guard(self.api, may_unpickle=is_exact)
         self.finder = Finder(self.api, sends_installed=is_exact)
         self.finder.is_patient = not is_optional
-        self.uploads = Uploads(self.api, Secrets(self.account.key, None if is_optional else Origin.here().issue))
+        self.uploads = Uploads(self.api, Secrets(self.account.key, can_run_locally=is_optional))
         self.script = script_of(self.api, self.account.key, session)
         self.script.is_optional = self.is_optional = is_optional

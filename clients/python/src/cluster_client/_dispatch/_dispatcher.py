@@ -16,7 +16,7 @@ from typing import Any
 
 from .._calls._batch_options import BatchOptions
 from .._calls._request import Request, ResultReader
-from .._errors import ClusterError, JobFailed, Refused, Unreachable
+from .._errors import ClusterError, DeviceDiffers, JobFailed, Refused, Unreachable, mention_hybrid
 from .._results._unpickling import ResultIsPickle
 from .._support._task import Outcome, Postponed, RunAgain
 from .._support._waiting import wait_for
@@ -109,6 +109,10 @@ class Dispatcher:
                     attempts += self._attempts_for(task.split([[n] for n in range(task.calls)], {}))
                 else:
                     task.fail(error)
+                continue
+            except DeviceDiffers as error:
+                mention_hybrid(error)
+                task.fail(error)
                 continue
             attempts.append(attempt)
             if not attempt.is_divisible:

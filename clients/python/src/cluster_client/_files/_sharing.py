@@ -9,7 +9,6 @@ import os
 import threading
 import time
 import warnings
-from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from itertools import chain, islice
@@ -19,7 +18,7 @@ from typing import Any, NamedTuple
 from .._device._call_hooks import SETUP
 from .._device._files import DEVICE_HOME
 from .._errors import ClusterError, DeviceDiffers, RemoteError, UntrustedOutput
-from .._support._notices import Notices, Origin
+from .._support._notices import Origin
 from .._support._task import MISSING_FILE, Outcome, Part, RunAgain
 from .._support._values import warn
 from .._transport._storage import Uploads
@@ -38,8 +37,6 @@ _MAX_NAMED = 16
 _FEW_ENTRIES = 100
 #: The pause after a scan, as a multiple of its duration.
 _SCAN_PAUSE = 20
-# The limit for warnings of each kind for one `map`.
-_MAX_WARNINGS = 3
 # The limit for warnings about skipped paths in one scan.
 _MAX_SKIPPED = 10
 _MAX_ITEM_BYTES = 400 << 10
@@ -118,14 +115,12 @@ class Sharing:
 class Submission:
     """The files of one `submit` or `map`."""
 
-    def __init__(self, sharing: Sharing, uploads: Uploads, notices: Notices, has_data: bool, has_group: bool) -> None:
+    def __init__(self, sharing: Sharing, uploads: Uploads, has_data: bool, has_group: bool) -> None:
         """`has_data` says whether `files=` fills the directory `/data`."""
         self.sharing = sharing
         self.uploads = uploads
-        self.notices = notices
         self.has_data = has_data
         self.has_group = has_group
-        self.warned: Counter[str] = Counter()
         self._state: _State | None = None
         try:
             self.cwd = Path.cwd()
@@ -219,6 +214,8 @@ class ItemFiles:
         self._attachments: Attachments | None = None
         self._verified: set[str] = set()
         self._changed: list[str] = []
+        #: The message for a file of which the device may have had another version than the one at submission.
+        self._other_version: str | None = None
         # Paths whose version in a renewed snapshot may be newer than the submission.
         self._late: frozenset[str] = frozenset()
 
@@ -300,7 +297,7 @@ class ItemFiles:
         else:
             return
         advice = "With many shared files, pass the paths of those that change as arguments"
-        self._submission.notices.warn(self._origin, "changed file", f"{sentence}. {advice}")
+        self._other_version = f"{sentence}. {advice}"
 
     def _renew(self, paths: Iterable[str]) -> bool:
         """Takes a new snapshot if one of these shared paths may have changed before the submission."""
@@ -335,33 +332,36 @@ class ItemFiles:
         outputs = _report.read_report(section, calls).outputs.values()
         return any(output.origin != "new" for of_call in outputs for output in of_call)
 
-    def differences(self, section: object, calls: int, *, is_sample: bool) -> Iterator[str]:
-        """Yields a message for each file access of a device's calls that might have behaved differently locally.
+    def differences(
+        self, section: object, outcomes: Sequence[Outcome], *, can_run_locally: bool, is_sample: bool
+    ) -> Iterator[tuple[int, str, str]]:
+        """Yields a call's position, a kind and a message for each file access that might have gone differently locally.
 
-        With `is_sample`, the same calls also run locally, so outputs that the device found missing may now exist.
+        `section` is that of `files`, or None. With `is_sample`, the same calls also run locally, so outputs that the
+        device found missing may now exist.
         """
-        report = _report.read_report(section, calls)
+        if self._other_version:
+            yield SETUP, "changed", self._other_version
+        if section is None:
+            return
+        report = _report.read_report(section, len(outcomes))
         outputs = list(chain.from_iterable(report.outputs.values()))
         expected = {("stat", it.path) for it in outputs if is_sample}
-        events = [it for it in chain.from_iterable(report.events.values()) if it not in expected]
-        if events:
-            for _, sentence in self._sharing.explainer.sentences(events, self._submission.cwd, self._anchors()):
-                yield sentence
-        for output in outputs:
+        anchors = self._anchors() if report.events else []
+        for position, events in report.events.items():
+            # The calls of an item whose initializer has failed share one error.
+            error = outcomes[max(position, 0)][1]
+            for kind, sentence in self._explain([it for it in events if it not in expected], anchors, error, position):
+                yield position, kind, sentence
+        # Without local processes, such a call fails only if its file does turn out to be in conflict.
+        for output in outputs if can_run_locally else ():
             if output.origin != "new":
-                yield f"changed {shown(output.path)}, which other calls may change too. Use one file for each call"
+                text = f"changed {shown(output.path)}, which other calls may change too. Use one file for each call"
+                yield SETUP, "changed", text
 
-    def read(self, section: object, outcomes: list[Outcome]) -> None:
-        """The reader of the section `files`: explains what went differently, and writes the outputs."""
+    def write_outputs(self, section: object, outcomes: list[Outcome]) -> None:
+        """Writes the outputs of the successful calls in the section `files`."""
         report = _report.read_report(section, len(outcomes))
-        if report.events:
-            anchors = self._anchors()
-            for position, events in report.events.items():
-                # The calls of an item whose initializer has failed share one error.
-                self._explain(events, anchors, outcomes, max(position, 0))
-        self._write_outputs(report, outcomes)
-
-    def _write_outputs(self, report: _report.Report, outcomes: list[Outcome]) -> None:
         warn = None if self._submission.has_group else self._warn_of_code
         snapshot = self.snapshot
         remaining = MAX_FILES
@@ -390,25 +390,19 @@ class ItemFiles:
         return [cwd, *cwd.parents, *paths, *(it.parent for it in paths)]
 
     def _explain(
-        self, events: list[tuple[str, str]], anchors: Sequence[Path], outcomes: list[Outcome], position: int
-    ) -> None:
+        self, events: list[tuple[str, str]], anchors: Sequence[Path], error: Exception | None, position: int
+    ) -> list[tuple[str, str]]:
         submission = self._submission
-        error = outcomes[position][1]
         if submission.has_data:
             events = [it for it in events if it[0] not in ("list", "stat") or names_below(it[1], "/data") is None]
         sentences = list(self._sharing.explainer.sentences(events, submission.cwd, anchors))
         if isinstance(error, FileNotFoundError):
-            sentences += [("open", it) for it in self._skipped_files(error, position)]
+            sentences = [("open", it) for it in self._skipped_files(error, max(position, 0))] or sentences
         if error is not None and (sentences or self._sharing.is_used):
             notes = vars(error).get("__notes__")
             if notes:
                 notes[:] = [it for it in notes if not it.startswith(MISSING_FILE)]
-        for kind, sentence in sentences:
-            if error is None and submission.warned[kind] >= _MAX_WARNINGS:
-                continue
-            outcomes[position] = submission.notices.added(outcomes[position], self._origin, kind, sentence)
-            if outcomes[position][1] is None:
-                submission.warned[kind] += 1
+        return sentences
 
     def _skipped_files(self, error: FileNotFoundError, position: int) -> Iterator[str]:
         """Yields a sentence for each path that `share` skips, if that may be why a call has missed a file."""

@@ -119,7 +119,9 @@ class SharedFiles:
             listings[key] = {name: entries[path] for name, path in paths if path in entries}
         for key, entry in entries.items():
             _list_with_parents(listings, key, entry)
-        table = [(key, key in self.directories, list(names.items())) for key, names in listings.items()]
+        # Devices report each miss and each listing in a directory that is not complete.
+        complete = self.directories.keys() - {on_device(it.parent) for it in self.skipped}
+        table = [(key, key in complete, list(names.items())) for key, names in listings.items()]
         content = json.dumps(table, ensure_ascii=False, separators=(",", ":")).encode()
         return Blob(hashlib.sha256(content).hexdigest(), lambda: content)
 

@@ -1,7 +1,8 @@
 """Runs the calls of a `ClusterExecutor(hybrid=True)` both on devices and in local processes, which loky provides.
 
 Each call is packed once, in the format for devices, and a local process runs that same input. Only a call that
-cannot be packed in this way is passed to loky as an ordinary function with its arguments.
+cannot be packed in this way is passed to loky as an ordinary function with its arguments. If the program has configured
+a library that a call uses, the call gets a process that has this configuration.
 """
 
 from __future__ import annotations
@@ -21,7 +22,10 @@ from typing import Any
 
 from .._calls._exact import ExactRequests
 from .._dispatch import _exit
-from .._errors import ClusterError
+from .._errors import ClusterError, DeviceDiffers, doubt
+from .._pickling._scanner import Statement
+from .._pickling._statements import Statements, message_of
+from .._processes import _configured
 from .._processes._pool import LocalPool
 from .._support._task import Outcome
 from .._tasks._attempt import first_error
@@ -48,13 +52,16 @@ class LocalWorkers:
         max_in_flight: int | None,
         initializer: Callable[..., object] | None,
         initargs: tuple[Any, ...],
+        mp_context: object,
     ) -> None:
         self._run = run
         self.processes: int = min(processes or loky().cpu_count(), max_in_flight or 1 << 30)
-        self._pool_for_packed_calls = LocalPool(self._new_executor)
-        self._pool_for_unpacked_calls = LocalPool(
-            partial(self._new_executor, initializer=initializer, initargs=initargs)
-        )
+        self._initialization = initializer, initargs
+        self._context = _configured.context_for(mp_context, is_guarded=_configured.is_under_main_guard())
+        self._statements = Statements()
+        #: By whether its calls are packed, and whether they need the program's configuration: each pool, with the
+        #: statements that had run before it started.
+        self._pools: dict[tuple[bool, bool], tuple[LocalPool, set[Statement]]] = {}
         self._feed_lock = threading.RLock()
         self._has_ended = False
         self._is_unused = False
@@ -109,12 +116,39 @@ class LocalWorkers:
     def _start(self, task: Task) -> None:
         on_end = partial(self._on_local_end, task)
         request = task.request
-        if request is None:
-            self._pool_for_unpacked_calls.call(task, on_end)
+        factory = request and request.factory
+        try:
+            if request is None:  # The libraries that it uses are unknown.
+                self._pool_for(self._statements.executed(), is_packed=False).call(task, on_end)
+                return
+            assert isinstance(factory, ExactRequests)
+            pool = self._pool_for(factory.statements(request.definitions), is_packed=True)
+        except DeviceDiffers as error:
+            on_end([], error, None)
             return
-        assert isinstance(request.factory, ExactRequests)
-        reader = request.factory.reader(request.name, request.definitions, request.parts)
-        self._pool_for_packed_calls.run(task, request, reader, request.factory.directory, on_end)
+        reader = factory.reader(request.name, request.definitions, request.parts)
+        pool.run(task, request, reader, factory.directory, on_end)
+
+    def _pool_for(self, statements: list[Statement], *, is_packed: bool) -> LocalPool:
+        """Returns processes in which these statements have had their effect, or raises `DeviceDiffers`."""
+        if statements and self._context is None:
+            doubt(message_of(statements))
+            statements = []
+        key = is_packed, bool(statements)
+        if key in self._pools:
+            pool, applied = self._pools[key]
+            if applied.issuperset(statements):
+                return pool
+            pool.shutdown(wait=False)
+        # A packed call brings its initializer along.
+        initializer, initargs = (None, ()) if is_packed else self._initialization
+        options: dict[str, Any] = {"initializer": initializer, "initargs": initargs}
+        if statements:
+            statements = [*statements, *self._statements.executed()]
+            initargs = _configured.modules_with(statements), initializer, initargs
+            options = {"context": self._context, "initializer": _configured.initialize, "initargs": initargs}
+        self._pools[key] = LocalPool(partial(self._new_executor, **options)), set(statements)
+        return self._pools[key][0]
 
     def _on_local_end(
         self, task: Task, outcomes: list[Outcome], error: BaseException | None, change: str | None
@@ -157,7 +191,7 @@ class LocalWorkers:
             self._run.close()
 
     def _stop_processes(self, *, kill_workers: bool) -> None:
-        for pool in (self._pool_for_packed_calls, self._pool_for_unpacked_calls):
+        for pool, _ in list(self._pools.values()):
             pool.shutdown(wait=True, kill_workers=kill_workers)
 
     def explain_timeout(self) -> str | None:

@@ -20,20 +20,28 @@ _EXCLUDED_FOR_REPLACED = {
 }
 
 
-def check_options(options: Mapping[str, Any], *, is_replacing: bool = False) -> None:
-    """Raises `ValueError` for an option that cannot be used with `hybrid=True`."""
-    excluded = _EXCLUDED
-    if is_replacing:
-        excluded = _EXCLUDED | _EXCLUDED_FOR_REPLACED
-    for name, remedy in excluded.items():
+def excluding_option(options: Mapping[str, Any], *, is_replacing: bool = False) -> str | None:
+    """Returns the name of the first option that cannot be used with `hybrid=True`."""
+    for name in _EXCLUDED | _EXCLUDED_FOR_REPLACED if is_replacing else _EXCLUDED:
         value = options.get(name)
         if value or (name == "seed" and value is not None):
-            raise ValueError(f"{name}= cannot be used together with hybrid=True. {remedy}")
+            return name
     env = options.get("env")
     if is_replacing and isinstance(env, Mapping) and any(value is not None for value in env.values()):
+        return "env"
+    return None
+
+
+def check_options(options: Mapping[str, Any], *, is_replacing: bool = False) -> None:
+    """Raises `ValueError` for an option that cannot be used with `hybrid=True`."""
+    name = excluding_option(options, is_replacing=is_replacing)
+    if name == "env":
         raise ValueError(
             "env= cannot set values together with hybrid=True. Set them in your shell, and give only their names"
         )
+    if name:
+        remedy = (_EXCLUDED | _EXCLUDED_FOR_REPLACED)[name]
+        raise ValueError(f"{name}= cannot be used together with hybrid=True. {remedy}")
 
 
 def check_counts(*, hybrid: object, local_workers: object, compare: object) -> None:

@@ -37,10 +37,10 @@ def _state(value: object, seen: set[int]) -> tuple[State, bool]:
     """Returns an object's plain state, and whether that is all of its state."""
     kind: Any = next((it for it in (dict, list, set) if isinstance(value, it)), None)
     members = kind and kind.copy(value)
-    is_whole = _is_plain(members)
+    is_whole = is_plain(members)
     state = State({}, members if is_whole else None)
     for name, it in _attributes(value).items():
-        if _is_plain(it):
+        if is_plain(it):
             state.attributes[name] = it
         elif _is_of_library(it) and id(it) not in seen and len(seen) < 100:
             seen.add(id(it))
@@ -68,7 +68,7 @@ def _attributes(value: object) -> dict[str, Any]:
     return {name: it for name, it in found.items() if isinstance(name, str) and not name.startswith("__")}
 
 
-def _is_plain(value: Any, depth: int = _MAX_DEPTH) -> bool:
+def is_plain(value: Any, depth: int = _MAX_DEPTH) -> bool:
     """Whether a value is plain data or belongs to the caller, and so is not the library's internal state."""
     kind = type(value)
     if kind in _ATOMS:
@@ -77,7 +77,7 @@ def _is_plain(value: Any, depth: int = _MAX_DEPTH) -> bool:
         members = list(value)
         if kind is dict:
             members += value.values()
-        return depth > 0 and all(_is_plain(it, depth - 1) for it in members)
+        return depth > 0 and all(is_plain(it, depth - 1) for it in members)
     if issubclass(kind, ModuleType):
         return False
     module = str(kind.__module__)

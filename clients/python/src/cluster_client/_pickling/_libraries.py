@@ -119,6 +119,7 @@ class Reducer:
         if self._mode is not Mode.EXECUTOR:
             return None if _has_state(value) else reference
         if state := _exports.state_of(value):
+            self._needs.restored.add(id(value))
             return *reference, (module.partition(".")[0], state), None, None, _remote.restore
         return reference
 

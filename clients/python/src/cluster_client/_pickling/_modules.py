@@ -98,6 +98,8 @@ class Needs:
         self.certain: set[str] = set()
         #: Top-level modules that the code can do without.
         self.optional: set[str] = set()
+        #: The `id` of each global object of a library whose plain state is sent.
+        self.restored: set[int] = set()
 
     @property
     def uses_job(self) -> bool:
@@ -124,6 +126,7 @@ class Needs:
         return (
             self.imports >= other.imports
             and self.optional >= other.optional
+            and self.restored >= other.restored
             and self.certain >= other.certain & (self.modules.keys() | other.modules.keys())
             and self.modules.keys() >= other.modules.keys()
         )
@@ -134,3 +137,4 @@ class Needs:
         self.modules = other.modules | self.modules
         self.certain |= other.certain
         self.optional |= other.optional
+        self.restored |= other.restored

@@ -98,6 +98,8 @@ class Packed(NamedTuple):
     withheld: Mapping[str, str] = {}
     #: The functions and classes that are sent to devices. A result can contain one of them by its index in this list.
     references: Sequence[object] = ()
+    #: For an initializer, the function with its arguments.
+    callable: object = None
 
 
 # Cached results that needed a search for computed names, which pickles all of a script's code.
@@ -121,7 +123,8 @@ def packed(function: object, mode: Mode = Mode.EXECUTOR) -> Packed:
 def packed_initializer(initializer: Callable[..., object], arguments: Iterable[Any]) -> Packed:
     """Packs an initializer with its arguments, which may hold locks."""
     with _shared.accepting_locks():
-        return packed(partial(initializer, *arguments))
+        call = partial(initializer, *arguments)
+        return packed(call)._replace(callable=call)
 
 
 def packed_all(definitions: Sequence[object], mode: Mode = Mode.EXECUTOR, absent: Mapping[str, str] = {}) -> Packed:

@@ -19,7 +19,7 @@ _IRRELEVANT = re.compile(
     | decimal\.(get|set|local)context | time\.tzset | locale\.setlocale | os\.(environb?|putenv|unsetenv)\b
     | sys\.(argv|excepthook|dont_write_bytecode|meta_path|path|std(in|out|err))\b
     | sys\.(setrecursionlimit|set_int_max_str_digits) | dask\.config\.set
-    | numpy\.(seterr|errstate)$ | pandas\.(options|(re)?set_option|option_context)\b
+    | numpy\.(seterr|errstate|(set_)?printoptions)$ | pandas\.(options|(re)?set_option|option_context)\b
     | matplotlib\.(rc|style|use|interactive|set_loglevel|pyplot\.(?!colormaps)) | joblib\.(register_)?parallel_""",
     re.VERBOSE,
 )
@@ -27,6 +27,7 @@ _IRRELEVANT = re.compile(
 _ADDS = re.compile(r"register|^add|^append|^extend|^insert|^update")
 #: Stands for the keys that code computes.
 ANY_KEY = "*"
+MAIN_GUARDS = ("__name__ == '__main__'", "'__main__' == __name__")
 _MAX_TEXT = 100
 _Scope = ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef | ast.Lambda
 
@@ -110,7 +111,7 @@ class Scanner(Names):
         if is_in_else and not is_in_loop:
             return node.orelse
         test = ast.unparse(node.test)
-        if test in ("__name__ == '__main__'", "'__main__' == __name__"):
+        if test in MAIN_GUARDS:
             return node.body if self.namespace.get("__name__") == "__main__" else node.orelse
         if test in ("False", "TYPE_CHECKING", "typing.TYPE_CHECKING"):
             return node.orelse

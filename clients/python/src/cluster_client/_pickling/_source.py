@@ -7,6 +7,7 @@ from __future__ import annotations
 import __future__
 
 import ast
+import bisect
 import contextlib
 import dis
 import inspect
@@ -15,16 +16,15 @@ import re
 import sys
 import textwrap
 import traceback
-from collections.abc import Iterable, Iterator, Sequence
-from functools import cached_property, lru_cache
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import cached_property, lru_cache, partial
 from types import CodeType, FunctionType
 from typing import Any, NamedTuple
 
 from .._device._annotations import mangled
 from .._device._filters import compile_quietly, parse_quietly
 from .._device._remote import REGISTRIES
-from .._errors import CannotTravel, DeviceDiffers
-from .._support._values import warn
+from .._errors import CannotTravel, has_consent
 from . import _loaded, _modules, _names
 
 _MAX_CACHED = 4096
@@ -52,14 +52,16 @@ class Definition(NamedTuple):
     is_decorated: bool
 
 
-# Definitions by the `id` of their code object or class, which the entry keeps alive.
-_cache: dict[tuple[int, bool], tuple[object, Definition]] = {}
+# Definitions by the `id` of their code object or class, which the entry keeps alive. A class has its methods too.
+_cache: dict[tuple[int, bool], tuple[object, Definition, Sequence[CodeType]]] = {}
 
 
-def _remember(subject: object, is_decorated: bool, definition: Definition) -> Definition:
+def _remember(
+    subject: object, is_decorated: bool, definition: Definition, methods: Sequence[CodeType] = ()
+) -> Definition:
     if len(_cache) >= _MAX_CACHED:
         _cache.clear()
-    _cache[id(subject), is_decorated] = subject, definition
+    _cache[id(subject), is_decorated] = subject, definition, methods
     return definition
 
 
@@ -70,6 +72,10 @@ def of_function(function: FunctionType, *, is_decorated: bool = False) -> Defini
         return known[1]
     if _loaded.is_editable(code.co_filename):
         return _remember(code, is_decorated, _of_file(function, is_decorated))
+    # `%autoreload` runs a module's new function without the name of its file.
+    file = function.__globals__.get("__file__") if code.co_filename == "<string>" else None
+    if isinstance(file, str) and _loaded.is_editable(file) and (moved := _of_moved(code, file, is_decorated)):
+        return _remember(code, is_decorated, moved)
     has_source = False
     for lines, is_certain in _texts(function):
         has_source = has_source or not code.co_filename.startswith("<")
@@ -88,26 +94,57 @@ def _of_file(function: FunctionType, is_decorated: bool) -> Definition:
     """Finds a function's source code in its file, as the file was when the function was loaded."""
     code, name = function.__code__, f"{function.__qualname__}()"
     verified = next((lines for lines in _loaded.versions(code.co_filename) if _compiles_to(lines, code)), None)
+    if not verified and (moved := _of_moved(code, code.co_filename, is_decorated)):
+        return moved
     lines = verified or _loaded.presumed_lines(code.co_filename)
     with contextlib.suppress(SyntaxError):
         if node := node_of(code, lines, is_certain=True):
             if not verified:
-                _warn_of_mismatch(name, code.co_filename)
+                _check_mismatch(name, code.co_filename)
             return _of_node(code, lines, node, is_decorated)
     raise _changed(name)
+
+
+def _of_moved(code: CodeType, file: str, is_decorated: bool) -> Definition | None:
+    """Finds a function that was compiled apart from its file, as by IPython's `%autoreload`, and so has other lines."""
+    for lines in reversed(list(_loaded.versions(file))):  # The file as it is now comes first.
+        for node in _moved_nodes(lines, code):
+            return _of_node(code.replace(co_filename=file), lines, node, is_decorated)
+    return None
+
+
+def _moved_nodes(lines: Sequence[str], code: CodeType) -> list[_Function]:
+    """Returns the definitions in a text that compile to `code` once `ast.unparse` has rewritten them."""
+    try:
+        tree = parsed("".join(lines))
+    except SyntaxError:
+        return []
+    body = [it for it in tree.body if not (isinstance(it, ast.ImportFrom) and it.module == "__future__")]
+    text = ast.unparse(ast.Module(body, []))
+    codes, wanted = _codes_in(text, 0), _normalized(code)
+    return [
+        node
+        for node, rewritten in zip(_functions(lines), _functions([text]))
+        if getattr(node, "name", "<lambda>") == code.co_name
+        and any(_normalized(it) == wanted for it in codes.get((code.co_name, _begins(rewritten)), ()))
+    ]
 
 
 def _changed(name: str) -> CannotTravel:
     return CannotTravel(f"The source of {name} has changed since it was loaded: load it again")
 
 
-def _warn_of_mismatch(name: str, file: str) -> None:
-    """Warns that a function's source file differs from its loaded code.
+def _check_mismatch(name: str, file: str) -> None:
+    """Refuses a definition whose source file differs from its loaded code, unless the user has consented.
 
     The file was edited before this package was imported, or a tool has rewritten the code while loading it.
     """
-    text = f"Devices run {name} as it is in {file}, which differs from the code that is loaded here"
-    warn(DeviceDiffers(f"{text}. If you have edited the file, load it again"))
+    text = (
+        f"Devices would run {name} as it is in {file}, which differs from the code that is loaded here. "
+        "If you have edited the file, load it again"
+    )
+    if not has_consent(text):
+        raise CannotTravel(text)
 
 
 def node_of(code: CodeType, lines: Sequence[str], *, is_certain: bool) -> _Function | None:
@@ -169,17 +206,20 @@ def _is_future(code: CodeType) -> bool:
 
 def of_class(kind: type) -> Definition:
     """Finds the source of a class, with decorators. Computed attributes become None; their values follow later."""
-    if known := _cache.get((id(kind), True)):
+    methods = [method.__code__ for method in methods_of(kind)]
+    # `%autoreload` replaces the code of methods, and keeps their class.
+    if (known := _cache.get((id(kind), True))) and known[2] == methods:
         return known[1]
     found = []
-    methods = [method.__code__ for method in methods_of(kind)]
     for file, lines in _files_of(kind):
         own = [code for code in methods if code.co_filename == file]
-        is_mismatch = _loaded.is_editable(file) and not all(_compiles_to(lines, code) for code in own)
+        is_mismatch = _loaded.is_editable(file) and not all(_first_lines(lines, code) for code in own)
         if is_mismatch and lines != _loaded.presumed_lines(file):
             continue
         nodes = reversed(list(_classes(lines, kind.__qualname__.split("."))))
-        found += [(is_mismatch, _differences(it, kind), file, lines, it) for it in nodes if _holds(it, file, kind)]
+        found += [
+            (is_mismatch, _differences(it, kind), file, lines, it) for it in nodes if _holds(it, file, lines, kind)
+        ]
         # Methods identify the file. Without them, the name may have been defined again in a later cell.
         if any(not is_mismatch and (methods or not differences) for is_mismatch, differences, *_ in found):
             break
@@ -187,12 +227,20 @@ def of_class(kind: type) -> Definition:
         raise CannotTravel(f"The source of the class {kind.__qualname__} is not available")
     is_mismatch, _, file, lines, node = min(found, key=lambda it: it[:2])
     if is_mismatch:
-        _warn_of_mismatch(f"the class {kind.__qualname__}", file)
+        _check_mismatch(f"the class {kind.__qualname__}", file)
     first = _begins(node)
     text = _text(lines, node, first, computed_attributes(node, kind).values())
     if text[:1].isspace():
         first, text = first - 1, f"if True:\n{text}"
-    return _remember(kind, True, Definition(file, first, text, node.name, node, _has_future(kind, node, lines), True))
+    definition = Definition(file, first, text, node.name, node, _has_future(kind, node, lines), True)
+    return _remember(kind, True, definition, methods)
+
+
+def _first_lines(lines: Sequence[str], code: CodeType) -> set[int]:
+    """Returns the lines at which a text may define `code`."""
+    if _compiles_to(lines, code):
+        return {code.co_firstlineno}
+    return set(map(_begins, _moved_nodes(lines, code)))
 
 
 def _differences(node: ast.ClassDef, kind: type) -> int:
@@ -289,7 +337,7 @@ def _strings(name: str) -> Iterator[Sequence[str]]:
             sources.append(linecache.getlines(frame.f_code.co_filename))
     for source in dict.fromkeys(map("".join, sources)):
         if sign in source:
-            texts += [it.value for it in _nodes_in(source) if isinstance(it, ast.Constant)]
+            texts += [it.value for it in nodes_in(source) if isinstance(it, ast.Constant)]
     for text in dict.fromkeys(it for it in texts if type(it) is str and sign in it and "\0" not in it):
         for variant in dict.fromkeys((text, textwrap.dedent(text), textwrap.dedent(text).strip())):
             yield variant.splitlines(keepends=True)
@@ -334,14 +382,14 @@ def _magics() -> Iterator[Sequence[str]]:
 
 def _arguments_of_magics(cell: str) -> Iterator[str]:
     """Yields the lines and cell bodies that a cell passes to magics, once IPython has translated it to Python."""
-    for node in _nodes_in(cell):
+    for node in nodes_in(cell):
         match node:
             case ast.Call(func=ast.Attribute(attr="run_line_magic" | "run_cell_magic"), args=[_, *arguments]):
                 constants = (it.value for it in arguments if isinstance(it, ast.Constant))
                 yield from (it for it in constants if isinstance(it, str))
 
 
-def _nodes_in(text: str) -> list[ast.AST]:
+def nodes_in(text: str) -> list[ast.AST]:
     """All nodes of a module's source. Empty on a syntax error."""
     try:
         return list(ast.walk(parsed(text)))
@@ -384,19 +432,21 @@ def _normalized(code: CodeType) -> list[object]:
     """Normalizes bytecode for comparison, without the instructions that depend on the surrounding module."""
     found: list[object] = [code.co_argcount, code.co_kwonlyargcount, code.co_varnames]
     instructions = list(dis.get_instructions(code))
+    # The ignored instructions move the targets of jumps, so those are counted in the other instructions.
+    index_of = partial(bisect.bisect_left, [it.offset for it in instructions if it.opname not in _IGNORED_INSTRUCTIONS])
     for it, following in zip(instructions, [*instructions[1:], instructions[-1]]):
         # Python 3.10 loads a nested function's qualified name as a constant before `MAKE_FUNCTION`. Leave that
         # instruction out of the comparison, because the name depends on the enclosing scope.
         is_qualified_name = following.opname == "MAKE_FUNCTION" and isinstance(it.argval, str)
         if it.opname not in _IGNORED_INSTRUCTIONS and not is_qualified_name:
-            found.append((it.opname.replace("LOAD_METHOD", "LOAD_ATTR"), _normalized_argument(it)))
+            found.append((it.opname.replace("LOAD_METHOD", "LOAD_ATTR"), _normalized_argument(it, index_of)))
     return found
 
 
-def _normalized_argument(instruction: dis.Instruction) -> object:
+def _normalized_argument(instruction: dis.Instruction, index_of: Callable[[int], int]) -> object:
     value = instruction.argval
     if instruction.opcode in dis.hasjrel or instruction.opcode in dis.hasjabs:
-        return None  # The ignored instructions move the targets of jumps.
+        return index_of(value)
     if isinstance(value, CodeType):
         return _normalized(value)
     if isinstance(value, frozenset):
@@ -522,10 +572,11 @@ def below(parent: ast.AST) -> Iterator[ast.ClassDef | ast.FunctionDef | ast.Asyn
             yield from below(node)
 
 
-def _holds(node: ast.ClassDef, file: str, kind: type) -> bool:
+def _holds(node: ast.ClassDef, file: str, lines: Sequence[str], kind: type) -> bool:
     """Whether `node` is the definition of `kind`, and not an earlier version of a notebook's cell."""
     methods = [it.__code__ for it in methods_of(kind) if it.__code__.co_filename == file]
-    if not {it.co_firstlineno for it in methods} <= {_begins(it) for it in ast.walk(node) if isinstance(it, _Function)}:
+    defined = {_begins(it) for it in ast.walk(node) if isinstance(it, _Function)}
+    if not all(it.co_firstlineno in defined or not defined.isdisjoint(_first_lines(lines, it)) for it in methods):
         return False
     annotated = [it.target.id for it in node.body if isinstance(it, ast.AnnAssign) and isinstance(it.target, ast.Name)]
     annotated = [mangled(it, node.name) for it in annotated]

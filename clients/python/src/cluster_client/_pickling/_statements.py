@@ -1,6 +1,7 @@
 """Finds the caller's statements that configure a library, such as `mpmath.mp.dps = 40`, and do not run on devices.
 
-They are only reported. Running them again could repeat other effects, and would send values that no function names.
+Calls that they affect get no result from a device. Running them there could repeat other effects, and would send
+values that no function names.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from pathlib import PurePath
 from types import FrameType, ModuleType
 from typing import Any
 
-from . import _definitions, _modules, _names, _source
+from . import _definitions, _exports, _modules, _names, _source
 from ._dotted_names import Names, dotted_name_of, resolved
 from ._program import Packed
 from ._scanner import ANY_KEY, Scanner, Statement, assigned_targets, keys_of
@@ -35,14 +36,14 @@ _DRAWS = re.compile(r"\b(rvs|\w*(sample|shuffle|[rR]andom)\w*)\(")
 _OWN_GENERATOR = re.compile(r"random_state|seed|rng|Random(State)?\(")
 _Branching = ast.If | ast.IfExp | ast.Match | ast.ExceptHandler
 _MAX_LISTED = 8
+_MAX_CACHED = 256
 
 
 class Statements:
-    """Finds the configuring statements for one executor, and reports each once."""
+    """Finds the configuring statements for one executor."""
 
     def __init__(self) -> None:
-        self._checked: set[object] = set()
-        self._reported: set[tuple[str, str]] = set()
+        self._unsent: dict[object, list[Statement]] = {}
         #: The statements of modules that have run to their end, by the module's name.
         self._finished: dict[str, tuple[ModuleType, list[Statement]]] = {}
         self._affecting: tuple[object, list[Statement]] = None, []
@@ -59,25 +60,32 @@ class Statements:
             self._affecting = key, found
         return [(it.text, [*_values_in(it, frames)]) for it in {it.text: it for it in reversed(found)}.values()]
 
-    def warning(self, definitions: Packed, initializer: Packed | None) -> str | None:
-        """Returns the warning for statements that have run, affect `definitions`, and were not reported before."""
+    def unsent(self, definitions: Packed, initializer: Packed | None) -> list[Statement]:
+        """Returns the statements that have run and affect `definitions`, unless the sent code repeats them."""
         frames = _own_frames()
         key = (
-            frozenset(definitions.needs.imports),
+            frozenset(definitions.needs.imports | definitions.needs.restored),
             tuple((it.file, it.line, it.text) for it, _ in definitions.code),
+            initializer and initializer.key,
             tuple((it.f_code, it.f_lineno) for it in frames),
         )
-        if key in self._checked:
-            return None
-        self._checked.add(key)
-        found = [it for it in dict.fromkeys(self._executed(frames)) if (it.target, it.text) not in self._reported]
-        if found:
-            sent = _Sent([it for it in (definitions, initializer) if it])
-            found = [it for it in found if sent.is_affected(it) and not sent.repeats(it)]
-        self._reported.update((it.target, it.text) for it in found)
-        if not found:
-            return None
-        return _message(found)
+        found = self._unsent.get(key)
+        if found is None:
+            codes = [it for it in (definitions, initializer) if it]
+            if found := self.executed(codes):
+                sent = _Sent(codes)
+                found = [it for it in found if sent.is_affected(it) and not sent.repeats(it)]
+            if len(self._unsent) >= _MAX_CACHED:
+                self._unsent.clear()
+            self._unsent[key] = found
+        return found
+
+    def executed(self, codes: Sequence[Packed] = ()) -> list[Statement]:
+        """Returns all configuring statements that may have run, except those in the methods of the sent `codes`."""
+        frames = _own_frames()
+        found = list(self._executed(frames))
+        modules = [it.f_globals for it in frames] + [vars(module) for module, _ in self._finished.values()]
+        return list(dict.fromkeys([*found, *_in_constructors({it.get("__file__"): it for it in modules}, codes)]))
 
     def _executed(self, frames: Sequence[FrameType]) -> Iterator[Statement]:
         """Yields the statements of imported modules, of earlier cells, and of the running code."""
@@ -128,6 +136,27 @@ def _in_called_functions(modules: Mapping[Any, dict[str, Any]], codes: Sequence[
                     yield from (found._replace(file=other, text=ast.unparse(call)) for other, call in sites)
 
 
+def _in_constructors(modules: Mapping[Any, dict[str, Any]], codes: Sequence[Packed]) -> Iterator[Statement]:
+    """Yields the statements in the constructors that the program calls, which `Scanner` does not follow."""
+    for file in sorted(filter(None, modules)):
+        for kind, constructor in _constructors("".join(linecache.getlines(file))):
+            is_sent = any(getattr(it.node, "name", None) == kind for code in codes for it, _ in code.code)
+            if not is_sent and any(kind in _called_names("".join(linecache.getlines(it))) for it in modules if it):
+                yield from Scanner(modules[file]).of_function(constructor, modules[file], file, None, {})
+
+
+@lru_cache(maxsize=256)
+def _constructors(text: str) -> list[tuple[str, ast.FunctionDef]]:
+    classes = (it for it in _source.nodes_in(text) if isinstance(it, ast.ClassDef))
+    methods = ((kind.name, it) for kind in classes for it in kind.body if isinstance(it, ast.FunctionDef))
+    return [(name, it) for name, it in methods if it.name in ("__init__", "__post_init__")]
+
+
+@lru_cache(maxsize=256)
+def _called_names(text: str) -> set[str | None]:
+    return {_names.last_name_of(it.func) for it in _source.nodes_in(text) if isinstance(it, ast.Call)}
+
+
 def _values_in(statement: Statement, frames: Sequence[FrameType]) -> Iterator[object]:
     modules = (vars(it) for it in sys.modules.copy().values() if type(it) is ModuleType)
     variables = next((it for it in modules if it.get("__file__") == statement.file), vars(sys.modules["__main__"]))
@@ -158,14 +187,14 @@ def _own_frames() -> list[FrameType]:
     return list(dict.fromkeys(own))[::-1]
 
 
-def _message(found: Sequence[Statement]) -> str:
+def message_of(found: Sequence[Statement]) -> str:
     libraries = ", ".join(dict.fromkeys(it.target.partition(".")[0] for it in found))
-    lines = [f"\n  {PurePath(it.file).name}, line {it.line}: {it.text}" for it in found[:_MAX_LISTED]]
-    if len(found) > _MAX_LISTED:
-        lines.append(f"\n  and {len(found) - _MAX_LISTED} more")
+    lines = [*dict.fromkeys(f"\n  {PurePath(it.file).name}, line {it.line}: {it.text}" for it in found)]
+    if len(lines) > _MAX_LISTED:
+        lines[_MAX_LISTED:] = [f"\n  and {len(lines) - _MAX_LISTED} more"]
     return (
         f"Your program configures {libraries} with statements that do not run on devices. "
-        f"If your calls depend on them, put them in a function and pass it as initializer=:{''.join(lines)}"
+        f"Put them in a function, and pass it as initializer=:{''.join(lines)}"
     )
 
 
@@ -185,6 +214,9 @@ class _Sent:
         self._initialized = {it.partition(".")[0] for part in parts[1:] if not part.code for it in part.needs.imports}
         self._packages |= {it.partition(".")[0] for it in self._used if it}
         self._installed = {it for it in self._packages if not _modules.is_of_python(it)}
+        self._restored = parts[0].needs.restored
+        #: The packages of the initializer, whose objects keep the state that it gives them.
+        self._configured = {it.partition(".")[0] for part in parts[1:] for it in part.needs.imports}
         self._text = "".join(it.text for it, _ in parts[0].code)
 
     def _add(self, definition: Definition, namespace: Mapping[str, Any]) -> None:
@@ -227,7 +259,7 @@ class _Sent:
 
     def repeats(self, statement: Statement) -> bool:
         """Whether the sent code or the initializer makes the same setting."""
-        if (statement.file, statement.decorated) in self._decorated:
+        if (statement.file, statement.decorated) in self._decorated or self._is_restored(statement.target):
             return True
         same = (statement.target, dotted_name_of(resolved(statement.target)))
         changed = {key for it in same if it for key in self._changed.get(it, ())}
@@ -235,6 +267,14 @@ class _Sent:
             not changed.isdisjoint(itertools.product((entry, ANY_KEY), (option, ANY_KEY)))
             for entry, option in statement.keys
         )
+
+    def _is_restored(self, target: str) -> bool:
+        """Whether a target is a plain attribute of a library's object that devices get with its state."""
+        *owners, _ = itertools.accumulate(target.split("."), "{}.{}".format)
+        if not owners or owners[0] in self._configured or all(id(resolved(it)) not in self._restored for it in owners):
+            return False
+        value = resolved(target)
+        return value is not None and not callable(value) and _exports.is_plain(value)
 
 
 @lru_cache(maxsize=256)

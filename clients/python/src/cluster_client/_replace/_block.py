@@ -6,6 +6,7 @@ import contextlib
 from collections.abc import Iterator
 from typing import Any
 
+from .._hybrid._options import excluding_option
 from .._transport import _restrictions
 from . import _hooks
 from ._replacement import Replacement, active
@@ -49,6 +50,6 @@ def _inherited(outer: Replacement, options: dict[str, Any]) -> dict[str, Any]:
     names = []
     if outer.restriction and "url" not in options:
         names += ["url", "key"]
-    if outer.is_hybrid:
+    if outer.is_hybrid and not excluding_option(options, is_replacing=True):
         names += ["hybrid", "compare"]
     return {name: outer.options[name] for name in names if name in outer.options}

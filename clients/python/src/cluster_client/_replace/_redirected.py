@@ -36,6 +36,7 @@ class RedirectedExecutor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[
         if max_workers is not None and max_workers <= 0:
             raise ValueError("max_workers must be greater than 0")
         block = active[-1]
+        block.has_pools = True
         options = block.options.copy()
         if initializer is not None:
             options |= {"initializer": initializer, "initargs": initargs}
@@ -50,8 +51,8 @@ class RedirectedExecutor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[
             session = block.context.jobs.new_session()
         options.setdefault("session", session)
         super().__init__(**options)
-        block.has_pools = True
         self._context.join(block.context, next(generations))
+        self._context.set_size(max_workers, options.get("max_tasks_per_child"))
         self._local = LocalPool(functools.partial(_LocalExecutor, max_workers, mp_context))
         self._dispatcher.run_locally = functools.partial(_run_locally, self._local, self._context.pool.warned)
 

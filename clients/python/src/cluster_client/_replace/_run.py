@@ -25,6 +25,7 @@ from .._api._device_versions import use_device_versions
 from .._cache._cache import Keeping
 from .._calls._environment import from_flags
 from .._errors import ClusterError
+from .._hybrid._options import excluding_option
 from .._packages import _remedy
 from .._pickling._loaded import remember
 from .._support import IMPORTED_AT
@@ -39,9 +40,9 @@ _SWITCH = {"action": "store_true"}
 _YES_OR_NO = {"action": argparse.BooleanOptionalAction}
 #: The options, with their help and their arguments for `argparse`. Most are those of `ClusterExecutor`.
 _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
-    "hybrid": ("computes on this machine too, and runs here whatever devices cannot", _SWITCH),
-    "compare": ("with --hybrid, first compares devices with this machine (default: yes)", _YES_OR_NO),
-    "local_workers": ("with --hybrid, the size of a pool that the script gives none (default: all cores)", _NUMBER),
+    "hybrid": ("computes on this machine too, and runs here whatever devices cannot (default: yes)", _YES_OR_NO),
+    "compare": ("first compares devices with this machine (default: yes)", _YES_OR_NO),
+    "local_workers": ("the size of a pool that the script gives none (default: all cores)", _NUMBER),
     "device_versions": ("uses the devices' versions of the scientific packages and --packages in this run", _SWITCH),
     "resume": ("reuses the results of earlier runs whose inputs are unchanged", _SWITCH),
     "keep": ("keeps results on this machine for --resume (default: yes)", _YES_OR_NO),
@@ -254,4 +255,10 @@ def _options(given: argparse.Namespace) -> dict[str, Any]:
         raise ValueError("--resume keeps results too, so it cannot be combined with --no-keep")
     for name in options.keys() & readers.keys():
         options[name] = readers[name](options[name])
+    if "hybrid" not in options:
+        excluding = excluding_option(options, is_replacing=True)
+        options["hybrid"] = excluding is None
+        if excluding:
+            option = "--env NAME=VALUE" if excluding == "env" else _flag(excluding)
+            write_line(f"note: {option} implies --no-hybrid, so calls run only on devices")
     return options

@@ -98,7 +98,8 @@ class SharedPool:
     def _state(self) -> PoolState:
         sharing = Sharing(self._options["share"], self._options["outputs"], self._initializer[1])
         frozen: Any = None if self._sends_globals else {}
-        return replace(self._block_state, sharing=sharing, generation=self._generation, frozen=frozen)
+        state = replace(self._block_state, sharing=sharing, generation=self._generation, frozen=frozen)
+        return replace(state, has_one_process=self.queue.processes == 1)
 
     # The cache
 

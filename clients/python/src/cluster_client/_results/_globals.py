@@ -1,4 +1,4 @@
-"""The warning texts for the notices of `_device/_lookups.py`."""
+"""The texts for the notices of `_device/_lookups.py`."""
 
 from __future__ import annotations
 

@@ -88,6 +88,8 @@ class Message(NamedTuple):
     warnings: list[object]
     #: The optional parts of the message, such as "logs" and "files", by name.
     sections: Mapping[object, object]
+    #: The result before it was decoded.
+    content: bytes
 
 
 def decoded(
@@ -118,7 +120,15 @@ def decoded(
         if type(position) is not int or not 0 <= position < len(values):
             raise _malformed()
         outcomes[position] = None, _failure(failure, code.source_paths, code.name)
-    return Message(outcomes, [*filter(_is_piece, output)], warned[:_MAX_WARNINGS], sections)
+    return Message(outcomes, [*filter(_is_piece, output)], warned[:_MAX_WARNINGS], sections, message)
+
+
+def started_among(outcomes: list[Outcome]) -> list[Outcome]:
+    """Leaves out the calls at the end that a device has handed back. It must always run the first."""
+    count = len(outcomes)
+    while count > 1 and isinstance(outcomes[count - 1][1], Postponed):
+        count -= 1
+    return outcomes[:count]
 
 
 def warning_texts(warned: Sequence[object]) -> Iterator[str]:

@@ -3,31 +3,25 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping, Sequence, Set
+from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from itertools import chain
 from typing import Any, NamedTuple, Protocol
 
-from .._device._files import DEVICE_TEMPORARY
-from .._device._filters import is_overflow
-from .._device._output import MAX_OUTPUT_BYTES
-from .._errors import CannotTravel, ClusterError, mention_hybrid
+from .._errors import CannotTravel, ClusterError, DeviceDiffers, has_consent, mention_hybrid
 from .._files._sharing import ItemFiles
 from .._support._display import listed_paths, show
 from .._support._forking import no_fork
-from .._support._notices import Explain, Notices, Origin, explained
+from .._support._notices import Notices, Origin
 from .._support._task import Outcome, Postponed
 from .._transport._results import Line
 from ._logs import Logs
-from ._outcomes import Message, SentCode, decoded, issue_warnings, warning_texts
+from ._outcomes import Message, SentCode, decoded, issue_warnings, started_among
 from ._unpickling import ResultIsPickle, holds_pickle
-from ._unread import summary_of
+from ._verdict import RAISED, Caller, Doubt, doubts_about, fail_doubted, notices_in
 
 #: The optional parts that a finished result may have. A result with any other part may be a device's request to run the
 #: task again, so it is not reused in a later run.
-_FINAL_SECTIONS = frozenset(("files", "logs", "notices", "seen", "slow"))
-_RAISED = "A device raised"
-#: The start of a path in the device's temporary directory, also as JSON spells it for a Windows caller.
-_TEMPORARY_PREFIXES = [f"{DEVICE_TEMPORARY}/".replace("/", separator).encode() for separator in ("/", r"\\")]
+_FINAL_SECTIONS = frozenset(("changed", "files", "generators", "logs", "notices", "seen", "slow", "variables"))
 
 
 class Reporting(NamedTuple):
@@ -38,15 +32,10 @@ class Reporting(NamedTuple):
 
     origin: Origin
     notices: Notices
-    #: `kinds` turns each type of report from a device, such as "a font is missing", into a message for the user.
-    #: `withheld` has the reason for each global variable that was not sent to devices.
-    kinds: Mapping[str, Explain]
-    withheld: Mapping[str, str]
+    caller: Caller
     logs: Logs
     #: The `warnings` registry that suppresses repeated warnings from devices.
     shown: dict[Any, Any]
-    #: Whether a hybrid run must reject results that differ only slightly from local ones.
-    is_compared: bool
 
 
 class Listener(Protocol):
@@ -76,10 +65,7 @@ class ExactReader:
 
     def read(self, line: Line) -> list[Outcome]:
         message = self.decode(line)
-        self.show(message, line.get("shown"))
-        # Write the files after `show`, which can still fail a call by raising a warning as an error. The files of a
-        # failed call must not be written.
-        self.write_files(message)
+        self.conclude(message, line.get("shown"))
         for _, error in message.outcomes:
             if error is not None and _is_fault_of_device(error):
                 mention_hybrid(error)
@@ -87,13 +73,19 @@ class ExactReader:
             listener.on_device_result(self, line, message.outcomes)
         return message.outcomes
 
+    def conclude(self, message: Message, shown: Any = None) -> None:
+        """Applies a result whose calls cannot run anywhere else. The doubted calls fail, and write no files."""
+        fail_doubted(message.outcomes, list(self.doubts(message, can_run_locally=False)))
+        self.show(message, shown)
+        self.write_files(message)
+
     def read_again(
         self, content: bytes, calls: int, wanted: Set[int], *, is_batch: bool, is_strict: bool
     ) -> dict[int, Any]:
         """Decodes a device's result from an earlier run, replays its effects, and returns its values by position.
 
-        Raises `ClusterError`, with the reason, if the calls at the positions `wanted` must run again. With `is_strict`,
-        any `device_failure` is such a reason. With `is_batch`, the values are in one or more lists.
+        Raises `ClusterError`, with the reason, if the calls at the positions `wanted` must run again. `is_strict` is
+        for calls that can run locally. With `is_batch`, the values are in one or more lists.
         """
         message = decoded({"value": content}, None if is_batch else calls, self.code)
         outcomes, sections, self._calls = message.outcomes, message.sections, len(message.outcomes)
@@ -106,9 +98,11 @@ class ExactReader:
             raise ClusterError(f"{self.code.name} changes existing files")
         if "seen" in sections and (changed := self.files.changed_paths(sections["seen"])):
             raise ClusterError(f"a shared file has changed ({listed_paths(changed)})")
-        if is_strict and (device_failure := self.device_failure(message._replace(outcomes=[]))):
-            raise ClusterError(device_failure)
-        lists = [value for value, _ in _started(outcomes)] if is_batch else []
+        for doubt in self.doubts(message._replace(outcomes=[(None, None)] * self._calls), can_run_locally=is_strict):
+            is_wanted = is_batch or doubt.position in wanted or doubt.position < 0
+            if is_strict or (is_wanted and not has_consent(doubt.text)):
+                raise ClusterError(doubt.text)
+        lists = [value for value, _ in started_among(outcomes)] if is_batch else []
         is_malformed = is_batch and (any(type(it) is not list for it in lists) or sum(map(len, lists)) != calls)
         if is_malformed or (self.code.refuses_pickles and holds_pickle(value for value, _ in outcomes)):
             return {}
@@ -122,6 +116,11 @@ class ExactReader:
     def read_native(self, content: bytes, *, has_shown_output: bool) -> list[Outcome]:
         """Decodes the result from a local worker process, which is trusted to return pickles, and shows its output."""
         message = decoded({"value": content}, self._calls, self.code._replace(unpickles=True))
+        # The process has run the devices' input, so it too lacks the globals that were not sent, and has a copy of
+        # each generator.
+        kinds = ("global", "withheld", "setting") + ("generators",) * (not self._reporting.caller.has_one_process)
+        doubts = self.doubts(message, can_run_locally=False)
+        fail_doubted(message.outcomes, [it for it in doubts if it.kind in kinds])
         self.show(message._replace(output=[]) if has_shown_output else message)
         return message.outcomes
 
@@ -133,56 +132,25 @@ class ExactReader:
             raise ResultIsPickle(self.code.name)
         return message
 
-    def device_failure(self, message: Message, *, is_sample: bool = False) -> str | None:
-        """Returns a reason to suspect that the calls behaved differently on the device than they would locally.
-
-        Examples are an exception, an integer overflow and a missing file. Returns None if there is no such reason.
-        """
-        name, reporting = self.code.name, self._reporting
-        kinds = {**reporting.kinds, "font": self._object_to_font}
-        notices = explained(kinds, message.sections.get("notices"), reporting.withheld)
-        files = (
-            self.files.differences(message.sections["files"], self._calls, is_sample=is_sample)
-            if "files" in message.sections
-            else ()
-        )
-        sentences = (f"{name} {sentence}" for sentence in chain(notices, files))
-        errors = (f"{_RAISED} {summary_of(error)}" for _, error in message.outcomes if error is not None)
-        overflows = (f"A device warned of an {text}" for text in warning_texts(message.warnings) if is_overflow(text))
-        is_cut = sum(len(text) for _, text in message.output) > MAX_OUTPUT_BYTES
-        return next(chain(sentences, errors, overflows), "It prints more than a device may return" if is_cut else None)
-
-    def _object_to_font(self, text: str) -> str | None:
-        """Other pixels in a text are a difference that the user may accept, like one in a result's last digits."""
-        sentence = self._reporting.kinds["font"](text)
-        if sentence is None or not self._reporting.is_compared:
-            return None
-        return f"{sentence.partition('. ')[0]}. If that is expected, pass compare=False"
+    def doubts(self, message: Message, *, can_run_locally: bool, is_sample: bool = False) -> Iterator[Doubt]:
+        caller = self._reporting.caller
+        return doubts_about(message, caller, self.files, can_run_locally=can_run_locally, is_sample=is_sample)
 
     def show(self, message: Message, shown: Any = None) -> None:
-        """Shows a result's printed output, warnings and log records.
-
-        If the user's warning filters turn a warning about a call into an error, that call fails.
-        """
-        origin, notices, kinds, withheld, logs, registry, _ = self._reporting
+        """Shows a result's printed output, warnings and log records."""
+        origin, notices, caller, logs, registry = self._reporting
         show(message.output, shown)
         issue_warnings(message.warnings, self.code.source_paths, registry)
         if logger := logs.handle(message.sections.get("logs"), self.code.source_paths):
             notices.warn(origin, "level", f"logged to {logger!r} below its level here. Lower that to see it")
-        notices.read(origin, kinds, message.sections.get("notices"), message.outcomes, withheld)
+        for _, kind, text in notices_in(message):
+            if kind == "font" and (sentence := caller.kinds[kind](text)):
+                notices.warn(origin, kind, sentence)
 
     def write_files(self, message: Message) -> None:
         """Writes the output files of the successful calls to disk. A call fails if one of its files is rejected."""
         if "files" in message.sections:
-            self.files.read(message.sections["files"], message.outcomes)
-
-
-def _started(outcomes: list[Outcome]) -> list[Outcome]:
-    """Leaves out the calls at the end that a device has handed back. It must always run the first."""
-    count = len(outcomes)
-    while count > 1 and isinstance(outcomes[count - 1][1], Postponed):
-        count -= 1
-    return outcomes[:count]
+            self.files.write_outputs(message.sections["files"], message.outcomes)
 
 
 def _has_effects(message: Message) -> bool:
@@ -194,7 +162,7 @@ def _is_fault_of_device(error: Exception) -> bool:
 
     The client adds notes to a call's exception to explain such a limitation, so any note counts as a sign of one.
     """
-    return isinstance(error, CannotTravel) or bool(vars(error).get("__notes__"))
+    return isinstance(error, CannotTravel | DeviceDiffers) or bool(vars(error).get("__notes__"))
 
 
 class TentativeResult:
@@ -210,31 +178,30 @@ class TentativeResult:
         change = self._message.sections.get("state")
         self.change = change[:200] if type(change) is str else None
         #: The values of the calls that have run.
-        self.values = [value for value, _ in _started(self._message.outcomes)]
+        self.values = [value for value, _ in started_among(self._message.outcomes)]
         self.has_effects = _has_effects(self._message)
-        self._has_temporary_path = any(it in line["value"] for it in _TEMPORARY_PREFIXES)
         self.judge(is_sample=False)
         self.cpu_seconds = time.thread_time() - began
 
     def judge(self, *, is_sample: bool) -> None:
         """Looks for a reason to reject the result. `is_sample` means that it only serves a comparison."""
-        message = self._message._replace(outcomes=_started(self._message.outcomes))
-        self.device_failure: str | None = self._reader.device_failure(message, is_sample=is_sample)
+        doubt = next(self._reader.doubts(self._message, can_run_locally=True, is_sample=is_sample), None)
+        self.device_failure = doubt.text if doubt else None
         #: Whether that failure is an exception, which the call may raise anywhere.
-        self.has_raised = (self.device_failure or "").startswith(_RAISED)
-        if not self.device_failure and self._has_temporary_path:
-            self.device_failure = (
-                "It returns or prints the path of a temporary file, which would exist only on the device"
-            )
+        self.has_raised = doubt is not None and doubt.kind == RAISED
 
     def accept(self) -> list[Outcome]:
+        """Applies the result. With a `device_failure`, that happens only to calls that no local process can run."""
         with no_fork():
-            # Write the files before showing the output. If a file is rejected, the calls run again locally, and their
-            # output would otherwise appear twice.
-            self._reader.write_files(self._message)
-            outcomes = self._message.outcomes[: len(self.values)]
-            if self.device_failure or all(error is None for _, error in outcomes):
-                self._reader.show(self._message)
+            if self.device_failure:
+                self._reader.conclude(self._message)
+            else:
+                # Write the files before showing the output. If a file is rejected, the calls run again locally, and
+                # their output would otherwise appear twice.
+                self._reader.write_files(self._message)
+                if all(error is None for _, error in self._message.outcomes[: len(self.values)]):
+                    self._reader.show(self._message)
+        outcomes = self._message.outcomes[: len(self.values)]
         if self._reader.listener and not (self.device_failure or self.change):
             self._reader.listener.on_device_result(self._reader, self._line, self._message.outcomes)
         return outcomes

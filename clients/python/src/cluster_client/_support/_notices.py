@@ -1,19 +1,16 @@
-"""Turns the notices of calls (see `_device/_notices.py`) into warnings, or into notes on their exceptions."""
+"""The texts for the notices of calls (see `_device/_notices.py`), and warnings that name the line of a submission."""
 
 from __future__ import annotations
 
 import sys
-from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from .._codec._exceptions import printable
 from .._device import _environment, _facts, _filters, _fonts
 from .._device._logs import MAX_CHARACTERS as MAX_LOG_CHARACTERS
-from .._device._notices import MAX_CHARACTERS, MAX_NOTICES
+from .._device._notices import MAX_NOTICES
 from .._device._sandbox import ADVICE
-from .._errors import CannotTravel, DeviceDiffers, advice
-from ._task import Outcome
+from .._errors import DeviceDiffers
 
 # Turns the untrusted text of a notice into a sentence that follows the function's name, or None to ignore it.
 Explain = Callable[[str], str | None]
@@ -66,23 +63,6 @@ KINDS: Mapping[str, Explain] = {
 }
 
 
-def explained(kinds: Mapping[str, Explain], notices: object, withheld: Mapping[str, str]) -> Iterator[str]:
-    """Yields a message for each event that a device has reported, such as reading a variable that was not sent.
-
-    Unlike `Notices.read`, it issues no warnings.
-    """
-    if not isinstance(notices, list):
-        return
-    for notice in notices:
-        match notice:
-            case (int(), "global", str(text)) if text in withheld:
-                yield f"cannot travel: {withheld[text]}"
-            case (int(), str(kind), str(text)) if kind in kinds:
-                sentence = kinds[kind](printable(text[:MAX_CHARACTERS]))
-                if sentence:
-                    yield sentence
-
-
 class Origin(NamedTuple):
     """The function of some calls, and the line that submitted them."""
 
@@ -112,36 +92,6 @@ class Notices:
     def __init__(self) -> None:
         self._given: dict[tuple[Origin, str], dict[str, object]] = {}
 
-    def read(
-        self,
-        origin: Origin,
-        kinds: Mapping[str, Explain],
-        notices: object,
-        outcomes: list[Outcome],
-        withheld: Mapping[str, str] = {},
-    ) -> None:
-        """The reader of the section `notices`. A warning that a filter makes an error fails its call.
-
-        So does the use of a `withheld` variable, even if the call has caught the error.
-        """
-        if not isinstance(notices, list):
-            return
-        counts: Counter[tuple[int, str]] = Counter()
-        for notice in notices:
-            match notice:
-                case (int(position), "global", str(text)) if text in withheld and 0 <= position < len(outcomes):
-                    error = CannotTravel(f"{origin.name} cannot travel: {withheld[text]}")
-                    error.__cause__ = outcomes[position][1]
-                    outcomes[position] = None, error
-                case (int(position), str(kind), str(text)) if kind in kinds and 0 <= position < len(outcomes):
-                    counts[position, kind] += 1
-                    # The first call also has the notices of the initializer and of the definitions.
-                    if counts[position, kind] > 3 * MAX_NOTICES:
-                        continue
-                    sentence = kinds[kind](printable(text[:MAX_CHARACTERS]))
-                    if sentence:
-                        outcomes[position] = self.added(outcomes[position], origin, kind, sentence)
-
     def warn(self, origin: Origin, kind: str, sentence: str) -> None:
         """Issues a warning, once for each origin and sentence."""
         given = self._given.setdefault((origin, kind), {})
@@ -153,18 +103,3 @@ class Notices:
         except DeviceDiffers:
             del given[sentence]  # Later calls must fail too.
             raise
-
-    def added(self, outcome: Outcome, origin: Origin, kind: str, sentence: str) -> Outcome:
-        """Applies a notice to an outcome: as a note on its exception, or else as a warning."""
-        error = outcome[1]
-        if error is not None:
-            notes = vars(error).setdefault("__notes__", [])
-            note = advice(f"{origin.name} {sentence}.")
-            if note not in notes:
-                notes.append(note)
-        if error is None or sys.version_info < (3, 11):  # Python 3.10 does not show notes.
-            try:
-                self.warn(origin, kind, sentence)
-            except DeviceDiffers as raised:
-                return None, error or raised
-        return outcome

@@ -1,7 +1,7 @@
-"""Searches the bytes that go to devices for secrets. It masks the client's API key, and warns of other secrets.
+"""Searches the bytes that go to devices for secrets. Data with one is not sent, unless `env` names it.
 
-The search works on serialized data, so it covers pickles, JSON, source code and files alike. The key is replaced with
-the same number of asterisks, which keeps all of these formats valid.
+The search works on serialized data, so it covers pickles, JSON, source code and files alike. The client's API key is
+never sent. With the user's consent, the same number of asterisks replaces it, which keeps all of these formats valid.
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ import os
 import re
 import sys
 import zipfile
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 from urllib.parse import quote
 
 from .._device._facts import ARGUMENTS
-from .._errors import CannotTravel, DeviceDiffers, SecretUpload
+from .._errors import SecretUpload, has_consent
 from .._support import FIRST_ENVIRONMENT
 
 #: The server's minimum length for an API key. A shorter key is not masked, because it could match unrelated data.
@@ -53,7 +53,7 @@ class Scan(NamedTuple):
 
     #: The scanned bytes with the API key replaced by asterisks. If they contain no key, this is the same object.
     content: bytes
-    #: The other secrets, such as passwords, that occur in the scanned bytes and that the user was not yet warned of.
+    #: The other secrets, such as passwords, that occur in the scanned bytes.
     secrets: frozenset[str]
 
 
@@ -64,9 +64,8 @@ _seen: dict[tuple[Source, str], None] = {}
 class Secrets:
     """Searches outgoing data for a client's API key, and for secrets from the environment and the command line."""
 
-    def __init__(self, key: str, warn: Callable[[Warning], None] | None) -> None:
-        """Without `warn`, data with a secret raises `CannotTravel`, for a client that can run its call locally."""
-        self._warn = warn
+    def __init__(self, key: str, *, can_run_locally: bool = False) -> None:
+        self._can_run_locally = can_run_locally
         keys = {it.strip() for it in (key, os.environ.get("CLIENT_API_KEY", ""))}
         self._keys = {it for it in keys if len(it) >= _MIN_KEY_LENGTH and it.isascii()}
         self._masks = {form: b"*" * len(form) for it in self._keys for form in _spellings(it)}
@@ -76,8 +75,6 @@ class Secrets:
         #: much overlap between them.
         self.longest = max(map(len, self._masks), default=1)
         self._sources: dict[str, set[Source]] = {}
-        self._reported: set[str] = set()
-        self._has_reported_key = False
         self.refresh()
 
     def refresh(self) -> bool:
@@ -113,10 +110,10 @@ class Secrets:
                 content = bytes(changed)
 
         def occurs(pattern: bytes) -> bool:
-            return pattern in content or (has_base64 and any(_base64_with(pattern, content)))
+            is_inline = re.search(re.escape(pattern), content) if b"\0" in pattern else pattern in content
+            return bool(is_inline) or (has_base64 and any(_base64_with(pattern, content)))
 
-        unreported = self._sources.keys() - self._reported
-        return Scan(content, frozenset(it for it in unreported if any(map(occurs, _patterns(it)))))
+        return Scan(content, frozenset(it for it in self._sources if any(map(occurs, _patterns(it)))))
 
     def scan_wheel(self, content: bytes) -> Scan:
         """Masks the API key and finds other secrets in the files inside a wheel."""
@@ -135,12 +132,11 @@ class Secrets:
         return Scan(content, frozenset(value for scan in scans for value in scan.secrets))
 
     def report(self, subject: str, secrets: frozenset[str], env: Mapping[str, str | None] | None) -> None:
-        """Warns that data for devices contains these secrets, once for each. `subject` names the data in the warning.
+        """Raises `SecretUpload` if data for devices contains one of these secrets. `subject` names the data.
 
-        There is no warning for a secret that the user sends on purpose with the option `env=`. `env` is None for a
-        client without that option. If a warning filter turns the warning into an error, it is raised every time.
+        The user may send a secret on purpose with the option `env=`. `env` is None for a client without that option.
         """
-        for value in sorted(secrets - self._reported):
+        for value in sorted(secrets):
             sources = self._sources[value]
             names = {ARGUMENTS if source.is_option else source.name for source in sources}
             if env and (names & env.keys() or any(value in str(given or "") for given in env.values())):
@@ -148,24 +144,18 @@ class Secrets:
             name, is_option = min(sources)
             text = (
                 f"{subject} contains the value of the {'option' if is_option else 'environment variable'} {name}, "
-                f"which looks like a secret{', and devices can read it' if self._warn else ''}. "
+                "which looks like a secret, so it was not sent. "
                 "Send only the values that the calls need"
             )
             if env is not None:
                 text += f', or allow it with env=["{ARGUMENTS if is_option else name}"]'
-            if self._warn is None:
-                raise CannotTravel(text)
-            self._warn(SecretUpload(text))
-            self._reported.add(value)
+            raise SecretUpload(text)
 
     def report_key(self, subject: str) -> None:
-        """Warns once that the API key was found in outgoing data and masked. `subject` names that data."""
-        if self._warn is None:
-            raise CannotTravel(f"{subject} contains your API key, which is never sent")
-        if not self._has_reported_key:
-            text = f"{subject} contains your API key, which is never sent. Devices get asterisks in its place"
-            self._warn(DeviceDiffers(text))
-            self._has_reported_key = True
+        """Raises `SecretUpload` for data with the API key, unless the user accepts that devices get asterisks."""
+        text = f"{subject} contains your API key, which is never sent. Send only the values that the calls need"
+        if self._can_run_locally or not has_consent(text):
+            raise SecretUpload(text)
 
 
 def _variables() -> Iterator[tuple[Source, str]]:
@@ -205,7 +195,7 @@ def _spellings(text: str) -> list[bytes]:
 
 
 def _wide(text: str) -> bytes:
-    return text.encode("utf-32-le").rstrip(b"\0")
+    return text.encode("utf-32-le", "surrogatepass").rstrip(b"\0")
 
 
 @functools.lru_cache(maxsize=256)
@@ -217,7 +207,9 @@ def _patterns(secret: str) -> frozenset[bytes]:
     if _PLAIN_WORD.fullmatch(secret):
         return frozenset((b"\x8c%c%s" % (len(secret), secret.encode()), f'"{secret}"'.encode()))
     escaped = json.dumps(secret, ensure_ascii=False)[1:-1]
-    return frozenset(it.encode(errors="surrogatepass") for it in (secret, escaped))
+    encoded = secret.encode(errors="surrogatepass")
+    forms = encoded, escaped.encode(errors="surrogatepass"), quote(encoded, safe="").encode(), _wide(secret)
+    return frozenset(forms)
 
 
 def _base64_with(pattern: bytes, text: bytes) -> Iterator[tuple[slice, bytes]]:

@@ -148,10 +148,10 @@ class Uploads:
         """Submits a job by calling `post` with its JSON, and uploads the files in `blobs` that the server lacks.
 
         The job and the files are first searched for secrets. `env` has the environment variables that the user sends on
-        purpose, which cause no warning, or is None for a client without that option. The files in `likely_missing` are
+        purpose, which may be secrets, or is None for a client without that option. The files in `likely_missing` are
         uploaded without asking the server first.
 
-        Raises `UploadFailed`, or the warning about a secret if a warning filter turns it into an error.
+        Raises `UploadFailed`, or `SecretUpload` before anything is sent.
         """
         self._refresh_secrets()
         safe = {blob.hash: self._without_key(blob, env) for blob in blobs}
@@ -227,7 +227,7 @@ class Uploads:
     def _screened(
         self, content: bytes, subject: str, env: Mapping[str, str | None] | None, *, has_base64: bool = False
     ) -> bytes:
-        """Returns `content` with the API key masked, after warning of any secrets in it."""
+        """Returns `content` with the API key masked. Raises `SecretUpload` for a secret in it."""
         scan = self._secrets.scan(content, has_base64=has_base64)
         self._secrets.report(subject, scan.secrets, env)
         if scan.content is not content:
@@ -235,7 +235,7 @@ class Uploads:
         return scan.content
 
     def _screened_parts(self, parts: Iterator[bytes]) -> Iterator[bytes]:
-        """Yields the parts of a dataset with the API key masked, and warns of other secrets in them.
+        """Yields the parts of a dataset with the API key masked. Raises `SecretUpload` for a secret.
 
         It also finds a key or secret that spans the boundary between two parts.
         """
@@ -250,7 +250,7 @@ class Uploads:
         yield current
 
     def _without_key(self, blob: Blob, env: Mapping[str, str | None] | None) -> Blob:
-        """Masks the API key in a blob and warns of secrets. Each blob is searched once, however many jobs use it."""
+        """Masks the API key in a blob, or raises for a secret. Each is searched once, however many jobs use it."""
         if (scanned := self._scanned.get(blob.hash)) is None:
             content = self._read(blob)
             scan = self._scan(blob, content)

@@ -1,0 +1,306 @@
+"""A doubted call is computed locally or raises, and ordinary calls keep their devices."""
+
+import functools
+import importlib
+import itertools
+import json
+import os
+import random
+import subprocess
+import sys
+import warnings
+
+import pytest
+from doubts import doubts_of
+from test_hybrid import directory, run, sides, start  # noqa: F401
+from test_interactive import SHELL
+
+from cluster_client import ClusterExecutor, DeviceDiffers
+from cluster_client._pickling._program import packed
+from cluster_client._pickling._state_uses import is_cache
+
+GENERATOR = random.Random(1)
+SEEN = []
+TABLE = {}
+MODEL = None
+
+
+@pytest.fixture
+def executor(state):
+    """Opens a pool whose device has started, so that it does not inherit the variables that the test sets."""
+    pools = []
+
+    def opened(*arguments, **options):
+        pools.append(ClusterExecutor(*arguments, progress=False, **options))
+        pools[-1].submit(int).exception()
+        return pools[-1]
+
+    yield opened
+    for pool in pools:
+        pool.shutdown()
+
+
+def test_only_a_filter_that_names_the_difference_is_consent(executor, monkeypatch):
+    pool = executor()
+    monkeypatch.setenv("SCALE", "10")
+    for arguments, is_accepted in [
+        (("ignore",), False),
+        (("ignore", ".*"), False),
+        (("always", "", DeviceDiffers), False),
+        (("ignore", ".* variable OTHER"), False),
+        (("ignore", ".* variable SCALE"), True),
+        (("ignore", "", DeviceDiffers), True),
+    ]:
+        with warnings.catch_warnings():
+            warnings.filterwarnings(*arguments)
+            assert (doubts_of(pool.submit(os.getenv, "SCALE")) == []) == is_accepted, arguments
+
+
+@functools.cache
+def cached_scale():
+    return os.getenv("SCALE")
+
+
+def test_doubt_reaches_the_calls_that_may_use_a_cached_value_and_no_others(executor, monkeypatch):
+    pool = executor()
+    monkeypatch.setenv("SCALE", "10")
+    assert all(doubts_of(pool.submit(lambda: cached_scale())) for _ in range(3))
+    sometimes = [pool.submit(lambda it: it and os.getenv("SCALE"), it) for it in (0, 1, 0)]
+    assert [bool(doubts_of(it)) for it in sometimes] == [False, True, False]
+
+
+def test_notice_of_the_initializer_concerns_every_call_of_a_chunk(state, monkeypatch):
+    monkeypatch.setenv("SCALE", "10")
+    with ClusterExecutor(initializer=os.getenv, initargs=["SCALE"]) as pool:
+        mapped = pool._map(abs, [range(3)], None, 3, None, None, None, False, {})
+        mapped.start()
+        assert [type(error) for chunk in mapped.chunks() for _, error in chunk.result()] == [DeviceDiffers] * 3
+
+
+def test_variable_that_a_library_reads_is_doubted_unless_it_describes_the_machine(executor, monkeypatch):
+    def read(name):
+        import click
+
+        return click.Option(["--value"], envvar=name).resolve_envvar_value(click.Context(click.Command("c")))
+
+    pytest.importorskip("click")
+    pool = executor()
+    pool.submit(read, "UNSET").result()
+    monkeypatch.setenv("MODEL_SCALE", "10")
+    monkeypatch.setenv("OMP_NUM_THREADS", "7")
+    assert doubts_of(pool.submit(read, "OMP_NUM_THREADS")) == []
+    assert (
+        "uses click, which read the environment variable MODEL_SCALE" in doubts_of(pool.submit(read, "MODEL_SCALE"))[0]
+    )
+    assert list(pool.map(read, ["MODEL_SCALE"], env=["MODEL_SCALE"])) == ["10"]
+
+
+def draw():
+    return GENERATOR.random()
+
+
+def draw_seeded():
+    GENERATOR.seed(5)
+    return GENERATOR.random()
+
+
+def draw_default():
+    return random.random()
+
+
+def new_generator():
+    global GENERATOR
+    GENERATOR = random.Random()
+
+
+def constant_generator():
+    global GENERATOR
+    GENERATOR = random.Random(0)
+
+
+def constant_seed():
+    random.seed(0)
+
+
+def varying_seed():
+    seed = os.getpid()
+    random.seed(seed)
+
+
+@pytest.mark.parametrize(
+    ("initialization", "function", "cause"),
+    [
+        ((), draw, "`GENERATOR`"),
+        ((constant_generator,), draw, "`GENERATOR`"),
+        ((constant_seed,), draw_default, "constant seed"),
+        ((random.seed, [0]), draw_default, "constant seed"),
+        ((), draw_seeded, None),
+        ((), draw_default, None),
+        ((new_generator,), draw, None),
+        ((varying_seed,), draw_default, None),
+        ((random.seed,), draw_default, None),
+        ((constant_seed,), lambda: random.Random(3).random(), None),
+    ],
+)
+def test_draws_are_doubted_if_interpreters_would_repeat_them(executor, initialization, function, cause):
+    pool = executor(2, None, *initialization)
+    for _ in range(2):
+        doubts = doubts_of(pool.submit(function))
+        assert cause in doubts[0] if cause else doubts == []
+
+
+def label(number):
+    SEEN.append(number)
+    return len(SEEN)
+
+
+def memoised(number):
+    if number not in TABLE:
+        TABLE[number] = number**2
+    return TABLE[number]
+
+
+def memoised_early(number):
+    if number in TABLE:
+        return TABLE[number]
+    TABLE[number] = result = number**2
+    return result
+
+
+def lazy(number):
+    global MODEL
+    if MODEL is None:
+        MODEL = list(range(9))
+    return MODEL[number]
+
+
+def numbered(word):
+    if word not in TABLE:
+        TABLE[word] = len(TABLE)
+    return TABLE[word]
+
+
+def first_seen(word, index=0):
+    if word not in TABLE:
+        TABLE[word] = index
+    return TABLE[word]
+
+
+def grouped(word):
+    if word not in TABLE:
+        TABLE[word] = []
+    TABLE[word].append(1)
+    return len(TABLE[word])
+
+
+def counted(word):
+    TABLE[word] = TABLE.get(word, 0) + 1
+    return TABLE[word]
+
+
+def test_changed_global_is_doubted_only_in_a_pool_of_one_process_and_unless_it_is_a_cache(executor):
+    one, several = executor(1), executor(2)
+    assert "changed `SEEN`" in doubts_of(one.submit(label, 1))[0]
+    assert several.submit(label, 1).result() == 1
+    assert [one.submit(it, 3).result() for it in (memoised, memoised_early, lazy)] == [9, 9, 3]
+    assert not any(is_cache(packed(it), "TABLE") for it in (numbered, first_seen, grouped, counted))
+
+
+def test_print_options_of_numpy_are_sent(science):
+    import numpy as np
+
+    def shown():
+        return str(np.array([1 / 3]))
+
+    with np.printoptions(precision=2):
+        assert science.submit(shown).result() == "[0.33]"
+    assert science.submit(shown).result() == "[0.33333333]"
+
+
+def test_run_is_hybrid_unless_an_option_excludes_that(directory, state):  # noqa: F811
+    body = "with multiprocessing.Pool(2) as pool: print(pool.apply(is_device))"
+    output, messages = run(directory, body, "--no-keep")
+    assert (output, sides(messages)) == (["False"], (1, 0))
+    assert run(directory, body, "--no-hybrid") == (["True"], "")
+    note = "note: --timeout-ms implies --no-hybrid, so calls run only on devices\n"
+    assert run(directory, body, "--timeout-ms", "60000") == (["True"], note)
+
+
+def test_call_that_only_devices_can_run_raises_its_doubt(directory, state):  # noqa: F811
+    body = """
+        with multiprocessing.Pool(2) as pool:
+            pool.apply(lambda: 0)
+            os.environ["SCALE"] = "10"
+        with multiprocessing.Pool(2) as pool:
+            print(pool.apply(lambda: os.getenv("SCALE")))
+    """
+    with start(directory, body, "--no-keep") as script:
+        output, messages = script.communicate(timeout=120)
+    assert (output, script.returncode) == ("", 1) and "DeviceDiffers: lambda read the environment variable" in messages
+
+
+def test_pool_that_fails_to_open_gets_no_note_that_there_was_none(directory, state):  # noqa: F811
+    with start(directory, "multiprocessing.Pool(2, print, [multiprocessing.Queue()])", "--no-hybrid") as script:
+        messages = script.communicate(timeout=120)[1]
+    assert "CannotTravel" in messages and "no pool was replaced" not in messages
+
+
+@pytest.mark.parametrize("guard", ['if __name__ == "__main__":', "if True:"])
+def test_local_processes_of_a_hybrid_executor_have_the_configuration(directory, state, guard):  # noqa: F811
+    if guard == "if True:" and sys.platform != "linux":
+        pytest.skip("needs fork")
+    definitions = """
+        import csv, cluster_client
+        csv.field_size_limit(30)
+        def limit(_): return csv.field_size_limit()
+    """
+    body = "with cluster_client.ClusterExecutor(hybrid=True, local_workers=1) as pool: print(*pool.map(limit, 'ab'))"
+    assert run(directory, body, definitions=definitions, guard=guard)[0] == ["30 30"]
+
+
+MODULE = """import math
+{}
+
+def score(number, offset={}):
+    if number < 0:
+        number = 0
+{}
+    return math.floor(number * {}) + offset
+
+
+class Model:
+    def score(self, number):
+        return -number * {}
+"""
+EDITS = [
+    ("", 0, "", 2, 2),
+    ("", 0, "", 30, 30),
+    ("\n\n", 0, "        number += 1", 400, 5),
+    ("\n\n", 0, "    number += 1", 400, 5),
+    ("\n\n", 7, "    number += 1", 400, 5),
+    ("def twice(number):\n    return 2 * number", 7, "", "twice(1)", "twice(2)"),
+    ("def twice(number):\n    return 3 * number", 7, "", "twice(1)", "twice(2)"),
+]
+
+
+@pytest.mark.skipif(importlib.util.find_spec("IPython") is None, reason="IPython is not installed")
+@pytest.mark.parametrize("options", ["", "hybrid=True, local_workers=1"])
+def test_notebook_with_autoreload_gets_the_edited_code(state, tmp_path, options):
+    def edit(number, parts):
+        return (
+            f"_ = open('model.py', 'w').write({MODULE.format(*parts)!r}); os.utime('model.py', (later + {number},) * 2)"
+        )
+
+    compare = "print([(it(1), pool.submit(it, 1).result()) for it in (model.score, model.Model().score)])"
+    (tmp_path / "model.py").write_text(MODULE.format(*EDITS[0]))
+    cells = [
+        "%load_ext autoreload\n%autoreload 2",
+        "import os, time, cluster_client; later = time.time() + 10",
+        f"import model; pool = cluster_client.ClusterExecutor({options})",
+        compare,
+        *itertools.chain.from_iterable((edit(number, it), compare) for number, it in enumerate(EDITS[1:])),
+    ]
+    command = [sys.executable, "-c", SHELL]
+    done = subprocess.run(command, input=json.dumps(cells), cwd=tmp_path, text=True, capture_output=True, timeout=200)
+    values = [(2, -2), (30, -30), (400, -5), (800, -5), (807, -5), (9, -4), (10, -6)]
+    assert done.stdout.splitlines() == [str([(it, it) for it in pair]) for pair in values], done.stdout + done.stderr
