@@ -87,7 +87,7 @@ impl Follower {
                 return false;
             }
             CallError::Rejected { status: 404, .. } => {
-                let why = "This job was not found. It was deleted or has expired (RESULT_RETENTION_DAYS), or it is private to another key.";
+                let why = "This job was not found. It was deleted or has expired (RESULT_RETENTION_DAYS), or it belongs to another key.";
                 self.emit(JobEvent::Lost(why.to_owned()));
                 return false;
             }

@@ -13,6 +13,7 @@ use shared::wire::ShardResult;
 
 use super::idempotency::IdempotencyRecord;
 use crate::error::{StoreError, StoreFuture};
+use crate::viewer::Ownership;
 
 /// A callback for a delta's commit outcome. It is called once, on any thread, and must not block.
 pub(crate) type Done = Box<dyn FnOnce(Result<Sharing, StoreError>) + Send>;
@@ -53,8 +54,8 @@ pub trait JobStore {
     /// unknown job.
     fn owner(&self, job: JobId) -> StoreFuture<Option<String>>;
 
-    /// Returns the owner of a private job, or `None` for a job that is public or unknown.
-    fn private_to(&self, job: JobId) -> StoreFuture<Option<String>>;
+    /// Returns what decides who sees a job, or `None` for an unknown job.
+    fn ownership(&self, job: JobId) -> StoreFuture<Option<Ownership>>;
 
     /// Returns every job without an outcome, oldest first.
     fn unfinished_jobs(&self) -> StoreFuture<Vec<UnfinishedJob>>;

@@ -73,7 +73,7 @@ pub use refusals::NewRefusal;
 pub use reuse::{ReusedRange, ReusedResults, Reusing};
 pub use scripts::{NewReport, ReportDetail, SCRIPT_IDLE_MS, StoredReport, StoredSession};
 pub use timelines::{MAX_TIMELINE_PARTS, TimelineKey, TimelineSubject};
-pub use viewer::Viewer;
+pub use viewer::{Ownership, Viewer};
 pub use workers::{Admission, Entry, EntryInvite, IsHere, nobody};
 
 use crate::blob_index::BlobIndex;

@@ -76,7 +76,7 @@ pub trait ScriptStore {
     /// is none.
     fn report_bytes(&self, id: ClientSessionId, client: String) -> StoreFuture<u64>;
 
-    /// Returns `None` also if a report or a timeline of another key's session is private.
+    /// Returns `None` also for a session that `viewer` may not see.
     fn session(
         &self,
         viewer: Viewer,

@@ -24,7 +24,7 @@ use crate::http::problem::ApiError;
 use crate::limits::RequestPermit;
 use crate::net::proxy::Caller;
 
-/// A client with a valid key, which can read everything but other keys' private jobs.
+/// A client with a valid key. [`Self::viewer`] decides which jobs it can read.
 #[derive(Debug, Clone)]
 pub(crate) struct ApiClient {
     holder: Holder,
@@ -70,7 +70,8 @@ impl ApiClient {
     pub(crate) fn viewer(&self) -> Viewer {
         match self.role() {
             KeyRole::Admin => Viewer::Admin,
-            KeyRole::Read | KeyRole::Submit => Viewer::Key(self.owner()),
+            KeyRole::Read => Viewer::Reader,
+            KeyRole::Submit => Viewer::Owner(self.owner()),
         }
     }
 

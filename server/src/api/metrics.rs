@@ -48,7 +48,9 @@ pub(crate) async fn cluster(
             }
         }))
     };
-    let subject = Subject::Cluster(limit, viewer.owner().map(|it| Digest32::of(it.as_bytes())));
+    // Only admins, who see everything, share a feed with other keys.
+    let owner = (viewer != Viewer::Admin).then(|| Digest32::of(client.owner().as_bytes()));
+    let subject = Subject::Cluster(limit, owner);
     // Serialise concurrent subscribers, so that they share one feed and are charged for one list.
     let _alone = app.feeds.opening.acquire(subject).await;
     follow(&app, &client, subject, open).await

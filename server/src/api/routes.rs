@@ -18,8 +18,7 @@ use super::{
     packages, pauses, sessions, timelines, workers,
 };
 
-const UNKNOWN_JOB: &str = "no such job, or it is private to another key";
-const NOT_YOURS: &str = "the job was submitted with another key";
+const UNKNOWN_JOB: &str = "no such job, or this key may not see it";
 const FULL: &str = "the storage quota is reached";
 const INPUT_GONE: &str = "an input of the job has expired or was deleted: 'error' names it";
 const EVENTS: &str = "text/event-stream";
@@ -142,7 +141,6 @@ fn jobs_and_results() -> Vec<Route> {
                 jobs::remove,
                 Operation::submit("Deletes a finished job and its results")
                     .gives_nothing(204)
-                    .error(403, NOT_YOURS)
                     .error(404, UNKNOWN_JOB)
                     .error(409, "the job has not ended"),
             ),
@@ -207,7 +205,6 @@ fn jobs_and_results() -> Vec<Route> {
             jobs::retry,
             Operation::submit("Retries the failed items or shards of a finished job")
                 .gives::<JobCreated>(200)
-                .error(403, NOT_YOURS)
                 .error(404, UNKNOWN_JOB)
                 .error(409, "the job has not ended, or nothing failed")
                 .error(410, INPUT_GONE),
@@ -266,10 +263,9 @@ fn jobs_and_results() -> Vec<Route> {
 }
 
 fn scripts_and_timelines() -> Vec<Route> {
-    let unknown = "no such session, or it is private to another key";
+    let unknown = "no such session, or this key may not see it";
     let change = |description| {
         Operation::submit(description)
-            .error(403, "another key runs the script")
             .error(404, unknown)
     };
     let timeline = |description| {
@@ -316,9 +312,8 @@ fn control(description: &'static str) -> Operation {
         .gives::<Controlled>(200)
         .error(
             400,
-            "job_not_found (also for another key's private job), not_sharded, or terminal (the job has ended)",
+            "job_not_found (also for another key's job), not_sharded, or terminal (the job has ended)",
         )
-        .error(403, NOT_YOURS)
 }
 
 fn data() -> Vec<Route> {

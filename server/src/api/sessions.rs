@@ -168,7 +168,7 @@ pub(crate) async fn cancel(
     client: Submitter,
     id: Id,
 ) -> Result<Json<Stopped>, ApiError> {
-    let session = own(&app, &client, id).await?;
+    let session = visible(&app, &client, id_of(id)?).await?;
     if row(&session).status != SessionStatus::Done {
         app.store.cancel_session(session.id).await?;
     }
@@ -181,7 +181,7 @@ pub(crate) async fn remove(
     client: Submitter,
     id: Id,
 ) -> Result<StatusCode, ApiError> {
-    let session = own(&app, &client, id).await?;
+    let session = visible(&app, &client, id_of(id)?).await?;
     if row(&session).status == SessionStatus::Running {
         return Err(ApiError::Conflict(
             "The script has not ended; cancel it first.",
@@ -208,14 +208,4 @@ pub(super) async fn visible(
         .session(client.viewer(), id, ReportDetail::Summary)
         .await?
         .ok_or(ApiError::UnknownSession)
-}
-
-async fn own(app: &App, client: &Submitter, id: Id) -> Result<StoredSession, ApiError> {
-    let session = visible(app, client, id_of(id)?).await?;
-    match client.is_admin() || session.owner == client.owner() {
-        true => Ok(session),
-        false => Err(ApiError::Forbidden(
-            "Another key runs this script; only that key, or one with the role 'admin', may change it.",
-        )),
-    }
 }

@@ -240,7 +240,7 @@ fn state_changed(worker_id: WorkerId, state: WorkerState) -> Json<WorkerControll
 
 /// Builds a worker's list entry. Its score is its slot count, because work is distributed by slots.
 fn row(app: &App, mut worker: LiveWorker, viewer: &Viewer) -> WorkerRow {
-    if !viewer.sees(worker.job_private_to.as_deref()) {
+    if !viewer.sees(worker.job_ownership.as_ref()) {
         worker.condition.current_job_id = None;
     }
     let score = f64::from(worker.slots);

@@ -16,6 +16,7 @@ use shared::job::{
 use shared::plan::Plan;
 use shared::reduce::ReducerState;
 use shared::time::{Millis, UnixMillis};
+use store::Ownership;
 use store::blobs::items::Items;
 use store::blobs::slices::Slice;
 use tokio::sync::OwnedSemaphorePermit;
@@ -167,11 +168,8 @@ impl RunningJobs {
         jobs.map(|(id, _)| *id).collect()
     }
 
-    /// Lists the private jobs with their owners.
-    pub(super) fn private(&self) -> impl Iterator<Item = (JobId, Arc<str>)> {
-        self.jobs
-            .iter()
-            .filter_map(|(id, job)| Some((*id, job.private_to()?)))
+    pub(super) fn ownerships(&self) -> impl Iterator<Item = (JobId, Ownership)> {
+        self.jobs.iter().map(|(id, job)| (*id, job.ownership()))
     }
 
     /// Returns the code or args with this hash.
@@ -353,12 +351,11 @@ impl RunningJob {
         }
     }
 
-    /// Returns the owner if the job is private.
-    pub(super) fn private_to(&self) -> Option<Arc<str>> {
-        self.spec
-            .access()
-            .is_private
-            .then(|| Arc::clone(&self.owner))
+    pub(super) fn ownership(&self) -> Ownership {
+        Ownership {
+            owner: Arc::clone(&self.owner),
+            is_private: self.spec.access().is_private,
+        }
     }
 
     pub(super) fn brief(&self) -> Brief {

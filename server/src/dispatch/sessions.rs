@@ -363,7 +363,7 @@ impl Sessions {
         views: &[WorkerView],
         now: Millis,
         is_draining: impl Fn(WorkerSessionId) -> bool,
-        private_to: impl Fn(JobId) -> Option<Arc<str>>,
+        ownership: impl Fn(JobId) -> Option<store::Ownership>,
     ) -> Vec<LiveWorker> {
         let mut rows: Vec<LiveWorker> = views
             .iter()
@@ -376,7 +376,7 @@ impl Sessions {
                     in_flight: view.in_flight,
                     last_seen_ms: now.since(session.last_seen),
                     condition: self.condition(view, is_draining(view.session)),
-                    job_private_to: view.job.and_then(&private_to),
+                    job_ownership: view.job.and_then(&ownership),
                     device: Arc::clone(&session.device),
                     browser: view.browser,
                     resources: view.resources,

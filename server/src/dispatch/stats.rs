@@ -17,7 +17,7 @@ use shared::api::{ActiveShard, ClusterMetrics, IsoTime, RuntimeMetrics, ShardCon
 use shared::ids::{JobId, WorkerId};
 use shared::plan::Plan;
 use shared::time::{Millis, UnixMillis};
-use store::{EndedJobs, SessionAction, Viewer};
+use store::{EndedJobs, Ownership, SessionAction, Viewer};
 
 use super::moment::Moment;
 use super::running::{RunningJobs, Surroundings};
@@ -41,14 +41,14 @@ pub(crate) struct ClusterSnapshot {
     pub cluster: ClusterMetrics,
     /// Memory of all changes that are not stored yet, in bytes.
     pub uncommitted_bytes: u64,
-    /// The owners of the private jobs in `cluster`.
-    private: BTreeMap<JobId, Arc<str>>,
+    /// Decides who sees each of the jobs in `cluster`.
+    ownerships: BTreeMap<JobId, Ownership>,
 }
 
 impl ClusterSnapshot {
-    /// Removes the private jobs of other keys from a copy of the metrics. The totals still count them.
+    /// Removes the jobs that `viewer` may not see from a copy of the metrics. The totals still count them.
     pub(crate) fn redact(&self, metrics: &mut ClusterMetrics, viewer: &Viewer) {
-        let sees = |job: &JobId| viewer.sees(self.private.get(job).map(|it| &**it));
+        let sees = |job: &JobId| viewer.sees(self.ownerships.get(job));
         metrics.runtime.jobs.retain(|it| sees(&it.job_id));
         metrics
             .runtime
@@ -118,7 +118,7 @@ impl Stats {
                 storage: None,
             },
             uncommitted_bytes: live.around.scheduler.uncommitted_bytes() as u64,
-            private: live.jobs.private().chain(self.jobs.private()).collect(),
+            ownerships: live.jobs.ownerships().chain(self.jobs.ownerships()).collect(),
         });
         self.snapshot = Some((at.mono, Arc::clone(&snapshot)));
         snapshot

@@ -27,8 +27,8 @@ pub(crate) struct LiveWorker {
     pub last_seen_ms: u64,
     /// Status and reputation.
     pub condition: WorkerCondition,
-    /// The owner of its current job, if that is private.
-    pub job_private_to: Option<Arc<str>>,
+    /// Decides who sees the id of its current job.
+    pub job_ownership: Option<store::Ownership>,
     pub device: Arc<DeviceFacts>,
     pub browser: Option<Browser>,
     /// Memory and features, once the worker has reported them.

@@ -1,5 +1,5 @@
-//! Every operation of the API, called by a key that knows the ids and hashes of another key's private job, and
-//! the little that a job which is not private lets other keys read.
+//! Every operation of the API, called by a key that knows the ids and hashes of another key's job, and the little
+//! that a job which is not private lets a `read` key see.
 
 use serde_json::{Value, json};
 use shared::api::PIECES_CONTENT_TYPE;
@@ -239,7 +239,7 @@ impl Probe {
 }
 
 /// Makes a finished and a running job, with a job's file, an item's file and a result's file.
-async fn private_jobs(server: &TestServer, owner: &Client, worker: &mut Worker) -> [Names; 3] {
+async fn jobs(server: &TestServer, owner: &Client, worker: &mut Worker, is_private: bool) -> [Names; 3] {
     let create = async |path: &str, body: String, field: &str| {
         let created = owner.send("POST", path, &[], body.into()).await.json();
         created[field].as_str().unwrap().to_owned()
@@ -249,7 +249,7 @@ async fn private_jobs(server: &TestServer, owner: &Client, worker: &mut Worker) 
     let item = json!({"name": SECRET, "file": {"$file": of_item}}).to_string();
     let dataset = create("/api/datasets?format=ndjson", item, "dataset").await;
     let body = json!({
-        "code": "return 1", "name": SECRET, "items": dataset, "files": {"a": of_job}, "requires": {"group": "lab"},
+        "code": "return 1", "name": SECRET, "items": dataset, "files": {"a": of_job}, "private": is_private,
     });
     let finished = owner.submit("/api/jobs/run", &body).await;
     let assigned = worker.assigned().await;
@@ -268,7 +268,7 @@ async fn private_jobs(server: &TestServer, owner: &Client, worker: &mut Worker) 
     worker.all_disposed(1).await;
     let running = owner.submit("/api/jobs/run", &body).await;
     worker.assigned().await;
-    let session = report(owner, json!({"name": SECRET, "private": true})).await;
+    let session = report(owner, json!({"name": SECRET, "private": is_private})).await;
     [
         (&running, of_job),
         (&running, of_item),
@@ -283,13 +283,23 @@ async fn private_jobs(server: &TestServer, owner: &Client, worker: &mut Worker) 
 }
 
 #[tokio::test]
-async fn no_operation_reveals_or_changes_the_data_of_another_key() {
+async fn no_operation_reveals_or_changes_the_private_data_of_another_key() {
+    probe_every_operation(true).await;
+}
+
+#[tokio::test]
+async fn no_operation_shows_a_submit_key_the_data_of_another_key() {
+    probe_every_operation(false).await;
+}
+
+async fn probe_every_operation(is_private: bool) {
     let server = TestServer::start().await;
     let owner = holder(&server, "ada", "submit").await;
     let submitter = holder(&server, "ben", "submit").await;
     let reader = holder(&server, "eve", "read").await;
     let mut worker = Worker::join(&server.url, &invite_to(&server.client, "lab").await).await;
-    let private = private_jobs(&server, &owner, &mut worker).await;
+    let private = jobs(&server, &owner, &mut worker, is_private).await;
+    let hidden_from_reader: &[Names] = if is_private { &private } else { &[] };
 
     let document = reader.get("/api/openapi.json").await.json();
     for (path, methods) in document["paths"].as_object().unwrap() {
@@ -299,7 +309,7 @@ async fn no_operation_reveals_or_changes_the_data_of_another_key() {
             for probe in probes(&method, path) {
                 let statuses = tokio::join!(
                     probe.check(&submitter, (&method, path), &private),
-                    probe.check(&reader, (&method, path), &private),
+                    probe.check(&reader, (&method, path), hidden_from_reader),
                 );
                 let of_reader = if method == "GET" { probe.status } else { 403 };
                 assert_eq!(
@@ -330,7 +340,7 @@ async fn visible_job_reveals_its_items_but_no_file_and_no_other_dataset() {
     let submitter = holder(&server, "ben", "submit").await;
     let reader = holder(&server, "eve", "read").await;
     let mut worker = Worker::join(&server.url, &invite_to(&server.client, "lab").await).await;
-    let [private, of_item, _] = private_jobs(&server, &owner, &mut worker).await;
+    let [private, of_item, _] = jobs(&server, &owner, &mut worker, true).await;
     let item = json!({"fruit": "quince", "file": {"$file": of_item.hash}});
     let created = owner.send(
         "POST",
@@ -346,7 +356,8 @@ async fn visible_job_reveals_its_items_but_no_file_and_no_other_dataset() {
         format!("/api/datasets/{dataset}"),
         format!("/api/datasets/{dataset}/items"),
     );
-    for client in [&submitter, &reader, &server.client] {
+    submitter.get(&format!("{items}?job={job}")).await.error(404);
+    for client in [&reader, &server.client] {
         assert_eq!(
             client.get(&format!("{items}?job={job}")).await.json()["items"],
             json!([item])
@@ -377,11 +388,12 @@ async fn visible_job_reveals_its_items_but_no_file_and_no_other_dataset() {
             .contains(SECRET)
     );
 
-    // A job may run over another key's dataset, which does not become its own by that.
-    let copy = submitter.submit("/api/jobs/run", &body).await;
+    // An admin's job may run over another key's dataset, which does not become its own by that.
+    submitter.post("/api/jobs/run", &body).await.error(400);
+    let copy = server.client.submit("/api/jobs/run", &body).await;
     assert_eq!(reader.get(&format!("{items}?job={copy}")).await.status, 200);
     assert_eq!(
-        submitter.delete(&format!("{view}?job={job}")).await.status,
+        server.client.delete(&format!("{view}?job={job}")).await.status,
         404
     );
 

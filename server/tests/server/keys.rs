@@ -34,8 +34,10 @@ async fn read_keys_change_nothing_and_submit_keys_only_their_own_jobs() {
     let job = ada.submit("/api/jobs/run-js", &script()).await;
     let other = server.client.submit("/api/jobs/run-js", &script()).await;
 
-    for client in [&reader, &ben, &ada] {
+    for client in [&reader, &ada] {
         assert_eq!(client.job(&job).await["key"], "Ada");
+    }
+    for client in [&reader, &ben, &ada] {
         assert_eq!(client.get("/api/workers").await.status, 200);
         for path in ["/api/keys", "/api/invites"] {
             assert!(client.get(path).await.error(403).contains("'admin'"));
@@ -51,8 +53,8 @@ async fn read_keys_change_nothing_and_submit_keys_only_their_own_jobs() {
     file.error(403);
     let cancel = format!("/api/jobs/{job}/cancel");
     reader.post(&cancel, &json!({})).await.error(403);
-    let rejected = ben.post(&cancel, &json!({})).await.error(403);
-    assert!(rejected.contains("Another key"), "{rejected}");
+    let rejected = ben.post(&cancel, &json!({})).await.error(400);
+    assert_eq!(rejected, "job_not_found");
 
     // `stop-all` stops only the caller's own jobs.
     let stopped = ben.post("/api/jobs/stop-all", &json!({})).await.json();
@@ -61,7 +63,7 @@ async fn read_keys_change_nothing_and_submit_keys_only_their_own_jobs() {
     assert_eq!(stopped["stopped"], 1);
     assert_eq!(ada.job(&job).await["controlState"], "cancelled");
     assert_eq!(server.client.job(&other).await["status"], "queued");
-    ben.delete(&format!("/api/jobs/{job}")).await.error(403);
+    ben.delete(&format!("/api/jobs/{job}")).await.error(404);
     assert_eq!(ada.delete(&format!("/api/jobs/{job}")).await.status, 204);
 }
 
@@ -153,10 +155,11 @@ async fn a_new_key_inherits_nothing_from_a_revoked_one_of_its_name() {
         assert_eq!(listed[kind], json!([]));
     }
     let cancel = format!("/api/jobs/{job}/cancel");
-    new.post(&cancel, &json!({})).await.error(403);
+    new.post(&cancel, &json!({})).await.error(400);
     let stopped = new.post("/api/jobs/stop-all", &json!({})).await.json();
     assert_eq!(stopped["stopped"], 0);
-    assert_eq!(new.job(&job).await["key"], "room");
+    new.get(&format!("/api/jobs/{job}")).await.error(404);
+    assert_eq!(server.client.job(&job).await["key"], "room");
     new.submit("/api/jobs/run", &in_session).await;
     let new_session = worker.assigned().await.leaf.jobs[0]
         .task

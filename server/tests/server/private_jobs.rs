@@ -1,4 +1,4 @@
-//! Tests of private jobs: other keys find no trace of one on any route.
+//! Tests of who sees a job: a `submit` key finds no trace of another key's, nor a `read` key of a private one.
 
 use serde_json::{Value, json};
 
@@ -74,11 +74,13 @@ async fn first_metrics_event(client: &Client) -> (String, impl Sized + use<>) {
 }
 
 #[tokio::test]
-async fn private_job_is_absent_for_other_keys_while_it_runs_and_after_a_restart() {
+async fn job_is_absent_for_other_keys_while_it_runs_and_after_a_restart() {
     for restriction in [
+        json!({}),
         json!({"private": true}),
         json!({"requires": {"group": "lab"}}),
     ] {
+        let is_private = restriction != json!({});
         let server = TestServer::start().await;
         let (ada, ben) = (
             holder(&server, "ada", "submit").await,
@@ -103,14 +105,17 @@ async fn private_job_is_absent_for_other_keys_while_it_runs_and_after_a_restart(
         let job = ada.submit("/api/jobs/run", &body).await;
         let assigned = worker.assigned().await;
 
-        // The feeds of the first two stay open, so a later key would join one if it could.
+        // The first feeds stay open, so a later key would join one if it could.
         let (for_admin, admin_feed) = first_metrics_event(&server.client).await;
         let (for_owner, owner_feed) = first_metrics_event(&ada).await;
         assert!(for_admin.contains(NAME) && for_owner.contains(NAME));
-        assert!(!first_metrics_event(&reader).await.0.contains(&job));
+        let (for_reader, reader_feed) = first_metrics_event(&reader).await;
+        assert_eq!(for_reader.contains(&job), !is_private);
+        assert!(!first_metrics_event(&ben).await.0.contains(&job));
         assert!(ada.get("/api/workers").await.text.contains(&job));
         assert_hidden(&ben, &job).await;
-        reader.get(&format!("/api/jobs/{job}")).await.error(404);
+        let of_reader = if is_private { 404 } else { 200 };
+        assert_eq!(reader.get(&format!("/api/jobs/{job}")).await.status, of_reader);
         assert!(
             ben.post("/api/jobs/run", &over_items)
                 .await
@@ -132,16 +137,17 @@ async fn private_job_is_absent_for_other_keys_while_it_runs_and_after_a_restart(
             })
             .await;
         worker.all_disposed(1).await;
-        drop((worker, admin_feed, owner_feed));
+        drop((worker, admin_feed, owner_feed, reader_feed));
 
         let server = TestServer::on(server.stop().await, &[]).await;
         let (ada, ben) = (ada.at(&server.url), ben.at(&server.url));
         assert_hidden(&ben, &job).await;
         let output = format!("/api/files/{}", output["hash"].as_str().unwrap());
         ben.get(&output).await.error(404);
+        assert_eq!(reader.at(&server.url).get(&output).await.status, of_reader);
         for client in [&ada, &server.client] {
             assert_eq!(client.get(&output).await.text, "output");
-            assert_eq!(client.job(&job).await["task"]["private"], true);
+            assert_eq!(client.job(&job).await["task"]["private"] == true, is_private);
             for path in ["/api/jobs", "/api/metrics/cluster"] {
                 assert!(client.get(path).await.text.contains(&job), "{path}");
             }

@@ -85,15 +85,9 @@ async fn counts_and_traces_survive_a_crash_and_the_deletion_of_jobs() {
 #[tokio::test]
 async fn private_job_hides_its_session_even_if_the_client_does_not() {
     let server = TestServer::start().await;
-    let other = holder(&server, "ben", "submit").await;
+    let other = holder(&server, "ben", "read").await;
     let session = report(&server.client, json!({})).await;
-    assert_eq!(
-        other
-            .post(&format!("{session}/cancel"), &json!({}))
-            .await
-            .status,
-        403
-    );
+    assert_eq!(other.get(&session).await.status, 200);
     call(&server.client, &mut server.worker().await, true).await;
     assert_eq!(other.get(&format!("{session}/trace")).await.status, 404);
     assert_eq!(

@@ -89,7 +89,7 @@ pub struct SessionReport {
     pub client: Caption<64>,
     /// The name of the script.
     pub name: Caption<120>,
-    /// Hides the session from other keys, for good. A private job does so too.
+    /// Hides the session from `read` keys too, for good. A private job does so too.
     #[serde(default)]
     pub private: bool,
     /// Whether the client has shut down.

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::group::GroupName;
 
-/// By default, every device runs a job and every key sees it.
+/// By default, every device runs a job, and `admin` and `read` keys see it besides its own.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Access {
     /// The only group whose devices get the job.

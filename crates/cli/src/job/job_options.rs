@@ -47,7 +47,7 @@ pub(crate) struct JobOptions {
     /// Let every device compute, and have this group check the results; its own results are final
     #[arg(long, value_name = "GROUP")]
     verify_on: Option<GroupName>,
-    /// Hide the job from other keys, except admin keys
+    /// Hide the job from read keys too, so that only this key and admin keys see it
     #[arg(long)]
     private: bool,
     /// Tell volunteers what the job is for, in up to 200 characters

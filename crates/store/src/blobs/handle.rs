@@ -159,7 +159,7 @@ impl BlobStore {
         .await
     }
 
-    /// Returns a dataset of any owner, unless a private job has used it that `viewer` may not see.
+    /// Returns a dataset if `viewer` may see it. It counts as private once a private job has used it.
     pub async fn dataset(
         &self,
         dataset: DatasetId,

@@ -5,7 +5,7 @@ use shared::time::UnixMillis;
 
 use super::samples::{StoreLocation, entry, invite, named};
 use crate::invites::{InviteLink, InviteToken, LinkedInvite, ListedInvite, RecordedInvite};
-use crate::{Admission, Entry, EntryInvite, NewJob, Viewer};
+use crate::{Admission, Entry, EntryInvite, NewJob, Ownership, Viewer};
 
 fn code(text: &str) -> InviteLink {
     InviteLink::Code(text.into())
@@ -210,12 +210,19 @@ pub(crate) async fn private_job_is_visible_to_its_owner_and_admins(location: &dy
         };
         store.insert_job(new).await.unwrap();
     }
-    assert_eq!(store.private_to(public).await, Ok(None));
-    assert_eq!(store.private_to(private).await, Ok(Some("ada".into())));
+    for job in [public, private] {
+        let ownership = Ownership {
+            owner: "ada".into(),
+            is_private: job == private,
+        };
+        assert_eq!(store.ownership(job).await, Ok(Some(ownership)));
+    }
     for (viewer, expected) in [
         (Viewer::Admin, vec![private, public]),
-        (Viewer::Key("ada".into()), vec![private, public]),
-        (Viewer::Key("ben".into()), vec![public]),
+        (Viewer::Owner("ada".into()), vec![private, public]),
+        (Viewer::Reader, vec![public]),
+        (Viewer::Owner("ben".into()), vec![]),
+        (Viewer::Owner(String::new()), vec![]),
     ] {
         let listed = store
             .job_headers(viewer.clone(), crate::ListScope::All, None, 10)

@@ -27,7 +27,7 @@ pub(crate) async fn headers_are_paged_and_limited_to_their_scope(location: &dyn 
     }
     store.remove_job(job_id(4)).await.unwrap();
     let page = async |scope, after: Option<u8>| {
-        let headers = store.job_headers(Viewer::Key("ben".into()), scope, after.map(job_id), 2);
+        let headers = store.job_headers(Viewer::Reader, scope, after.map(job_id), 2);
         headers.await.unwrap()
     };
     let jobs = |headers: Vec<JobHeader>| {

@@ -44,20 +44,21 @@ pub(crate) async fn sessions_are_paged_hidden_cancelled_and_expired(location: &d
         .save_timelines((0..70).map(|it| part(subject, it, "")).collect())
         .await
         .unwrap();
-    let listed = async |key: &str, after| {
+    let listed = async |viewer, after| {
         let sessions = store
-            .sessions(Viewer::Key(key.into()), ListScope::All, after, 2)
+            .sessions(viewer, ListScope::All, after, 2)
             .await
             .unwrap();
         Vec::from_iter(sessions.iter().map(|it| (it.created_at, it.id)))
     };
-    let newest = listed("ada", None).await;
+    let newest = listed(Viewer::Owner("ada".into()), None).await;
     assert_eq!([newest[0].1, newest[1].1], [id(3), id(2)]);
-    let rest = listed("ada", Some(newest[1])).await;
-    assert_eq!((rest.len(), &rest), (1, &listed("ben", None).await));
+    let rest = listed(Viewer::Owner("ada".into()), Some(newest[1])).await;
+    assert_eq!((rest.len(), &rest), (1, &listed(Viewer::Reader, None).await));
+    assert_eq!(listed(Viewer::Owner("ben".into()), None).await, []);
     assert_eq!(
         store
-            .session(Viewer::Key("ben".into()), id(3), ReportDetail::Whole)
+            .session(Viewer::Reader, id(3), ReportDetail::Whole)
             .await,
         Ok(None)
     );
@@ -79,7 +80,7 @@ pub(crate) async fn sessions_are_paged_hidden_cancelled_and_expired(location: &d
     );
     store.expire_sessions(UnixMillis(u64::MAX)).await.unwrap();
     assert_eq!(
-        (listed("ada", None).await, store.timeline(subject).await),
+        (listed(Viewer::Owner("ada".into()), None).await, store.timeline(subject).await),
         (Vec::new(), Ok(Vec::new()))
     );
 }

@@ -11,6 +11,7 @@ use super::errors::PostgresError;
 use super::handle::{PostgresStore, WriteContext};
 use super::parts::{self, Part};
 use super::{ranges, rows};
+use crate::viewer::Ownership;
 use crate::error::{StoreError, StoreFuture};
 use crate::jobs::{
     Arrival, Done, EndedJob, EndedJobs, JobStore, NewJob, OwnPart, StoredJob, UnfinishedJob,
@@ -53,8 +54,8 @@ impl JobStore for PostgresStore {
         self.query(move |db| jobs::owner(db, job))
     }
 
-    fn private_to(&self, job: JobId) -> StoreFuture<Option<String>> {
-        self.query(move |db| jobs::private_to(db, job))
+    fn ownership(&self, job: JobId) -> StoreFuture<Option<Ownership>> {
+        self.query(move |db| jobs::ownership(db, job))
     }
 
     fn unfinished_jobs(&self) -> StoreFuture<Vec<UnfinishedJob>> {

@@ -10,6 +10,7 @@ use super::arrivals::{self, PAGE_BYTES, is_known};
 use super::handle::SqliteStore;
 use super::shard_sets;
 use super::sql::Db;
+use crate::viewer::Ownership;
 use crate::error::{StoreError, StoreFuture};
 use crate::jobs::{Arrival, Done, EndedJobs, JobStore, NewJob, StoredJob, UnfinishedJob};
 use crate::outcomes::REMOVED;
@@ -52,8 +53,8 @@ impl JobStore for SqliteStore {
         self.query(move |db| jobs::owner(db, job))
     }
 
-    fn private_to(&self, job: JobId) -> StoreFuture<Option<String>> {
-        self.query(move |db| jobs::private_to(db, job))
+    fn ownership(&self, job: JobId) -> StoreFuture<Option<Ownership>> {
+        self.query(move |db| jobs::ownership(db, job))
     }
 
     fn unfinished_jobs(&self) -> StoreFuture<Vec<UnfinishedJob>> {

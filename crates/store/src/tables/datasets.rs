@@ -55,8 +55,9 @@ pub(super) fn find(
     id: DatasetId,
     viewer: &Viewer,
 ) -> SqlResult<Option<StoredDataset>> {
-    let sql = format!("{SELECT} WHERE id = $1 AND (private = 0 OR owner = coalesce($2, owner))");
-    db.first(&sql, &[id.as_bytes(), &viewer.owner()], stored)
+    let is_visible = viewer.condition("owner", "private <> 0");
+    let sql = format!("{SELECT} WHERE {is_visible} AND id = $2");
+    db.first(&sql, &[&viewer.parameter(), id.as_bytes()], stored)
 }
 
 pub(super) fn mark_used(

@@ -54,14 +54,13 @@ pub(super) fn release_results(db: &mut dyn Sql, job: JobId) -> SqlResult<Vec<Dig
 }
 
 pub(super) fn is_in_result(db: &mut dyn Sql, file: Digest32, viewer: &Viewer) -> SqlResult<bool> {
+    let is_visible = viewer.condition("j.owner", "j.private <> 0");
     // An expired job keeps its rows until the sweeper comes.
-    let sql = "SELECT 1 FROM result_files r JOIN job_states s ON s.job = r.job JOIN jobs j ON j.id = r.job \
-               WHERE r.file = $1 AND CAST(coalesce(s.outcome, 0) AS BIGINT) <> $2 \
-               AND (j.private = 0 OR j.owner = coalesce($3, j.owner)) LIMIT 1";
-    db.has(
-        sql,
-        &[file.as_bytes(), &i64::from(REMOVED), &viewer.owner()],
-    )
+    let sql = format!(
+        "SELECT 1 FROM result_files r JOIN job_states s ON s.job = r.job JOIN jobs j ON j.id = r.job \
+         WHERE {is_visible} AND r.file = $2 AND CAST(coalesce(s.outcome, 0) AS BIGINT) <> $3 LIMIT 1"
+    );
+    db.has(&sql, &[&viewer.parameter(), file.as_bytes(), &i64::from(REMOVED)])
 }
 
 pub(super) fn is_owned(db: &mut dyn Sql, file: Digest32, owner: &str) -> SqlResult<bool> {
@@ -92,15 +91,15 @@ pub(super) fn size_if_used_since(
 }
 
 pub(super) fn list(db: &mut dyn Sql, owner: &str, page: Page) -> SqlResult<Vec<StoredFile>> {
-    // Equal files are stored once. Counting private uses would tell another key that it has guessed their content.
+    // Equal files are stored once. Counting the uses of others would tell a key that it has guessed their content.
     let sql = "SELECT o.serial, f.hash, f.bytes, o.created_ms, f.used_ms, \
                (SELECT count(DISTINCT job) FROM job_needs JOIN jobs j ON j.id = job WHERE (file = f.hash \
                 OR dataset IN (SELECT dataset FROM dataset_files WHERE file = f.hash)) \
-                AND (j.private = 0 OR j.owner = o.owner)) AS jobs, \
+                AND j.owner = o.owner) AS jobs, \
                (SELECT count(*) FROM dataset_files JOIN datasets d ON d.id = dataset WHERE file = f.hash \
-                AND (d.private = 0 OR d.owner = o.owner)) AS datasets, \
+                AND d.owner = o.owner) AS datasets, \
                (SELECT count(*) FROM job_inputs JOIN jobs j ON j.id = job WHERE file = f.hash \
-                AND (j.private = 0 OR j.owner = o.owner)) AS keepers \
+                AND j.owner = o.owner) AS keepers \
                FROM file_owners o JOIN files f ON f.hash = o.hash \
                WHERE o.owner = $1 AND o.serial < $2 ORDER BY o.serial DESC LIMIT $3";
     db.all(sql, &[&owner, &page.before, &page.limit], |row| {

@@ -34,14 +34,15 @@ impl<S: SqlStore> JobListStore for S {
                 ListScope::All => "jobs j CROSS JOIN job_states WHERE",
                 ListScope::Unfinished => "job_states CROSS JOIN jobs j WHERE outcome IS NULL AND",
             };
+            let sees_job = viewer.condition("j.owner", "j.private <> 0");
+            let sees_script = viewer.condition("s.owner", IS_PRIVATE);
             let sql = format!(
                 "SELECT j.id AS id, j.owner AS owner, name, j.session AS session, outcome, failed_shards, \
-                 EXISTS (SELECT 1 FROM scripts s WHERE s.id = j.session \
-                 AND (s.owner = coalesce($1, s.owner) OR NOT {IS_PRIVATE})) AS listed \
+                 EXISTS (SELECT 1 FROM scripts s WHERE s.id = j.session AND {sees_script}) AS listed \
                  FROM {tables} job = j.id AND coalesce(outcome, 0) <> {REMOVED} AND {serial} < $2 \
-                 AND (j.private = 0 OR j.owner = coalesce($1, j.owner)) ORDER BY {serial} DESC LIMIT $3"
+                 AND {sees_job} ORDER BY {serial} DESC LIMIT $3"
             );
-            db.all(&sql, &[&viewer.owner(), &before, &limit], header)
+            db.all(&sql, &[&viewer.parameter(), &before, &limit], header)
         })
     }
 }

@@ -13,6 +13,7 @@ use crate::jobs::{EndedJob, EndedJobs, NewJob, Progress, StoredJob};
 use crate::outcomes::{self, REDUCED, REMOVED};
 use crate::records::{decode_spec, decode_state};
 use crate::sql::{Row, Sql, SqlResult};
+use crate::viewer::Ownership;
 
 /// The columns that [`ended_job`] reads.
 pub(crate) const ENDED_COLUMNS: &str = "id, created_ms, updated_ms, ended_ms, spec, owner, completed, failed_shards, outcome, reducer_state";
@@ -41,9 +42,14 @@ pub(crate) fn owner(db: &mut dyn Sql, job: JobId) -> SqlResult<Option<String>> {
     db.first(sql, &[job.as_bytes(), &REMOVED], |row| row.get("owner"))
 }
 
-pub(crate) fn private_to(db: &mut dyn Sql, job: JobId) -> SqlResult<Option<String>> {
-    let sql = "SELECT owner FROM jobs WHERE id = $1 AND private <> 0";
-    db.first(sql, &[job.as_bytes()], |row| row.get("owner"))
+pub(crate) fn ownership(db: &mut dyn Sql, job: JobId) -> SqlResult<Option<Ownership>> {
+    let sql = "SELECT owner, private <> 0 AS is_private FROM jobs WHERE id = $1";
+    db.first(sql, &[job.as_bytes()], |row| {
+        Ok(Ownership {
+            owner: row.get::<String>("owner")?.into(),
+            is_private: row.get("is_private")?,
+        })
+    })
 }
 
 /// Checks whether a job's failed shards may be retried. Returns `None` if the job's outcome allows that, and otherwise

@@ -51,8 +51,8 @@ impl<S: SqlStore> ScriptStore for S {
     ) -> StoreFuture<Option<StoredSession>> {
         let now = self.running();
         self.query(move |db| {
-            let params: Params<'_> = &[&viewer.owner(), id.as_bytes()];
-            Ok(read(db, "id = $2", params, detail, now)?.pop())
+            let params: Params<'_> = &[&viewer.parameter(), id.as_bytes()];
+            Ok(read(db, &viewer, "id = $2", params, detail, now)?.pop())
         })
     }
 
@@ -74,8 +74,8 @@ impl<S: SqlStore> ScriptStore for S {
                 "(created_ms, id) < ($2, $3) AND (used_ms >= $4 OR {HAS_UNFINISHED_JOB}) \
                  ORDER BY created_ms DESC, id DESC LIMIT $5"
             );
-            let params: Params<'_> = &[&viewer.owner(), &created, &id, &reported_since, &limit];
-            read(db, &selection, params, ReportDetail::Summary, now)
+            let params: Params<'_> = &[&viewer.parameter(), &created, &id, &reported_since, &limit];
+            read(db, &viewer, &selection, params, ReportDetail::Summary, now)
         })
     }
 
@@ -132,18 +132,19 @@ fn store_report(tx: &mut Tx<'_>, report: &NewReport) -> SqlResult<bool> {
 
 /// Reads rows of the table `scripts`, with their clients' progress reports.
 ///
-/// `selection` is SQL with further conditions and the order. The parameter `$1` is the name of the requesting API key,
-/// or null to include all private scripts.
+/// `selection` is SQL with further conditions and the order. The parameter `$1` is [`Viewer::parameter`].
 fn read(
     db: &mut dyn Sql,
+    viewer: &Viewer,
     selection: &str,
     params: Params<'_>,
     detail: ReportDetail,
     now: UnixMillis,
 ) -> SqlResult<Vec<StoredSession>> {
+    let is_visible = viewer.condition("owner", IS_PRIVATE);
     let sql = format!(
         "SELECT id, owner, created_ms, {IS_PRIVATE} AS is_private, {HAS_UNFINISHED_JOB} AS has_job FROM scripts s \
-         WHERE (owner = coalesce($1, owner) OR NOT {IS_PRIVATE}) AND {selection}"
+         WHERE {is_visible} AND {selection}"
     );
     let mut sessions = db.all(&sql, params, |row| {
         Ok(StoredSession {

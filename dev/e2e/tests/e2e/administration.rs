@@ -66,14 +66,11 @@ async fn new_key_runs_jobs_on_a_new_group_and_sees_only_its_role() -> Result<()>
     let [used, quota] = ["usedBytes", "quotaBytes"].map(|name| storage[name].as_u64());
     assert!(Some(0) < used && used < quota, "{storage}");
 
+    ada.check_console(&[])?;
     let public = api.run_js(&sharded("return 1", 2, 1))?;
     visit(&ada, &format!("jobs/{public}")).await?;
-    shows(&ada, "#job-status", "none is connected").await?;
-    assert_eq!(
-        texts(&ada, "#job-actions > :not([hidden])").await?,
-        ["Change and run"]
-    );
-    ada.check_console(&[])?;
+    shows(&ada, "#job-status", "belongs to another key").await?;
+    go(&ada, "jobs").await?;
 
     admin.click("#keys button").await?;
     admin.click("dialog [value=yes]").await?;
@@ -84,7 +81,9 @@ async fn new_key_runs_jobs_on_a_new_group_and_sees_only_its_role() -> Result<()>
     visit(&ada, "new").await?;
     shows(&ada, "#unavailable", "needs a key with the role submit").await?;
     visit(&ada, &format!("jobs/{private}")).await?;
-    shows(&ada, "#job-status", "private to another key").await?;
+    shows(&ada, "#job-status", "belongs to another key").await?;
+    visit(&ada, &format!("jobs/{public}")).await?;
+    shows(&ada, "#job-status", "none is connected").await?;
 
     visit(&admin, "invites?group=lab").await?;
     admin.click("#invites button").await?;

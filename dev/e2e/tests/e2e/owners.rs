@@ -56,7 +56,10 @@ async fn lists_name_the_key_and_a_name_means_ones_own_job_first() -> Result<()> 
     // The metrics are cached for a moment, and the restart ends that.
     net.server.restart()?;
     for list in ["jobs", "jobs --status unfinished", "top"] {
-        let listed = run(&net, &ben, list).await?;
+        let own = run(&net, &ben, list).await?.stdout;
+        let is_alone = !own.contains(&of_admin) && !own.contains(&of_ada);
+        ensure!(own.contains(&of_ben) && is_alone, "{own}");
+        let listed = run(&net, KEY, list).await?;
         for (job, key) in [
             (&of_admin, " CLIENT_API_KEY"),
             (&of_ada, " ada"),

@@ -23,7 +23,6 @@ pub(crate) async fn remove(
     job: Result<Path<String>, PathRejection>,
 ) -> Result<StatusCode, ApiError> {
     let job = lookup::visible_job(&app, &client, job).await?;
-    lookup::check_owner(&app, &client, job).await?;
     delete(app, job).await?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -51,7 +50,6 @@ pub(crate) async fn retry(
     job: Result<Path<String>, PathRejection>,
 ) -> Result<Json<JobCreated>, ApiError> {
     let job = lookup::visible_job(&app, &client, job).await?;
-    lookup::check_owner(&app, &client, job).await?;
     let stored = app.store.job(job).await?.ok_or(ApiError::UnknownJob)?;
     if app.store.receipt(job).await?.is_some() {
         return Err(ApiError::Gone(

@@ -95,10 +95,7 @@ async fn known(
     job: Result<Path<String>, PathRejection>,
 ) -> Result<JobState, ApiError> {
     let state = match lookup::visible_job(app, client, job).await {
-        Ok(job) => {
-            lookup::check_owner(app, client, job).await?;
-            lookup::progress(app, job).await
-        }
+        Ok(job) => lookup::progress(app, job).await,
         Err(error) => Err(error),
     };
     match state {

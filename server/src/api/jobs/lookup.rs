@@ -4,10 +4,10 @@ use axum::extract::Path;
 use axum::extract::rejection::PathRejection;
 use shared::api::JobState;
 use shared::ids::JobId;
-use store::{StoredJob, Viewer};
+use store::{Ownership, StoredJob, Viewer};
 
 use super::state::{self, Detail};
-use crate::api::extract::{ApiClient, Submitter};
+use crate::api::extract::ApiClient;
 use crate::app::App;
 use crate::dispatch::LiveJob;
 use crate::http::problem::ApiError;
@@ -18,7 +18,8 @@ pub(in crate::api) fn job_id(job: Result<Path<String>, PathRejection>) -> Result
     job.parse().map_err(|_| ApiError::UnknownJob)
 }
 
-/// Parses the job id in a path, and treats another key's private job as unknown.
+/// Parses the job id in a path, and treats a job that the client may not see as unknown. A key that may submit
+/// may also change every job that it sees.
 pub(in crate::api) async fn visible_job(
     app: &App,
     client: &ApiClient,
@@ -29,7 +30,7 @@ pub(in crate::api) async fn visible_job(
     is_visible.then_some(job).ok_or(ApiError::UnknownJob)
 }
 
-/// Returns false only for another key's private job. A running job needs no database, which may be unreachable.
+/// Whether `viewer` may see the job. A running job needs no database, which may be unreachable.
 pub(in crate::api) async fn is_visible(
     app: &App,
     viewer: &Viewer,
@@ -38,23 +39,14 @@ pub(in crate::api) async fn is_visible(
     if *viewer == Viewer::Admin {
         return Ok(true);
     }
-    Ok(match app.dispatch.job(job).await? {
-        Some(live) => viewer.sees(live.spec.access().is_private.then_some(&*live.owner)),
-        None => viewer.sees(app.store.private_to(job).await?.as_deref()),
-    })
-}
-
-/// Fails unless the client may modify the job. An unknown job has no owner.
-pub(super) async fn check_owner(app: &App, client: &Submitter, job: JobId) -> Result<(), ApiError> {
-    if client.is_admin() {
-        return Ok(());
-    }
-    match app.store.owner(job).await? {
-        Some(owner) if owner != client.owner() => Err(ApiError::Forbidden(
-            "Another key submitted this job; only that key, or one with the role 'admin', may change it.",
-        )),
-        Some(_) | None => Ok(()),
-    }
+    let ownership = match app.dispatch.job(job).await? {
+        Some(live) => Some(Ownership {
+            is_private: live.spec.access().is_private,
+            owner: live.owner,
+        }),
+        None => app.store.ownership(job).await?,
+    };
+    Ok(viewer.sees(ownership.as_ref()))
 }
 
 /// A job, from the scheduler or the database.

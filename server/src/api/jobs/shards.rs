@@ -64,7 +64,7 @@ async fn seen(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     Ok(shards)
 }
 
-/// Returns what a script has reported for one of its jobs. Other keys may see a public job of a private script, so that
+/// Returns what a script has reported for one of its jobs. A `read` key may see a public job of a private script, so that
 /// job shows none. Progress must not depend on the database, whose errors are therefore ignored.
 async fn exceptions(app: &App, job: JobId) -> Vec<CallException> {
     let reported = async {

@@ -127,7 +127,7 @@ impl EffectRunner {
         let is_draining = |session| self.is_draining(session);
         self.sessions
             .rows(views, self.parts.clock.mono(), is_draining, |job| {
-                self.jobs.get(job)?.private_to()
+                Some(self.jobs.get(job)?.ownership())
             })
     }
 

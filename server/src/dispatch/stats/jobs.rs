@@ -5,14 +5,13 @@
 //! snapshot is taken.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
 use scheduler::{Ending, JobProgress};
 use shared::api::{IsoTime, JobCondition, JobCounters, JobMetrics, JobStatus, ShardProgress};
 use shared::ids::{JobId, WorkerId};
 use shared::plan::Plan;
 use shared::time::UnixMillis;
-use store::{EndedJob, EndedJobs, key_name};
+use store::{EndedJob, EndedJobs, Ownership, key_name};
 
 use crate::dispatch::job_status;
 use crate::dispatch::running::Brief;
@@ -33,8 +32,7 @@ pub(in crate::dispatch) struct JobStats {
 #[derive(Debug)]
 struct Ended {
     line: JobMetrics,
-    owner: Arc<str>,
-    is_private: bool,
+    ownership: Ownership,
     /// Start of the retention period, on the running-time clock.
     kept_from: UnixMillis,
 }
@@ -80,12 +78,9 @@ impl JobStats {
         }
     }
 
-    /// Lists the private ones of the recently finished jobs, with their owners.
-    pub(in crate::dispatch) fn private(&self) -> impl Iterator<Item = (JobId, Arc<str>)> {
-        self.ended
-            .iter()
-            .filter(|it| it.is_private)
-            .map(|it| (it.line.job_id, Arc::clone(&it.owner)))
+    pub(in crate::dispatch) fn ownerships(&self) -> impl Iterator<Item = (JobId, Ownership)> {
+        let ended = self.ended.iter();
+        ended.map(|it| (it.line.job_id, it.ownership.clone()))
     }
 
     /// Removes a finished job from the counts and the list.
@@ -161,7 +156,7 @@ impl JobStats {
         });
         let ended = self.ended.iter().map(|ended| {
             let mut line = ended.line.clone();
-            line.condition.get_or_insert_default().key_removed = is_removed(&ended.owner);
+            line.condition.get_or_insert_default().key_removed = is_removed(&ended.ownership.owner);
             line
         });
         report.jobs = running.chain(ended).collect();
@@ -223,8 +218,10 @@ impl From<EndedJob> for Ended {
     fn from(job: EndedJob) -> Self {
         Self {
             kept_from: job.kept_from,
-            owner: job.owner.as_str().into(),
-            is_private: job.is_private,
+            ownership: Ownership {
+                owner: job.owner.as_str().into(),
+                is_private: job.is_private,
+            },
             line: line_of_ended(job),
         }
     }

@@ -58,7 +58,7 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "group": ("uses only the devices of this group", {}),
     "verify_on": ("has this group check the results", {"metavar": "GROUP"}),
     "purpose": ("tells volunteers what the script is for", {"metavar": "TEXT"}),
-    "private": ("hides the jobs from other keys", _SWITCH),
+    "private": ("hides the jobs from read keys too", _SWITCH),
     "results": ("lets the group's devices return anything, and run code here", {"choices": ["pickle"]}),
     "redundancy": ("verifies results on other devices", {"choices": ["none", "adaptive", "quorum"]}),
     "quorum": ("the number of equal results that a quorum needs", _NUMBER),

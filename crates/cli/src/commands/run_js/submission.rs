@@ -67,7 +67,7 @@ pub(super) struct ScriptArgs {
     /// Run only on the devices of this group; implies --private
     #[arg(long, value_name = "NAME")]
     group: Option<GroupName>,
-    /// Hide the job from other keys, except admin keys
+    /// Hide the job from read keys too, so that only this key and admin keys see it
     #[arg(long, value_parser = flags::truthy)]
     private: Option<bool>,
     /// Tell volunteers what the job is for, in up to 200 characters

@@ -54,10 +54,8 @@ async fn dumps_of_released_schemas_migrate_without_data_loss() {
         if schema >= 6 {
             assert_eq!(invites[0].record.group, "lab".parse().ok());
             let cancelled = all_jobs(store).await[0].job;
-            assert_eq!(
-                store.private_to(cancelled).await,
-                Ok(Some(ada.owner.clone()))
-            );
+            let ownership = store.ownership(cancelled).await.unwrap().unwrap();
+            assert!(ownership.is_private && *ownership.owner == *ada.owner);
         }
         if schema >= 8 {
             assert_script(store, &ada.owner).await;
@@ -134,7 +132,7 @@ async fn assert_uploads(store: &dyn Store, owner: &str) {
 async fn assert_script(store: &dyn Store, owner: &str) {
     let id = ClientSessionId::of(owner, "a");
     let report = async |detail| {
-        let script = store.session(Viewer::Key("ben".into()), id, detail);
+        let script = store.session(Viewer::Reader, id, detail);
         let data = &script.await.unwrap().unwrap().reports[0].data;
         serde_json::from_slice::<SessionReport>(data).unwrap()
     };
