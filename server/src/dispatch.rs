@@ -58,7 +58,7 @@ pub(crate) use crate::dispatch::capacity::Overloaded;
 pub(crate) use crate::dispatch::effects::DispatchParts;
 pub(crate) use crate::dispatch::mailbox::{CheckpointRequest, LiveJob, Unsettled};
 pub(crate) use crate::dispatch::shard_stats::{
-    MAX_RUNNING, MAX_WORKERS as MAX_LISTED_WORKERS, ShardsSnapshot, done_cells, same_reason,
+    MAX_RUNNING, MAX_WORKERS as MAX_LISTED_WORKERS, ShardsSnapshot, done_cells, no_statistics,
 };
 pub(crate) use event_log::{
     CompletedShards, EventPage, JobEvent, LoggedEvents, first_seq_after_restart,

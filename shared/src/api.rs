@@ -36,6 +36,7 @@ mod schema;
 mod selected;
 mod service;
 mod sessions;
+mod shard_errors;
 mod shard_failure;
 mod shards;
 mod storage;
@@ -99,9 +100,10 @@ pub use sessions::{
     CallCounts, CallException, FunctionCalls, MAX_EXCEPTION_JOBS, MAX_SESSION_ENTRIES,
     ScriptReport, SessionList, SessionReport, SessionReported, SessionStatus, SessionView,
 };
+pub use shard_errors::ShardError;
 pub use shard_failure::ShardFailure;
 pub use shards::{
-    JobShards, ShardError, ShardHistory, ShardMap, ShardPoint, ShardRun, ShardStatistics,
+    JobShards, ShardHistory, ShardMap, ShardPoint, ShardRun, ShardStatistics,
     ShardWorker,
 };
 pub use storage::{DISK_RESERVE_BYTES, StorageLimit, StorageMetrics, disk_shortage};

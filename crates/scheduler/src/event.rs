@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use range_set_blaze::RangeSetBlaze;
-use shared::api::{Checked, Language};
+use shared::api::{Checked, Language, ShardError};
 use shared::browser::{Browser, Incompatibility};
 use shared::ids::{JobId, Nonce, ShardIndex, WorkerId, WorkerSessionId};
 use shared::job::{FeatureSet, KnownResult, Policy, Redundancy};
@@ -435,6 +435,8 @@ pub struct Delta {
     pub skipped: RangeSetBlaze<u64>,
     /// Results of the completed shards, if the reducer keeps them: one row per shard, unordered.
     pub rows: ShardResults,
+    /// The errors of the completed shards that failed, which the store adds to the job's.
+    pub errors: Vec<ShardError>,
     /// The job's total of failed shards after this delta.
     pub failed_shards: u64,
     /// The reducer state after this delta; `None` if unchanged.

@@ -1,17 +1,22 @@
-//! The JSON in a job's column `checks`: its cross-check statistics, and the browsers that cannot run it.
+//! The JSON in a job's column `checks`: its cross-check statistics, the browsers that cannot run it, and its first errors.
 //!
-//! The statistics are the object's own fields, as in releases that stored nothing else. Those ignore the browsers.
+//! The statistics are the object's own fields, as in releases that stored nothing else. Those ignore the other fields.
 
 use serde::{Deserialize, Serialize};
-use shared::api::Checked;
+use shared::api::{Checked, ShardError};
 use shared::browser::Incompatibility;
+use shared::ids::JobId;
 
-#[derive(Serialize)]
-struct Written<'a> {
+use crate::sql::{Sql, SqlResult};
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize)]
+pub(crate) struct Findings {
     #[serde(flatten)]
-    checked: Option<&'a Checked>,
-    #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    incompatible: &'a [Incompatibility],
+    pub(crate) checked: Option<Checked>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) incompatible: Vec<Incompatibility>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) errors: Vec<ShardError>,
 }
 
 #[derive(Deserialize)]
@@ -20,30 +25,45 @@ struct Read {
     checked: Option<u64>,
     #[serde(default)]
     incompatible: Vec<Incompatibility>,
+    #[serde(default)]
+    errors: Vec<ShardError>,
 }
 
-/// Returns `None` if there is nothing to store.
-pub(crate) fn encode(
-    checked: Option<&Checked>,
-    incompatible: &[Incompatibility],
-) -> Option<String> {
-    let written = Written {
-        checked,
-        incompatible,
-    };
-    (checked.is_some() || !incompatible.is_empty())
-        .then(|| serde_json::to_string(&written).expect("the value is serialisable"))
-}
+impl Findings {
+    /// Returns `None` if there is nothing to store.
+    pub(crate) fn encode(&self) -> Option<String> {
+        (*self != Self::default())
+            .then(|| serde_json::to_string(self).expect("the value is serialisable"))
+    }
 
-pub(crate) fn decode(
-    json: Option<&[u8]>,
-) -> serde_json::Result<(Option<Checked>, Vec<Incompatibility>)> {
-    let Some(json) = json else {
-        return Ok((None, Vec::new()));
-    };
-    let read: Read = serde_json::from_slice(json)?;
-    let checked = read.checked.map(|_| serde_json::from_slice(json));
-    Ok((checked.transpose()?, read.incompatible))
+    pub(crate) fn decode(json: Option<&[u8]>) -> serde_json::Result<Self> {
+        let Some(json) = json else {
+            return Ok(Self::default());
+        };
+        let read: Read = serde_json::from_slice(json)?;
+        let checked = read.checked.map(|_| serde_json::from_slice(json));
+        Ok(Self {
+            checked: checked.transpose()?,
+            incompatible: read.incompatible,
+            errors: read.errors,
+        })
+    }
+
+    pub(crate) fn add_errors(&mut self, errors: &[ShardError]) {
+        for error in errors {
+            error.clone().add_to(&mut self.errors);
+        }
+    }
+
+    /// Changes the findings in a job's row, which must be locked.
+    pub(crate) fn update(db: &mut dyn Sql, job: JobId, change: impl FnOnce(&mut Self)) -> SqlResult<()> {
+        let sql = "SELECT checks FROM job_states WHERE job = $1";
+        let json = db.first(sql, &[job.as_bytes()], |row| row.text("checks"))?;
+        let mut findings = Self::decode(json.flatten().as_deref().map(str::as_bytes))?;
+        change(&mut findings);
+        let sql = "UPDATE job_states SET checks = $2 WHERE job = $1";
+        db.execute(sql, &[job.as_bytes(), &findings.encode()]).map(drop)
+    }
 }
 
 #[cfg(test)]
@@ -51,21 +71,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn statistics_and_browsers_are_stored_independently() {
-        let json = br#"{"incompatible":[{"browser":"Firefox 115","devices":3,"error":"x","isPartial":false}]}"#;
-        let (_, browsers) = decode(Some(json)).unwrap();
-        assert_eq!(encode(None, &browsers).unwrap().as_bytes(), json);
-        let statistics = Checked::default();
-        assert_eq!(
-            encode(Some(&statistics), &[]),
-            serde_json::to_string(&statistics).ok()
-        );
-        for checked in [None, Some(statistics)] {
-            for incompatible in [Vec::new(), browsers.clone()] {
-                let stored = encode(checked.as_ref(), &incompatible);
-                let read = decode(stored.as_deref().map(str::as_bytes)).unwrap();
-                assert_eq!(read, (checked.clone(), incompatible));
-            }
+    fn statistics_browsers_and_errors_are_stored_independently() {
+        let browsers = r#"{"incompatible":[{"browser":"Firefox 115","devices":3,"error":"x","isPartial":false}]}"#;
+        let errors = r#"{"errors":[{"message":"x","line":2,"count":3,"firstShard":7,"workerId":"calm-fox-3"}]}"#;
+        let statistics = serde_json::to_string(&Checked::default()).unwrap();
+        let decode = |json: &str| Findings::decode(Some(json.as_bytes())).unwrap();
+        for json in [browsers, errors, &statistics] {
+            assert_eq!(decode(json).encode().unwrap(), json);
         }
+        let all = Findings {
+            incompatible: decode(browsers).incompatible,
+            errors: decode(errors).errors,
+            ..decode(&statistics)
+        };
+        assert_eq!(decode(&all.encode().unwrap()), all);
+        assert_eq!(Findings::default().encode(), None);
     }
 }

@@ -2,7 +2,7 @@
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Delta, Ending, Granted, NodeShards};
-use shared::api::{Checked, TaskBrief};
+use shared::api::{Checked, ShardError, TaskBrief};
 use shared::browser::Incompatibility;
 use shared::ids::{JobId, ShardIndex};
 use shared::job::JobSpec;
@@ -105,6 +105,8 @@ pub struct StoredJob {
     pub checked: Option<Checked>,
     /// The browsers that could not run the job, once it has ended.
     pub incompatible: Vec<Incompatibility>,
+    /// The first errors of its failed shards.
+    pub errors: Vec<ShardError>,
     /// The number of workers that contributed to a sharded job that has ended, if known.
     pub workers: Option<u64>,
 }

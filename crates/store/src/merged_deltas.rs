@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Claim, Delta, JobEnd};
+use shared::api::ShardError;
 use shared::ids::{JobId, ShardIndex};
 use shared::reduce::ReducerState;
 use shared::wire::ShardResult;
@@ -29,6 +30,7 @@ pub(super) struct MergedDelta<'d> {
     pub(super) completed: RangeSetBlaze<u64>,
     pub(super) skipped: RangeSetBlaze<u64>,
     pub(super) rows: Vec<&'d [(ShardIndex, ShardResult)]>,
+    pub(super) errors: Vec<ShardError>,
     pub(super) reducer_state: Option<&'d ReducerState>,
     /// The sequence number and claim of the delta that requests or releases shards. There is at most one, because the
     /// next waits for its outcome.
@@ -94,6 +96,7 @@ impl<'d> MergedDelta<'d> {
             completed: delta.completed.clone(),
             skipped: delta.skipped.clone(),
             rows: vec![&delta.rows],
+            errors: delta.errors.clone(),
             reducer_state: delta.reducer_state.as_ref(),
             asks: asks(delta),
             pause_request: pause_request(delta),
@@ -110,6 +113,7 @@ impl<'d> MergedDelta<'d> {
         self.completed |= &delta.completed;
         self.skipped |= &delta.skipped;
         self.rows.push(&delta.rows);
+        self.errors.extend_from_slice(&delta.errors);
         self.reducer_state = delta.reducer_state.as_ref().or(self.reducer_state);
         self.asks = asks(delta).or(self.asks);
         self.pause_request = pause_request(delta).or(self.pause_request);

@@ -9,7 +9,7 @@ use shared::api::{
 };
 use shared::ids::WorkerId;
 
-use crate::dispatch::{MAX_LISTED_WORKERS, MAX_RUNNING, contribution_rank, same_reason};
+use crate::dispatch::{MAX_LISTED_WORKERS, MAX_RUNNING, contribution_rank};
 
 /// Adds the workers of other nodes, listing at most `limit`. Every node already knows all jobs.
 pub(crate) fn add_clusters(own: &mut ClusterMetrics, others: Vec<ClusterMetrics>, limit: usize) {
@@ -128,23 +128,6 @@ fn add_statistics(sum: &mut ShardStatistics, other: ShardStatistics) {
         numbers.push(u16::try_from(number).unwrap_or_default());
     }
     add_map(&mut sum.map, &other.map, &numbers);
-    for error in other.errors {
-        match sum
-            .errors
-            .iter_mut()
-            .find(|it| same_reason(&it.message, &error.message))
-        {
-            Some(known) => {
-                let count = known.count + error.count;
-                if error.first_shard < known.first_shard {
-                    *known = error;
-                }
-                known.count = count;
-            }
-            None => sum.errors.push(error),
-        }
-    }
-    sum.other_errors += other.other_errors;
     combine(&mut sum.run_times, &other.run_times, |one, two| one + two);
     // Every node samples the whole job's progress when its own workers report, so keep the longer history.
     if other.history.points.len() > sum.history.points.len() {

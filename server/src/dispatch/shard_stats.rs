@@ -1,10 +1,9 @@
-//! Per-job shard statistics: positions of completed shards, their workers, run times and errors.
+//! Per-job shard statistics: positions of completed shards, their workers and run times.
 //!
 //! Each job has one [`ShardStats`], and each stored result costs a few additions. In large jobs adjacent shards share a
-//! cell, so memory does not grow with the job. Progress is in `scheduler`, and results are in `store`.
+//! cell, so memory does not grow with the job. Progress is in `scheduler`, and results and errors are in `store`.
 
 mod cells;
-mod errors;
 mod history;
 mod presence;
 
@@ -20,11 +19,9 @@ use shared::time::{Millis, UnixMillis};
 use shared::wire::FULL_PROGRESS;
 
 use cells::Cells;
-use errors::Errors;
 use history::History;
 use presence::{Presence, ReportedResults};
 
-pub(crate) use errors::same_reason;
 pub(super) use history::Sample;
 
 /// Maximum workers listed per job.
@@ -53,7 +50,6 @@ pub(super) struct ShardStats {
     /// Parallel to `workers`.
     presences: Vec<Presence>,
     numbers: BTreeMap<WorkerId, u16>,
-    errors: Errors,
     run_times: Vec<u64>,
     history: History,
     /// The final sample, once the last delta is being committed.
@@ -79,7 +75,6 @@ impl ShardStats {
             workers: Vec::new(),
             presences: Vec::new(),
             numbers: BTreeMap::new(),
-            errors: Errors::default(),
             run_times: Vec::new(),
             history: History::since(created_at),
             end: None,
@@ -111,9 +106,6 @@ impl ShardStats {
                     self.run_times.resize(doublings + 1, 0);
                 }
                 self.run_times[doublings] += 1;
-                if has_failed {
-                    self.errors.add(shard.0, result, &own.worker);
-                }
             }
             let at = usize::from(number).wrapping_sub(1);
             if let Some((row, presence)) = self.workers.get_mut(at).zip(self.presences.get_mut(at))
@@ -208,15 +200,21 @@ impl ShardStats {
     }
 
     pub(super) fn view(&self) -> ShardStatistics {
-        let (errors, other_errors) = self.errors.view();
         ShardStatistics {
             map: self.cells.view(),
             workers: self.workers.clone(),
-            errors,
-            other_errors,
             run_times: self.run_times.clone(),
             history: self.history.view(),
+            ..ShardStatistics::default()
         }
+    }
+}
+
+/// Returns the statistics of a job of `total` shards about which nothing is known.
+pub(crate) fn no_statistics(total: u64) -> ShardStatistics {
+    ShardStatistics {
+        map: Cells::new(total, &RangeSetBlaze::new()).view(),
+        ..ShardStatistics::default()
     }
 }
 

@@ -56,6 +56,26 @@ async fn skip_policy_omits_and_lists_failed_shards() {
 }
 
 #[tokio::test]
+async fn first_errors_survive_a_restart_until_their_shards_are_retried() {
+    let server = TestServer::start().await;
+    let body = job(&json!({"type": "sum", "fields": ["n"]}), "skip");
+    let id = server.client.submit("/api/jobs/run-js", &body).await;
+    run(&mut server.worker().await, &server.client, &id).await;
+    let shards = format!("/api/jobs/{id}/shards");
+    let errors = server.client.get(&shards).await.json()["tally"]["errors"].take();
+    let first = ["message", "count", "firstShard"].map(|name| &errors[0][name]);
+    assert_eq!(json!(first), json!(["boom", 2, 3]));
+
+    let server = TestServer::on(server.stop().await, &[]).await;
+    let tally = server.client.get(&shards).await.json()["tally"].take();
+    assert_eq!((&tally["errors"], &tally["otherErrors"]), (&errors, &json!(0)));
+    server.client.post(&format!("/api/jobs/{id}/retry"), &json!({})).await;
+    run(&mut server.worker().await, &server.client, &id).await;
+    let tally = server.client.get(&shards).await.json()["tally"].take();
+    assert_eq!(tally["errors"][0]["count"], 2);
+}
+
+#[tokio::test]
 async fn collect_reducer_omits_skipped_shards() {
     let server = TestServer::start().await;
     let body = job(&json!({"type": "collect"}), "skip");

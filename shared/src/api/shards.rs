@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{IsoTime, JsNumber, ShardCounts};
+use super::{IsoTime, JsNumber, ShardCounts, ShardError};
 use crate::ids::WorkerId;
 
 /// Response to `GET /api/jobs/:id/shards`. Its size does not grow with the number of shards.
@@ -24,7 +24,8 @@ pub struct JobShards {
     pub in_flight: u64,
     /// Some running shards, longest-running first.
     pub running: Vec<ShardRun>,
-    /// Shard statistics; kept only for running and recently finished jobs, otherwise null.
+    /// Shard statistics, which are kept for running and recently finished jobs. Of other jobs they have only the
+    /// errors, and are null if no shard has failed.
     pub tally: Option<ShardStatistics>,
     /// The exceptions that a script has reported for this job. Their counts are those of the whole script.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -51,8 +52,8 @@ pub struct ShardRun {
     pub progress: Option<f64>,
 }
 
-/// Statistics of a job's shards since the server started.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+/// Statistics of a job's shards. Only the errors are stored; the others begin when the server starts.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 #[cfg_attr(feature = "schema", schemars(rename = "ShardTally"))]
@@ -108,24 +109,6 @@ pub struct ShardWorker {
     /// excluding gaps over 30 seconds. The difference from `run_ms` was spent in transit, waiting, or on other jobs.
     #[serde(default)]
     pub slot_ms: u64,
-}
-
-/// Shards that failed with the same error. Messages that differ only in digits are grouped.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(rename_all = "camelCase")]
-pub struct ShardError {
-    /// The message of the first failure.
-    pub message: String,
-    /// The line of the program at which it occurred, if known.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub line: Option<u32>,
-    /// Number of shards.
-    pub count: u64,
-    /// The lowest shard index.
-    pub first_shard: u64,
-    /// The worker that ran that shard.
-    pub worker_id: Option<WorkerId>,
 }
 
 /// Time series of a job's progress. Points are further apart the longer the job runs.

@@ -3,7 +3,7 @@
 use std::f64::consts::PI;
 
 use leptos::prelude::*;
-use shared::api::{JobShards, ShardError, ShardHistory, Timeline};
+use shared::api::{JobShards, ShardError, ShardHistory, ShardStatistics, Timeline};
 use shared::ids::{JobId, WorkerId};
 
 use crate::browser;
@@ -100,11 +100,9 @@ impl Shards {
     }
 
     fn shard_errors(self) -> Vec<ShardError> {
-        let listed = self
-            .with_grid(|it| it.statistics.errors.clone())
-            .unwrap_or_default();
+        let listed = self.polled.get().and_then(|job| Some(job.tally.as_ref()?.errors.clone()));
         let mut errors: Vec<ShardError> = Vec::new();
-        for error in self.fatal().into_iter().chain(listed) {
+        for error in self.fatal().into_iter().chain(listed.unwrap_or_default()) {
             // A shard that was retried, or that ended the job, may be named twice.
             errors.retain(|it| it.first_shard != error.first_shard);
             errors.push(error);
@@ -114,10 +112,12 @@ impl Shards {
 
     fn with_grid<T>(self, read: impl FnOnce(&ShardGrid<'_>) -> T) -> Option<T> {
         let job = self.polled.get()?;
+        // Of a job that ended before a restart, the server knows only the errors.
+        let is_known = |it: &&ShardStatistics| job.shards.completed == 0 || !it.map.done.is_empty();
         Some(read(&ShardGrid {
             job: &job,
             unit: self.unit,
-            statistics: job.tally.as_ref()?,
+            statistics: job.tally.as_ref().filter(is_known)?,
             fatal: self.fatal().map(|it| it.first_shard),
         }))
     }

@@ -3,7 +3,7 @@
 use indicatif::HumanCount;
 use sdk::Client;
 use sdk::views::{JobView, RunView, WithJson};
-use shared::api::{JobOutcome, ShardCounts};
+use shared::api::{JobOutcome, JobShards, ShardCounts};
 
 use crate::terminal::output;
 
@@ -30,7 +30,7 @@ pub(crate) fn print(notes: &[String]) {
     }
 }
 
-/// Prints the error of one failed shard, if the server still has it.
+/// Prints the error of the first failed shard.
 pub(crate) fn print_example(client: &Client, job: &str) {
     if let Some((shard, error)) = first_failure(client, job) {
         print(&[format!("shard {shard}, for example, failed with {error}")]);
@@ -65,7 +65,7 @@ fn of_run(run: RunView) -> Vec<String> {
     notes
 }
 
-/// Describes how many shards failed, with the first one's error if the server still has it.
+/// Describes how many shards failed, with the first one's error.
 fn of_shards(client: &Client, job: &str, shards: ShardCounts) -> String {
     let total = HumanCount(shards.total);
     let why = first_failure(client, job).map_or_else(String::new, |(shard, error)| {
@@ -78,20 +78,9 @@ fn of_shards(client: &Client, job: &str, shards: ShardCounts) -> String {
 }
 
 fn first_failure(client: &Client, job: &str) -> Option<(u64, String)> {
-    /// Limit on the pages of events that are searched.
-    const MAX_PAGES: usize = 40;
-    let mut after = 0;
-    for _ in 0..MAX_PAGES {
-        let page = client.events(job, after).ok()?;
-        if let Some(event) = page.events.iter().find(|event| event.error.is_some()) {
-            return event.shard_index.zip(event.error.clone());
-        }
-        after = page.events.last()?.seq;
-        if !page.has_more {
-            return None;
-        }
-    }
-    None
+    let shards: JobShards = client.get(&format!("/api/jobs/{job}/shards")).ok()?;
+    let errors = shards.tally?.errors.into_iter();
+    errors.map(|it| (it.first_shard, it.message)).min()
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use range_set_blaze::RangeSetBlaze;
+use shared::api::ShardError;
 use shared::ids::ShardIndex;
 use shared::reduce::Reducer;
 use shared::time::Millis;
@@ -24,6 +25,7 @@ pub(super) struct Batch {
     pub(super) completed: Vec<u64>,
     /// Completed shards that failed and were left out of the reduction.
     pub(super) skipped: Vec<u64>,
+    pub(super) errors: Vec<ShardError>,
     pub(super) verdicts: Vec<Verdict>,
     pub(super) redundant: Vec<Holder>,
     /// Whether the job was paused or resumed.
@@ -113,6 +115,7 @@ impl Job {
             completed,
             rows,
             skipped,
+            errors: batch.errors,
             failed_shards: self.failed_shards,
             high_water: self.reserved,
             is_paused: self.is_paused,

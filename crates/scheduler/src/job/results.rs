@@ -1,6 +1,6 @@
 //! Result handling for a job: fold it, retry the shard or end the job, and choose the worker's disposition.
 
-use shared::api::ItemError;
+use shared::api::{ItemError, ShardError};
 use shared::ids::{AttemptId, ShardIndex, WorkerId, WorkerSessionId};
 use shared::job::OnShardError;
 use shared::limits::MAX_SHARD_ATTEMPTS;
@@ -583,6 +583,9 @@ impl Job {
         self.batch.completed.push(shard);
         self.completed_count += 1;
         self.failed_shards += failed;
+        if failed > 0 && self.reducer.is_some() {
+            ShardError::of(shard, result, worker).add_to(&mut self.batch.errors);
+        }
         let units = self.units_of(shard);
         let own = self.contribution(worker);
         own.completed += 1;

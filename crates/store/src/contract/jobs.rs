@@ -1,6 +1,6 @@
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Delta, Ending, JobEnd};
-use shared::api::TaskBrief;
+use shared::api::{ShardError, TaskBrief};
 use shared::ids::{JobId, ShardIndex};
 use shared::job::{JobSpec, parse_add};
 use shared::reduce::ReducerState;
@@ -118,6 +118,39 @@ pub(crate) async fn repeated_delta_is_applied_once(location: &dyn StoreLocation)
         persist(&*store, again).await.unwrap();
     }
     assert_eq!(read(&*store, job_id(1)).await.progress.completed, 20);
+}
+
+pub(crate) async fn errors_accumulate_until_their_shards_are_retried(location: &dyn StoreLocation) {
+    let job = job_id(1);
+    let failing = |seq, shard: u64| {
+        let message = format!("no city {shard}\0");
+        let result = ShardResult::failed(shared::wire::ResultStatus::Threw, 1, message);
+        Delta {
+            errors: vec![ShardError::of(shard, &result, &"a".parse().unwrap())],
+            skipped: RangeSetBlaze::from_iter([shard]),
+            failed_shards: seq,
+            ..delta(job, seq, shard..=shard)
+        }
+    };
+    let store = location.open();
+    store.insert_job(sharded_job(1)).await.unwrap();
+    let end = Delta {
+        failed_shards: 2,
+        end: Some(JobEnd::Reduced),
+        ..delta(job, 3, 20..=29)
+    };
+    for delta in [failing(1, 17), failing(1, 17), failing(2, 3), end] {
+        persist(&*store, delta).await.unwrap();
+    }
+    store.close().await.unwrap();
+    drop(store);
+
+    let store = location.open();
+    let mut expected = failing(2, 3).errors;
+    expected[0].count = 2;
+    assert_eq!(read(&*store, job).await.errors, expected);
+    store.reopen_job(job).await.unwrap();
+    assert_eq!(read(&*store, job).await.errors, []);
 }
 
 pub(crate) async fn result_rows_are_paged_by_shard_without_duplicates(

@@ -109,6 +109,7 @@ pub(crate) fn delta(job: JobId, seq: u64, completed: std::ops::RangeInclusive<u6
         completed: std::iter::once(completed).collect(),
         skipped: RangeSetBlaze::new(),
         rows: [].into(),
+        errors: Vec::new(),
         failed_shards: 0,
         reducer_state: None,
         high_water: 100,

@@ -10,7 +10,8 @@ use crate::postgres::{Columns, PgConnection};
 use crate::ranges::between;
 use crate::records::{encode_result, encode_state};
 use crate::sql::number;
-use crate::{findings, postgres, sqlite};
+use crate::findings::Findings;
+use crate::{postgres, sqlite};
 
 /// Totals that must be equal in the source and the destination.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -170,7 +171,11 @@ pub(super) fn to_file(
         let state = postgres::whole_job(connection, job)?;
         let (stored, completed) = (&state.stored, &state.completed);
         let progress = &stored.progress;
-        let checks = findings::encode(stored.checked.as_ref(), &stored.incompatible);
+        let findings = Findings {
+            checked: stored.checked.clone(),
+            incompatible: stored.incompatible.clone(),
+            errors: stored.errors.clone(),
+        };
         let handed_out = completed.last().map_or(0, |last| last + 1);
         file.prepare_cached(
             "INSERT INTO job_states (job, updated_ms, seq, high_water, completed, failed_shards, reducer_state, paused, \
@@ -191,7 +196,7 @@ pub(super) fn to_file(
             state.error,
             state.ended_ms,
             state.is_swept,
-            checks,
+            findings.encode(),
             stored.workers,
         ])?;
         if state.outcome.is_none() && !completed.is_empty() {

@@ -9,6 +9,7 @@ use super::handle::{PostgresStore, WriteContext};
 use super::jobs::{job, skipped, unfinished_job};
 use super::ranges;
 use super::usage::ROW_OVERHEAD_BYTES;
+use crate::findings::Findings;
 use crate::archive::{ArchiveStore, JobRemoval, Reopening};
 use crate::error::StoreFuture;
 use crate::outcomes::REMOVED;
@@ -80,6 +81,7 @@ fn reopen(context: &mut WriteContext<'_>, id: JobId) -> Result<Reopening, Postgr
     let count = i64::try_from(failed.len()).unwrap_or(i64::MAX);
     let now = number(context.now.0);
     connection.execute(sql, &[&key, &now, &count, &failed_text])?;
+    Findings::update(connection, id, |findings| findings.errors.clear())?;
     let reopened = unfinished_job(connection, context.node, id)?;
     Ok(reopened.map_or(Reopening::Unknown, |job| Reopening::Reopened(Box::new(job))))
 }

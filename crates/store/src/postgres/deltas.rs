@@ -7,7 +7,7 @@ use shared::time::UnixMillis;
 use super::connection::{Columns, PgConnection};
 use super::errors::PostgresError;
 use super::{parts, ranges, rows};
-use crate::findings;
+use crate::findings::Findings;
 use crate::merged_deltas::{Found, MergedDelta};
 use crate::nodes::NodeId;
 use crate::ranges::between;
@@ -62,6 +62,7 @@ pub(super) fn write(
         || hit.is_some()
         || has_rows
         || !folded.skipped.is_empty()
+        || !folded.errors.is_empty()
         || folded.asks.is_some()
         || folded.pause_request.is_some()
         || last.end.is_some();
@@ -92,6 +93,9 @@ pub(super) fn write(
         let skipped = ranges::to_text(&folded.skipped);
         let key = job.as_bytes().as_slice();
         connection.execute(sql, &[&key, &skipped, &folded.pause_request])?;
+    }
+    if !folded.errors.is_empty() {
+        Findings::update(connection, job, |it| it.add_errors(&folded.errors))?;
     }
     if let Some((seq, claim)) = folded.asks.filter(|_| last.end.is_none()) {
         if claim.leaves {
@@ -143,8 +147,13 @@ fn update_part(
                checks = coalesce($9, checks), changed = pg_current_xact_id() \
                WHERE job = $1 AND node = $2 AND open @> $5::text::int8multirange RETURNING isempty(open) AS done";
     let completed = ranges::to_text(&folded.completed);
-    let checks =
-        findings::encode(last.checked.as_deref(), &last.incompatible).map(String::into_bytes);
+    // The errors of all nodes are in the job's own row.
+    let findings = Findings {
+        checked: last.checked.as_deref().cloned(),
+        incompatible: last.incompatible.clone(),
+        errors: Vec::new(),
+    };
+    let checks = findings.encode().map(String::into_bytes);
     let state = folded.reducer_state.map(encode_state);
     let (key, own) = (job.as_bytes().as_slice(), node.0.as_slice());
     for is_first in [true, false] {

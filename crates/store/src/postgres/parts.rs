@@ -5,7 +5,6 @@
 
 use range_set_blaze::RangeSetBlaze;
 use scheduler::{Claim, Ending, Granted, JobEnd, RemoteState};
-use shared::api::Checked;
 use shared::browser::Incompatibility;
 use shared::ids::JobId;
 use shared::job::JobSpec;
@@ -18,7 +17,7 @@ use super::errors::PostgresError;
 use super::node::LEASE_SEC;
 use super::{ranges, shard_votes};
 use crate::error::corrupt;
-use crate::findings;
+use crate::findings::Findings;
 use crate::nodes::{NodeId, SharedJobEnd};
 use crate::outcomes;
 use crate::outcomes::Written;
@@ -45,8 +44,7 @@ pub(super) struct Part {
     pub(super) completed: u64,
     pub(super) failed: u64,
     pub(super) state: Option<ReducerState>,
-    pub(super) checked: Option<Checked>,
-    pub(super) incompatible: Vec<Incompatibility>,
+    pub(super) findings: Findings,
 }
 
 pub(super) fn of_job(
@@ -70,14 +68,12 @@ pub(super) fn of_job(
 pub(super) fn done(row: &Row) -> Result<Part, PostgresError> {
     let state: Option<&[u8]> = row.try_get("reducer_state")?;
     let checks: Option<&[u8]> = row.try_get("checks")?;
-    let (checked, incompatible) = findings::decode(checks).map_err(corrupt)?;
     Ok(Part {
         seq: row.count("seq")?,
         completed: row.count("completed")?,
         failed: row.count("failed_shards")?,
         state: state.map(decode_state).transpose()?,
-        checked,
-        incompatible,
+        findings: Findings::decode(checks).map_err(corrupt)?,
         ..Part::default()
     })
 }
@@ -98,8 +94,9 @@ pub(super) fn sum<'p>(
             (none @ None, Some(own), _) => *none = Some(own.clone()),
             (_, Some(_) | None, _) => {}
         }
-        Incompatibility::merge(&mut sum.incompatible, &part.incompatible);
-        match (&mut sum.checked, &part.checked) {
+        sum.findings.add_errors(&part.findings.errors);
+        Incompatibility::merge(&mut sum.findings.incompatible, &part.findings.incompatible);
+        match (&mut sum.findings.checked, &part.findings.checked) {
             (Some(sum), Some(own)) => sum.merge(own.clone()),
             (none @ None, own) => none.clone_from(own),
             (Some(_), None) => {}
@@ -120,8 +117,8 @@ pub(super) fn elsewhere<'p>(
         has_servers: false,
         workers: 0,
         slots: 0,
-        checked: sum.checked,
-        incompatible: sum.incompatible,
+        checked: sum.findings.checked,
+        incompatible: sum.findings.incompatible,
         wanted: RangeSetBlaze::new(),
         free,
         open: u64::try_from(sum.open.len()).unwrap_or(u64::MAX),
@@ -362,8 +359,7 @@ pub(super) fn end(
         finished.and_then(|it| JobEnd::at_failure_limit(it.policy(), whole.failed, String::new));
     let end = at_limit.as_ref().unwrap_or(end);
     let is_readable = !matches!(end, JobEnd::Failed(_));
-    let checks =
-        findings::encode(whole.checked.as_ref(), &whole.incompatible).map(String::into_bytes);
+    let checks = whole.findings.encode().map(String::into_bytes);
     let Written {
         outcome,
         result,

@@ -113,7 +113,7 @@ fn reopen(
         .prepare_cached("DELETE FROM job_skipped WHERE job = ?1")?
         .execute((id.as_bytes(),))?;
     let sql = "UPDATE job_states SET outcome = NULL, ended_ms = NULL, updated_ms = ?2, failed_shards = 0, \
-               completed = completed - ?3 WHERE job = ?1";
+               completed = completed - ?3, checks = NULL WHERE job = ?1";
     let count = u64::try_from(failed.len()).unwrap_or(u64::MAX);
     transaction
         .prepare_cached(sql)?

@@ -12,7 +12,7 @@ use super::arrivals;
 use super::shard_sets::{self, delete_completed, insert_completed, insert_skipped};
 use super::sql::Db;
 use super::usage::ROW_OVERHEAD_BYTES;
-use crate::findings;
+use crate::findings::Findings;
 use crate::merged_deltas::{Found, MergedDelta, MergedDeltas};
 use crate::outcomes::Written;
 use crate::ranges;
@@ -196,7 +196,7 @@ fn update_state(
                completed = completed + ?5, failed_shards = ?6, \
                reducer_state = coalesce(?7, reducer_state), outcome = ?8, result = ?9, error = ?10, \
                paused = ?11, sweep = (?12 AND EXISTS (SELECT 1 FROM job_rows r WHERE r.job = ?1)), \
-               ended_ms = ?13, checks = ?14, row_bytes = row_bytes + ?15 \
+               ended_ms = ?13, row_bytes = row_bytes + ?14 \
                WHERE job = ?1";
     transaction.prepare_cached(sql)?.execute(params![
         last.job.as_bytes(),
@@ -212,9 +212,15 @@ fn update_state(
         last.is_paused,
         !is_readable,
         last.end.as_ref().map(|_| running.0),
-        findings::encode(last.checked.as_deref(), &last.incompatible),
         added_row_bytes,
     ])?;
+    if last.checked.is_some() || !last.incompatible.is_empty() || !folded.errors.is_empty() {
+        Findings::update(&mut Db(transaction), last.job, |findings| {
+            findings.checked = last.checked.as_deref().cloned();
+            findings.incompatible.clone_from(&last.incompatible);
+            findings.add_errors(&folded.errors);
+        })?;
+    }
     Ok(())
 }
 

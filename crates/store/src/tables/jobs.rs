@@ -8,7 +8,7 @@ use shared::time::UnixMillis;
 
 use super::{blob_refs, idempotency, programs, receipts};
 use crate::archive::Reopening;
-use crate::findings;
+use crate::findings::Findings;
 use crate::jobs::{EndedJob, EndedJobs, NewJob, Progress, StoredJob};
 use crate::outcomes::{self, REDUCED, REMOVED};
 use crate::records::{decode_spec, decode_state};
@@ -134,7 +134,7 @@ pub(crate) fn stored_job(
     let bytes = |column| row.get::<Option<Vec<u8>>>(column);
     let spec = programs::whole_spec(&row.get::<Vec<u8>>("spec")?, bytes("code")?.as_deref())?;
     let checks = row.text("checks")?;
-    let (checked, incompatible) = findings::decode(checks.as_deref().map(str::as_bytes))?;
+    let findings = Findings::decode(checks.as_deref().map(str::as_bytes))?;
     Ok(StoredJob {
         job: JobId::from_bytes(row.get("id")?),
         owner: row.get("owner")?,
@@ -158,8 +158,9 @@ pub(crate) fn stored_job(
             bytes("result")?.as_deref(),
             row.text("error")?,
         )?,
-        checked,
-        incompatible,
+        checked: findings.checked,
+        incompatible: findings.incompatible,
+        errors: findings.errors,
         workers: row.get("workers")?,
     })
 }

@@ -1,4 +1,4 @@
-//! Route for a job's shard progress, workers and errors, as counted by `dispatch/shard_stats`.
+//! Route for a job's shard progress and workers, as counted by `dispatch/shard_stats`, and its stored errors.
 
 use axum::Json;
 use axum::extract::rejection::PathRejection;
@@ -17,7 +17,7 @@ use crate::api::session_view;
 use crate::app::App;
 use crate::cluster::merge;
 use crate::cluster::rpc::RpcRequest;
-use crate::dispatch::{ShardsSnapshot, done_cells};
+use crate::dispatch::{ShardsSnapshot, done_cells, no_statistics};
 use crate::http::problem::ApiError;
 
 /// `GET /api/jobs/<id>/shards`
@@ -47,11 +47,22 @@ pub(crate) async fn shards(
 async fn seen(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     let mut shards = here(app, job).await?;
     shards.exceptions = exceptions(app, job).await;
-    if !app.store.may_be_shared() {
-        return Ok(shards);
+    if app.store.may_be_shared() {
+        add_other_nodes(app, job, &mut shards).await?;
     }
+    let ShardCounts { total, failed, .. } = shards.shards;
+    // Progress must not depend on the database, whose errors are therefore ignored.
+    if failed > 0 && let Ok(Some(stored)) = app.store.job(job).await {
+        let tally = shards.tally.get_or_insert_with(|| no_statistics(total));
+        tally.other_errors = failed.saturating_sub(stored.errors.iter().map(|it| it.count).sum());
+        tally.errors = stored.errors;
+    }
+    Ok(shards)
+}
+
+async fn add_other_nodes(app: &App, job: JobId, shards: &mut JobShards) -> Result<(), ApiError> {
     for other in app.node_client.ask(&RpcRequest::Shards(job)).await {
-        merge::add_shards(&mut shards, other);
+        merge::add_shards(shards, other);
     }
     let total = shards.shards.total;
     let completed = match shards.shards.completed == total {
@@ -61,7 +72,7 @@ async fn seen(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     if let Some((tally, completed)) = shards.tally.as_mut().zip(completed) {
         tally.map.done = done_cells(total, &completed);
     }
-    Ok(shards)
+    Ok(())
 }
 
 /// Returns what a script has reported for one of its jobs. A `read` key may see a public job of a private script, so that
