@@ -8,10 +8,13 @@ export class ClusterError extends Error {
   override readonly name = 'ClusterError';
   /** The HTTP status, if the server rejected a request. */
   readonly status: number | undefined;
+  /** The aggregate, if it lacks failed shards. */
+  readonly partial: unknown;
 
-  constructor(message: string, options: { status?: number | undefined; cause?: unknown } = {}) {
+  constructor(message: string, options: { status?: number | undefined; cause?: unknown; partial?: unknown } = {}) {
     super(sanitized(message), options.cause === undefined ? undefined : { cause: options.cause });
     this.status = options.status;
+    this.partial = options.partial;
   }
 }
 

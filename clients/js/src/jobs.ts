@@ -199,15 +199,20 @@ export class Job<Value = unknown> {
 
   /**
    * Waits for the job to end. Returns the value of a single run, the reducer's aggregate, or the array of all values if
-   * the job keeps them. Throws the program's first error, if there is one.
+   * the job keeps them. Throws the program's first error, or a `ClusterError` if the aggregate lacks failed shards and
+   * `onShardError` is not `'skip'`.
    */
   async result({ signal }: Abortable = {}): Promise<Value> {
     const state = await this.#end(signal).finally(this.#explainWaits());
     if (state.status === 'failed') throw failure(this.id, state);
     const { reducer, aggregate } = state.result ?? {};
     for (const note of state.notes ?? []) warn(note);
-    // Selected results may contain bytes.
-    if (reducer !== undefined && reducer.type !== 'collect') return decode(JSON.stringify(aggregate)) as Value;
+    if (reducer !== undefined && reducer.type !== 'collect') {
+      // Selected results may contain bytes.
+      const value = decode(JSON.stringify(aggregate)) as Value;
+      await this.#checkComplete(state, value, signal);
+      return value;
+    }
     const values: unknown[] = [];
     for await (const { index, value, error } of this.results({ signal })) {
       if (error !== undefined) throw errorOf(error, this.id, index);
@@ -264,6 +269,16 @@ export class Job<Value = unknown> {
     await this.cancel({ signal: AbortSignal.timeout(ABANDON_LIMIT_MS) }).catch(() => undefined);
   }
 
+  async #checkComplete({ task: { shards, onShardError } }: JobStatus, partial: Value, signal?: AbortSignal): Promise<void> {
+    if (shards === undefined || shards.failed === 0 || onShardError === 'skip') return;
+    const { tally } = (await this.#http.request({ path: `/api/jobs/${this.id}/shards`, signal })) as Shards;
+    const first = tally?.errors[0];
+    const example = first === undefined ? '' : `, such as shard ${String(first.firstShard)} with ${first.message}`;
+    const failed = `${String(shards.failed)} of ${String(shards.total)} shards failed${example}`;
+    const advice = "It is in this error's `partial`. To accept such a result, pass { onShardError: 'skip' }";
+    throw new ClusterError(`The result of job ${this.id} is incomplete: ${failed}. ${advice}`, { partial });
+  }
+
   /** Warns of the reasons why the job waits, until it has ended or the returned function is called. */
   #explainWaits(): () => void {
     return this.#http.notices.poll(async (signal) => {
@@ -287,6 +302,10 @@ export class Job<Value = unknown> {
 
 interface Ended extends JobStatus {
   readonly result: { readonly reducer?: { readonly type: string }; readonly aggregate?: unknown } | null;
+}
+
+interface Shards {
+  readonly tally: { readonly errors: readonly { readonly message: string; readonly firstShard: number }[] } | null;
 }
 
 function failure(job: string, { controlState, error, errorMessage }: Pick<JobStatus, 'controlState' | 'error' | 'errorMessage'>): ClusterError {

@@ -116,6 +116,14 @@ void test('a grid is swept, and a job fails at its limit', real, async () => {
   await assert.rejects(cluster.run('throw new Error("typo")', { grid, maxFailures: 2 }).result(), /failed: Error: typo\n.*limit of 2/);
 });
 
+void test('an aggregate without failed items throws, unless they are skipped', real, async () => {
+  const [cluster, options] = [new Cluster(), { items: [1, 2, 3], reducer: 'sum:n' }];
+  const tens = 'if (item === 1) throw new Error("no reading"); return { n: 10 * item }';
+  const expected = { message: /1 of 3 shards failed, such as shard 0 with .*no reading/, partial: { n: 50 } };
+  await assert.rejects(cluster.run(tens, options).result(), expected);
+  assert.deepEqual(await cluster.run(tens, { ...options, onShardError: 'skip' }).result(), { n: 50 });
+});
+
 void test('a quorum job reports its checks', real, async () => {
   const options = { redundancy: 'quorum', timeoutMs: 60_000 } as const;
   const job = await new Cluster().run<number[]>('return item ** 2', { ...options, items: [1, 2, 3] });

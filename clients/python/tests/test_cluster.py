@@ -18,7 +18,17 @@ from typing import Any
 import pytest
 from test_futures import until
 
-from cluster_client import Cluster, ClusterExecutor, Job, KeyRefused, LogLine, Refused, RemoteError, current_job
+from cluster_client import (
+    Cluster,
+    ClusterExecutor,
+    Job,
+    JobFailed,
+    KeyRefused,
+    LogLine,
+    Refused,
+    RemoteError,
+    current_job,
+)
 from cluster_client._transport._http import Http
 
 pytestmark = [
@@ -109,6 +119,14 @@ def test_reducer_shorthand_is_parsed(cluster: Cluster, tmp_path: Path) -> None:
     assert reduced("count") == {"count": 3}
     with pytest.raises(ValueError, match="The reducer 'histogram:low' has parameters"):
         reduced("histogram:low")
+
+
+def test_aggregate_without_failed_items_raises_unless_they_are_skipped(cluster: Cluster, tmp_path: Path) -> None:
+    tens = program(tmp_path, "if (item === 1) throw new Error('no reading'); return { n: 10 * item }")
+    with pytest.raises(JobFailed, match=r"1 of 3 shards failed, such as shard 0 with .*no reading") as caught:
+        cluster.run(tens, items=[1, 2, 3], reducer="sum:n").result(60)
+    assert caught.value.partial == {"n": 50}
+    assert cluster.run(tens, items=[1, 2, 3], reducer="sum:n", on_shard_error="skip").result(60) == {"n": 50}
 
 
 def test_grid_is_swept_and_searched(cluster: Cluster, tmp_path: Path) -> None:

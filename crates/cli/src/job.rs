@@ -2,6 +2,7 @@
 
 pub(crate) mod advice;
 mod blocked;
+mod completeness;
 pub(crate) mod delivery;
 pub(crate) mod discovery;
 pub(crate) mod incremental;

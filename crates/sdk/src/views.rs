@@ -83,6 +83,9 @@ impl JobView {
 pub struct TaskSummary {
     pub name: Option<String>,
     pub shards: Option<ShardCounts>,
+    pub reducer: Option<shared::api::ReducerView>,
+    #[serde(rename = "onShardError")]
+    pub on_shard_error: Option<shared::job::OnShardError>,
     /// The id of the job's dataset.
     pub items: Option<String>,
 }

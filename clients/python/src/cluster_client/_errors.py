@@ -92,7 +92,10 @@ class CannotTravel(ClusterError, TypeError):
 
 
 class JobFailed(ClusterError):
-    """A job ended without a result."""
+    """A job ended without a result, or with an aggregate that lacks failed shards."""
+
+    #: The incomplete aggregate, if there is one.
+    partial: object = None
 
     def __str__(self) -> str:
         return _without_controls(super().__str__())

@@ -4,11 +4,12 @@ use sdk::Client;
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 use shared::api::{
-    AggregateView, ControlState, JobState, ReducedResult, RunEnvelope, TaskView, is_preview,
+    AggregateView, ControlState, JobState, JobStatus, ReducedResult, RunEnvelope, TaskView, is_preview,
     long_integer, without_sandbox_frames,
 };
 
 use crate::connection::settings;
+use crate::job::completeness::Reduction;
 use crate::job::delivery::{self, CsvOptions, Destination, Screening};
 use crate::job::logged_notes::LoggedNotes;
 use crate::job::resume::Bookmark;
@@ -137,14 +138,15 @@ fn fetch_results(
             .map(|run| self::returned(run, &live.rest_of(&console_of(run))));
         value.transpose()
     });
-    let is_complete = state
-        .reduced()
-        .as_ref()
-        .map_or(Ok(()), selection::check_complete);
-    // Without any row, `null` or an empty table would pass for "there is no answer".
+    let is_complete = check_complete(&state);
+    // Selected rows are true results even if others are missing. A sum would pass for the whole, and `null` or an empty
+    // table for "there is no answer".
     let has_rows = |it: ReducedResult| !it.aggregate.selected().is_empty();
     let (returned, is_complete) = match is_complete {
-        Err(failure) if !state.reduced().is_some_and(has_rows) => (Err(failure), Ok(())),
+        Err(failure) if !state.reduced().is_some_and(has_rows) => {
+            delivery::flag_earlier_output(destination, false);
+            (Err(failure), Ok(()))
+        }
         is_complete => (returned, is_complete),
     };
     let aggregate = matches!(returned, Ok(None)).then(|| aggregate_of(&state));
@@ -230,6 +232,18 @@ fn deliver_aggregate(
 
 fn printed_rows(rows: &AggregateView) -> String {
     printed(&to_raw_value(rows).expect("an aggregate is JSON"))
+}
+
+fn check_complete(state: &JobState) -> Result<(), Failure> {
+    match &state.task {
+        TaskView::RunJs(task) if state.status == JobStatus::Done => Reduction {
+            reducer: task.reducer.as_ref(),
+            shards: task.shards,
+            on_shard_error: task.on_shard_error,
+        }
+        .check_complete(),
+        TaskView::RunJs(_) | TaskView::Add { .. } => Ok(()),
+    }
 }
 
 fn has_failed_shards(state: &JobState) -> bool {

@@ -1,8 +1,6 @@
 //! The answer of a sweep or search: the results that `top`, `bottom` or `first` has selected.
 
-use shared::api::{AggregateView, JobState, ReducedResult, TaskView};
-
-use crate::terminal::failure::{Failure, Reason};
+use shared::api::{AggregateView, JobState, TaskView};
 
 /// Whether a reducer of this name selects whole results.
 pub(super) fn is_selecting(reducer: &str) -> bool {
@@ -28,22 +26,4 @@ pub(super) fn provisional(state: &JobState) -> Option<(&AggregateView, String)> 
         partial.completed_shards, partial.total_shards
     );
     Some((&partial.aggregate, note))
-}
-
-/// Fails if shards have failed, because the answer may be among them.
-pub(super) fn check_complete(reduced: &ReducedResult) -> Result<(), Failure> {
-    let (AggregateView::Best(_) | AggregateView::Hit(_), Some(failed @ 1..)) =
-        (&reduced.aggregate, reduced.skipped_count)
-    else {
-        return Ok(());
-    };
-    let answer = match reduced.aggregate.selected().is_empty() {
-        true => "There is no answer, and",
-        false => "The answer may be wrong, because",
-    };
-    let text = format!(
-        "{answer} {failed} of {} shards failed",
-        reduced.total_shards
-    );
-    Err(Failure::WithReason(Reason::ItemsFailed, text))
 }

@@ -11,6 +11,7 @@ use crate::connection::outage::FOREVER;
 use crate::connection::settings;
 use crate::flags;
 use crate::job::blocked::BlockedNotice;
+use crate::job::completeness::Reduction;
 use crate::job::polling::{self, OnOutage};
 use crate::job::{job_status, run_notes};
 use crate::terminal::failure::{Failure, Reason};
@@ -149,14 +150,23 @@ pub(crate) fn follow(client: &Client, job: &str, wait: Wait) -> Result<(), Failu
     run_notes::print(&state.parsed.notes);
     if wait.is_json {
         output::json(&state.json);
-        return check_outcome(&state);
+        return check_outcome(&state).and_then(|()| check_complete(&state.parsed));
     }
     if state.parsed.status == JobStatus::Failed {
         return Err(Failure::message(failed(&state.parsed)));
     }
     output::out(&format!("Result: {}", output::result_text(state.result())));
     run_notes::report(client, job, &state);
-    Ok(())
+    check_complete(&state.parsed)
+}
+
+fn check_complete(JobView { task, .. }: &JobView) -> Result<(), Failure> {
+    let reduction = Reduction {
+        reducer: task.reducer.as_ref(),
+        shards: task.shards,
+        on_shard_error: task.on_shard_error,
+    };
+    reduction.check_complete()
 }
 
 fn failed(state: &JobView) -> String {

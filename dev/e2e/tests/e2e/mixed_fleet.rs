@@ -9,8 +9,8 @@ use crate::dashboard::{open_at, shows};
 
 const SUM_OF_20: &str = "--units 20 --units-per-shard 1 --reducer sum:*";
 
-/// Runs a program with `cluster run --json`, which must succeed. Returns the job's state, and standard error.
-async fn run(cluster: &Cluster, code: &str, flags: &str) -> Result<(Value, String)> {
+/// Runs a program with `cluster run --json`, which must exit with `status`. Returns the job's state, and standard error.
+async fn run(cluster: &Cluster, code: &str, flags: &str, status: i32) -> Result<(Value, String)> {
     let program = cluster.data().join("program.js");
     std::fs::write(&program, code)?;
     let program = program.to_string_lossy();
@@ -21,7 +21,7 @@ async fn run(cluster: &Cluster, code: &str, flags: &str) -> Result<(Value, Strin
         stdout,
         stderr,
     } = command_line::cluster(&cluster.server, &words).await?;
-    assert_eq!(code, Some(0), "{stderr}");
+    assert_eq!(code, Some(status), "{stderr}");
     Ok((serde_json::from_str(&stdout)?, stderr))
 }
 
@@ -30,7 +30,7 @@ async fn an_aggregate_with_failed_shards_says_so() -> Result<()> {
     let cluster = Cluster::start().await?;
     let _tab = cluster.join().await?;
     let code = "if (__BRAIN__.shardId === 7) throw new RangeError('no seven'); return {n: 1}";
-    let (state, stderr) = run(&cluster, code, SUM_OF_20).await?;
+    let (state, stderr) = run(&cluster, code, SUM_OF_20, 4).await?;
     assert_eq!(state["result"]["aggregate"]["n"], 19);
     let note = "the aggregate is incomplete: 1 of 20 shards failed";
     assert!(state["notes"][0].to_string().contains(note), "{state}");
@@ -65,12 +65,12 @@ mod oldest_browsers {
             let code = format!(
                 "const n = {one}; await new Promise((end) => setTimeout(end, 200)); return {{n}}"
             );
-            let (state, stderr) = run(&cluster, &code, SUM_OF_20).await?;
+            let (state, stderr) = run(&cluster, &code, SUM_OF_20, 0).await?;
             assert_eq!(state["result"]["aggregate"]["n"], 20);
             let note = format!("with Chromium 90 cannot run this program: {error}");
             assert!(stderr.contains(&note), "{stderr}");
             for _ in 0..4 {
-                let (state, _) = run(&cluster, &code, "").await?;
+                let (state, _) = run(&cluster, &code, "", 0).await?;
                 assert_eq!(state["result"]["returnValue"]["n"], 1);
             }
         }

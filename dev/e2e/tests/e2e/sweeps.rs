@@ -150,6 +150,27 @@ async fn best_rows_are_saved_as_tables_also_before_the_end_and_infinity_costs_on
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn aggregate_without_failed_items_is_a_failure_unless_they_are_skipped() -> Result<()> {
+    let net = Cluster::start().await?;
+    let _tab = net.join().await?;
+    let code = "({x}) => { if (x === 1) throw new Error('no reading'); return {n: 10 * x}; }";
+    for reducer in ["sum:n", "mean:n", "min:n", "max:n", "count"] {
+        let line = format!("map @p.js --grid x=1..5 --reducer {reducer} --output @total.json");
+        assert_says(&run(&net, &line, code).await?, 4, "1 of 5 items failed");
+        assert!(!net.data().join("total.json").exists(), "{reducer}");
+    }
+    assert_says(&run(&net, "results last", "").await?, 4, "no reading");
+    assert_says(&run(&net, "watch last", "").await?, 1, "is incomplete");
+    assert_says(&run(&net, "watch last --json", "").await?, 4, "is incomplete");
+    for reducer in ["top:n", "sum:n"] {
+        let line = format!("map @p.js --grid x=1..5 --reducer {reducer} --on-shard-error skip");
+        assert_says(&run(&net, &line, code).await?, 0, "leaves out");
+    }
+    assert_prints(&run(&net, "results last", "").await?, &json!({"n": 140}));
+    net.close().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn mistakes_are_reported_and_finished_results_are_kept() -> Result<()> {
     let net = Cluster::start().await?;
     let _tab = net.join().await?;

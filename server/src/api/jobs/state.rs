@@ -135,13 +135,17 @@ pub(super) fn of_stored(stored: &StoredJob, keys: &ClientKeys, detail: Detail) -
 /// Builds [`JobState::notes`]. A job that keeps rows, or asks to skip failed shards, needs none about them.
 fn notes(spec: &JobSpec, incompatible: &[Incompatibility], failed: u64) -> Vec<String> {
     let unit = unit_name(spec.has_dataset());
-    let is_folded = spec.policy().on_shard_error == OnShardError::Fold
-        && spec
-            .reducer()
-            .is_some_and(|it| !it.keeps_rows() && !it.selects());
-    let folded = (is_folded && failed > 0).then(|| {
+    let is_aggregate = spec
+        .reducer()
+        .is_some_and(|it| !it.keeps_rows() && !it.selects());
+    let treatment = match spec.policy().on_shard_error {
+        OnShardError::Fold => Some("folded in without a value"),
+        OnShardError::Record => Some("left out"),
+        OnShardError::Skip | OnShardError::Fail => None,
+    };
+    let incomplete = treatment.filter(|_| is_aggregate && failed > 0).map(|treatment| {
         let total = spec.plan().total_shards();
-        format!("the aggregate is incomplete: {failed} of {total} {unit}s failed, and were folded in without a value")
+        format!("the aggregate is incomplete: {failed} of {total} {unit}s failed, and were {treatment}")
     });
     let selects = spec.reducer().is_some_and(Reducer::selects);
     let left_out = (failed > 0 && selects).then(|| match failed {
@@ -149,7 +153,7 @@ fn notes(spec: &JobSpec, incompatible: &[Incompatibility], failed: u64) -> Vec<S
         _ => format!("the answer may be among the {failed} {unit}s that failed"),
     });
     let browsers = incompatible.iter().map(ToString::to_string);
-    browsers.chain(folded).chain(left_out).collect()
+    browsers.chain(incomplete).chain(left_out).collect()
 }
 
 fn abandoned_load_note(error: &str) -> String {

@@ -86,7 +86,7 @@ class Job:
         """Waits for the job, and returns its result: a value, an aggregate, or the list of all values.
 
         Raises the exception of the job's code, `JobFailed` or `CancelledError`; and `TimeoutError` after `timeout`
-        seconds.
+        seconds. An aggregate that lacks failed shards is a `JobFailed`, unless the job has `on_shard_error="skip"`.
         """
         self.wait(timeout)
         response = self._api.get(f"/api/jobs/{self.id}")
@@ -95,7 +95,22 @@ class Job:
             if _status(response) == "cancelled":
                 raise CancelledError(f"The job {self.id} was cancelled")
             raise _failure(response.get("errorMessage") or response.get("error"), is_python=is_python)
-        return self._value(Restorer(self._api, is_aggregate=True).value(response["result"]), is_python=is_python)
+        value = self._value(Restorer(self._api, is_aggregate=True).value(response["result"]), is_python=is_python)
+        self._check_complete(response.get("task", {}), value)
+        return value
+
+    def _check_complete(self, task: dict[str, Any], aggregate: object) -> None:
+        shards = task.get("shards", {})
+        if not shards.get("failed") or task.get("onShardError") == "skip":
+            return
+        errors = (self._api.get(f"/api/jobs/{self.id}/shards").get("tally") or {}).get("errors")
+        example = f", such as shard {errors[0]['firstShard']} with {errors[0]['message']}" if errors else ""
+        error = JobFailed(
+            f"The result of job {self.id} is incomplete: {shards['failed']} of {shards['total']} shards failed{example}"
+            '. It is in this exception\'s `partial`. To accept such a result, pass on_shard_error="skip"'
+        )
+        error.partial = aggregate
+        raise error
 
     def wait(self, timeout: float | None = None) -> None:
         """Returns when the job has ended, or raises TimeoutError."""
