@@ -104,3 +104,20 @@ async fn fail_policy_fails_the_job_on_shard_error() {
         [3, 7].map(|shard| json!(format!("boom\nThis error in shard {shard} ended the job.")));
     assert!(for_people.contains(&state["errorMessage"]), "{state}");
 }
+
+#[tokio::test]
+async fn download_of_a_job_that_is_not_done_is_named_partial() {
+    let server = TestServer::start().await;
+    let (client, body) = (&server.client, job(&json!({"type": "collect"}), "fold"));
+    let cancelled = client.submit("/api/jobs/run-js", &body).await;
+    client.post(&format!("/api/jobs/{cancelled}/cancel"), &json!({})).await;
+    let done = client.submit("/api/jobs/run-js", &body).await;
+    run(&mut server.worker().await, client, &done).await;
+    for (id, stem) in [(cancelled, "results.partial"), (done, "results")] {
+        for format in ["csv", "json", "ndjson"] {
+            let response = client.get(&format!("/api/jobs/{id}/results?format={format}")).await;
+            let disposition = response.header("content-disposition").unwrap();
+            assert!(disposition.ends_with(&format!("\"{stem}.{format}\"")), "{disposition}");
+        }
+    }
+}

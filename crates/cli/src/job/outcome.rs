@@ -58,10 +58,6 @@ pub(crate) fn fetch(
     let fetched = fetch_results(client, job, &state, options, screening);
     if let Err(Failure::WithReason(Reason::JobFailed | Reason::TimedOut | Reason::Cancelled, _)) =
         fetched
-        && !(options.shows_provisional
-            && client
-                .job_without_result(job)
-                .is_ok_and(|it| selection::provisional(&it).is_some()))
     {
         delivery::flag_earlier_output(&options.destination, !state.is_sharded());
     }
@@ -163,7 +159,8 @@ fn fetch_results(
         _ if writes_files => deliver(screening),
         Some(value) => delivery::deliver_value(client, job, value, printed, destination),
         None => {
-            deliver_aggregate(client, job, &aggregate.unwrap_or_default(), options).and(is_complete)
+            let aggregate = aggregate.unwrap_or_default();
+            deliver_aggregate(client, job, &aggregate, destination, options.csv).and(is_complete)
         }
     }
 }
@@ -206,12 +203,12 @@ fn deliver_provisional(
         return Ok(false);
     };
     output::err(&note);
-    deliver_aggregate(
-        client,
-        &state.job_id.to_string(),
-        &printed_rows(rows),
-        options,
-    )?;
+    let destination = options.destination.for_partial_result();
+    let job = state.job_id.to_string();
+    deliver_aggregate(client, &job, &printed_rows(rows), &destination, options.csv)?;
+    if !destination.is_stdout() {
+        output::err(&format!("Wrote {}", destination.path().display()));
+    }
     Ok(true)
 }
 
@@ -220,13 +217,12 @@ fn deliver_aggregate(
     client: &Client,
     job: &str,
     json: &str,
-    options: &OutputOptions,
+    destination: &Destination,
+    csv: CsvOptions,
 ) -> Result<(), Failure> {
-    match options.destination.table_format() {
-        Some(format) => {
-            delivery::deliver_table(client, job, format, &options.destination, options.csv)
-        }
-        None => delivery::deliver_text(json, job, &options.destination),
+    match destination.table_format() {
+        Some(format) => delivery::deliver_table(client, job, format, destination, csv),
+        None => delivery::deliver_text(json, job, destination),
     }
 }
 

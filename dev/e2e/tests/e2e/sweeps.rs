@@ -139,6 +139,10 @@ async fn best_rows_are_saved_as_tables_also_before_the_end_and_infinity_costs_on
     let now = run(&net, "results last --now --format csv", "").await?;
     assert_says(&now, 0, "provisional");
     assert_eq!(now.stdout, "x,score\r\n1,777\r\n");
+    let now = run(&net, "results last --now --output @best.csv", "").await?;
+    assert_says(&now, 0, "best.partial.csv");
+    assert_eq!(saved("best.partial.csv")?, b"x,score\r\n1,777\r\n");
+    assert_eq!(saved("best.csv")?, b"x,score\r\n4,16\r\n3,9\r\n");
     net.api().cancel(&id)?;
     let cancelled = run(&net, "results last", "").await?;
     assert_says(&cancelled, 7, "provisional");

@@ -190,8 +190,11 @@ pub(crate) async fn results(
             "application/json"
         }
     };
+    let extension = if params.format == Format::Json { "json" } else { "ndjson" };
+    let disposition = format!("inline; filename=\"{}\"", file_name(&stored, extension));
     let headers = [
         (header::CONTENT_TYPE.as_str(), content_type),
+        (header::CONTENT_DISPOSITION.as_str(), disposition.as_str()),
         // A client that follows the job must not wait for a proxy's buffer to fill.
         (
             "x-accel-buffering",
@@ -200,6 +203,14 @@ pub(crate) async fn results(
     ];
     let body = permit.body(stream::try_unfold(reader, Reader::piece));
     Ok((headers, body).into_response())
+}
+
+/// Names a download, so that the results of a job that is not done cannot pass for all of them.
+fn file_name(stored: &StoredJob, extension: &str) -> String {
+    match state::ending(stored) {
+        Some(Ending::Done) => format!("results.{extension}"),
+        Some(Ending::Failed | Ending::Cancelled) | None => format!("results.partial.{extension}"),
+    }
 }
 
 /// Returns an error if the request asks for results that the server has already deleted. The results of function calls
@@ -324,7 +335,7 @@ async fn download(
             )
         }
     };
-    let disposition = format!("attachment; filename=\"results.{name}\"");
+    let disposition = format!("attachment; filename=\"{}\"", file_name(stored, name));
     let headers = [
         (header::CONTENT_TYPE, content_type),
         (header::CONTENT_DISPOSITION, &disposition),

@@ -51,6 +51,15 @@ impl Destination {
         }
     }
 
+    /// Returns where the selection of an unfinished job goes: `best.csv` becomes `best.partial.csv`.
+    pub(crate) fn for_partial_result(&self) -> Self {
+        let Self::File(path, format) = self else {
+            return self.clone();
+        };
+        let partial = path.with_extension("partial");
+        Self::File(partial.with_added_extension(path.extension().unwrap_or_default()), *format)
+    }
+
     /// As [`Self::read`], for a job with one result, which can be a file of any type.
     pub(crate) fn read_single(args: &OutputArgs) -> Result<Self, Failure> {
         let output = args.output.as_deref().filter(|output| {
