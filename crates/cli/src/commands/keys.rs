@@ -7,8 +7,9 @@ mod name_list;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use sdk::views::WithJson;
 use sdk::{CallError, Client};
-use shared::api::{Connection, KeyList, KeyRole, KeyRow, parse_key_name};
+use shared::api::{KeyCreated, Connection, KeyList, KeyRole, KeyRow, parse_key_name};
 
 use crate::commands::invite::{FOR_OTHER_DEVICES, is_loopback_url};
 use crate::listing::{self, ListArgs};
@@ -60,14 +61,21 @@ pub(super) fn run(args: &KeysArgs) -> Result<(), Failure> {
             Ok(())
         }
         (Some("add"), Some(name)) => {
-            let created = client.add_key(name, role(args)?)?;
-            if args.list.is_json() {
-                output::json(&created.json);
-                return Ok(());
+            let is_json = args.list.is_json();
+            add_one(&client, name, role(args)?, |created| {
+                let text = if is_json {
+                    output::json_text(&created.json)
+                } else {
+                    output::err(&format!("The key of {name}, which is shown only now:"));
+                    created.parsed.key.clone()
+                };
+                output::try_out(&text).map_err(|error| {
+                    Failure::message(format!("Cannot write the key, so it was not kept: {error}"))
+                })
+            })?;
+            if !is_json {
+                print_how_to_sign_in(&client, "Its holder");
             }
-            output::err(&format!("The key of {name}, which is shown only now:"));
-            output::out(&created.parsed.key);
-            print_how_to_sign_in(&client, "Its holder");
             Ok(())
         }
         (Some("remove"), Some(name)) => {
@@ -90,7 +98,8 @@ fn add_all(client: &Client, typed: &[String], role: KeyRole, path: &Path) -> Res
     interrupt::notice()?;
     let mut file = KeyFile::create(path)?;
     for (done, name) in names.iter().enumerate() {
-        let Err(failure) = interrupt::check().and_then(|()| add_one(client, name, role, &mut file))
+        let write = |created: &WithJson<KeyCreated>| file.append(name, &created.parsed.key);
+        let Err(failure) = interrupt::check().and_then(|()| add_one(client, name, role, write))
         else {
             continue;
         };
@@ -118,9 +127,9 @@ fn add_all(client: &Client, typed: &[String], role: KeyRole, path: &Path) -> Res
 }
 
 /// Creates a key and writes it out. A key that may exist but was not written is revoked.
-fn add_one(client: &Client, name: &str, role: KeyRole, file: &mut KeyFile) -> Result<(), Failure> {
+fn add_one(client: &Client, name: &str, role: KeyRole, write: impl FnOnce(&WithJson<KeyCreated>) -> Result<(), Failure>) -> Result<(), Failure> {
     let failure = match client.add_key(name, role) {
-        Ok(created) => match file.append(name, &created.parsed.key) {
+        Ok(created) => match write(&created) {
             Ok(()) => return Ok(()),
             Err(failure) => failure,
         },

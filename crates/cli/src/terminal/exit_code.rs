@@ -14,8 +14,21 @@ pub(crate) enum ExitStyle {
     Detailed,
 }
 
-/// Prints the failure, if any, and returns the exit code.
+/// Prints the failure, if any, and returns the exit code. Output that could not be written is a failure too.
 pub(crate) fn of(outcome: Result<(), Failure>, style: ExitStyle) -> ExitCode {
+    // A command that has failed with a message may already have named the write error.
+    let is_explained = matches!(outcome, Err(Failure::Message(_)));
+    let code = report(outcome, style);
+    match output::finish().filter(|_| !is_explained) {
+        Some(error) => {
+            output::err(&format!("Cannot write to standard output: {error}"));
+            ExitCode::FAILURE
+        }
+        None => code,
+    }
+}
+
+fn report(outcome: Result<(), Failure>, style: ExitStyle) -> ExitCode {
     let reason = match outcome {
         Ok(()) | Err(Failure::PipeClosed) => return ExitCode::SUCCESS,
         Err(Failure::Help(text)) => {

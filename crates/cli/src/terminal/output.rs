@@ -4,22 +4,45 @@
 //! replaced in everything printed, and [`one_line`] stops untrusted text from imitating our own lines.
 
 use std::io::{self, IsTerminal, Write};
+use std::sync::OnceLock;
 
 use console::{Term, truncate_str};
 use sdk::views::RunView;
 use serde::Serialize;
 use serde_json::Value;
 
-/// Prints lines on stdout. A closed pipe (`cluster … | head`) is ignored.
+/// The first error of printing on stdout, other than a closed pipe (`cluster … | head`).
+static WRITE_ERROR: OnceLock<io::Error> = OnceLock::new();
+
+/// Prints lines on stdout. An error is kept for [`finish`].
 pub(crate) fn out(lines: &str) {
-    let _ = writeln!(std::io::stdout().lock(), "{}", sanitized(lines));
+    keep_error(try_out(lines));
+}
+
+/// Prints lines on stdout, for a caller that must act if they are lost.
+pub(crate) fn try_out(lines: &str) -> io::Result<()> {
+    writeln!(std::io::stdout().lock(), "{}", sanitized(lines))
+}
+
+fn keep_error(written: io::Result<()>) {
+    if let Err(error) = written
+        && error.kind() != io::ErrorKind::BrokenPipe
+    {
+        WRITE_ERROR.get_or_init(|| error);
+    }
+}
+
+/// Flushes stdout. Returns the first error with which any output was lost.
+pub(crate) fn finish() -> Option<&'static io::Error> {
+    keep_error(std::io::stdout().flush());
+    WRITE_ERROR.get()
 }
 
 /// Prints trusted text on stdout without sanitising it, so that colour escapes are kept.
 pub(crate) fn picture(lines: &str) {
     // This query enables escape sequences in a Windows console as a side effect.
     Term::stdout().features().colors_supported();
-    let _ = writeln!(std::io::stdout().lock(), "{lines}");
+    keep_error(writeln!(std::io::stdout().lock(), "{lines}"));
 }
 
 /// Prints indented JSON on stdout.
