@@ -30,6 +30,11 @@ const LOCAL: UserFile = {
 export function account(address = variable('CLUSTER_HOST') ?? serverOfPage(), key = variable('CLIENT_API_KEY')): Account {
   if (address !== undefined && key !== undefined) return { host: address, key };
   const [login, local] = [savedLogin(), runningCluster()];
+  if (address === undefined && login !== undefined && local !== undefined && login.host !== local.host) {
+    const servers = `You are logged in to ${login.host.replace(/\/\/[^/]*@/, '//')}, and a local cluster runs at ${local.host}`;
+    const forGood = `set CLUSTER_HOST to it, or remove ${read(LOGIN)?.path ?? LOGIN.name}`;
+    throw new TypeError(`${servers}. Pass one of them to new Cluster(), or choose for good: ${forGood}`);
+  }
   // Another server's key is not meant for the local one.
   const host = address ?? login?.host ?? (key === undefined || key === local?.key ? local?.host : undefined) ?? DEFAULT_ADDRESS;
   key ??= [login, local].find((it) => it?.host === host.replace(/\/+$/, ''))?.key;

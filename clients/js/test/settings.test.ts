@@ -52,11 +52,20 @@ void test('a running local cluster is found, and gets no key of another server',
   assert.throws(() => account('http://other.example'), /There is no key/);
 });
 
-void test('arguments come before the environment, the login and the local cluster', linux, () => {
+void test('a login and a local cluster that differ need a choice', linux, () => {
   publish();
+  save('.config', 'login.json', { ...LOGIN, host: 'https://ada:secret@kept.example' });
+  for (const key of [undefined, LOCAL.key, LOGIN.key]) {
+    assert.throws(() => account(undefined, key), /logged in to https:\/\/kept\.example, .*:4321.*CLUSTER_HOST.*login\.json/);
+  }
+  assert.deepEqual(account(LOCAL.host), LOCAL);
+  save('.config', 'login.json', { ...LOCAL, key: 'student' });
+  assert.deepEqual(account(), { ...LOCAL, key: 'student' });
+});
+
+void test('arguments come before the environment and the login', linux, () => {
   save('.config', 'login.json', LOGIN);
   assert.deepEqual(account(), LOGIN);
-  assert.deepEqual(account(LOCAL.host), LOCAL);
   process.env['CLIENT_API_KEY'] = 'set';
   assert.deepEqual(account(), { host: LOGIN.host, key: 'set' });
   process.env['CLUSTER_HOST'] = 'http://set.example';

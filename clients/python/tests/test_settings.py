@@ -79,16 +79,20 @@ def test_saved_key_is_not_sent_to_another_server(home: Path) -> None:
 
 
 @pytest.mark.usefixtures("lock")
-def test_a_running_local_cluster_comes_after_the_login_and_gets_no_other_key(home: Path) -> None:
+def test_a_running_local_cluster_gets_no_other_key_and_needs_a_choice_beside_a_login(home: Path) -> None:
     local = "http://127.0.0.1:4321", "local"
     keep(home, json.dumps({"host": local[0], "key": local[1]}), "local.json")
     assert account(None, None) == account(None, "local") == account(f"{local[0]}/", None) == local
     assert account(None, "other") == ("http://127.0.0.1:8080", "other")
     with pytest.raises(ClusterError, match="No key for http://other"):
         account("http://other.example", None)
-    keep(home, json.dumps({"host": "https://kept.example", "key": "kept"}))
-    assert account(None, None) == ("https://kept.example", "kept")
+    keep(home, json.dumps({"host": "https://ada:secret@kept.example", "key": "kept"}))
+    for key in (None, "local", "kept"):
+        with pytest.raises(ClusterError, match=r"in to https://kept\.example, .*:4321.*CLUSTER_HOST.*login\.json"):
+            account(None, key)
     assert account(local[0], None) == local
+    keep(home, json.dumps({"host": local[0], "key": "student"}))
+    assert account(None, None) == (local[0], "student")
 
 
 @pytest.mark.parametrize("text", ["", "[]", '{"host": 1, "key": "k"}', '{"host": "nowhere", "key": "k"}'])

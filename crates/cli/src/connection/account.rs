@@ -57,7 +57,7 @@ impl Account {
     }
 }
 
-fn path() -> Option<PathBuf> {
+pub(super) fn path() -> Option<PathBuf> {
     Some(dirs::config_dir()?.join("cluster").join("login.json"))
 }
 

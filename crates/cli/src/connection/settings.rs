@@ -8,7 +8,7 @@ use std::time::Duration;
 use sdk::{Client, Host};
 use shared::{env_file, mnemonic, secrets};
 
-use crate::connection::account::Account;
+use crate::connection::account::{self, Account};
 use crate::connection::connection_file;
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::output;
@@ -18,7 +18,7 @@ const HOST: &str = "CLUSTER_HOST";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ServerArgs {
-    #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "URL", help = "Server address [env: CLUSTER_HOST] [default: the one saved by `cluster login`, else that of `cluster up`, else http://127.0.0.1:8080]")]
+    #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "URL", help = "Server address [env: CLUSTER_HOST] [default: the one saved by `cluster login` or that of `cluster up`, else http://127.0.0.1:8080]")]
     host: Option<String>,
     /// API key or its mnemonic (required) [env: CLIENT_API_KEY] [default: the one saved by `cluster login`, else that of `cluster up`]
     #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "KEY")]
@@ -67,7 +67,8 @@ impl ServerArgs {
     }
 
     fn names_server(&self) -> bool {
-        self.host.is_some() || !matches!(configured_host(), Ok(None))
+        let is_unset = matches!((host_variable(), Account::read()), (Ok(None), Ok(None)));
+        self.host.is_some() || !is_unset
     }
 
     fn missing_key(&self) -> Failure {
@@ -90,23 +91,34 @@ impl ServerArgs {
 
 /// `--host`, else the environment, else the login, else the local cluster unless `key` belongs to another server.
 fn host(flag: Option<&str>, key: Option<&str>) -> Result<Host, Failure> {
-    let host = match flag {
-        Some(flag) => Some(flag.to_owned()),
-        None => configured_host()?,
+    if let Some(host) = flag {
+        return Ok(Host::typed(host)?);
+    }
+    if let Some(host) = host_variable()? {
+        return Ok(Host::typed(&host)?);
+    }
+    let account = match (Account::read()?, connection_file::running()) {
+        (Some(login), Some(local)) if login.host != local.host => {
+            return Err(ambiguous(&Host::typed(&login.host)?, &local.host));
+        }
+        (Some(login), _) => Some(login),
+        (None, local) => local.filter(|local| key.is_none_or(|key| key == local.key)),
     };
-    let host = host.or_else(|| {
-        let local =
-            connection_file::running().filter(|local| key.is_none_or(|key| key == local.key));
-        local.map(|local| local.host)
-    });
-    Ok(host.map_or_else(|| Ok(Host::default()), |host| Host::typed(&host))?)
+    Ok(account.map_or_else(|| Ok(Host::default()), |it| Host::typed(&it.host))?)
 }
 
-fn configured_host() -> Result<Option<String>, Failure> {
-    match variable(HOST)?.filter(|host| !host.is_empty()) {
-        Some(host) => Ok(Some(host)),
-        None => Ok(Account::read()?.map(|account| account.host)),
-    }
+fn host_variable() -> Result<Option<String>, Failure> {
+    Ok(variable(HOST)?.filter(|host| !host.is_empty()))
+}
+
+/// A wrong guess would send data that was meant for this machine to other people's devices.
+fn ambiguous(login: &Host, local: &str) -> Failure {
+    let path = account::path().unwrap_or_default();
+    Failure::usage(format!(
+        "You are logged in to {login}, and a local cluster runs at {local}. Choose one for a single command with \
+         --host {local} or --host {login}. To choose for good, set {HOST} to one of them, or remove {}",
+        path.display()
+    ))
 }
 
 /// Returns the ` --host` flag that a suggested command needs to reach `server`, or "" if that is the default.
@@ -127,7 +139,10 @@ pub(crate) fn overriding_local_cluster() -> Option<String> {
             local.host
         ));
     }
-    let other = Host::typed(&configured_host().ok()??).ok()?;
+    let other = match host(None, None) {
+        Ok(other) => other,
+        Err(failure) => return Some(failure.into_text()),
+    };
     (other.as_str() != local.host).then(|| {
         format!(
             "commands and clients still use {other}. For this cluster, add --host {0} or set CLUSTER_HOST={0}",

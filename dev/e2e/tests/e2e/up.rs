@@ -269,7 +269,7 @@ fn without_a_browser_up_prints_a_link_for_cluster_join() -> Result<()> {
 }
 
 #[test]
-fn saved_login_takes_precedence_over_local_cluster() -> Result<()> {
+fn saved_login_and_local_cluster_need_a_choice() -> Result<()> {
     let (home, data) = (Home::new()?, tempfile::tempdir()?);
     let other = setup(&data)?.start()?;
     let job = other.api().add(1, 2)?;
@@ -280,9 +280,10 @@ fn saved_login_takes_precedence_over_local_cluster() -> Result<()> {
     let login = fs::read(home.at(".config/cluster/login.json"))?;
 
     let up = Up::start(home.command("up --no-worker"))?;
-    let note = format!("commands and clients still use {}", other.base());
+    let note = format!("--host {} or --host {}", up.host(), other.base());
     assert!(up.printed.contains(&note), "{}", up.printed);
-    assert!(home.run("jobs").contains(&job));
+    assert!(home.fails("jobs").contains(&note));
+    assert!(home.run(&format!("jobs --host {}", other.base())).contains(&job));
     assert!(
         !home
             .run(&format!("jobs --host {}", up.host()))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import re
 import sys
 from collections.abc import Callable
 from pathlib import Path
@@ -35,6 +36,11 @@ def account(url: str | None, key: str | None) -> Account:
     key = key or os.environ.get("CLIENT_API_KEY")
     if not url or not key:
         saved, local = _saved_login(), _local()
+    if not url and saved and local and saved.url != local.url:
+        raise ClusterError(
+            f"You are logged in to {_without_login(saved.url)}, and a local cluster runs at {local.url}. Pass one "
+            f"of them as url=, or choose for good: set CLUSTER_HOST to it, or remove {_login_path()}"
+        )
     # Another server's key is not meant for the local one.
     default = saved or (local if local and key in (None, "", local.key) else None)
     checked = checked_url(url or (default.url if default else DEFAULT_URL))
@@ -80,8 +86,17 @@ def _likely_scheme(url: str) -> str:
     return "https" if is_public and not authority.endswith(".local") else "http"
 
 
+def _without_login(url: str) -> str:
+    """Removes the name and password for a proxy, which no message may show."""
+    return re.sub(r"://[^/]*@", "://", url, count=1)
+
+
+def _login_path() -> Path:
+    return _configuration() / "cluster" / "login.json"
+
+
 def _saved_login() -> Account | None:
-    path = _configuration() / "cluster" / "login.json"
+    path = _login_path()
     try:
         text = path.read_text("utf-8")
     except OSError:
