@@ -13,6 +13,28 @@ export class ApiError extends Error {
   }
 }
 
+const PRIVATE_IPV4 = /^(?:0\.0\.0|10|127|169\.254|192\.168|172\.(?:1[6-9]|2\d|3[01])|100\.(?:6[4-9]|[7-9]\d|1[01]\d|12[0-7]))\.[\d.]+$/;
+const PRIVATE_IPV6 = /^\[(?:::1?\]|f[cd]\w\w:|fe[89ab]\w:)/;
+/** Names without a dot, and domains that public DNS does not have. */
+const PRIVATE_NAME = /^[^.:]+\.?$|\.(?:localhost|local|internal|lan|home\.arpa|test)\.?$/;
+const CONSENT = 'allow-plain-http';
+
+/** Whether the key may go to this page's server. A page cannot look up addresses, so it judges by the name. */
+let maySendKey = location.protocol !== 'http:' || [PRIVATE_IPV4, PRIVATE_IPV6, PRIVATE_NAME].some((it) => it.test(location.hostname));
+
+/** Asks whether the key may travel unencrypted. The browser remembers a yes, unless its storage is blocked. */
+const consents = () => {
+  try {
+    if (localStorage.getItem(CONSENT)) return true;
+  } catch { /* Ask on each visit. */ }
+  const risk = `The connection to ${location.host} is not encrypted. Unless that is a private network, others can read your API key.`;
+  if (!confirm(`${risk} Send it anyway?`)) return false;
+  try {
+    localStorage.setItem(CONSENT, '1');
+  } catch { /* As above. */ }
+  return true;
+};
+
 /**
  * Sends a request to a path below the page's base URL, and returns a response with a status of 2xx. Throws an
  * `ApiError`, or the error of `fetch`.
@@ -21,6 +43,8 @@ export class ApiError extends Error {
  * @param {RequestInit} [init]
  */
 export const sendRequest = async (key, path, init = {}) => {
+  maySendKey ||= consents();
+  if (!maySendKey) throw new ApiError(401, 'The key was not sent, because this connection is not encrypted. Open the page with https://.');
   const request = new Request(path, { cache: 'no-store', ...init });
   try {
     // `Authorization` is left to a reverse proxy that requires a login.

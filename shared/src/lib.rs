@@ -24,6 +24,7 @@ mod language;
 pub mod limits;
 pub mod merkle;
 pub mod mnemonic;
+pub mod network;
 pub mod outputs;
 pub mod plan;
 #[cfg(feature = "qr")]

@@ -13,7 +13,7 @@ import { Draft, type Files, nameOf, reducerOf } from './programs.js';
 import { bundled, isProject } from './projects.js';
 import { RandomStreams, isSeeded } from './seeds.js';
 import { Session } from './session.js';
-import { account } from './settings.js';
+import { account, allowsPlainHttp } from './settings.js';
 import { type Dataset, type Reading, createDataset } from './storage.js';
 import { encode } from './values.js';
 
@@ -51,6 +51,8 @@ export interface RunOptions extends CallOptions {
 export interface ClusterOptions extends Abortable, AccessOptions, Pick<JobOptions, 'purpose'> {
   /** The client key; by default `CLIENT_API_KEY`, or the one that the `cluster` command saved for the server. */
   readonly key?: string;
+  /** True: sends the key over plain HTTP also to a public address, where others can read it. */
+  readonly allowPlainHttp?: boolean;
   /** Lets several clients or processes of one key share warm executors. Random if it is left out. */
   readonly session?: string;
   /**
@@ -106,7 +108,7 @@ export class Cluster {
     const given = isAddress ? options : { ...options, ...from };
     const { key, signal, session, purpose, retryMs } = given;
     const found = account(isAddress ? String(from) : undefined, key);
-    this.#http = new Http(found.host, found.key, retryMs);
+    this.#http = new Http(found.host, found.key, retryMs, given.allowPlainHttp ?? allowsPlainHttp(found.host));
     this.#session = new Session(this.#http, session);
     this.#options = { signal, session: this.#session.id, ...(purpose !== undefined && { purpose }), ...restrictions({}, given) };
     this.#batches = new Set();

@@ -6,6 +6,7 @@
 
 import { ClusterError, withSetting } from './errors.js';
 import { WaitNotices } from './notices.js';
+import { checkEncryption } from './plain-http.js';
 import { SecretFilter } from './secrets.js';
 import { Backoff, Semaphore, LinkedAbort, sleep, throwIfAborted } from './waiting.js';
 
@@ -68,6 +69,7 @@ export class Http {
   /** The authentication headers. */
   readonly #authHeaders: Readonly<Record<string, string>>;
   #hasResponded = false;
+  #maySendKey: boolean;
   /** Returns the environment variables that point the `cluster` command to the same server. */
   readonly variables: () => Record<string, string>;
 
@@ -79,11 +81,13 @@ export class Http {
     address: string,
     key: string,
     readonly retryMs = Infinity,
+    allowPlainHttp = false,
   ) {
     if (typeof retryMs !== 'number' || !(retryMs >= 0)) {
       throw new TypeError('retryMs must be a number of 0 or more. Leave it out to retry without a limit');
     }
-    this.variables = () => ({ CLUSTER_HOST: address, CLIENT_API_KEY: key });
+    this.variables = () => ({ CLUSTER_HOST: address, CLIENT_API_KEY: key, ...(allowPlainHttp && { CLUSTER_ALLOW_PLAIN_HTTP: '1' }) });
+    this.#maySendKey = allowPlainHttp;
     this.secrets = new SecretFilter(key);
     this.#base = baseOf(address);
     this.#authHeaders = authHeadersOf(address, key);
@@ -223,6 +227,8 @@ export class Http {
   /** Sends a request once. Throws unless the status is 2xx. */
   async #send(request: Request, signal: AbortSignal): Promise<Response> {
     const { method = 'GET', path, headers, body = null } = request;
+    if (!this.#maySendKey) await checkEncryption(this.#base);
+    this.#maySendKey = true;
     const response = await fetch(this.#base + path, {
       method,
       headers: { ...headers, ...this.#authHeaders },

@@ -45,6 +45,13 @@ export function account(address = variable('CLUSTER_HOST') ?? serverOfPage(), ke
   return { host, key };
 }
 
+/** Whether the environment or the login for `host` allows plain HTTP to a public address. */
+export function allowsPlainHttp(host: string): boolean {
+  if (variable('CLUSTER_ALLOW_PLAIN_HTTP') === '1') return true;
+  const text = read(LOGIN)?.text ?? '';
+  return parsed(text)?.host === host.replace(/\/+$/, '') && (JSON.parse(text) as { allowPlainHttp?: unknown }).allowPlainHttp === true;
+}
+
 /** Returns the account of a running `cluster up`. A killed one leaves its file, and its port may have been reused. */
 function runningCluster(): Account | undefined {
   const file = read(LOCAL);

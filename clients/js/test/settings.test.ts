@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 
-import { account } from '../src/settings.js';
+import { checkEncryption, mayBePublic } from '../src/plain-http.js';
+import { account, allowsPlainHttp } from '../src/settings.js';
 
 const LOCAL = { host: 'http://127.0.0.1:4321', key: 'local' };
 const LOGIN = { host: 'https://kept.example', key: 'kept' };
@@ -16,7 +17,7 @@ let home = '';
 beforeEach(() => {
   home = mkdtempSync(join(tmpdir(), 'cluster-settings-'));
   Object.assign(process.env, { HOME: home, XDG_CONFIG_HOME: 'relative', XDG_DATA_HOME: join(home, 'data') });
-  Object.assign(process.env, { CLUSTER_HOST: '', CLIENT_API_KEY: '' });
+  Object.assign(process.env, { CLUSTER_HOST: '', CLIENT_API_KEY: '', CLUSTER_ALLOW_PLAIN_HTTP: '' });
 });
 
 afterEach(() => {
@@ -80,4 +81,24 @@ void test('a malformed local.json counts as absent, and a malformed login is an 
   }
   save('.config', 'login.json', {});
   assert.throws(() => account(), /Run `cluster login` again/);
+});
+
+void test('a host is public by its addresses, or else by its name', async () => {
+  const near = '127.0.0.1 0.0.0.0 10.1.2.3 172.31.0.1 192.168.1.5 100.64.0.1 ::1 fd00::1 fe80::1 ::ffff:10.0.0.1';
+  assert.ok(!mayBePublic('lab.example.org', near.split(' ')));
+  for (const address of ['203.0.113.5', '172.32.0.1', '100.128.0.1', '2001:db8::1', 'fd::1', '::ffff:203.0.113.5']) {
+    assert.ok(mayBePublic('pi.local', ['10.0.0.1', address]), address);
+  }
+  assert.ok(!['server', 'pi.local.', 'nas.home.arpa'].some((name) => mayBePublic(name, [])));
+  assert.ok(['grid.example.org', '10.example.org', 'grid.notlocal'].every((name) => mayBePublic(name, [])));
+  // These open no connection, and look up no name.
+  await Promise.all(['https://203.0.113.5', 'http://[::1]:8080', 'http://10.0.0.7'].map(checkEncryption));
+  for (const address of ['http://203.0.113.5', 'http://[2001:db8::1]']) await assert.rejects(checkEncryption(address), /allowPlainHttp/);
+});
+
+void test('plain HTTP is allowed by the environment, or by the login for that address', linux, () => {
+  save('.config', 'login.json', { ...LOGIN, allowPlainHttp: true });
+  assert.deepEqual([`${LOGIN.host}/`, LOCAL.host].map(allowsPlainHttp), [true, false]);
+  process.env['CLUSTER_ALLOW_PLAIN_HTTP'] = '1';
+  assert.ok(allowsPlainHttp(LOCAL.host));
 });

@@ -12,13 +12,14 @@ import pytest
 import server
 
 from cluster_client import Cluster, ClusterError, Unreachable
+from cluster_client._transport._plain_http import may_be_public
 from cluster_client._transport._settings import account, checked_url
 
 
 @pytest.fixture(autouse=True)
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """Isolates the CLI's stored login and local cluster from the user's own."""
-    for name in ("CLUSTER_HOST", "CLIENT_API_KEY"):
+    for name in ("CLUSTER_HOST", "CLIENT_API_KEY", "CLUSTER_ALLOW_PLAIN_HTTP"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.setattr("cluster_client._transport._settings._configuration", lambda: tmp_path)
     monkeypatch.setattr("cluster_client._transport._settings._local_data", lambda: tmp_path)
@@ -67,9 +68,9 @@ def test_arguments_override_environment_which_overrides_login(home: Path, monkey
     assert account(None, None) == ("https://kept.example", "kept")
     monkeypatch.setenv("CLIENT_API_KEY", "set")
     assert account(None, None) == ("https://kept.example", "set")
-    monkeypatch.setenv("CLUSTER_HOST", "http://set.example/base/")
-    assert account(None, None) == ("http://set.example/base", "set")
-    assert account("http://given.example", "given") == ("http://given.example", "given")
+    monkeypatch.setenv("CLUSTER_HOST", "https://set.example/base/")
+    assert account(None, None) == ("https://set.example/base", "set")
+    assert account("https://given.example", "given") == ("https://given.example", "given")
 
 
 def test_saved_key_is_not_sent_to_another_server(home: Path) -> None:
@@ -119,3 +120,24 @@ def test_invalid_url_key_or_login_error_has_a_remedy(home: Path) -> None:
     keep(home, "{}")
     with pytest.raises(ClusterError, match="Run `cluster login` again"):
         account(None, None)
+
+
+def test_a_host_is_public_by_its_addresses_or_else_by_its_name() -> None:
+    private = "127.0.0.1 0.0.0.0 10.1.2.3 172.31.0.1 192.168.1.5 100.64.0.1 ::1 fd00::1 fe80::1%1 ::ffff:10.0.0.1"
+    assert not may_be_public("lab.example.org", private.split())
+    for public in ("203.0.113.5", "172.32.0.1", "100.128.0.1", "2001:db8::1", "::ffff:203.0.113.5"):
+        assert may_be_public("pi.local", ["10.0.0.1", public])
+    assert not any(may_be_public(name, []) for name in ("server", "pi.local.", "nas.home.arpa"))
+    assert all(may_be_public(name, []) for name in ("grid.example.org", "local.example.org", "grid.notlocal"))
+
+
+def test_plain_http_to_a_public_address_needs_consent(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """`account` opens no connection, and looks up no name for these addresses."""
+    saved, other = "http://203.0.113.5:8080", "http://203.0.113.6"
+    keep(home, json.dumps({"host": saved, "key": "kept", "allowPlainHttp": True}))
+    assert account(None, None) == (saved, "kept")
+    assert account("https://203.0.113.6", "key") and account("http://192.168.1.5", "key")
+    with pytest.raises(ClusterError, match="CLUSTER_ALLOW_PLAIN_HTTP=1"):
+        account(other, "key")
+    monkeypatch.setenv("CLUSTER_ALLOW_PLAIN_HTTP", "1")
+    assert account(other, "key") == (other, "key")

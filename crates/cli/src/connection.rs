@@ -5,6 +5,7 @@ pub(crate) mod connection_file;
 pub(crate) mod groups;
 pub(crate) mod job_names;
 pub(crate) mod outage;
+mod plain_http;
 pub(crate) mod search;
 pub(crate) mod settings;
 pub(crate) mod upload;

@@ -56,17 +56,7 @@ impl AddressBlock {
 
 /// Returns whether a network is on the public internet.
 pub(crate) fn is_public(network: Network) -> bool {
-    match Ipv6Addr::from_bits(network.0).to_canonical() {
-        IpAddr::V4(address) => {
-            let is_behind_carrier = matches!(address.octets(), [100, 64..=127, ..]);
-            let is_near = address.is_private() || address.is_loopback() || address.is_link_local();
-            !is_near && !is_behind_carrier
-        }
-        IpAddr::V6(address) => {
-            let is_near = address.is_unique_local() || address.is_unicast_link_local();
-            !is_near && !address.is_unspecified()
-        }
-    }
+    shared::network::is_public(Ipv6Addr::from_bits(network.0).into())
 }
 
 /// Returns the /48 that contains an address.

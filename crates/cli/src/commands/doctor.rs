@@ -79,6 +79,7 @@ pub(super) fn run(args: &DoctorArgs) -> Result<(), Failure> {
         host: &host,
         probe: Probe::new(&host),
         key: args.server.key()?,
+        may_send_key: args.server.check_encryption(&host).is_ok(),
         invite: args.invite.as_deref(),
         files,
         runs_jobs,
@@ -101,6 +102,7 @@ struct Doctor<'a> {
     host: &'a Host,
     probe: Probe,
     key: Option<String>,
+    may_send_key: bool,
     invite: Option<&'a str>,
     files: Files,
     runs_jobs: bool,
@@ -129,7 +131,13 @@ impl Doctor<'_> {
             }
         };
         report.add("clock", clock::check(&info));
-        let key = key::check(probe, host, self.key.as_deref(), &self.files);
+        let key = match self.may_send_key {
+            true => key::check(probe, host, self.key.as_deref(), &self.files),
+            false => Err(Finding::fail(
+                "no key is sent to a public address over plain http",
+                "serve https and use that address, or add --allow-plain-http",
+            )),
+        };
         let store = match (server::check_store(probe, host), &key) {
             (ready @ Finding::Ok(_), Ok(key)) => storage::check(probe, host, key).unwrap_or(ready),
             (finding, _) => finding,

@@ -12,6 +12,7 @@ use crate::terminal::output;
 
 pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
     let host = args.host()?;
+    args.check_encryption(&host)?;
     let key = match args.client_token.as_deref() {
         Some(key) => key.to_owned(),
         None => ask(&host)?,
@@ -21,7 +22,11 @@ pub(super) fn run(args: &ServerArgs) -> Result<(), Failure> {
     let client = Client::new(host, &key);
     client.check_key()?;
     let host = client.host();
-    let path = Account::new(host, &key).write().map_err(|error| {
+    let account = Account {
+        allows_plain_http: args.allows_plain_http(host),
+        ..Account::new(host, &key)
+    };
+    let path = account.write().map_err(|error| {
         Failure::message(format!(
             "The server accepts the key, but it cannot be saved: {error}"
         ))

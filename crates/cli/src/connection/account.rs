@@ -15,6 +15,9 @@ use crate::user_dirs;
 pub(crate) struct Account {
     pub(crate) host: String,
     pub(crate) key: String,
+    /// Whether the login was made with `--allow-plain-http`.
+    #[serde(rename = "allowPlainHttp", default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) allows_plain_http: bool,
 }
 
 impl Account {
@@ -22,6 +25,7 @@ impl Account {
         Self {
             host: host.with_login(),
             key: key.to_owned(),
+            allows_plain_http: false,
         }
     }
 

@@ -9,7 +9,7 @@ use sdk::{Client, Host};
 use shared::{env_file, mnemonic, secrets};
 
 use crate::connection::account::{self, Account};
-use crate::connection::connection_file;
+use crate::connection::{connection_file, plain_http};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::output;
 
@@ -23,6 +23,9 @@ pub(crate) struct ServerArgs {
     /// API key or its mnemonic (required) [env: CLIENT_API_KEY] [default: the one saved by `cluster login`, else that of `cluster up`]
     #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "KEY")]
     pub(crate) client_token: Option<String>,
+    /// Send the key over plain HTTP also to a public address; `cluster login` saves this choice [env: CLUSTER_ALLOW_PLAIN_HTTP=1]
+    #[arg(long)]
+    allow_plain_http: bool,
 }
 
 impl ServerArgs {
@@ -58,7 +61,28 @@ impl ServerArgs {
         let key = key.ok_or_else(|| self.missing_key())?;
         check_key(&key)?;
         let host = host(self.host.as_deref(), Some(&key))?;
+        self.check_encryption(&host)?;
         Ok(Client::new(host, &key).on_rate_limit(report_rate_limit))
+    }
+
+    /// Whether the flag, the environment or the login for `host` allows plain HTTP to a public address.
+    pub(crate) fn allows_plain_http(&self, host: &Host) -> bool {
+        let is_saved = |login: Account| login.allows_plain_http && login.key_for(host).is_some();
+        self.allow_plain_http
+            || std::env::var_os(plain_http::ALLOW).is_some_and(|it| it == "1")
+            || Account::read().ok().flatten().is_some_and(is_saved)
+    }
+
+    /// Fails if a key must not be sent to `host`.
+    pub(crate) fn check_encryption(&self, host: &Host) -> Result<(), Failure> {
+        if self.allows_plain_http(host) || !plain_http::exposes_key(host) {
+            return Ok(());
+        }
+        Err(Failure::usage(format!(
+            "The key was not sent, because {host} is not encrypted, and not known to be on a private network. Use \
+             --host {}, or add --allow-plain-http if others on the way may read the key",
+            host.secure()
+        )))
     }
 
     /// Whether the command would use this user's local cluster if that were running.

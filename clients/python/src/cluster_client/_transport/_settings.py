@@ -13,6 +13,7 @@ from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from .._errors import ClusterError, Unreachable
+from ._plain_http import exposes_key
 
 if sys.platform == "win32":
     import msvcrt
@@ -57,7 +58,21 @@ def account(url: str | None, key: str | None) -> Account:
         )
     if not all(" " <= character <= "~" for character in key):
         raise ClusterError("The key contains invalid characters: it must be printable ASCII")
+    if exposes_key(checked) and not _allows_plain_http(checked):
+        raise ClusterError(
+            f"The key was not sent, because {_without_login(checked)} is not encrypted, and not known to be on a "
+            "private network. Use https://, or set CLUSTER_ALLOW_PLAIN_HTTP=1 if others on the way may read the key"
+        )
     return Account(checked, key)
+
+
+def _allows_plain_http(url: str) -> bool:
+    """Whether the environment or the login for `url` allows plain HTTP to a public address."""
+    with contextlib.suppress(OSError, ValueError):
+        match json.loads(_login_path().read_bytes()):
+            case {"host": host, "allowPlainHttp": True} if host == url:
+                return True
+    return os.environ.get("CLUSTER_ALLOW_PLAIN_HTTP") == "1"
 
 
 def checked_url(url: str) -> str:
