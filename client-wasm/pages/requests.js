@@ -35,6 +35,21 @@ const consents = () => {
   return true;
 };
 
+const SEARCHED_BYTES = 8 << 20;
+
+/**
+ * Whether a request's body contains the key as text. A file is read in overlapping parts.
+ * @param {BodyInit | null | undefined} body
+ * @param {string} key
+ */
+const hasKey = async (body, key) => {
+  if (!(body instanceof Blob)) return typeof body === 'string' && body.includes(key);
+  for (let start = 0; start < body.size; start += SEARCHED_BYTES) {
+    if ((await body.slice(start, start + SEARCHED_BYTES + key.length).text()).includes(key)) return true;
+  }
+  return false;
+};
+
 /**
  * Sends a request to a path below the page's base URL, and returns a response with a status of 2xx. Throws an
  * `ApiError`, or the error of `fetch`.
@@ -51,6 +66,9 @@ export const sendRequest = async (key, path, init = {}) => {
     request.headers.set('x-client-token', key);
   } catch {
     throw new ApiError(401, 'This is not a valid API key.');
+  }
+  if (await hasKey(init.body, key)) {
+    throw new ApiError(400, 'This contains your API key, which volunteers could read, so it was not sent. Remove the key from it.');
   }
   const response = await fetch(request);
   if (response.ok) return response;

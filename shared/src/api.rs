@@ -103,8 +103,7 @@ pub use sessions::{
 pub use shard_errors::ShardError;
 pub use shard_failure::ShardFailure;
 pub use shards::{
-    JobShards, ShardHistory, ShardMap, ShardPoint, ShardRun, ShardStatistics,
-    ShardWorker,
+    JobShards, ShardHistory, ShardMap, ShardPoint, ShardRun, ShardStatistics, ShardWorker,
 };
 pub use storage::{DISK_RESERVE_BYTES, StorageLimit, StorageMetrics, disk_shortage};
 pub use submit::{Args, ExecutionModel, RunJsRequest};

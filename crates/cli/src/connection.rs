@@ -4,6 +4,7 @@ pub(crate) mod account;
 pub(crate) mod connection_file;
 pub(crate) mod groups;
 pub(crate) mod job_names;
+pub(crate) mod key_search;
 pub(crate) mod outage;
 mod plain_http;
 pub(crate) mod search;

@@ -161,6 +161,11 @@ impl Client {
         self.http.host()
     }
 
+    pub fn key(&self) -> &str {
+        let (_, value) = &self.key;
+        value.strip_prefix("Bearer ").unwrap_or(value)
+    }
+
     /// Submits an addition.
     pub fn add(&self, a: i64, b: i64) -> Result<CreatedView, CallError> {
         self.post("/api/jobs", &Operands { a, b })

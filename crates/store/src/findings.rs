@@ -56,13 +56,18 @@ impl Findings {
     }
 
     /// Changes the findings in a job's row, which must be locked.
-    pub(crate) fn update(db: &mut dyn Sql, job: JobId, change: impl FnOnce(&mut Self)) -> SqlResult<()> {
+    pub(crate) fn update(
+        db: &mut dyn Sql,
+        job: JobId,
+        change: impl FnOnce(&mut Self),
+    ) -> SqlResult<()> {
         let sql = "SELECT checks FROM job_states WHERE job = $1";
         let json = db.first(sql, &[job.as_bytes()], |row| row.text("checks"))?;
         let mut findings = Self::decode(json.flatten().as_deref().map(str::as_bytes))?;
         change(&mut findings);
         let sql = "UPDATE job_states SET checks = $2 WHERE job = $1";
-        db.execute(sql, &[job.as_bytes(), &findings.encode()]).map(drop)
+        db.execute(sql, &[job.as_bytes(), &findings.encode()])
+            .map(drop)
     }
 }
 

@@ -264,10 +264,7 @@ fn jobs_and_results() -> Vec<Route> {
 
 fn scripts_and_timelines() -> Vec<Route> {
     let unknown = "no such session, or this key may not see it";
-    let change = |description| {
-        Operation::submit(description)
-            .error(404, unknown)
-    };
+    let change = |description| Operation::submit(description).error(404, unknown);
     let timeline = |description| {
         Operation::read(description)
             .query("spans", flag(), "0 omits the spans")

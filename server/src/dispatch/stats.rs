@@ -118,7 +118,11 @@ impl Stats {
                 storage: None,
             },
             uncommitted_bytes: live.around.scheduler.uncommitted_bytes() as u64,
-            ownerships: live.jobs.ownerships().chain(self.jobs.ownerships()).collect(),
+            ownerships: live
+                .jobs
+                .ownerships()
+                .chain(self.jobs.ownerships())
+                .collect(),
         });
         self.snapshot = Some((at.mono, Arc::clone(&snapshot)));
         snapshot

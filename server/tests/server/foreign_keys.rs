@@ -239,7 +239,12 @@ impl Probe {
 }
 
 /// Makes a finished and a running job, with a job's file, an item's file and a result's file.
-async fn jobs(server: &TestServer, owner: &Client, worker: &mut Worker, is_private: bool) -> [Names; 3] {
+async fn jobs(
+    server: &TestServer,
+    owner: &Client,
+    worker: &mut Worker,
+    is_private: bool,
+) -> [Names; 3] {
     let create = async |path: &str, body: String, field: &str| {
         let created = owner.send("POST", path, &[], body.into()).await.json();
         created[field].as_str().unwrap().to_owned()
@@ -356,7 +361,10 @@ async fn visible_job_reveals_its_items_but_no_file_and_no_other_dataset() {
         format!("/api/datasets/{dataset}"),
         format!("/api/datasets/{dataset}/items"),
     );
-    submitter.get(&format!("{items}?job={job}")).await.error(404);
+    submitter
+        .get(&format!("{items}?job={job}"))
+        .await
+        .error(404);
     for client in [&reader, &server.client] {
         assert_eq!(
             client.get(&format!("{items}?job={job}")).await.json()["items"],
@@ -393,7 +401,11 @@ async fn visible_job_reveals_its_items_but_no_file_and_no_other_dataset() {
     let copy = server.client.submit("/api/jobs/run", &body).await;
     assert_eq!(reader.get(&format!("{items}?job={copy}")).await.status, 200);
     assert_eq!(
-        server.client.delete(&format!("{view}?job={job}")).await.status,
+        server
+            .client
+            .delete(&format!("{view}?job={job}"))
+            .await
+            .status,
         404
     );
 

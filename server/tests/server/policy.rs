@@ -68,8 +68,14 @@ async fn first_errors_survive_a_restart_until_their_shards_are_retried() {
 
     let server = TestServer::on(server.stop().await, &[]).await;
     let tally = server.client.get(&shards).await.json()["tally"].take();
-    assert_eq!((&tally["errors"], &tally["otherErrors"]), (&errors, &json!(0)));
-    server.client.post(&format!("/api/jobs/{id}/retry"), &json!({})).await;
+    assert_eq!(
+        (&tally["errors"], &tally["otherErrors"]),
+        (&errors, &json!(0))
+    );
+    server
+        .client
+        .post(&format!("/api/jobs/{id}/retry"), &json!({}))
+        .await;
     run(&mut server.worker().await, &server.client, &id).await;
     let tally = server.client.get(&shards).await.json()["tally"].take();
     assert_eq!(tally["errors"][0]["count"], 2);
@@ -110,14 +116,21 @@ async fn download_of_a_job_that_is_not_done_is_named_partial() {
     let server = TestServer::start().await;
     let (client, body) = (&server.client, job(&json!({"type": "collect"}), "fold"));
     let cancelled = client.submit("/api/jobs/run-js", &body).await;
-    client.post(&format!("/api/jobs/{cancelled}/cancel"), &json!({})).await;
+    client
+        .post(&format!("/api/jobs/{cancelled}/cancel"), &json!({}))
+        .await;
     let done = client.submit("/api/jobs/run-js", &body).await;
     run(&mut server.worker().await, client, &done).await;
     for (id, stem) in [(cancelled, "results.partial"), (done, "results")] {
         for format in ["csv", "json", "ndjson"] {
-            let response = client.get(&format!("/api/jobs/{id}/results?format={format}")).await;
-            let disposition = response.header("content-disposition").unwrap();
-            assert!(disposition.ends_with(&format!("\"{stem}.{format}\"")), "{disposition}");
+            let response = client
+                .get(&format!("/api/jobs/{id}/results?format={format}"))
+                .await;
+            let disposition = response.headers["content-disposition"].to_str().unwrap();
+            assert!(
+                disposition.ends_with(&format!("\"{stem}.{format}\"")),
+                "{disposition}"
+            );
         }
     }
 }

@@ -115,7 +115,10 @@ async fn job_is_absent_for_other_keys_while_it_runs_and_after_a_restart() {
         assert!(ada.get("/api/workers").await.text.contains(&job));
         assert_hidden(&ben, &job).await;
         let of_reader = if is_private { 404 } else { 200 };
-        assert_eq!(reader.get(&format!("/api/jobs/{job}")).await.status, of_reader);
+        assert_eq!(
+            reader.get(&format!("/api/jobs/{job}")).await.status,
+            of_reader
+        );
         assert!(
             ben.post("/api/jobs/run", &over_items)
                 .await
@@ -147,7 +150,10 @@ async fn job_is_absent_for_other_keys_while_it_runs_and_after_a_restart() {
         assert_eq!(reader.at(&server.url).get(&output).await.status, of_reader);
         for client in [&ada, &server.client] {
             assert_eq!(client.get(&output).await.text, "output");
-            assert_eq!(client.job(&job).await["task"]["private"] == true, is_private);
+            assert_eq!(
+                client.job(&job).await["task"]["private"] == true,
+                is_private
+            );
             for path in ["/api/jobs", "/api/metrics/cluster"] {
                 assert!(client.get(path).await.text.contains(&job), "{path}");
             }

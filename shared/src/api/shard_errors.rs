@@ -63,7 +63,13 @@ impl ShardError {
 fn masked(message: &str) -> impl Iterator<Item = u8> {
     let bytes = message.as_bytes();
     let runs = bytes.chunk_by(|one, next| one.is_ascii_digit() && next.is_ascii_digit());
-    runs.map(|run| if run[0].is_ascii_digit() { b'#' } else { run[0] })
+    runs.map(|run| {
+        if run[0].is_ascii_digit() {
+            b'#'
+        } else {
+            run[0]
+        }
+    })
 }
 
 #[cfg(test)]
@@ -85,7 +91,10 @@ mod tests {
         }
         add(&mut errors, 4, "no city 3");
         let first = &errors[0];
-        assert_eq!((&*first.message, first.count, first.first_shard), ("no city 3", 2, 4));
+        assert_eq!(
+            (&*first.message, first.count, first.first_shard),
+            ("no city 3", 2, 4)
+        );
         assert_eq!(errors.len(), MAX_REASONS);
     }
 }

@@ -100,7 +100,10 @@ impl Shards {
     }
 
     fn shard_errors(self) -> Vec<ShardError> {
-        let listed = self.polled.get().and_then(|job| Some(job.tally.as_ref()?.errors.clone()));
+        let listed = self
+            .polled
+            .get()
+            .and_then(|job| Some(job.tally.as_ref()?.errors.clone()));
         let mut errors: Vec<ShardError> = Vec::new();
         for error in self.fatal().into_iter().chain(listed.unwrap_or_default()) {
             // A shard that was retried, or that ended the job, may be named twice.

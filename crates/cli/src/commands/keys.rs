@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use sdk::views::WithJson;
 use sdk::{CallError, Client};
-use shared::api::{KeyCreated, Connection, KeyList, KeyRole, KeyRow, parse_key_name};
+use shared::api::{Connection, KeyCreated, KeyList, KeyRole, KeyRow, parse_key_name};
 
 use crate::commands::invite::{FOR_OTHER_DEVICES, is_loopback_url};
 use crate::listing::{self, ListArgs};
@@ -127,7 +127,12 @@ fn add_all(client: &Client, typed: &[String], role: KeyRole, path: &Path) -> Res
 }
 
 /// Creates a key and writes it out. A key that may exist but was not written is revoked.
-fn add_one(client: &Client, name: &str, role: KeyRole, write: impl FnOnce(&WithJson<KeyCreated>) -> Result<(), Failure>) -> Result<(), Failure> {
+fn add_one(
+    client: &Client,
+    name: &str,
+    role: KeyRole,
+    write: impl FnOnce(&WithJson<KeyCreated>) -> Result<(), Failure>,
+) -> Result<(), Failure> {
     let failure = match client.add_key(name, role) {
         Ok(created) => match write(&created) {
             Ok(()) => return Ok(()),

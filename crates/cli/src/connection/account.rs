@@ -16,7 +16,11 @@ pub(crate) struct Account {
     pub(crate) host: String,
     pub(crate) key: String,
     /// Whether the login was made with `--allow-plain-http`.
-    #[serde(rename = "allowPlainHttp", default, skip_serializing_if = "std::ops::Not::not")]
+    #[serde(
+        rename = "allowPlainHttp",
+        default,
+        skip_serializing_if = "std::ops::Not::not"
+    )]
     pub(crate) allows_plain_http: bool,
 }
 

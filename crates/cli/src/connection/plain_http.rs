@@ -10,7 +10,14 @@ use shared::network::is_public;
 /// The environment variable that has the effect of `--allow-plain-http`.
 pub(super) const ALLOW: &str = "CLUSTER_ALLOW_PLAIN_HTTP";
 /// Domains that public DNS does not have.
-const PRIVATE_DOMAINS: [&str; 6] = [".localhost", ".local", ".internal", ".lan", ".home.arpa", ".test"];
+const PRIVATE_DOMAINS: [&str; 6] = [
+    ".localhost",
+    ".local",
+    ".internal",
+    ".lan",
+    ".home.arpa",
+    ".test",
+];
 
 /// Whether a key for `host` may cross the public internet unencrypted. Looks up the name of a plain HTTP address.
 pub(super) fn exposes_key(host: &Host) -> bool {
@@ -44,14 +51,29 @@ mod tests {
     fn addresses_decide_whatever_the_name() {
         let private = "127.0.0.1 0.0.0.0 10.1.2.3 172.31.0.1 192.168.1.5 169.254.0.1 100.64.0.1 ::1 fd00::1 fe80::1 ::ffff:10.0.0.1";
         assert!(!judged("lab.example.org", private));
-        for public in ["203.0.113.5", "172.32.0.1", "100.128.0.1", "2001:db8::1", "::ffff:203.0.113.5"] {
-            assert!(judged("pi.local", &format!("10.0.0.1 {public}")), "{public}");
+        for public in [
+            "203.0.113.5",
+            "172.32.0.1",
+            "100.128.0.1",
+            "2001:db8::1",
+            "::ffff:203.0.113.5",
+        ] {
+            assert!(
+                judged("pi.local", &format!("10.0.0.1 {public}")),
+                "{public}"
+            );
         }
     }
 
     #[test]
     fn name_decides_without_addresses() {
-        for private in ["server", "Pi.LOCAL", "pi.local.", "grid.internal", "nas.home.arpa"] {
+        for private in [
+            "server",
+            "Pi.LOCAL",
+            "pi.local.",
+            "grid.internal",
+            "nas.home.arpa",
+        ] {
             assert!(!judged(private, ""), "{private}");
         }
         for public in ["grid.example.org", "local.example.org", "grid.notlocal"] {

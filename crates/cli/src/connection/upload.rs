@@ -8,6 +8,7 @@ use sdk::{CallError, Client, FileDigest, PIECE_BYTES};
 use shared::api::size_remedy;
 use shared::ids::Digest32;
 
+use crate::connection::key_search::KeySearch;
 use crate::connection::outage::Outage;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
@@ -124,11 +125,13 @@ pub(crate) struct Pieces<'s> {
     uploader: Uploader<'s>,
     waiting: Vec<u8>,
     sent: Vec<Digest32>,
+    keys: KeySearch,
 }
 
 impl<'s> Pieces<'s> {
     pub(crate) fn new(uploader: Uploader<'s>) -> Self {
         Self {
+            keys: KeySearch::new(Some(uploader.client.key())),
             uploader,
             waiting: Vec::new(),
             sent: Vec::new(),
@@ -153,7 +156,9 @@ impl<'s> Pieces<'s> {
             uploader,
             waiting,
             sent,
+            keys,
         } = self;
+        keys.push(waiting, "The input")?;
         let client = uploader.client;
         sent.push(uploader.retry(|| client.store_bytes(waiting))?);
         self.waiting.clear();

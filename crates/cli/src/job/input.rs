@@ -1,6 +1,7 @@
 //! The input of `cluster map`: files, standard input or directories, uploaded as one dataset.
 
 mod args;
+mod compressed;
 mod directory;
 mod files;
 mod item_list;

@@ -4,8 +4,8 @@ use sdk::Client;
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 use shared::api::{
-    AggregateView, ControlState, JobState, JobStatus, ReducedResult, RunEnvelope, TaskView, is_preview,
-    long_integer, without_sandbox_frames,
+    AggregateView, ControlState, JobState, JobStatus, ReducedResult, RunEnvelope, TaskView,
+    is_preview, long_integer, without_sandbox_frames,
 };
 
 use crate::connection::settings;

@@ -13,6 +13,7 @@ mod reuse;
 mod time_zone;
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
@@ -22,6 +23,7 @@ use shared::api::{JobCreated, Language, RunRequest};
 use shared::mnemonic::to_base64url;
 use tempfile::NamedTempFile;
 
+use crate::connection::key_search::KeySearch;
 use crate::connection::outage::Outage;
 use crate::connection::settings::ServerArgs;
 use crate::connection::upload::{Uploader, unreadable};
@@ -110,6 +112,7 @@ pub(crate) struct Program {
     /// Hashes of JavaScript job files whose names the server would reject.
     aliased: BTreeMap<String, String>,
     packs: packs::Packs,
+    keys: KeySearch,
     pub(crate) project: Option<Project>,
 }
 
@@ -148,6 +151,7 @@ impl Program {
             temporary: Vec::new(),
             aliased: BTreeMap::new(),
             packs: packs::Packs::default(),
+            keys: KeySearch::new(server.client_token.as_deref()),
             project: None,
         };
         redundancy::read(
@@ -217,16 +221,23 @@ impl Program {
     }
 
     fn named_file(&mut self, path: &Path) -> Result<String, Failure> {
+        self.named_file_of(path, &path.display())
+    }
+
+    /// `subject` names the content for the user, who does not know the paths of temporary files.
+    fn named_file_of(&mut self, path: &Path, subject: &dyn Display) -> Result<String, Failure> {
         if path
             .metadata()
             .is_ok_and(|it| !it.is_file() && !it.is_dir())
         {
             let copy = copy_of_pipe(path).map_err(|error| unreadable(path, &error))?;
-            let hash = self.named_file(copy.path());
+            let hash = self.named_file_of(copy.path(), subject);
             self.temporary.push(copy);
             return hash;
         }
-        let named = File::open(path).and_then(FileDigest::of);
+        let named = self
+            .keys
+            .read_file(path, subject, |file| FileDigest::of(file))?;
         let named = named.map_err(|error| unreadable(path, &error))?;
         let hash = named.hash.to_string();
         self.files.insert(hash.clone(), (path.to_owned(), named));
@@ -248,6 +259,7 @@ impl Program {
 
     /// Submits the job, uploading the files that the server reports missing. Returns the job id.
     pub(crate) fn submit(&self, client: &Client) -> Result<String, Failure> {
+        self.keys.check_request(&self.request)?;
         let progress = Progress::of("files");
         let mut uploader = Uploader::new(client, &progress);
         let mut outage = Outage::default();

@@ -8,5 +8,6 @@ mod doctor;
 mod limits;
 mod programs;
 mod routes;
+mod safety;
 mod scripts;
 mod support;

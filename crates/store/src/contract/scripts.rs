@@ -54,7 +54,10 @@ pub(crate) async fn sessions_are_paged_hidden_cancelled_and_expired(location: &d
     let newest = listed(Viewer::Owner("ada".into()), None).await;
     assert_eq!([newest[0].1, newest[1].1], [id(3), id(2)]);
     let rest = listed(Viewer::Owner("ada".into()), Some(newest[1])).await;
-    assert_eq!((rest.len(), &rest), (1, &listed(Viewer::Reader, None).await));
+    assert_eq!(
+        (rest.len(), &rest),
+        (1, &listed(Viewer::Reader, None).await)
+    );
     assert_eq!(listed(Viewer::Owner("ben".into()), None).await, []);
     assert_eq!(
         store
@@ -80,7 +83,10 @@ pub(crate) async fn sessions_are_paged_hidden_cancelled_and_expired(location: &d
     );
     store.expire_sessions(UnixMillis(u64::MAX)).await.unwrap();
     assert_eq!(
-        (listed(Viewer::Owner("ada".into()), None).await, store.timeline(subject).await),
+        (
+            listed(Viewer::Owner("ada".into()), None).await,
+            store.timeline(subject).await
+        ),
         (Vec::new(), Ok(Vec::new()))
     );
 }

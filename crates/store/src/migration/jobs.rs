@@ -6,11 +6,11 @@ use shared::ids::JobId;
 
 use super::MoveError;
 use super::tables::check;
+use crate::findings::Findings;
 use crate::postgres::{Columns, PgConnection};
 use crate::ranges::between;
 use crate::records::{encode_result, encode_state};
 use crate::sql::number;
-use crate::findings::Findings;
 use crate::{postgres, sqlite};
 
 /// Totals that must be equal in the source and the destination.

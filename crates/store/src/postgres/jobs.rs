@@ -11,7 +11,6 @@ use super::errors::PostgresError;
 use super::handle::{PostgresStore, WriteContext};
 use super::parts::{self, Part};
 use super::{ranges, rows};
-use crate::viewer::Ownership;
 use crate::error::{StoreError, StoreFuture};
 use crate::jobs::{
     Arrival, Done, EndedJob, EndedJobs, JobStore, NewJob, OwnPart, StoredJob, UnfinishedJob,
@@ -22,6 +21,7 @@ use crate::ranges::between;
 use crate::sql::{Row, Sql, SqlResult};
 use crate::tables::jobs::{self, ENDED_COLUMNS};
 use crate::tables::{SqlStore, programs};
+use crate::viewer::Ownership;
 
 impl JobStore for PostgresStore {
     fn insert_job(&self, job: NewJob) -> StoreFuture<()> {

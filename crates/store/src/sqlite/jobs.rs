@@ -10,7 +10,6 @@ use super::arrivals::{self, PAGE_BYTES, is_known};
 use super::handle::SqliteStore;
 use super::shard_sets;
 use super::sql::Db;
-use crate::viewer::Ownership;
 use crate::error::{StoreError, StoreFuture};
 use crate::jobs::{Arrival, Done, EndedJobs, JobStore, NewJob, StoredJob, UnfinishedJob};
 use crate::outcomes::REMOVED;
@@ -18,6 +17,7 @@ use crate::records::decode_result;
 use crate::sql::{Params, Sql};
 use crate::sqlite::context::WriteContext;
 use crate::tables::{SqlStore, jobs, programs, receipts};
+use crate::viewer::Ownership;
 
 /// A `FROM` clause that makes SQLite use the index of ended jobs, and the column by which that index is ordered.
 const ENDED: (&str, &str) = ("job_states INDEXED BY ended_jobs", "updated_ms");

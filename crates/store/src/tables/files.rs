@@ -60,7 +60,10 @@ pub(super) fn is_in_result(db: &mut dyn Sql, file: Digest32, viewer: &Viewer) ->
         "SELECT 1 FROM result_files r JOIN job_states s ON s.job = r.job JOIN jobs j ON j.id = r.job \
          WHERE {is_visible} AND r.file = $2 AND CAST(coalesce(s.outcome, 0) AS BIGINT) <> $3 LIMIT 1"
     );
-    db.has(&sql, &[&viewer.parameter(), file.as_bytes(), &i64::from(REMOVED)])
+    db.has(
+        &sql,
+        &[&viewer.parameter(), file.as_bytes(), &i64::from(REMOVED)],
+    )
 }
 
 pub(super) fn is_owned(db: &mut dyn Sql, file: Digest32, owner: &str) -> SqlResult<bool> {

@@ -165,7 +165,11 @@ async fn aggregate_without_failed_items_is_a_failure_unless_they_are_skipped() -
     }
     assert_says(&run(&net, "results last", "").await?, 4, "no reading");
     assert_says(&run(&net, "watch last", "").await?, 1, "is incomplete");
-    assert_says(&run(&net, "watch last --json", "").await?, 4, "is incomplete");
+    assert_says(
+        &run(&net, "watch last --json", "").await?,
+        4,
+        "is incomplete",
+    );
     for reducer in ["top:n", "sum:n"] {
         let line = format!("map @p.js --grid x=1..5 --reducer {reducer} --on-shard-error skip");
         assert_says(&run(&net, &line, code).await?, 0, "leaves out");

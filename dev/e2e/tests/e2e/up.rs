@@ -283,7 +283,10 @@ fn saved_login_and_local_cluster_need_a_choice() -> Result<()> {
     let note = format!("--host {} or --host {}", up.host(), other.base());
     assert!(up.printed.contains(&note), "{}", up.printed);
     assert!(home.fails("jobs").contains(&note));
-    assert!(home.run(&format!("jobs --host {}", other.base())).contains(&job));
+    assert!(
+        home.run(&format!("jobs --host {}", other.base()))
+            .contains(&job)
+    );
     assert!(
         !home
             .run(&format!("jobs --host {}", up.host()))

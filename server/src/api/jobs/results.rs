@@ -190,7 +190,11 @@ pub(crate) async fn results(
             "application/json"
         }
     };
-    let extension = if params.format == Format::Json { "json" } else { "ndjson" };
+    let extension = if params.format == Format::Json {
+        "json"
+    } else {
+        "ndjson"
+    };
     let disposition = format!("inline; filename=\"{}\"", file_name(&stored, extension));
     let headers = [
         (header::CONTENT_TYPE.as_str(), content_type),

@@ -52,7 +52,9 @@ async fn seen(app: &App, job: JobId) -> Result<JobShards, ApiError> {
     }
     let ShardCounts { total, failed, .. } = shards.shards;
     // Progress must not depend on the database, whose errors are therefore ignored.
-    if failed > 0 && let Ok(Some(stored)) = app.store.job(job).await {
+    if failed > 0
+        && let Ok(Some(stored)) = app.store.job(job).await
+    {
         let tally = shards.tally.get_or_insert_with(|| no_statistics(total));
         tally.other_errors = failed.saturating_sub(stored.errors.iter().map(|it| it.count).sum());
         tally.errors = stored.errors;

@@ -11,6 +11,7 @@ use shared::reduce::Parameter;
 
 use super::job::{Job, Outcome, Side};
 use super::options::Options;
+use crate::connection::key_search::KeySearch;
 use crate::job::polling::{self, OnOutage};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
@@ -154,8 +155,10 @@ impl Side for Cluster {
             let why = output::one_line(why);
             Failure::message(format!("{name} in the cluster: {why}"))
         };
+        let request = self.request(job)?;
+        KeySearch::new(Some(self.client.key())).check_request(&request)?;
         let started = Instant::now();
-        let created = self.client.run_js(&self.request(job)?);
+        let created = self.client.run_js(&request);
         let created = created.map_err(|error| failed(&error.to_string()))?;
         let id = &created.job_id;
         let state = self.ended(id, name, progress).inspect_err(|_| {

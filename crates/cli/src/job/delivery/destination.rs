@@ -57,7 +57,10 @@ impl Destination {
             return self.clone();
         };
         let partial = path.with_extension("partial");
-        Self::File(partial.with_added_extension(path.extension().unwrap_or_default()), *format)
+        Self::File(
+            partial.with_added_extension(path.extension().unwrap_or_default()),
+            *format,
+        )
     }
 
     /// As [`Self::read`], for a job with one result, which can be a file of any type.

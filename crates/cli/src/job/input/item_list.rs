@@ -1,7 +1,7 @@
 //! Uploads for items that refer to files: the files themselves, and the list of items.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
+use std::fs;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::thread;
@@ -11,6 +11,7 @@ use shared::api::{FileList, UploadLimits};
 use shared::ids::Digest32;
 use ureq::http::Method;
 
+use crate::connection::key_search::KeySearch;
 use crate::connection::upload::{FileError, Pieces, Uploader};
 use crate::job::delivery::Destination;
 use crate::job::limits;
@@ -126,6 +127,9 @@ fn upload_others(
     stored: &BTreeSet<Digest32>,
 ) -> Result<Vec<Result<Digest32, FileError>>, Failure> {
     let (next, done) = (AtomicUsize::new(0), AtomicU64::new(0));
+    let keys = KeySearch::new(Some(client.key()));
+    // A failure that is not about one file stops the other threads too.
+    let stop = |_: &Failure| next.store(files.len(), Ordering::Relaxed);
     let upload_some = || {
         let mut uploader = Uploader::new(client, progress);
         let mut results = Vec::new();
@@ -134,15 +138,17 @@ fn upload_others(
             let Some(path) = files.get(index) else {
                 return Ok(results);
             };
-            let size = limits.check_file(limits::size_of(path));
-            let size = size.map_err(|problem| FileError::too_large(&problem));
-            let result = match size.and_then(|()| Ok(File::open(path).and_then(FileDigest::of)?)) {
+            let digest = match limits.check_file(limits::size_of(path)) {
+                Ok(()) => {
+                    let read = keys.read_file(path, &path.display(), |file| FileDigest::of(file));
+                    read.inspect_err(stop)?.map_err(FileError::from)
+                }
+                Err(problem) => Err(FileError::too_large(&problem)),
+            };
+            let result = match digest {
                 Ok(digest) if stored.contains(&digest.hash) => Ok(digest.hash),
                 Ok(digest) => {
-                    // A failure that is not about this file stops the other threads too.
-                    let sent = uploader
-                        .try_send(path, digest)
-                        .inspect_err(|_| next.store(files.len(), Ordering::Relaxed));
+                    let sent = uploader.try_send(path, digest).inspect_err(stop);
                     sent?.map(|()| digest.hash)
                 }
                 Err(error) => Err(error),

@@ -1,6 +1,5 @@
 //! Uploads the input of `cluster map` to the server as one dataset.
 
-use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
@@ -12,7 +11,10 @@ use ureq::http::Method;
 use super::kind::{Kind, options_for};
 use super::report::{note_partition, report, report_items};
 use super::sample_sheet::Sheets;
-use super::{CHUNK_BYTES, Input, STDIN, files, local_table, parquet_parts, placeholders};
+use super::{
+    CHUNK_BYTES, Input, STDIN, compressed, files, local_table, parquet_parts, placeholders,
+};
+use crate::connection::key_search::KeySearch;
 use crate::connection::upload::{FileError, FileResult, Pieces, Uploader, rejection};
 use crate::job::delivery::Destination;
 use crate::job::{advice, limits};
@@ -183,7 +185,13 @@ impl Input {
             return Ok(Err(FileError::too_large(&problem)));
         }
         let progress = Progress::of("files");
-        let pieces = match upload_file(client, &progress, path)? {
+        let keys = KeySearch::new(Some(client.key()));
+        let content = match compressed::open_searched(path, &options, limits, keys)? {
+            Ok(content) => content,
+            Err(error) => return Ok(Err(error)),
+        };
+        let length = (path != STDIN && path.is_file()).then(|| limits::size_of(path));
+        let pieces = match upload_file(client, &progress, content, length)? {
             Ok(pieces) => pieces,
             Err(error) => return Ok(Err(error)),
         };
@@ -278,16 +286,12 @@ pub(crate) fn discard(client: &Client, dataset: DatasetId) {
     let _ = client.ask(Method::DELETE, &format!("/api/datasets/{dataset}"), None);
 }
 
-fn upload_file(client: &Client, progress: &Progress, path: &Path) -> FileResult<Vec<Digest32>> {
-    let (mut content, length): (Box<dyn Read>, _) = match (path != STDIN).then(|| File::open(path))
-    {
-        None => (Box::new(io::stdin().lock()), None),
-        Some(Ok(file)) => {
-            let length = file.metadata().ok().map(|it| it.len());
-            (Box::new(file), length)
-        }
-        Some(Err(error)) => return Ok(Err(error.into())),
-    };
+fn upload_file(
+    client: &Client,
+    progress: &Progress,
+    mut content: impl Read,
+    length: Option<u64>,
+) -> FileResult<Vec<Digest32>> {
     let mut pieces = Pieces::new(Uploader::new(client, progress));
     let mut chunk = vec![0; CHUNK_BYTES];
     let mut sent = 0;

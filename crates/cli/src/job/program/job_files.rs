@@ -1,7 +1,7 @@
 //! A program's files: `--file`, a project's bundle, and aliases for names that a job file cannot have.
 
 use std::collections::BTreeMap;
-use std::io::Write;
+use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
 
 use indicatif::HumanCount;
@@ -11,6 +11,7 @@ use tempfile::NamedTempFile;
 
 use super::packs::is_listable;
 use super::{Program, ProgramArgs};
+use crate::connection::upload::unreadable;
 use crate::job::input::{expand, files_in, name_in};
 use crate::job::project::{GENERATED, Project};
 use crate::terminal::failure::Failure;
@@ -65,7 +66,7 @@ impl Program {
         };
         let mut file = NamedTempFile::new().map_err(unkept)?;
         file.write_all(text.as_bytes()).map_err(unkept)?;
-        let hash = self.named_file(file.path())?;
+        let hash = self.named_file_of(file.path(), &"The program")?;
         self.temporary.push(file);
         Ok(hash)
     }
@@ -99,7 +100,12 @@ impl Program {
             .filter(|(it, _)| !request.files.contains_key(*it))
         {
             let hash = file.1.hash.to_string();
-            self.files.insert(hash.clone(), file.clone());
+            if self.files.insert(hash.clone(), file.clone()).is_none() {
+                let path = &file.0;
+                let skim = |file: &mut dyn Read| io::copy(file, &mut io::sink());
+                let searched = self.keys.read_file(path, &path.display(), skim)?;
+                searched.map_err(|error| unreadable(path, &error))?;
+            }
             aliased.entry(address.clone()).or_insert(hash);
         }
         let mut addresses = BTreeMap::new();
