@@ -12,6 +12,7 @@ pub mod caption;
 pub mod cores;
 pub mod digits;
 pub mod ellipsis;
+#[cfg(not(target_family = "wasm"))]
 pub mod encoding;
 pub mod env_file;
 pub mod envelope;

@@ -34,7 +34,8 @@ pub enum DatasetError {
         advice: &'static str,
     },
     #[error(
-        "Line {line} is not valid {encoding}; correct that line, set encoding=NAME, or save the file as UTF-8."
+        "Line {line} is not valid {encoding}; save the file as UTF-8, or name its encoding: encoding=windows-1252 is that \
+         of Windows in Western Europe and the Americas, and others are windows-1250, windows-1251, windows-1254, gbk and shift_jis."
     )]
     Encoding { line: u64, encoding: &'static str },
     #[error(

@@ -2,9 +2,9 @@
 
 use std::fs::File;
 
+use encoding_rs::Encoding;
 use shared::api::DataFormat;
 
-use crate::encoding::Charset;
 use crate::error::DatasetError;
 use crate::json::{Layout, is_value};
 use crate::options::{Header, Options, Quoting};
@@ -37,8 +37,8 @@ impl Form {
 }
 
 /// Detects the format from the start of the text.
-pub(crate) fn of(file: &File, charset: &Charset, options: &Options) -> Result<Form, DatasetError> {
-    let mut text = Text::open(file, charset)?;
+pub(crate) fn of(file: &File, encoding: &'static Encoding, options: &Options) -> Result<Form, DatasetError> {
+    let mut text = Text::open(file, encoding)?;
     // Read the whole first line: a table's header can be longer than one chunk.
     while !text.is_whole()
         && text.ahead().len() <= options.max_item_bytes

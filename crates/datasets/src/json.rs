@@ -5,10 +5,10 @@
 
 use std::fs::File;
 
+use encoding_rs::Encoding;
 use serde::de::IgnoredAny;
 use shared::api::DataFormat;
 
-use crate::encoding::Charset;
 use crate::error::{DatasetError, excerpt};
 use crate::items::Items;
 use crate::lines::Lines;
@@ -37,11 +37,11 @@ impl Layout {
 /// Reads NDJSON: each non-blank line becomes an item, unchanged except for trimming.
 pub(crate) fn read_lines(
     file: &File,
-    charset: &Charset,
+    encoding: &'static Encoding,
     comment: Option<u8>,
     items: &mut Items<'_>,
 ) -> Result<(), DatasetError> {
-    let mut lines = Lines::new(Text::open(file, charset)?, items.max_bytes());
+    let mut lines = Lines::new(Text::open(file, encoding)?, items.max_bytes());
     while let Some(line) = lines.next()? {
         let json = line.text.trim_ascii();
         if !json.is_empty() && line.text.first() != comment.as_ref() {

@@ -4,7 +4,8 @@
 
 use std::fs::File;
 
-use crate::encoding::Charset;
+use encoding_rs::Encoding;
+
 use crate::error::DatasetError;
 use crate::text::Text;
 
@@ -15,16 +16,16 @@ const MAX_NAME_BYTES: usize = 256;
 /// Returns the text from the start of the list under `key` on, and the number of that line.
 pub(crate) fn open<'f>(
     file: &'f File,
-    charset: &'f Charset,
+    encoding: &'static Encoding,
     key: &str,
 ) -> Result<(Text<'f>, u64), DatasetError> {
     let mut whole = Scan::default();
-    whole.find(&mut Text::open(file, charset)?, None)?;
+    whole.find(&mut Text::open(file, encoding)?, None)?;
     if whole.objects > 1 {
         let cause = "the option list needs a file with one object, but more follow";
         return Err(DatasetError::JsonList { line: 1, cause });
     }
-    let (mut text, mut scan) = (Text::open(file, charset)?, Scan::default());
+    let (mut text, mut scan) = (Text::open(file, encoding)?, Scan::default());
     match scan.find(&mut text, Some(key))? {
         true => Ok((text, scan.line_breaks + 1)),
         false => Err(DatasetError::NoList {
@@ -35,16 +36,16 @@ pub(crate) fn open<'f>(
 }
 
 /// Returns the key of the list with the most text, if the file is one object.
-pub(crate) fn longest(file: &File, charset: &Charset) -> Option<String> {
+pub(crate) fn longest(file: &File, encoding: &'static Encoding) -> Option<String> {
     let mut scan = Scan::default();
-    scan.find(&mut Text::open(file, charset).ok()?, None).ok()?;
+    scan.find(&mut Text::open(file, encoding).ok()?, None).ok()?;
     scan.into_longest()
 }
 
 /// Names the option `list` in the error about an object that is too large to be an item.
-pub(crate) fn advise(error: DatasetError, file: &File, charset: &Charset) -> DatasetError {
+pub(crate) fn advise(error: DatasetError, file: &File, encoding: &'static Encoding) -> DatasetError {
     if let DatasetError::ItemTooLarge { max, .. } = error
-        && let Some(key) = longest(file, charset)
+        && let Some(key) = longest(file, encoding)
     {
         return DatasetError::ListInside { key, max };
     }

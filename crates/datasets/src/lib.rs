@@ -5,7 +5,7 @@
 //! rewrites as flags.
 
 mod compression;
-mod encoding;
+mod content;
 mod error;
 pub mod export;
 mod format;
@@ -30,11 +30,11 @@ pub use grid::{text_note, typed_value};
 pub use items::Sink;
 pub use options::{Header, Options, Quoting};
 
-use encoding::Content;
+use content::Content;
 use items::Items;
 use text::Text;
 
-/// Passes each item of `file` to `sink`. Reads the file from its start, up to three times. Memory use does not grow
+/// Passes each item of `file` to `sink`. Reads the file from its start, several times. Memory use does not grow
 /// with the size of a text file, and is bounded for XLSX and Parquet.
 ///
 /// On an error, `sink` may already have received items.
@@ -46,7 +46,7 @@ pub fn read(
     let decompressed = compression::decompress(file, options.max_decompressed_bytes, sink)?;
     let file = decompressed.as_ref().unwrap_or(file);
     let mut items = Items::new(sink, options.max_item_bytes);
-    let charset = match encoding::detect(file, options.encoding)? {
+    let encoding = match content::detect(file, options.encoding)? {
         Content::Workbook => {
             options.check(DataFormat::Xlsx)?;
             return table::read_workbook(file, options, items);
@@ -55,25 +55,25 @@ pub fn read(
             options.check(DataFormat::Parquet)?;
             return parquet::read(file, options.max_decompressed_bytes, items);
         }
-        Content::Text(charset) => charset,
+        Content::Text(encoding) => encoding,
     };
-    let form = format::of(file, &charset, options)?;
+    let form = format::of(file, encoding, options)?;
     options.check(form.format())?;
-    let with_advice = |error| json_lists::advise(error, file, &charset);
+    let with_advice = |error| json_lists::advise(error, file, encoding);
     let mut summary = match form {
         format::Form::Grid => grid::read(
-            Text::open(file, &charset)?,
+            Text::open(file, encoding)?,
             options.max_decompressed_bytes,
             items,
         )?,
         format::Form::JsonList(key) => {
-            let (text, line) = json_lists::open(file, &charset, &key)?;
+            let (text, line) = json_lists::open(file, encoding, &key)?;
             json::read_values((text, line), json::Layout::Inner, &mut items)?;
             items.finish(DataFormat::Json)?
         }
-        format::Form::Table(dialect) => table::read_text(file, &charset, dialect, options, items)?,
+        format::Form::Table(dialect) => table::read_text(file, encoding, dialect, options, items)?,
         format::Form::Lines => {
-            lines::read(file, &charset, options.comment, &mut items)?;
+            lines::read(file, encoding, options.comment, &mut items)?;
             let mut summary = items.finish(DataFormat::Lines)?;
             let is_number = |json: &str| typed_value(json.trim_matches(['"', ' '])).is_number();
             if summary.sample.iter().all(|it| is_number(it.get())) {
@@ -82,27 +82,21 @@ pub fn read(
             summary
         }
         format::Form::JsonLines => {
-            json::read_lines(file, &charset, options.comment, &mut items).map_err(with_advice)?;
+            json::read_lines(file, encoding, options.comment, &mut items).map_err(with_advice)?;
             items.finish(DataFormat::Ndjson)?
         }
         format::Form::JsonValues(layout) => {
-            json::read_values((Text::open(file, &charset)?, 1), layout, &mut items)
+            json::read_values((Text::open(file, encoding)?, 1), layout, &mut items)
                 .map_err(with_advice)?;
             items.finish(layout.format())?
         }
     };
     if (summary.items, summary.format) == (1, DataFormat::Ndjson)
         && options.format != DataFormat::Ndjson
-        && let Some(key) = json_lists::longest(file, &charset)
+        && let Some(key) = json_lists::longest(file, encoding)
     {
         summary.notes.push(format!("The file is one object, and so one item; list={key} makes that list's elements the items"));
     }
-    if charset.is_guess {
-        summary.notes.push(format!(
-            "The text was read as {}; if characters look wrong, set encoding=NAME or save the file as UTF-8",
-            charset.encoding.name()
-        ));
-    }
-    summary.encoding = Some(charset.encoding.name().to_owned());
+    summary.encoding = Some(encoding.name().to_owned());
     Ok(summary)
 }

@@ -2,7 +2,8 @@
 
 use std::fs::File;
 
-use crate::encoding::Charset;
+use encoding_rs::Encoding;
+
 use crate::error::DatasetError;
 use crate::items::Items;
 use crate::string::write_text;
@@ -75,11 +76,11 @@ impl<'f> Lines<'f> {
 /// Reads the `lines` format: each non-blank line becomes a string item, without trailing whitespace.
 pub(crate) fn read(
     file: &File,
-    charset: &Charset,
+    encoding: &'static Encoding,
     comment: Option<u8>,
     items: &mut Items<'_>,
 ) -> Result<(), DatasetError> {
-    let mut lines = Lines::new(Text::open(file, charset)?, items.max_bytes());
+    let mut lines = Lines::new(Text::open(file, encoding)?, items.max_bytes());
     let mut json = Vec::new();
     while let Some(line) = lines.next()? {
         let text = line.text.trim_ascii_end();

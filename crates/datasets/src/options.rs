@@ -225,10 +225,7 @@ fn delimiter(value: &str) -> Result<char, DatasetError> {
 }
 
 fn encoding(value: &str) -> Result<&'static Encoding, DatasetError> {
-    let find = |label: &str| Encoding::for_label_no_replacement(label.as_bytes());
-    // Python spells some labels with a hyphen, such as latin-1.
-    let found = find(value).or_else(|| find(&value.replace('-', "")));
-    found.ok_or_else(|| {
+    shared::encoding::named(value).ok_or_else(|| {
         invalid_value(
             "encoding",
             value,

@@ -18,11 +18,11 @@ mod workbook;
 
 use std::fs::File;
 
+use encoding_rs::Encoding;
 use shared::api::{Column as ColumnView, ColumnType, DataFormat, DatasetSummary};
 
 pub(crate) use dialect::Dialect;
 
-use crate::encoding::Charset;
 use crate::error::{DatasetError, excerpt};
 use crate::items::Items;
 use crate::options::Options;
@@ -54,14 +54,14 @@ const TOTALS: [&[u8]; 9] = [
 /// Reads delimited text, such as CSV.
 pub(crate) fn read_text(
     file: &File,
-    charset: &Charset,
+    encoding: &'static Encoding,
     dialect: Dialect,
     options: &Options,
     items: Items<'_>,
 ) -> Result<DatasetSummary, DatasetError> {
     let mut table = text::TextTable {
         file,
-        charset,
+        encoding,
         dialect,
         max_bytes: items.max_bytes(),
         has_short_rows: options.has_short_rows,

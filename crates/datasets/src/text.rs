@@ -1,48 +1,39 @@
 //! A sliding window over a file, decoded to UTF-8.
 
 use std::fs::File;
-use std::io::{Seek, SeekFrom};
+use std::io::{Read, Seek};
 
-use encoding_rs::{Decoder, DecoderResult, UTF_8};
+use encoding_rs::{Decoder, DecoderResult, Encoding};
 
-use crate::encoding::{Charset, chunk_size, fill};
 use crate::error::DatasetError;
+
+/// Read size: large enough to amortize system calls, small enough for the CPU cache.
+const CHUNK_BYTES: u64 = 256 * 1024;
 
 pub(crate) struct Text<'f> {
     file: &'f File,
-    /// Read size in bytes.
-    chunk: usize,
-    /// `None` for UTF-8, which [`crate::encoding::detect`] has checked.
-    decoding: Option<Decoding>,
+    decoder: Decoder,
+    raw: Vec<u8>,
+    /// The numbers of LF and of CR so far, for the line number in errors. A file may end its lines with either.
+    line_ends: [u64; 2],
     buffer: Vec<u8>,
     from: usize,
     to: usize,
     is_whole: bool,
 }
 
-struct Decoding {
-    decoder: Decoder,
-    encoding: &'static str,
-    raw: Vec<u8>,
-    /// Line breaks so far, for the line number in errors.
-    lines: u64,
-}
-
 impl<'f> Text<'f> {
     /// Opens the text at its start, after any byte order mark.
-    pub(crate) fn open(mut file: &'f File, charset: &Charset) -> Result<Self, DatasetError> {
-        file.seek(SeekFrom::Start(charset.bom_bytes))?;
-        let chunk = chunk_size(file)?;
-        let decoding = (charset.encoding != UTF_8).then(|| Decoding {
-            decoder: charset.encoding.new_decoder_without_bom_handling(),
-            encoding: charset.encoding.name(),
-            raw: vec![0; chunk],
-            lines: 0,
-        });
+    pub(crate) fn open(
+        mut file: &'f File,
+        encoding: &'static Encoding,
+    ) -> Result<Self, DatasetError> {
+        file.rewind()?;
         Ok(Self {
             file,
-            chunk,
-            decoding,
+            decoder: encoding.new_decoder_with_bom_removal(),
+            raw: Vec::new(),
+            line_ends: [0; 2],
             buffer: Vec::new(),
             from: 0,
             to: 0,
@@ -66,38 +57,31 @@ impl<'f> Text<'f> {
 
     /// Reads the next chunk and appends it to [`Self::ahead`].
     pub(crate) fn more(&mut self) -> Result<(), DatasetError> {
+        if self.is_whole {
+            return Ok(());
+        }
         self.buffer.copy_within(self.from..self.to, 0);
         self.to -= self.from;
         self.from = 0;
-        let remaining = match &self.decoding {
-            Some(decoding) => {
-                let most = &decoding.decoder;
-                let most = most.max_utf8_buffer_length_without_replacement(self.chunk);
-                most.unwrap_or(4 * self.chunk)
-            }
-            None => self.chunk,
-        };
-        if self.buffer.len() < self.to + remaining {
-            self.buffer.resize(self.to + remaining, 0);
+        self.raw.clear();
+        let read = self.file.take(CHUNK_BYTES).read_to_end(&mut self.raw)?;
+        self.is_whole = (read as u64) < CHUNK_BYTES;
+        let most = self.decoder.max_utf8_buffer_length_without_replacement(read);
+        let end = self.to + most.expect("a chunk is small");
+        if self.buffer.len() < end {
+            self.buffer.resize(end, 0);
         }
         let free = &mut self.buffer[self.to..];
-        let Some(decoding) = &mut self.decoding else {
-            let read = fill(self.file, free)?;
-            self.to += read;
-            self.is_whole = read < free.len();
-            return Ok(());
-        };
-        let read = fill(self.file, &mut decoding.raw)?;
-        self.is_whole = read < self.chunk;
-        let raw = &decoding.raw[..read];
-        let decoder = &mut decoding.decoder;
         let (result, _, written) =
-            decoder.decode_to_utf8_without_replacement(raw, free, self.is_whole);
-        decoding.lines += memchr::memchr_iter(b'\n', &free[..written]).count() as u64;
+            self.decoder
+                .decode_to_utf8_without_replacement(&self.raw, free, self.is_whole);
+        for (count, end) in self.line_ends.iter_mut().zip(*b"\n\r") {
+            *count += memchr::memchr_iter(end, &free[..written]).count() as u64;
+        }
         if result != DecoderResult::InputEmpty {
             return Err(DatasetError::Encoding {
-                line: decoding.lines + 1,
-                encoding: decoding.encoding,
+                line: self.line_ends[0].max(self.line_ends[1]) + 1,
+                encoding: self.decoder.encoding().name(),
             });
         }
         self.to += written;

@@ -144,8 +144,6 @@ fn encodings_dialects_and_compression_give_same_items() {
         ("byte order mark", format!("\u{feff}{CLEAN}").into()),
         ("UTF-16", utf16(&tabs, b"\xff\xfe", u16::to_le_bytes)),
         ("UTF-16BE", utf16(CLEAN, b"\xfe\xff", u16::to_be_bytes)),
-        ("UTF-16 without mark", utf16(CLEAN, b"", u16::to_le_bytes)),
-        ("windows-1252", encoded(CLEAN, WINDOWS_1252)),
         ("semicolons", semicolons.clone().into()),
         ("tabs", tabs.into()),
         ("pipes", semicolons.replace(';', "|").into()),
@@ -172,19 +170,29 @@ fn encodings_dialects_and_compression_give_same_items() {
 }
 
 #[test]
-fn old_code_pages_are_recognised() {
+fn other_encodings_are_refused_until_they_are_named() {
     for (encoding, name) in [
         (WINDOWS_1251, "Москва и область"),
+        (WINDOWS_1252, "£5"),
+        (encoding_rs::WINDOWS_1254, "Ayşe"),
         (GBK, "北京市朝阳区"),
         (SHIFT_JIS, "東京都の表カタカナ"),
         (EUC_KR, "서울특별시 강남구"),
     ] {
-        let file = encoded(&format!("id,name\n1,{name}\n2,{name}\n"), encoding);
-        let (items, summary) = read(file, &[]).unwrap();
-        assert_eq!(items[0], format!(r#"{{"id":1,"name":"{name}"}}"#));
-        assert_eq!(summary.encoding.as_deref(), Some(encoding.name()));
-        assert!(summary.notes[0].contains("save the file as UTF-8"));
+        for (end, rows) in [("\n", 1), ("\r", 1), ("\r\n", 70_000)] {
+            let text = format!("id,name\n{}2,{name}\n", "1,Ali\n".repeat(rows));
+            let file = encoded(&text.replace('\n', end), encoding);
+            let error = read(&file, &[]).unwrap_err().to_string();
+            let start = format!("Line {} is not valid UTF-8", rows + 2);
+            assert!(error.starts_with(&start), "{error}");
+            assert!(error.contains(" encoding=windows-1252 "), "{error}");
+            let (items, summary) = read(file, &[("encoding", encoding.name())]).unwrap();
+            assert_eq!(items[rows], format!(r#"{{"id":2,"name":"{name}"}}"#));
+            assert_eq!(summary.encoding.as_deref(), Some(encoding.name()));
+        }
     }
+    let unmarked = utf16(CLEAN, b"", u16::to_le_bytes);
+    assert!(diagnostics(unmarked, &[]).contains("encoding=utf-16le"));
 }
 
 #[test]
@@ -568,23 +576,7 @@ fn compressed_input_is_bounded_and_must_be_complete() {
 }
 
 #[test]
-fn symbols_do_not_mislead_encoding_detection() {
-    for (encoding, cell) in [
-        (WINDOWS_1252, "Pay Floor (£)"),
-        (WINDOWS_1252, "£5"),
-        (WINDOWS_1252, "Revenue £bn"),
-        (WINDOWS_1252, "Volume in m³"),
-        (WINDOWS_1252, "¥300 or ½ price"),
-        (WINDOWS_1252, "crème brûlée £5"),
-        (encoding_rs::WINDOWS_1250, "Łukasz był w Łodzi i Wrocławiu"),
-    ] {
-        let file = encoded(&format!("id,text\r\n1,{cell}\r\n2,{cell}\r\n"), encoding);
-        assert_eq!(items(file)[0], format!(r#"{{"id":1,"text":"{cell}"}}"#));
-    }
-}
-
-#[test]
-fn a_named_encoding_replaces_detection() {
+fn a_named_encoding_applies_unless_there_is_a_byte_order_mark() {
     let first = |file: &[u8], name| read(file, &[("encoding", name)]).unwrap().0.remove(0);
     assert_eq!(first(b"\xa3\n", "windows-1250"), "\"Ł\"");
     assert_eq!(first(b"\xc3\xa4\n", "latin-1"), "\"Ã¤\"");

@@ -48,8 +48,9 @@ impl EnvFile {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
             bytes => bytes.with_context(|| format!("cannot read {}", path.display()))?,
         };
-        let text = shared::encoding::text(&bytes).into_owned();
-        env_file::parse(&text).with_context(|| format!("{} cannot be used", path.display()))?;
+        let unusable = || format!("{} cannot be used", path.display());
+        let text = shared::encoding::text(&bytes).with_context(unusable)?;
+        env_file::parse(&text).with_context(unusable)?;
         Ok(Self { text })
     }
 

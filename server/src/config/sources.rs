@@ -212,7 +212,7 @@ fn add_env_file(given: &mut Given, path: &str) -> Result<(), SourceError> {
         cause,
     };
     let bytes = std::fs::read(path).map_err(|cause| failed(cause.to_string()))?;
-    let text = shared::encoding::text(&bytes);
+    let text = shared::encoding::text(&bytes).map_err(|cause| failed(cause.to_string()))?;
     let pairs = env_file::parse(&text).map_err(|malformed| failed(malformed.to_string()))?;
     for (name, value) in pairs {
         if let Some(secret) = secret_within(value) {

@@ -1,4 +1,4 @@
-//! PEM files, in any text encoding and with any line endings.
+//! PEM files, in UTF-8 or with a byte order mark, and with any line endings.
 
 use std::fs::File;
 use std::io::Read;
@@ -15,7 +15,8 @@ pub(super) fn read(path: &Path) -> Result<String> {
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|file| file.take(MAX_BYTES).read_to_end(&mut bytes));
     read.context("cannot read it")?;
-    Ok(shared::encoding::text(&bytes).replace('\u{feff}', ""))
+    // Files that were concatenated have a byte order mark each.
+    Ok(shared::encoding::text(&bytes)?.replace('\u{feff}', ""))
 }
 
 /// Parses all certificates in a PEM text, and fails if there are none.

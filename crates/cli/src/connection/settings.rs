@@ -207,7 +207,7 @@ pub(crate) fn env_file(path: &str) -> Result<Vec<(String, String)>, Failure> {
     let unreadable =
         |cause: String| Failure::message(format!("Failed to read env file '{path}': {cause}"));
     let bytes = std::fs::read(path).map_err(|error| unreadable(error.to_string()))?;
-    let text = shared::encoding::text(&bytes);
+    let text = shared::encoding::text(&bytes).map_err(|error| unreadable(error.to_string()))?;
     let pairs = env_file::parse(&text).map_err(|error| unreadable(error.to_string()))?;
     for (name, _) in &pairs {
         if let Some(meant) = mistyped_secret(name) {

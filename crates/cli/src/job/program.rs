@@ -208,12 +208,19 @@ impl Program {
             self.request.program = Some(self.named_file(Path::new(path))?);
             return Ok(());
         }
-        let code = text_file::read(path).map_err(|error| {
+        let is_python = self.request.language == Some(Language::Python);
+        let decode = match is_python {
+            true => shared::encoding::python_source,
+            false => shared::encoding::text,
+        };
+        let code = text_file::read(path, decode).map_err(|error| {
             Failure::message(format!("Cannot read the program '{path}': {error}"))
         })?;
         let code = self.bundled(path, code)?;
         if code.len() > MAX_INLINE_BYTES {
-            self.request.program = Some(self.named_text(&code)?);
+            // The text is UTF-8 by now, so the server must not apply its `coding:` line again.
+            let mark = if is_python { "\u{feff}" } else { "" };
+            self.request.program = Some(self.named_text(&format!("{mark}{code}"))?);
         } else {
             self.request.code = Some(code);
         }

@@ -42,29 +42,26 @@ fn run(server: &Server, args: &[&str], input: &[u8]) -> Output {
 }
 
 #[test]
-fn script_is_read_in_any_encoding_or_from_stdin() {
+fn script_is_read_from_stdin_or_a_file_whose_encoding_is_certain() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("script.js");
     let code = "return 'ä'";
     let utf16: Vec<u8> = code.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    for (bytes, is_guess) in [
-        (code.as_bytes().to_vec(), false),
-        ([b"\xef\xbb\xbf", code.as_bytes()].concat(), false),
-        ([b"\xff\xfe", &utf16[..]].concat(), false),
-        (b"return '\xe4'".to_vec(), true),
+    for bytes in [
+        code.as_bytes().to_vec(),
+        [b"\xef\xbb\xbf", code.as_bytes()].concat(),
+        [b"\xff\xfe", &utf16[..]].concat(),
     ] {
         std::fs::write(&path, &bytes).unwrap();
         let server = server();
         let output = run(&server, &["--file", path.to_str().unwrap()], b"");
         assert!(output.status.success(), "{output:?}");
         assert_eq!(sent(&server)["code"], code);
-        let message = String::from_utf8(output.stderr).unwrap();
-        assert_eq!(
-            message.contains("is not UTF-8 and was read as windows-1252"),
-            is_guess,
-            "{message}"
-        );
     }
+    let output = run(&server(), &["--file", "-"], b"\nreturn '\xe4'");
+    let message = String::from_utf8(output.stderr).unwrap();
+    assert!(!output.status.success());
+    assert!(message.contains("line 2 is not valid UTF-8"), "{message}");
     let server = server();
     assert!(run(&server, &["--file", "-"], b"return 5").status.success());
     assert_eq!(sent(&server)["code"], "return 5");

@@ -2,17 +2,18 @@
 
 use std::fs::File;
 
+use encoding_rs::Encoding;
+
 use super::dialect::Dialect;
 use super::record::{Record, line_breaks};
 use super::row::{Row, Source, Visit};
-use crate::encoding::Charset;
 use crate::error::{DatasetError, excerpt};
 use crate::options::Quoting;
 use crate::text::Text;
 
 pub(super) struct TextTable<'f> {
     pub(super) file: &'f File,
-    pub(super) charset: &'f Charset,
+    pub(super) encoding: &'static Encoding,
     pub(super) dialect: Dialect,
     pub(super) has_short_rows: bool,
     /// Size limit of one row.
@@ -34,7 +35,7 @@ impl TextTable<'_> {
 
 impl Source for TextTable<'_> {
     fn each(&mut self, visit: &mut Visit<'_>) -> Result<(), DatasetError> {
-        let mut text = Text::open(self.file, self.charset)?;
+        let mut text = Text::open(self.file, self.encoding)?;
         text.more()?;
         text.consume(self.dialect.hint_bytes);
         let splitter = self.dialect.splitter();

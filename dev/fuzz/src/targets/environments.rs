@@ -14,7 +14,7 @@ pub(super) const TARGET: Target = Target {
 };
 
 fn run(file: &[u8]) {
-    let text = shared::encoding::text(file);
+    let text = shared::encoding::text(file).unwrap_or_default();
     let Ok(pairs) = env_file::parse(&text) else {
         return;
     };

@@ -104,24 +104,26 @@ async fn find(
     if let Source::File(hash) = request.source
         && request.language != Language::Wasm
     {
-        found.code = Some(read_program(files.get(hash)?).await?);
+        found.code = Some(read_program(files.get(hash)?, request.language).await?);
     }
     Ok((found, files))
 }
 
-async fn read_program(file: &ReadableFile) -> Result<String, ApiError> {
+async fn read_program(file: &ReadableFile, language: Language) -> Result<String, ApiError> {
     let bytes = stored_file::read(file, MAX_PROGRAM_BYTES).await?;
     let bytes = bytes.ok_or_else(|| {
         ApiError::BadRequest(format!(
             "The program exceeds {MAX_PROGRAM_BYTES} bytes; pass large data as 'files' instead."
         ))
     })?;
-    let text = String::from_utf8(bytes).map_err(|_| {
-        ApiError::BadRequest("The program is not valid UTF-8. Save it as UTF-8.".into())
-    })?;
-    let text = text.strip_prefix('\u{feff}').unwrap_or(&text);
+    let text = match language {
+        Language::Python => shared::encoding::python_source(&bytes),
+        Language::Javascript | Language::Wasm => shared::encoding::text(&bytes),
+    };
+    let text =
+        text.map_err(|error| ApiError::BadRequest(format!("Cannot read the program: {error}.")))?;
     if text.trim().is_empty() {
         return Err(ApiError::BadRequest("The program is empty.".into()));
     }
-    Ok(text.to_owned())
+    Ok(text)
 }

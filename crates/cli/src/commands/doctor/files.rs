@@ -79,7 +79,7 @@ impl Files {
     /// Adds a file as a source. A missing or unreadable file counts as empty.
     fn add_found(&mut self, path: &Path) {
         let bytes = std::fs::read(path).unwrap_or_default();
-        let text = shared::encoding::text(&bytes);
+        let text = shared::encoding::text(&bytes).unwrap_or_default();
         let pairs = env_file::parse(&text).unwrap_or_default();
         let pairs = pairs.into_iter().map(owned).collect();
         self.add(path.display().to_string(), false, pairs);

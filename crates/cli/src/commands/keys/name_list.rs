@@ -41,7 +41,7 @@ pub(super) struct NameListArgs {
     /// Worksheet of --input [default: the first with a table]
     #[arg(long, value_name = "NAME", requires = "input")]
     sheet: Option<String>,
-    /// Text encoding of --input, such as windows-1252 [default: detected]
+    /// Text encoding of --input, such as windows-1252 [default: UTF-8, or what a byte order mark names]
     #[arg(long, value_name = "NAME", requires = "input")]
     encoding: Option<String>,
 }
@@ -396,7 +396,8 @@ mod tests {
             );
         }
         let windows = b"Emma Rossi\r\nJos\xe9 Ruiz\r\n";
-        assert_eq!(names(windows, &[]).as_deref(), Ok(both));
+        let error = names(windows, &[]).unwrap_err();
+        assert!(error.contains("--encoding windows-1252"), "{error}");
     }
 
     #[test]

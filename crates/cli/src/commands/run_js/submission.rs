@@ -156,7 +156,7 @@ pub(super) fn read(args: &ScriptArgs) -> Result<RunJsRequest<Value>, Failure> {
 
 fn code(args: &ScriptArgs) -> Result<String, Failure> {
     match (args.file.as_deref(), args.code.as_deref()) {
-        (Some(path), None) => text_file::read(path).map_err(|error| {
+        (Some(path), None) => text_file::read(path, shared::encoding::text).map_err(|error| {
             Failure::message(format!("Failed to read script file '{path}': {error}"))
         }),
         (None, Some(code)) => Ok(code.to_owned()),

@@ -46,7 +46,7 @@ pub(crate) struct InputArgs {
     /// Read the list under this key of a JSON object, such as features or data.rows
     #[arg(long, value_name = "KEY")]
     list: Option<String>,
-    /// Text encoding, such as utf-8, windows-1252 or shift_jis [default: detected]
+    /// Text encoding, such as windows-1252 or shift_jis [default: UTF-8, or what a byte order mark names]
     #[arg(long, value_name = "NAME")]
     encoding: Option<String>,
     /// Worksheet to read from an XLSX file [default: the first with a table]

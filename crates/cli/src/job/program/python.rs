@@ -117,7 +117,9 @@ impl Program {
     }
 }
 
+/// Reads a module only to find its imports and dependencies. Devices get its bytes.
 fn read(path: &Path) -> Result<String, Failure> {
     let bytes = fs::read(path).map_err(|error| unreadable(path, &error))?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    let code = String::from_utf8_lossy(&bytes);
+    Ok(code.trim_start_matches('\u{feff}').to_owned())
 }

@@ -93,7 +93,7 @@ fn absolute(origin: &str, package: &str) -> String {
 fn logical_lines(code: &str) -> Vec<Line> {
     let mut lines = Vec::new();
     let (mut line, mut depth) = (Line::default(), 0_usize);
-    let mut rest = code.trim_start_matches('\u{feff}');
+    let mut rest = code;
     while let Some(next) = rest.chars().next() {
         let here = rest;
         rest = &rest[next.len_utf8()..];
