@@ -85,7 +85,7 @@ pub enum DatasetError {
     #[error(
         "Line {line} has {}, not {columns} like the others: '{near}'; correct it, and put text that contains a \
          separator or a line break in quotes{}.",
-        counted(*cells, "cell"),
+        counted(*cells as u64, "cell"),
         if cells < columns { ", or set ragged=fill if rows omit their last empty cells" } else { "" }
     )]
     Ragged {
@@ -102,6 +102,12 @@ pub enum DatasetError {
         names: usize,
         columns: usize,
     },
+    /// A first row that would be lost as a header or a title, although it looks like data.
+    #[error(
+        "Line {line} may be data rather than a header, because it looks like the rows below: '{near}'; set \
+         header=none if it is data, or header={line} if it names the columns."
+    )]
+    UnclearHeader { line: u64, near: String },
     /// The `header` option names a line that cannot be used.
     #[error("Line {line} cannot be the header: it is empty, or below the first {searched} rows.")]
     NoHeader { line: u64, searched: usize },
@@ -225,7 +231,7 @@ pub(crate) fn excerpt(text: &[u8]) -> String {
 }
 
 /// Formats a count with its noun: `1 cell`, `2 cells`.
-pub(crate) fn counted(number: usize, thing: &str) -> String {
+pub(crate) fn counted(number: u64, thing: &str) -> String {
     let end = if number == 1 { "" } else { "s" };
     format!("{number} {thing}{end}")
 }

@@ -13,7 +13,7 @@ const SAMPLE_ITEMS: usize = 10;
 /// Size in bytes after which no further item joins the sample.
 const SAMPLE_BYTES: u64 = 64 * 1024;
 
-/// Number of leading items searched for integers that JavaScript would round. Those are usually ids, which every item
+/// Number of leading items searched for integers that JavaScript gets as strings. Those are usually ids, which every item
 /// has.
 const SEARCHED_ITEMS: u64 = 10_000;
 
@@ -47,7 +47,7 @@ pub(crate) struct Items<'s> {
     count: u64,
     bytes: u64,
     sample: Vec<Box<RawValue>>,
-    rounded: Option<String>,
+    long_integer: Option<String>,
     /// The number of NaN and infinite values that became `null`.
     non_finite: u64,
 }
@@ -60,7 +60,7 @@ impl<'s> Items<'s> {
             count: 0,
             bytes: 0,
             sample: Vec::new(),
-            rounded: None,
+            long_integer: None,
             non_finite: 0,
         }
     }
@@ -89,9 +89,9 @@ impl<'s> Items<'s> {
             let excerpt = serde_json::from_slice(json).map_err(io::Error::from)?;
             self.sample.push(excerpt);
         }
-        if self.count < SEARCHED_ITEMS && self.rounded.is_none() {
-            self.rounded = long_integer(json).map(|number| {
-                format!("Line {line} has the number {number:.40}, which JavaScript rounds; store it as a string to keep every digit")
+        if self.count < SEARCHED_ITEMS && self.long_integer.is_none() {
+            self.long_integer = long_integer(json).map(|number| {
+                format!("Line {line} has the number {number:.40}, which a JavaScript program gets as a string, so that it keeps every digit")
             });
         }
         self.sink.item(json)?;
@@ -118,7 +118,7 @@ impl<'s> Items<'s> {
         if self.count == 0 {
             return Err(DatasetError::Empty);
         }
-        let mut notes = Vec::from_iter(self.rounded);
+        let mut notes = Vec::from_iter(self.long_integer);
         if self.non_finite > 0 {
             notes.push(format!(
                 "NaN and infinite values became null: {} in total",

@@ -13,6 +13,7 @@ mod missing;
 mod number;
 mod record;
 mod row;
+mod shape;
 mod text;
 mod workbook;
 
@@ -23,11 +24,11 @@ use shared::api::{Column as ColumnView, ColumnType, DataFormat, DatasetSummary};
 
 pub(crate) use dialect::Dialect;
 
-use crate::error::{DatasetError, excerpt};
+use crate::error::{DatasetError, counted, excerpt};
 use crate::items::Items;
-use crate::options::Options;
+use crate::options::{Header, Options};
 use crate::string::write_text;
-use column::{Column, Inference};
+use column::{Column, Inference, Notation};
 use header::{HEAD_BYTES, HEAD_ROWS, Layout, OwnedRow};
 use missing::Blanked;
 use row::{Row, Source};
@@ -66,12 +67,18 @@ pub(crate) fn read_text(
         max_bytes: items.max_bytes(),
         has_short_rows: options.has_short_rows,
         joined: None,
+        trailing: 0,
     };
     let mut summary = read(&mut table, options, items, DataFormat::Csv)?;
     if let Some((line, last)) = table.joined {
         summary.notes.push(format!(
             "Lines {line} to {last} are one row, because a quote joins them; set quote=none if they are separate rows"
         ));
+    }
+    if table.trailing > 0 {
+        let lines = counted(table.trailing, "line");
+        let note = format!("The table ends before {lines} with only delimiters");
+        summary.notes.push(note);
     }
     summary.delimiter = Some(char::from(dialect.delimiter).to_string());
     Ok(summary)
@@ -125,6 +132,10 @@ fn read_rows(
     let mut head = Vec::with_capacity(HEAD_ROWS);
     let mut head_bytes = 0;
     table.each(&mut |row| {
+        // An empty row says nothing about the header, unless it is that of a single column without a name.
+        if row.is_empty() && !(head.is_empty() && row.cells.len() == 1) {
+            return Ok(true);
+        }
         let row = OwnedRow::new(row);
         head_bytes += row.bytes();
         head.push(row);
@@ -137,7 +148,15 @@ fn read_rows(
     drop(head);
     let mut notes = std::mem::take(&mut layout.notes);
     let columns = infer(table, &layout, options, &mut notes)?;
-    write(table, &layout, &columns, &mut items)?;
+    let blank = write(table, &layout, &columns, &mut items)?;
+    if blank > 0 && options.header != Header::None {
+        let rows = counted(blank, "empty row");
+        if columns.iter().flatten().count() == 1 {
+            notes.push(format!("The column has {rows}, with the value null"));
+        } else if format == DataFormat::Xlsx {
+            notes.push(format!("The table continues after {rows}, without an item"));
+        }
+    }
     if items.count() == 0 {
         return Err(DatasetError::NoRows {
             line: layout.last_line,
@@ -195,14 +214,14 @@ fn infer(
             "Line {line} seems to have totals, but was read as an item"
         ));
     }
-    let has_decimal_points = table.has_decimal_points();
+    let notation = Notation::of(table.delimiter(), &columns);
     let has_names = layout.is_unnamed.contains(&false);
     let columns = columns.into_iter().zip(&layout.is_unnamed).zip(1..);
     let columns = columns.map(|((column, is_unnamed), number)| {
         if *is_unnamed && column.is_empty() {
             return Ok(None);
         }
-        let column = column.finish(has_decimal_points, notes)?;
+        let column = column.finish(notation, notes)?;
         if *is_unnamed && has_names {
             notes.push(format!(
                 "Column {number} has no name, and became '{}'",
@@ -241,7 +260,7 @@ fn check_types(types: &[(String, ColumnType)], layout: &Layout) -> Result<(), Da
 /// Rejects a row with too few cells or with extra non-empty ones, because its cells may be shifted.
 fn check_width(row: &Row<'_>, columns: usize, may_be_short: bool) -> Result<(), DatasetError> {
     let beyond = row.cells.get(columns..).unwrap_or_default();
-    let is_short = row.cells.len() < columns && !may_be_short;
+    let is_short = row.cells.len() < columns && !may_be_short && !row.is_empty();
     if !is_short && beyond.iter().all(|cell| cell.from == cell.to) {
         return Ok(());
     }
@@ -254,13 +273,13 @@ fn check_width(row: &Row<'_>, columns: usize, may_be_short: bool) -> Result<(), 
     })
 }
 
-/// Writes each row as an object.
+/// Writes each row as an object. Returns the number of blank lines between them.
 fn write(
     table: &mut dyn Source,
     layout: &Layout,
     columns: &[Option<Column>],
     items: &mut Items<'_>,
-) -> Result<(), DatasetError> {
+) -> Result<u64, DatasetError> {
     let mut fields = Vec::new();
     for (at, column) in columns.iter().enumerate() {
         let Some(column) = column else { continue };
@@ -269,11 +288,11 @@ fn write(
         name.push(b':');
         fields.push((at, name, column));
     }
+    if fields.is_empty() {
+        return Err(DatasetError::Empty);
+    }
     let mut json = Vec::new();
-    table.each(&mut |row| {
-        if row.line <= layout.last_line {
-            return Ok(true);
-        }
+    let mut push = |row: &Row<'_>| {
         json.clear();
         for (at, name, column) in &fields {
             json.extend_from_slice(name);
@@ -283,7 +302,22 @@ fn write(
             }
         }
         json.push(b'}');
-        items.push(&json, row.line)?;
+        items.push(&json, row.line)
+    };
+    let (mut blank, mut has_begun) = (0, false);
+    table.each(&mut |row| {
+        if has_begun {
+            blank += row.gap.blank;
+            let empty_cells = if fields.len() == 1 { row.gap.blank } else { 0 };
+            for _ in 0..row.gap.delimited + empty_cells {
+                push(&Row { cells: &[], ..*row })?;
+            }
+        }
+        has_begun |= row.line >= layout.last_line;
+        if row.line > layout.last_line {
+            push(row)?;
+        }
         Ok(true)
-    })
+    })?;
+    Ok(blank)
 }

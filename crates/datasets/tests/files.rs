@@ -156,7 +156,8 @@ fn encodings_dialects_and_compression_give_same_items() {
             "spaces around cells",
             CLEAN.replace(",", " , ").replace("Köln , ", "Köln,").into(),
         ),
-        ("empty lines", CLEAN.replace('\n', "\n\n  \n,,,,\n").into()),
+        ("empty lines", CLEAN.replace('\n', "\n\n  \n").into()),
+        ("empty rows at the end", format!("{CLEAN},,,,\n,,,,\n").into()),
         ("trailing separators", CLEAN.replace('\n', ",\n").into()),
         ("title", format!("Places 2026,,,,\n\n{CLEAN}").into()),
     ];
@@ -488,8 +489,9 @@ fn cells_of_a_workbook_keep_their_types() {
         ]
     );
     assert_eq!(summary.sheet.as_deref(), Some("Data"));
+    assert!(summary.notes[0].contains("after 1 empty row"));
     assert!(
-        summary.notes[0].contains("choose another: Notes"),
+        summary.notes[1].contains("choose another: Notes"),
         "{:?}",
         summary.notes
     );
@@ -867,6 +869,11 @@ fn grid_counts_in_exact_decimals_and_varies_its_last_parameter_fastest() {
         ("1e3..2e3..1e3", "1000 2000"),
         ("7..7", "7"),
         ("True,FALSE", "true false"),
+        ("0.05,0.10,0.15", "0.05 0.10 0.15"),
+        ("0.1,0.25,0.50", "0.1 0.25 0.50"),
+        ("3.10,3.11", "3.10 3.11"),
+        ("3.9,3.10", r#""3.9" "3.10""#),
+        ("3.10,2.7,3.1", r#""3.10" "2.7" "3.1""#),
         (".5,-.25,None,NA", "0.5 -0.25 null null"),
         ("l1,None,NA", r#""l1" "None" "NA""#),
         ("sin(x),cos(x)", r#""sin(x)" "cos(x)""#),
@@ -926,6 +933,86 @@ fn placeholders_are_missing_values_among_numbers_but_not_among_text() {
     assert!(diagnostics(file, &[]).contains("types=wing:text"));
     assert!(read(file, &[("types", "wing:text")]).unwrap().0[1].ends_with(r#""NA"}"#));
     assert_eq!(items("1.5,NA\nNA,2\n3,4\n").len(), 3, "there is no header");
+}
+
+#[test]
+fn non_finite_cells_leave_a_column_of_numbers() {
+    let file = "x,word\n1.5,inf\nNaN,Nan\n-inf,sup\nInfinity,max\n";
+    let expected = r#"{"x":1.5,"word":"inf"}{"x":null,"word":"Nan"}{"x":null,"word":"sup"}{"x":null,"word":"max"}"#;
+    assert_eq!(items(file).concat(), expected);
+    assert!(diagnostics(file, &[]).contains("'x' has 3 cells without a value"));
+    assert_eq!(items("day,n\n2026-01-31,1\ninfinity,2\n")[1], r#"{"day":"infinity","n":2}"#);
+}
+
+#[test]
+fn comma_is_a_decimal_mark_only_where_the_table_allows_it() {
+    for (file, expected) in [
+        ("a,b\n1,\"2,2\"\n", r#"{"a":1,"b":"2,2"}"#),
+        ("a\tb\n0.5\t2,2\n", r#"{"a":0.5,"b":"2,2"}"#),
+        ("a\tb\n1\t2,2\n", r#"{"a":1,"b":2.2}"#),
+        ("a;b\n0.5;2,2\n", r#"{"a":0.5,"b":2.2}"#),
+        ("a,b\n1,\"1,234.5\"\n", r#"{"a":1,"b":1234.5}"#),
+    ] {
+        assert_eq!(items(file), [expected], "{file}");
+    }
+    let file = "a,b\n1,\"2,2\"\n";
+    assert!(diagnostics(file, &[]).contains("types=b:number"));
+    assert_eq!(read(file, &[("types", "b:number")]).unwrap().0, [r#"{"a":1,"b":2.2}"#]);
+}
+
+const CSV: &[(&str, &str)] = &[("format", "csv")];
+
+#[test]
+fn empty_rows_inside_a_table_are_items() {
+    for (file, expected) in [
+        ("a\n1\n\n2\n\n\n", r#"{"a":1}{"a":null}{"a":2}"#),
+        ("\na\r\n\r\n1\r\n\"\"\r\n", r#"{"a":null}{"a":1}{"a":null}"#),
+        ("a\r\r\n1\r\r\n2\r\r\n", r#"{"a":1}{"a":2}"#),
+        ("\"\"\napple\n", r#"{"column1":"apple"}"#),
+        (",\na,b\n,\n\n1,2\n,\n", r#"{"a":null,"b":null}{"a":1,"b":2}"#),
+        ("a,b\n1,2\n\"\",\n", r#"{"a":1,"b":2}{"a":null,"b":null}"#),
+    ] {
+        assert_eq!(read(file, CSV).unwrap().0.concat(), expected, "{file:?}");
+    }
+    let sheet = r#"<row r="1"><c r="A1"><v>1</v></c></row><row r="3"><c r="A3"><v>2</v></c></row>"#;
+    assert_eq!(items(workbook(&[("S", sheet)]))[1], r#"{"column1":null}"#);
+}
+
+#[test]
+fn first_row_with_the_shape_of_those_below_is_refused() {
+    for file in [
+        "sales@example.org\nhelp2@example.org\nnone\npress1@example.org\n",
+        "Ann,https://a.example/x\nBob,https://b.example\n",
+        "a.png\nb.png\n",
+        "S9\nS10\nS11\n",
+        "10115\n01234\n",
+        "01234\n10115\n",
+        "12345678901234567890\n22345678901234567890\n",
+        "0,1\n5,3\n",
+        "Ann,,5\nBob,3,6\n",
+        "1,,\n2,3,4\n5,6,7\n",
+    ] {
+        let error = read(file, CSV).unwrap_err().to_string();
+        assert!(error.starts_with("Line 1 may be data"), "{file}: {error}");
+        for (header, left_out) in [("none", 0), ("1", 1)] {
+            let (items, _) = read(file, &[("header", header)]).unwrap();
+            assert_eq!(items.len() + left_out, file.lines().count(), "{file}");
+        }
+    }
+    for file in [
+        "fruit\napple\npear\n",
+        "e-mail\na@example.org\nb@example.org\n",
+        "sha256\n9f86d081884c7d659a2feaa0c55ad015\n",
+        "name,address1\nAnn,12 Main St\n",
+        "R1,R2\na_R1.fq,a_R2.fq\n",
+        "file.name,size\na.png,5\n",
+        "country,2020,2021\nDE,5,7\n",
+        "0,1\n0.5,3\n",
+        ",0,1\n0,5,3\n",
+    ] {
+        let (items, _) = read(file, CSV).unwrap();
+        assert_eq!(items.len() + 1, file.lines().count(), "{file}");
+    }
 }
 
 #[test]

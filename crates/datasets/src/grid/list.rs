@@ -26,6 +26,9 @@ pub(super) fn parse(text: &str) -> Result<Vec<Value>, &'static str> {
              one like 1e-4..0.1..x10 or 1e-4..0.1..log7, or a JSON list like [[1,2],[3,4]]",
         );
     }
+    if are_versions(text) {
+        return Ok(words().map(Value::from).collect());
+    }
     let mut values: Vec<Value> = words().map(cell).collect();
     let is_missing = |it: &Value| it.as_str().is_some_and(is_missing_word);
     let has_text = values.iter().any(|it| it.is_string() && !is_missing(it));
@@ -36,8 +39,51 @@ pub(super) fn parse(text: &str) -> Result<Vec<Value>, &'static str> {
     Ok(values)
 }
 
+/// Whether a list makes sense only as version numbers: `3.9,3.10` rises as such but not as numbers, and in `3.1,3.10`
+/// two values would be the same number.
+fn are_versions(text: &str) -> bool {
+    let read = |word: &str| {
+        let (major, minor) = word.split_once('.').filter(|(_, it)| it == &"0" || !it.starts_with('0'))?;
+        let version: (u32, u32) = (major.parse().ok()?, minor.parse().ok()?);
+        Some((version, word.parse::<f64>().ok()?))
+    };
+    let words = || text.split(',').map(str::trim);
+    let mut pairs = Vec::from_iter(words().filter_map(read));
+    let is_ordered = pairs.is_sorted_by_key(|it| it.0) || pairs.iter().rev().is_sorted_by_key(|it| it.0);
+    let is_numeric = pairs.is_sorted_by(|a, b| a.1 < b.1) || pairs.is_sorted_by(|a, b| a.1 > b.1);
+    pairs.sort_by(|a, b| a.1.total_cmp(&b.1));
+    let collides = |pair: &[((u32, u32), f64)]| pair[0].1 == pair[1].1 && pair[0].0 != pair[1].0;
+    words().any(loses_a_zero) && (is_ordered && !is_numeric || pairs.windows(2).any(collides))
+}
+
+/// Whether a number such as `3.10` is spelled otherwise once it has been parsed. `3.0` is too common to count.
+fn loses_a_zero(word: &str) -> bool {
+    let fraction = word.split_once('.').map_or("", |(_, fraction)| fraction);
+    fraction.len() > 1 && fraction.ends_with('0') && is_decimal(word)
+}
+
+/// Whether a word is a JSON number with a fraction and no exponent.
+fn is_decimal(word: &str) -> bool {
+    word.contains('.') && !word.contains(['e', 'E']) && typed_value(word).is_number()
+}
+
+/// Returns the JSON of the `values` of `text`. Decimals keep their digits, as a command's arguments need.
+pub(super) fn json(text: &str, values: &[Value]) -> Vec<String> {
+    let pairs = text.split(',').map(str::trim).zip(values);
+    let json = |(word, value): (&str, &Value)| match value.is_number() && is_decimal(word) {
+        true => word.to_owned(),
+        false => value.to_string(),
+    };
+    pairs.map(json).collect()
+}
+
 /// Returns a note on the first of the `values` of `text` that was probably meant otherwise.
 pub(super) fn note(name: &str, text: &str, values: &[Value]) -> Option<String> {
+    if are_versions(text) {
+        return Some(format!(
+            "The values of {name:.40} look like versions, and arrive as text; a JSON list such as [0.5,0.10] has numbers"
+        ));
+    }
     let mut pairs = text.split(',').map(str::trim).zip(values);
     pairs.find_map(|(word, value)| {
         if value.is_null() && word != "null" {
@@ -45,7 +91,7 @@ pub(super) fn note(name: &str, text: &str, values: &[Value]) -> Option<String> {
                 "The value {word:.40} of {name:.40} became null; a JSON list keeps it as text"
             ))
         } else if !value.is_string() {
-            None
+            text_note(name, word).filter(|_| loses_a_zero(word))
         } else if values.len() == 1 && resembles_range(word) {
             Some(format!(
                 "The parameter {name:.40} has only one value, the text {word:.40}; {RANGES}"
@@ -118,8 +164,15 @@ pub fn typed_value(text: &str) -> Value {
     }
 }
 
-/// Returns a note if `typed` looks like a number, a boolean or null, but [`typed_value`] makes it text.
+/// Returns a note if `typed` looks like a number, a boolean or null, but [`typed_value`] makes it text; or if it
+/// is a number that may be meant as a version.
 pub fn text_note(name: &str, typed: &str) -> Option<String> {
+    if loses_a_zero(typed) {
+        return Some(format!(
+            "The value {typed:.40} of {name:.40} is the number {}; to pass it as text, use JSON with \"{typed:.40}\"",
+            typed_value(typed)
+        ));
+    }
     let is_like = |words: &[&str]| words.iter().any(|it| it.eq_ignore_ascii_case(typed));
     let advice = if !typed_value(typed).is_string() {
         return None;

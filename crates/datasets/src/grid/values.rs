@@ -40,13 +40,13 @@ impl Values {
             text.split_once("..")
                 .is_some_and(|(start, _)| start.trim().parse::<f64>().is_ok())
         };
-        let of_list = |list: &[Value]| Self::List(list.iter().map(Value::to_string).collect());
         if !text.split(',').any(is_range) {
             let list = list::parse(text)?;
-            return Ok((of_list(&list), list::note(name, text, &list)));
+            let note = list::note(name, text, &list);
+            return Ok((Self::List(list::json(text, &list)), note));
         }
         if let Some(list) = logarithmic::parse(text) {
-            return Ok((of_list(&list?), None));
+            return Ok((Self::List(list?.iter().map(Value::to_string).collect()), None));
         }
         let range = Self::range(text)?;
         let note = (range.count() == 1).then(|| {

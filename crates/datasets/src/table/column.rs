@@ -20,10 +20,42 @@ const MISSING: [&[u8]; 8] = [
     b"na", b"n/a", b"#n/a", b"nan", b"null", b"none", b"nil", b"-",
 ];
 /// The placeholders that also become null among inferred numbers, dates or booleans. Among text, `NA` may be Namibia.
-const CLEARLY_MISSING: [&[u8]; 4] = [b"na", b"n/a", b"#n/a", b"null"];
+const CLEARLY_MISSING: [&[u8]; 6] = [b"na", b"n/a", b"#n/a", b"null", b"nan", b"-nan"];
+/// JSON has no infinite numbers, so these become null among numbers.
+const INFINITE: [&[u8]; 6] = [b"inf", b"+inf", b"-inf", b"infinity", b"+infinity", b"-infinity"];
 
-pub(super) fn is_clearly_missing(text: &[u8]) -> bool {
+fn is_clearly_missing(text: &[u8]) -> bool {
     text.first().is_some_and(|it| !it.is_ascii_digit()) && is_one_of(text, &CLEARLY_MISSING)
+}
+
+fn is_infinite(text: &[u8]) -> bool {
+    text.last().is_some_and(|it| !it.is_ascii_digit()) && is_one_of(text, &INFINITE)
+}
+
+/// Whether a cell would become null among numbers.
+pub(super) fn is_placeholder(text: &[u8]) -> bool {
+    is_clearly_missing(text) || is_infinite(text)
+}
+
+/// What the table as a whole says about its decimal mark.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Notation {
+    /// Whether `1.234` has a decimal point, because a decimal comma would need quotes.
+    has_points: bool,
+    /// Whether `2,2` is a number, and not a pair.
+    has_commas: bool,
+}
+
+impl Notation {
+    /// Semicolons delimit cells where the comma is the decimal mark. Other delimiters allow both marks, but not at once.
+    pub(super) fn of(delimiter: Option<u8>, columns: &[Inference]) -> Self {
+        let has_points = delimiter == Some(b',');
+        let needs_points = |column: &Inference| column.candidates.readings == POINT;
+        Self {
+            has_points,
+            has_commas: delimiter == Some(b';') || !has_points && !columns.iter().any(needs_points),
+        }
+    }
 }
 
 /// Accepted spellings in columns whose requested type is boolean.
@@ -112,8 +144,17 @@ impl Inference {
                 self.missing += 1;
                 return Ok(());
             }
+            None | Some(ColumnType::Number)
+                if is_infinite(text) && (kind != Kind::Text || self.requested.is_some()) =>
+            {
+                self.missing += 1;
+                Candidates {
+                    readings: POINT | COMMA,
+                    marks: 0,
+                }
+            }
             None => classify(text, kind),
-            Some(_) if is_one_of(text, &MISSING) => {
+            Some(_) if is_one_of(text, &MISSING) || is_clearly_missing(text) => {
                 self.missing += 1;
                 return Ok(());
             }
@@ -168,7 +209,7 @@ impl Inference {
     /// Decides the column's type, and adds any warnings for the user to `notes`.
     pub(super) fn finish(
         self,
-        has_decimal_points: bool,
+        notation: Notation,
         notes: &mut Vec<String>,
     ) -> Result<Column, DatasetError> {
         let candidates = self.candidates;
@@ -179,7 +220,7 @@ impl Inference {
         {
             // The column stays text.
         } else if candidates.readings & (POINT | COMMA) != 0 {
-            let sizes = match has_decimal_points {
+            let sizes = match notation.has_points {
                 true => AMBIGUOUS_COMMA,
                 false => AMBIGUOUS_COMMA | AMBIGUOUS_POINT,
             };
@@ -190,6 +231,11 @@ impl Inference {
                     "Column '{name}' stays text, because {} has a decimal mark or one between thousands; \
                      types={name}:number reads a point as the decimal mark",
                     self.unclear()
+                ));
+            } else if self.requested.is_none() && !has_both(POINT) && !notation.has_commas {
+                notes.push(format!(
+                    "Column '{name}' stays text, because its commas may separate several values; \
+                     types={name}:number reads them as decimal marks"
                 ));
             } else if self.requested.is_none() && is_code {
                 notes.push(format!(
@@ -265,8 +311,8 @@ impl Inference {
                     String::new()
                 });
             notes.push(format!(
-                "Column '{name}' has {} without a value, such as 'NA' or 'n/a', which became null{advice}",
-                counted(usize::try_from(self.missing).unwrap_or(usize::MAX), "cell")
+                "Column '{name}' has {} without a value that JSON has, such as 'NA', 'NaN' or 'Infinity', which became null{advice}",
+                counted(self.missing, "cell")
             ));
         }
         Ok(Column {
@@ -359,7 +405,7 @@ impl Column {
 
     /// Appends a cell as a JSON value.
     pub(super) fn write(&self, text: &[u8], kind: Kind, json: &mut Vec<u8>) {
-        if text.is_empty() || self.has_missing && is_one_of(text, &MISSING) {
+        if text.is_empty() || self.has_missing && (is_one_of(text, &MISSING) || is_placeholder(text)) {
             return json.extend_from_slice(b"null");
         }
         match self.form {

@@ -1,12 +1,14 @@
 //! Header row detection and column naming.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use super::classify::classify;
-use super::column::is_clearly_missing;
+use super::column::is_placeholder;
 use super::dialect::most_common;
 use super::row::{Cell, Kind, Row};
-use crate::error::{DatasetError, counted};
+use super::shape;
+use crate::error::{DatasetError, counted, excerpt};
 use crate::options::Header;
 
 /// Number of rows searched for the header; fewer if they exceed [`HEAD_BYTES`].
@@ -49,6 +51,14 @@ impl OwnedRow {
     fn readings(&self, column: usize) -> u8 {
         let cell = self.cells.get(column).filter(|cell| cell.from < cell.to);
         cell.map_or(0, |cell| classify(self.text(column), cell.kind).readings)
+    }
+
+    fn unclear(&self) -> DatasetError {
+        let cells = Vec::from_iter((0..self.cells.len()).map(|column| self.text(column)));
+        DatasetError::UnclearHeader {
+            line: self.line,
+            near: excerpt(&cells.join(&b", "[..])),
+        }
     }
 
     fn name(&self, column: usize) -> String {
@@ -105,35 +115,51 @@ pub(super) fn find(
             };
             let first = head.first();
             let row = &head.rows[first];
+            let role = head.role(first);
             let last_above = first.checked_sub(1).map(|above| &head.rows[above]);
             if let Some(above) = last_above {
                 let verb = if row.line == 2 { "was" } else { "were" };
-                let lines = usize::try_from(row.line - 1).unwrap_or(usize::MAX);
-                let lines = counted(lines, "line");
+                let lines = counted(row.line - 1, "line");
                 let advice = match above.cells.len() > width {
                     true => "; set ragged=fill if rows omit their last empty cells",
                     false => "",
                 };
                 notes.push(format!("{lines} above the header {verb} left out{advice}"));
-                if head.is_short_header(above) && head.has_values(first) {
+                if role == Role::Values && head.is_short_header(above) {
                     return Err(DatasetError::ShortHeader {
                         line: above.line,
                         names: above.cells.len(),
                         columns: width,
                     });
                 }
+                // Without a header, a row with gaps is more likely data than a title.
+                if role == Role::Values && head.may_be_data(above) {
+                    return Err(above.unclear());
+                }
             }
-            if head.has_values(first) {
-                notes.push(format!(
-                    "Line {0} has values, not names, so it is an item; header={0} makes it the header",
-                    row.line
-                ));
-                return Ok(unnamed(width, row.line - 1, notes));
+            match role {
+                Role::Names => row,
+                Role::Unclear => return Err(row.unclear()),
+                Role::Values => {
+                    notes.push(format!(
+                        "Line {0} has values, not names, so it is an item; header={0} makes it the header",
+                        row.line
+                    ));
+                    return Ok(unnamed(width, row.line - 1, notes));
+                }
             }
-            row
         }
     };
     Ok(named(row, width.max(row.cells.len()), notes))
+}
+
+/// The reading of a table's first row.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Role {
+    Names,
+    Values,
+    /// The row looks like those below it, but could be names.
+    Unclear,
 }
 
 /// The first rows of a table, for automatic header detection.
@@ -176,27 +202,59 @@ impl Head<'_> {
         wide().next().map_or(0, |(at, _)| at)
     }
 
-    /// Whether a row looks like data rather than names: its cells have the same types as those below.
-    fn has_values(&self, at: usize) -> bool {
+    /// Compares a row with those below it, by the types of their cells and else by their shape.
+    fn role(&self, at: usize) -> Role {
         let row = &self.rows[at];
+        // The row's typed cells, each with the cells below it.
         let mut values = Vec::new();
+        let (mut alike, mut unlike, mut has_gap) = (0, 0, false);
         for column in 0..self.width {
-            let below = self.rows[at + 1..].iter();
-            let below =
-                below.filter(|row| row.is_filled(column) && !is_clearly_missing(row.text(column)));
-            let below = below
-                .map(|row| row.readings(column))
-                .reduce(|one, other| one & other);
-            match (row.readings(column), below) {
-                _ if row.is_filled(column) && is_clearly_missing(row.text(column)) => {}
-                // Text or an empty cell above typed values indicates a header.
-                (0, Some(readings)) if readings != 0 => return false,
-                (0, _) => {}
-                (readings, Some(below)) if readings & below == 0 => {}
-                _ => values.push(row.text(column)),
+            let text = row.text(column);
+            let rows = self.rows[at + 1..].iter();
+            let rows = rows.filter(|it| it.is_filled(column) && !is_placeholder(it.text(column)));
+            let below = Vec::from_iter(rows.clone().map(|it| it.text(column)));
+            let shared = rows.map(|it| it.readings(column)).reduce(|a, b| a & b);
+            match (row.readings(column), shared) {
+                _ if is_placeholder(text) => {}
+                // An index has no name. In another column, a value may be missing.
+                (0, Some(1..)) if text.is_empty() && column == 0 => return Role::Names,
+                (0, Some(1..)) if text.is_empty() => has_gap = true,
+                // A postcode with a leading zero, or a long id, among shorter ones.
+                (0, Some(1..)) if is_digits(text) && below.iter().all(|it| is_digits(it)) => {
+                    has_gap = true;
+                    alike += 1;
+                }
+                (0, Some(1..)) => return Role::Names,
+                (1.., None) => values.push((text, below)),
+                (own, Some(shared)) if own & shared != 0 => values.push((text, below)),
+                _ if text.is_empty() => {}
+                _ => match shape::is_like(text, &below) {
+                    Some(true) => alike += 1,
+                    Some(false) => unlike += 1,
+                    None => {}
+                },
             }
         }
-        !values.is_empty() && !are_sequential(&values)
+        match sequence_of(&values) {
+            Some(range) => {
+                let mut below = values.iter().flat_map(|(_, below)| below).peekable();
+                let is_like = |text: &&[u8]| integer(text).is_some_and(|it| range.contains(&it));
+                match below.peek().is_some() && below.all(is_like) {
+                    true => Role::Unclear,
+                    false => Role::Names,
+                }
+            }
+            None if !values.is_empty() && has_gap => Role::Unclear,
+            None if !values.is_empty() => Role::Values,
+            None if alike > 0 && alike >= unlike => Role::Unclear,
+            None => Role::Names,
+        }
+    }
+
+    /// Whether a row above the table has as many cells as its rows, or starts with a value.
+    fn may_be_data(&self, row: &OwnedRow) -> bool {
+        let filled = (0..row.cells.len()).find(|column| row.is_filled(*column));
+        row.cells.len() == self.width || filled.is_some_and(|column| row.readings(column) != 0)
     }
 
     /// Whether a row looks like a header that is one name short.
@@ -208,14 +266,26 @@ impl Head<'_> {
     }
 }
 
-/// Whether numbers are column names: consecutive years, or default indices 0, 1, 2, ….
-fn are_sequential(values: &[&[u8]]) -> bool {
-    let number = |text: &&[u8]| std::str::from_utf8(text).ok()?.parse::<u32>().ok();
-    let Some(numbers) = values.iter().map(number).collect::<Option<Vec<u32>>>() else {
-        return false;
-    };
-    let is_rising = numbers.windows(2).all(|pair| pair[1] == pair[0] + 1);
-    is_rising && numbers.len() > 1 && matches!(numbers[0], 0 | 1800..2200)
+fn is_digits(text: &[u8]) -> bool {
+    text.iter().all(u8::is_ascii_digit)
+}
+
+fn integer(text: &[u8]) -> Option<u32> {
+    std::str::from_utf8(text).ok()?.parse().ok()
+}
+
+/// Returns the range of the numbers that may name columns, if the cells are such: consecutive years, or the default
+/// indices 0, 1, 2, ….
+fn sequence_of(cells: &[(&[u8], Vec<&[u8]>)]) -> Option<Range<u32>> {
+    const YEARS: Range<u32> = 1800..2200;
+    let numbers = cells.iter().map(|(text, _)| integer(text));
+    let numbers = numbers.collect::<Option<Vec<u32>>>()?;
+    let is_rising = |pair: &[u32]| pair[0].checked_add(1) == Some(pair[1]);
+    match numbers[..] {
+        _ if numbers.len() < 2 || !numbers.windows(2).all(is_rising) => None,
+        [0, ..] => Some(0..u32::MAX),
+        _ => YEARS.contains(&numbers[0]).then_some(YEARS),
+    }
 }
 
 fn unnamed(width: usize, last_line: u64, notes: Vec<String>) -> Layout {

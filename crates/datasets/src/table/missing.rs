@@ -50,8 +50,8 @@ impl Source for Blanked<'_> {
         self.table.has_short_rows()
     }
 
-    fn has_decimal_points(&self) -> bool {
-        self.table.has_decimal_points()
+    fn delimiter(&self) -> Option<u8> {
+        self.table.delimiter()
     }
 }
 

@@ -39,13 +39,24 @@ impl Cell {
     }
 }
 
-/// A row that is not empty.
+/// The empty rows that a [`Source`] has passed over between two rows.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Gap {
+    /// Lines that have only delimiters.
+    pub(super) delimited: u64,
+    /// Blank lines, and a sheet's empty rows. They are rows only in a table of one column.
+    pub(super) blank: u64,
+}
+
+/// A row that has a value, or that was written as an empty row on purpose.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Row<'t> {
     /// The line on which the row starts, from 1.
     pub(super) line: u64,
     pub(super) text: &'t [u8],
     pub(super) cells: &'t [Cell],
+    /// The empty rows directly above this one.
+    pub(super) gap: Gap,
 }
 
 impl<'t> Row<'t> {
@@ -60,14 +71,14 @@ impl<'t> Row<'t> {
 
 /// A table that can be read several times.
 pub(super) trait Source {
-    /// Calls `visit` for each non-empty row, until it returns false.
+    /// Calls `visit` for each row, until it returns false.
     fn each(&mut self, visit: &mut Visit<'_>) -> Result<(), DatasetError>;
 
     /// Whether rows omit trailing empty cells, so that a short row is valid.
     fn has_short_rows(&self) -> bool;
 
-    /// Whether `1.234` can be assumed to have a decimal point, because a decimal comma would need quotes.
-    fn has_decimal_points(&self) -> bool;
+    /// The delimiter of a text table, which hints at its decimal mark.
+    fn delimiter(&self) -> Option<u8>;
 }
 
 pub(super) type Visit<'v> = dyn FnMut(&Row<'_>) -> Result<bool, DatasetError> + 'v;

@@ -6,7 +6,7 @@ use encoding_rs::Encoding;
 
 use super::dialect::Dialect;
 use super::record::{Record, line_breaks};
-use super::row::{Row, Source, Visit};
+use super::row::{Cell, Gap, Kind, Row, Source, Visit};
 use crate::error::{DatasetError, excerpt};
 use crate::options::Quoting;
 use crate::text::Text;
@@ -20,6 +20,14 @@ pub(super) struct TextTable<'f> {
     pub(super) max_bytes: usize,
     /// The first and last line of the first record that may have swallowed rows.
     pub(super) joined: Option<(u64, u64)>,
+    /// The number of lines with only delimiters after the last row, as spreadsheets write for cells that were once used.
+    pub(super) trailing: u64,
+}
+
+/// Whether an empty row is written as `""` or `"",,`, which tells it from a blank line or a spreadsheet's leftovers.
+fn is_deliberate(cells: &[Cell]) -> bool {
+    let mut quoted = cells.iter().map(|cell| cell.kind == Kind::Quoted);
+    quoted.next() == Some(true) && !quoted.any(|is_quoted| is_quoted)
 }
 
 impl TextTable<'_> {
@@ -41,9 +49,11 @@ impl Source for TextTable<'_> {
         let splitter = self.dialect.splitter();
         let mut line = 1 + u64::from(self.dialect.hint_bytes > 0);
         let mut cells = Vec::new();
+        let (mut gap, mut follows_cr) = (Gap::default(), false);
         loop {
             let ahead = text.ahead();
             if ahead.is_empty() && text.is_whole() {
+                self.trailing = gap.delimited;
                 return Ok(());
             }
             match splitter.split(ahead, text.is_whole(), &mut cells) {
@@ -64,10 +74,21 @@ impl Source for TextTable<'_> {
                         line,
                         text: ahead,
                         cells: &cells,
+                        gap,
                     };
-                    if !row.is_empty() && !visit(&row)? {
-                        return Ok(());
+                    let record = &ahead[..bytes];
+                    if !row.is_empty() || is_deliberate(&cells) {
+                        if !visit(&row)? {
+                            return Ok(());
+                        }
+                        gap = Gap::default();
+                    } else if cells.len() > 1 {
+                        gap.delimited += 1;
+                    } else if matches!(record, b"\n" | b"\r") || record == b"\r\n" && !follows_cr {
+                        // Python's `csv` module on Windows ends lines with CR CR LF, which has no blank line.
+                        gap.blank += 1;
                     }
+                    follows_cr = record.ends_with(b"\r");
                     line += 1 + breaks;
                     text.consume(bytes);
                 }
@@ -98,7 +119,7 @@ impl Source for TextTable<'_> {
         self.has_short_rows
     }
 
-    fn has_decimal_points(&self) -> bool {
-        self.dialect.delimiter == b','
+    fn delimiter(&self) -> Option<u8> {
+        Some(self.dialect.delimiter)
     }
 }

@@ -5,10 +5,11 @@ use std::io::{self, Cursor, Read, Seek, SeekFrom, Write};
 
 use calamine::{DataRef, ExcelDateTime, Reader, SheetType, SheetVisible, Xlsx, XlsxError};
 use shared::limits::MAX_WORKBOOK_BYTES;
+use shared::limits::MAX_SHEET_ROWS;
 use zip::ZipArchive;
 use zip::result::ZipError;
 
-use super::row::{Cell, Kind, Row, Source, Visit};
+use super::row::{Cell, Gap, Kind, Row, Source, Visit};
 use crate::error::DatasetError;
 
 const MAX_BYTES: u64 = 1024 * 1024 * 1024;
@@ -198,7 +199,7 @@ impl Source for Sheet<'_> {
             .book
             .worksheet_cells_reader(&self.name)
             .map_err(workbook_error)?;
-        let mut line = 0;
+        let (mut line, mut last_filled) = (0_u64, 0);
         let mut remaining = MAX_SHEET_BYTES;
         let mut text = Vec::new();
         let mut cells = Vec::new();
@@ -211,9 +212,20 @@ impl Source for Sheet<'_> {
                     line,
                     text: &text,
                     cells: &cells,
+                    gap: Gap {
+                        delimited: 0,
+                        blank: line.saturating_sub(last_filled + 1),
+                    },
                 };
-                if !row.is_empty() && !visit(&row)? {
-                    return Ok(());
+                if !row.is_empty() {
+                    if line > MAX_SHEET_ROWS {
+                        let limit = "1,048,576 rows";
+                        return Err(DatasetError::WorkbookTooLarge { limit });
+                    }
+                    if !visit(&row)? {
+                        return Ok(());
+                    }
+                    last_filled = last_filled.max(line);
                 }
                 let taken = text.len() + size_of_val(cells.as_slice());
                 let left = remaining.checked_sub(taken as u64);
@@ -260,8 +272,8 @@ impl Source for Sheet<'_> {
         true
     }
 
-    fn has_decimal_points(&self) -> bool {
-        false
+    fn delimiter(&self) -> Option<u8> {
+        None
     }
 }
 
