@@ -30,6 +30,7 @@ mod problem;
 mod reduced;
 mod refusals;
 mod results;
+mod results_summary;
 mod run;
 #[cfg(feature = "schema")]
 mod schema;
@@ -91,6 +92,7 @@ pub use refusals::{Refusal, RefusalReason};
 pub use results::{
     ItemError, ItemsResult, RESULT_FORMATS, ResultLine, ResultsEnd, without_sandbox_frames,
 };
+pub use results_summary::ResultsSummary;
 pub use run::{KnownRow, PackageList, PackageView, RedundancyName, Requires, Reuse, RunRequest};
 pub use selected::Selected;
 pub use service::{

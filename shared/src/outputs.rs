@@ -10,4 +10,4 @@ mod value;
 
 pub use layout::{Layout, MAX_RESULT_BYTES, OutputFile, Placement};
 pub use template::NameTemplate;
-pub use value::{Piece, RowCursor, json_file, json_pieces, json_text, names_files, rows};
+pub use value::{Piece, RowCursor, json_file, json_pieces, names_files, rows};

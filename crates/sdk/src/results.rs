@@ -4,7 +4,7 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::time::Duration;
 
 use serde_json::json;
-use shared::api::{ResultLine, ResultsEnd};
+use shared::api::{ResultLine, ResultsEnd, ResultsSummary};
 use ureq::http::StatusCode;
 
 use crate::calls::{Client, IDLE_TIMEOUT, StreamHealth};
@@ -67,6 +67,37 @@ impl Client {
         job: &str,
         from: u64,
         poll: PollOptions,
+        take: impl FnMut(Result<Line<'_>, &CallError>) -> Result<(), E>,
+    ) -> Result<ResultsEnd, E> {
+        self.follow_lines(job, from, "", poll, take)
+    }
+
+    /// As [`Self::follow_results`] from the first result, but with only notes and errors: every value is `null`.
+    pub fn follow_outcomes<E: From<CallError>>(
+        &self,
+        job: &str,
+        poll: PollOptions,
+        take: impl FnMut(Result<Line<'_>, &CallError>) -> Result<(), E>,
+    ) -> Result<ResultsEnd, E> {
+        self.follow_lines(job, 0, "&values=0", poll, take)
+    }
+
+    /// Returns the counts, notes and first error of a job's results so far.
+    pub fn results_summary(&self, job: &str) -> Result<ResultsSummary, CallError> {
+        let path = format!("/api/jobs/{job}/results?summary=1");
+        let mut body = Vec::new();
+        let read = self.open_results(&path, POLL_TIMEOUT)?.read_to_end(&mut body);
+        read.map_err(|error| self.http.unreachable(error.into()))?;
+        serde_json::from_slice(&body).map_err(|_| self.invalid_response())
+    }
+
+    /// `query` has further parameters, each after `&`.
+    fn follow_lines<E: From<CallError>>(
+        &self,
+        job: &str,
+        from: u64,
+        query: &str,
+        poll: PollOptions,
         mut take: impl FnMut(Result<Line<'_>, &CallError>) -> Result<(), E>,
     ) -> Result<ResultsEnd, E> {
         let mut next = from;
@@ -74,7 +105,7 @@ impl Client {
         let mut empty_streams = 0;
         loop {
             let opened = poll.retry(
-                || self.open_from(job, next, &mut health),
+                || self.open_from(job, next, query, &mut health),
                 |error| take(Err(error)),
             )?;
             let Some((stream, follows)) = opened else {
@@ -118,6 +149,7 @@ impl Client {
         &self,
         job: &str,
         next: u64,
+        query: &str,
         health: &mut StreamHealth,
     ) -> Result<Option<(impl Read + use<>, bool)>, CallError> {
         let follows = *health != StreamHealth::Buffered || self.has_ended(job)?;
@@ -126,7 +158,7 @@ impl Client {
             StreamHealth::Untried | StreamHealth::Buffered => FIRST_EVENT_TIMEOUT,
         };
         let follow = if follows { "follow=1&" } else { "" };
-        let path = format!("/api/jobs/{job}/results?{follow}from={next}");
+        let path = format!("/api/jobs/{job}/results?{follow}from={next}{query}");
         match self.open_results(&path, silence) {
             Err(CallError::Unreachable(error))
                 if *health == StreamHealth::Untried

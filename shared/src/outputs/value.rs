@@ -90,15 +90,6 @@ pub fn json_file(value: &str) -> Option<Digest32> {
     tagged.file?.parse().ok()
 }
 
-/// Returns the content of a [`json_file`] as a single line; `None` unless it is one JSON value.
-pub fn json_text(mut bytes: Vec<u8>) -> Option<String> {
-    serde_json::from_slice::<&RawValue>(&bytes).ok()?;
-    for byte in bytes.iter_mut().filter(|it| matches!(it, b'\n' | b'\r')) {
-        *byte = b' ';
-    }
-    String::from_utf8(bytes).ok()
-}
-
 /// Returns whether a JSON text refers to stored bytes.
 pub fn names_files(json: &str) -> bool {
     references(json).next().is_some()
@@ -201,13 +192,5 @@ mod tests {
         assert_eq!(json_file(&large), Some(hash));
         assert_eq!(json_file(&reference), None);
         assert_eq!(bytes(&large), None);
-    }
-
-    #[test]
-    fn a_json_file_cannot_add_lines_or_fields() {
-        assert_eq!(json_text(b"[1,\r\n2]".into()).unwrap(), "[1,  2]");
-        for bad in [&b"1}\n{\"index\":2"[..], b"", b"\"\xff\"", b"\"a\nb\""] {
-            assert_eq!(json_text(bad.into()), None);
-        }
     }
 }

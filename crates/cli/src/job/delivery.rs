@@ -6,6 +6,7 @@ mod directory;
 mod downloads;
 mod format;
 mod items;
+mod large_file;
 mod lines;
 mod partial_file;
 mod picture;
@@ -17,6 +18,7 @@ use std::io::{self, BufWriter, Write};
 use std::path::Path;
 use std::sync::Arc;
 
+use datasets::export::JsonKind;
 use sdk::{Client, Line};
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -33,7 +35,7 @@ pub(crate) use csv::CsvOptions;
 pub(crate) use destination::{Destination, OutputArgs};
 use directory::Directory;
 pub(crate) use directory::Renames;
-use downloads::{Downloads, WriteError};
+use downloads::{Downloads, Json, WriteError, spooled};
 use format::Format;
 pub(crate) use items::{Items, dataset_of};
 use lines::Lines;
@@ -115,18 +117,25 @@ pub(crate) fn deliver(
         Destination::Picture(path) => paint(client, job, path, &mut reading)?,
         Destination::Archive(path, template) => {
             let name = sdk::quoted(&template.to_string());
-            download(client, job, &format!("zip&name={name}"), path, &mut reading)?
+            let query = format!("zip&name={name}{}", csv.query());
+            download(client, job, &query, path, &mut reading)?
         }
         Destination::Directory(path, template) => {
-            fill_directory(client, job, path, template.as_ref(), renames, &mut reading)?
+            fill_directory(client, job, path, template.as_ref(), csv, renames, &mut reading)?
         }
     };
     if end.status != "done" {
         return job_status::check_status(&client.job(job)?);
     }
-    reading.screening = Screening::default();
-    read_bypassed(client, job, &mut reading, &end);
-    let summary = reading.summary;
+    let mut summary = reading.summary;
+    // The summary has not seen the results in a table or an archive, nor those that a superseded job has printed.
+    if summary.results.results < end.items {
+        let counted = || client.results_summary(job);
+        // The results are out, so a missing summary costs only notes. `end` has the number of failures.
+        if let Ok(results) = Outage::default().retry(client, &Progress::new(), counted) {
+            summary.results = results;
+        }
+    }
     for warning in summary.warnings("item") {
         output::err(&format!("Note: {warning}"));
     }
@@ -143,31 +152,12 @@ pub(crate) fn deliver(
         Some(item.get("name")?.as_str()?.to_owned())
     });
     let server = settings::same_server(client.host());
-    if summary.names_files() && destination.is_table() {
+    if summary.results.names_files && destination.is_table() {
         output::err(&format!(
             "Note: a table has only the hash of large binary results; `cluster results {job} --output results/{server}` downloads them"
         ));
     }
     summary.check_status(job, name.as_deref(), &server, &end)
-}
-
-/// Reads the results that the summary has not seen: all those of a table or an archive, and those that a superseded job
-/// has printed. Any of them may have a note.
-fn read_bypassed(client: &Client, job: &str, reading: &mut Reading<'_>, end: &ResultsEnd) {
-    let Some(last) = reading
-        .summary
-        .first_seen()
-        .unwrap_or(end.items)
-        .checked_sub(1)
-    else {
-        return;
-    };
-    let _ = follow(client, job, 0, reading, stdout_error, |line| {
-        match line.result.index >= Some(last) {
-            true => Err(Failure::Reported.into()),
-            false => Ok(()),
-        }
-    });
 }
 
 /// Prints the first note of each kind, with the index of its `unit`.
@@ -241,12 +231,19 @@ pub(crate) fn deliver_value(
 ) -> Result<(), Failure> {
     let mut downloads = Downloads::new(client);
     write_single(job, destination, |to| {
-        let value = downloads.start(value.get())?;
-        let json = outputs::rows(&value).unwrap_or(&value);
-        match serde_json::from_str(json) {
-            Ok(json) if !outputs::names_files(&value) => write!(to, "{}", printed(json))?,
-            _ => downloads.inline(&output::escaped(json), to)?,
-        }
+        let json = downloads.open(value.get())?;
+        let mut text = spooled(|to| match &json {
+            Json::Large(json) if json.kind() == JsonKind::Text => downloads::write_text(json, to),
+            Json::Large(json) => json.each_part(|part| downloads.inline(&output::escaped(part), to)),
+            Json::Small(value) => {
+                let json = outputs::rows(value).unwrap_or(value);
+                match serde_json::from_str(json) {
+                    Ok(json) if !outputs::names_files(value) => Ok(write!(to, "{}", printed(json))?),
+                    _ => downloads.inline(&output::escaped(json), to),
+                }
+            }
+        })?;
+        io::copy(&mut text, to)?;
         Ok(writeln!(to)?)
     })
 }
@@ -290,12 +287,9 @@ fn follow(
     unwritable: impl Fn(io::Error) -> Failure,
     mut take: impl FnMut(&Line<'_>) -> Result<(), WriteError>,
 ) -> Result<ResultsEnd, Failure> {
-    let progress = Arc::new(Progress::of("items"));
-    let live = job_status::show_progress(client, job, &progress);
-    let mut outage = Outage::default();
     let Reading { summary, screening } = reading;
-    let end = client.follow_results(job, from, POLL_FOREVER, |line| {
-        let Some(line) = outage.observe(client, &progress, line) else {
+    watch(client, job, |outage, progress| client.follow_results(job, from, POLL_FOREVER, |line| {
+        let Some(line) = outage.observe(client, progress, line) else {
             return Ok(());
         };
         screening.check(&line.result)?;
@@ -309,7 +303,18 @@ fn follow(
             Err(WriteError::Fatal(failure)) => return Err(failure),
         }
         Ok(())
-    });
+    }))
+}
+
+/// Shows a job's progress while `follow` reads its results.
+fn watch(
+    client: &Client,
+    job: &str,
+    follow: impl FnOnce(&mut Outage, &Progress) -> Result<ResultsEnd, Failure>,
+) -> Result<ResultsEnd, Failure> {
+    let progress = Arc::new(Progress::of("items"));
+    let live = job_status::show_progress(client, job, &progress);
+    let end = follow(&mut Outage::default(), &progress);
     progress.clear();
     if end.is_ok() {
         live.finish();
@@ -342,8 +347,8 @@ fn follow_into(
     let unwritable = |error| unwritable(path, &error);
     let mut part = PartialFile::open(path, job).map_err(unwritable)?;
     let mut next = 0;
-    let kept = part.keep(|line| match serde_json::from_slice(line) {
-        Ok(
+    let kept = part.keep(|line| match lines::saved_result(line) {
+        Some(
             result @ ResultLine {
                 index: Some(index),
                 error: None,
@@ -354,7 +359,7 @@ fn follow_into(
             next = index + 1;
             true
         }
-        Ok(_) | Err(_) => false,
+        Some(_) | None => false,
     });
     kept.map_err(unwritable)?;
     let lines = Lines::new(client, &mut part, format);
@@ -409,6 +414,7 @@ fn fill_directory(
     job: &str,
     path: &Path,
     template: Option<&NameTemplate>,
+    csv: CsvOptions,
     renames: Option<&Renames>,
     reading: &mut Reading<'_>,
 ) -> Result<ResultsEnd, Failure> {
@@ -420,6 +426,7 @@ fn fill_directory(
     });
     let mut directory = Directory::new(path, template);
     directory.renames = renames.cloned();
+    directory.csv = csv.for_writer();
     let unwritable = |error| unwritable(path, &error);
     let end = follow(client, job, 0, reading, unwritable, |line| {
         let index = line.result.index.unwrap_or_default();
@@ -517,7 +524,12 @@ fn table_failure(client: &Client, job: &str, failure: Failure, path: Option<&Pat
 /// Waits until the job has ended, and its results have passed the screening.
 fn end_of(client: &Client, job: &str, reading: &mut Reading<'_>) -> Result<ResultsEnd, Failure> {
     if reading.screening.is_superseded.is_some() {
-        return follow(client, job, 0, reading, stdout_error, |_| Ok(()));
+        return watch(client, job, |outage, progress| {
+            client.follow_outcomes(job, POLL_FOREVER, |line| {
+                let line = outage.observe(client, progress, line);
+                line.map_or(Ok(()), |line| reading.screening.check(&line.result))
+            })
+        });
     }
     let (state, _) = job_status::until_ended(client, job, "items")?;
     let (shards, max_failures) = match &state.task {

@@ -111,6 +111,11 @@ fn mapping(request: &Request) -> Reply {
         line if line.ends_with("/results?follow=1&from=2") => {
             Reply::Json(200, three.to_owned() + end)
         }
+        line if line.ends_with("/results?summary=1") => {
+            let error = serde_json::from_str::<Value>(two).unwrap()["error"].take();
+            let summary = json!({"results": 3, "errors": 1, "nulls": 0, "firstError": [1, error], "notes": [], "namesFiles": false});
+            Reply::Json(200, summary.to_string())
+        }
         line if line.ends_with("/results?format=csv") => {
             Reply::Json(200, "zip,n,error\n01,1,\n".into())
         }
@@ -1252,13 +1257,10 @@ fn note_on_any_result_is_shown_with_a_table_and_with_a_reducer() {
     let server = |reducer: Value, result: Value| {
         Routes::new(move |request| match request.line.as_str() {
             line if line.ends_with("/results?format=csv") => Reply::Json(200, "n\n".into()),
-            line if line.ends_with("/results?follow=1&from=0") => {
-                let plain = (0..ITEMS - 1).map(|index| json!({"index": index, "value": 1}));
-                let last =
-                    json!({"index": ITEMS - 1, "value": 1, "notes": ["The job lacks a.bin"]});
-                let end = json!({"end": {"status": "done", "items": ITEMS, "failed": 0}});
-                let lines = plain.chain([last, end]).map(|line| line.to_string() + "\n");
-                Reply::Json(200, lines.collect())
+            line if line.ends_with("/results?summary=1") => {
+                let notes = json!([[ITEMS - 1, "The job lacks a.bin"]]);
+                let summary = json!({"results": ITEMS, "errors": 0, "nulls": 0, "notes": notes, "namesFiles": false});
+                Reply::Json(200, summary.to_string())
             }
             line if line.contains("/logs?") => {
                 let line =

@@ -23,6 +23,40 @@ pub enum Cell<'t> {
     Error(String),
 }
 
+impl Cell<'_> {
+    /// Returns a string without its quotes, nothing for `null`, and any other value as JSON. So is a string with a lone
+    /// surrogate, which UTF-8 cannot represent.
+    pub(super) fn text(&self) -> Cow<'_, str> {
+        match self {
+            Self::Empty | Self::Json("null") => "".into(),
+            Self::Error(message) => message.into(),
+            Self::Json(json) if json.starts_with('"') => {
+                serde_json::from_str(json).map_or((*json).into(), |Name(text)| text)
+            }
+            Self::Json(json) => (*json).into(),
+        }
+    }
+}
+
+/// Returns the double of a JSON number, unless that would lose digits, as it does of a long decimal.
+pub(super) fn exact_double(json: &str) -> Option<f64> {
+    /// A double keeps this many digits of any number.
+    const SAFE_DIGITS: usize = 15;
+    let number = json.parse().ok().filter(|it: &f64| it.is_finite())?;
+    if json.len() <= SAFE_DIGITS {
+        return Some(number);
+    }
+    let digits = |text: &str| {
+        let mantissa = text.split(['e', 'E']).next().unwrap_or_default();
+        mantissa.replace(['-', '.'], "").trim_matches('0').to_owned()
+    };
+    let written = digits(json);
+    let places = written.len().saturating_sub(1).min(100);
+    let is_exact = written == digits(ryu_js::Buffer::new().format(number))
+        || written == digits(&format!("{number:.places$e}"));
+    is_exact.then_some(number)
+}
+
 /// Column names in order of first appearance.
 #[derive(Debug, Default)]
 pub struct Columns {
@@ -47,6 +81,17 @@ impl Columns {
             Ok(Fields(fields)) => fields.iter().for_each(|(name, _)| self.add(name)),
             Err(_) => self.add(whole),
         }
+    }
+
+    /// Adds a column named `name`, or `name_2` and so on if that is taken. Returns its index.
+    pub fn add_unused(&mut self, name: &str) -> usize {
+        let (mut unused, mut number) = (name.to_owned(), 1);
+        while self.positions.contains_key(&unused) {
+            number += 1;
+            unused = format!("{name}_{number}");
+        }
+        self.add(&unused);
+        self.names.len() - 1
     }
 
     /// Adds a column, unless it exists.
@@ -86,7 +131,7 @@ impl<'de: 't, 't> Deserialize<'de> for Fields<'t> {
     }
 }
 
-/// A field name that is borrowed unless it contains escapes.
+/// A string that is borrowed unless it contains escapes.
 #[derive(Deserialize)]
 struct Name<'t>(#[serde(borrow)] Cow<'t, str>);
 

@@ -15,7 +15,7 @@ use parquet::file::writer::SerializedFileWriter;
 use parquet::schema::types::Type;
 use shared::limits::MAX_SAFE_INTEGER;
 
-use super::Cell;
+use super::cells::{Cell, exact_double};
 
 /// Memory for the buffered values of one row group.
 const GROUP_BYTES: usize = 32 << 20;
@@ -34,7 +34,7 @@ fn types_of(cell: &Cell<'_>) -> u8 {
         Cell::Json(json) => match json.parse::<i64>() {
             Ok(number) if number.unsigned_abs() <= MAX_SAFE_INTEGER => INTEGER | DOUBLE,
             Ok(_) => INTEGER,
-            Err(_) if json.contains(['.', 'e', 'E']) && json.parse().is_ok_and(f64::is_finite) => {
+            Err(_) if json.contains(['.', 'e', 'E']) && exact_double(json).is_some() => {
                 DOUBLE
             }
             Err(_) => 0,
@@ -99,11 +99,7 @@ impl Column {
             Values::Boolean(values) => values.push(text == "true"),
             Values::Integer(values) => values.push(text.parse().map_err(external)?),
             Values::Double(values) => values.push(text.parse().map_err(external)?),
-            Values::Text(values) => {
-                let string =
-                    serde_json::from_str::<String>(text).unwrap_or_else(|_| text.to_owned());
-                values.push(string.into_bytes().into());
-            }
+            Values::Text(values) => values.push(cell.text().into_owned().into_bytes().into()),
         }
         Ok(size_of::<ByteArray>() + text.len())
     }

@@ -1,58 +1,135 @@
 //! One result as a table file, in the format that its name asks for. Results come from untrusted devices.
 
 use std::borrow::Cow;
+use std::io::{self, Cursor, Seek, Write};
 
+use ::parquet::errors::ParquetError;
 use rust_xlsxwriter::{Workbook, XlsxError};
 use serde_json::value::RawValue;
 use shared::limits::MAX_TABLE_COLUMNS;
 use shared::outputs::{self, Piece, Placement, RowCursor};
 
+use super::csv::{self, CsvOptions};
 use super::parquet::{self, ColumnTypes};
 use super::{Cell, Columns, Fields, xlsx};
 
 /// Rows with distinct field names make a table that is far larger than their JSON.
 const MAX_CELLS: usize = 50_000_000;
 
+/// The reason why a result was not written as a table.
+#[derive(Debug, thiserror::Error)]
+pub enum TableError {
+    /// The result does not fit the format.
+    #[error("{0}")]
+    Unfit(String),
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
+impl TableError {
+    /// Returns the message for the result whose file is `path`.
+    pub fn describe(&self, path: &str) -> String {
+        format!("it cannot be written as {path:.100}: {self}; choose a name that ends in .json")
+    }
+}
+
+impl From<ParquetError> for TableError {
+    fn from(error: ParquetError) -> Self {
+        Self::Unfit(error.to_string())
+    }
+}
+
+impl From<XlsxError> for TableError {
+    fn from(error: XlsxError) -> Self {
+        if let XlsxError::IoError(error) = error {
+            return Self::Io(error);
+        }
+        Self::Unfit(error.to_string())
+    }
+}
+
+/// The format of a table file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Format {
+pub enum TableFormat {
     /// CSV, with this delimiter.
-    Delimited(u8),
-    Ndjson,
+    Delimited(char),
     Parquet,
     Xlsx,
 }
 
-impl Format {
-    fn of(path: &str) -> Option<Self> {
-        let (_, extension) = path.rsplit_once('.')?;
-        match extension.to_ascii_lowercase().as_str() {
-            "csv" => Some(Self::Delimited(b',')),
-            "tsv" => Some(Self::Delimited(b'\t')),
-            "ndjson" | "jsonl" => Some(Self::Ndjson),
+impl TableFormat {
+    /// Returns the format that a file's extension asks for.
+    pub fn of(path: &str) -> Option<Self> {
+        match extension(path).as_str() {
+            "csv" => Some(Self::Delimited(',')),
+            "tsv" => Some(Self::Delimited('\t')),
             "parquet" => Some(Self::Parquet),
             "xlsx" => Some(Self::Xlsx),
             _ => None,
         }
     }
+
+    /// Writes a table of JSON rows, which are read several times and never held together. Returns false if there must
+    /// be no file: Parquet without columns is invalid, and would make its whole directory unreadable as a table.
+    pub fn write<R: AsRef<str>, I: Iterator<Item = io::Result<R>>>(
+        self,
+        rows: impl Fn() -> io::Result<I>,
+        options: CsvOptions,
+        mut to: impl Write + Seek + Send,
+    ) -> Result<bool, TableError> {
+        let table = Table::of(rows)?;
+        match self {
+            Self::Parquet if table.columns.names.is_empty() => return Ok(false),
+            Self::Parquet => table.parquet(&mut to)?,
+            Self::Xlsx => table.xlsx(&mut to)?,
+            Self::Delimited(delimiter) => {
+                let writer = csv::Writer {
+                    options,
+                    delimiter,
+                    line_end: "\n",
+                };
+                table.delimited(writer, &mut to)?;
+            }
+        }
+        to.flush()?;
+        Ok(true)
+    }
+}
+
+fn extension(path: &str) -> String {
+    let extension = path.rsplit_once('.').map(|(_, it)| it);
+    extension.unwrap_or_default().to_ascii_lowercase()
+}
+
+/// Returns whether a file's name asks for one JSON object per line.
+pub fn is_ndjson(path: &str) -> bool {
+    matches!(extension(path).as_str(), "ndjson" | "jsonl")
 }
 
 /// Replaces the JSON of the result `value` with a table, if the name of its file asks for one. Strings and bytes are
 /// files already, and stay as they are. Fails if the result does not fit that format.
-pub fn in_named_format(mut placed: Placement, value: &str) -> Result<Placement, String> {
-    if let [file] = &mut placed.files[..]
-        && !placed.is_directory
-        && let Some(format) = Format::of(&file.path)
-        && !is_text_or_bytes(value)
-    {
-        let content = convert(value, format).map_err(|problem| {
-            format!(
-                "it cannot be written as {:.100}: {problem}; choose a name that ends in .json",
-                file.path
-            )
-        })?;
-        if let Some(pieces) = content {
-            file.pieces = pieces;
+pub fn in_named_format(
+    mut placed: Placement,
+    value: &str,
+    csv: CsvOptions,
+) -> Result<Placement, String> {
+    let [file] = &mut placed.files[..] else {
+        return Ok(placed);
+    };
+    if placed.is_directory || is_text_or_bytes(value) {
+        return Ok(placed);
+    }
+    if let Some(format) = TableFormat::of(&file.path) {
+        let (rows, mut bytes) = (Rows::of(value), Cursor::new(Vec::new()));
+        let written = format.write(|| Ok(rows.iter().map(Ok)), csv, &mut bytes);
+        match written.map_err(|error| error.describe(&file.path))? {
+            true => file.pieces = vec![Piece::Bytes(bytes.into_inner())],
+            false => placed.files.clear(),
         }
+    } else if is_ndjson(&file.path)
+        && let Some(pieces) = lines_of_records(value, &Rows::of(value))
+    {
+        file.pieces = pieces;
     }
     Ok(placed)
 }
@@ -63,22 +140,6 @@ fn is_text_or_bytes(value: &str) -> bool {
     }
     serde_json::from_str::<Fields<'_>>(value)
         .is_ok_and(|it| matches!(&it.0[..], [(name, _)] if name == "$bytes" || name == "$file"))
-}
-
-/// Returns `None` if the result's JSON already has the format.
-fn convert(value: &str, format: Format) -> Result<Option<Vec<Piece>>, String> {
-    let rows = Rows::of(value);
-    let bytes = match format {
-        Format::Ndjson => return Ok(lines_of_records(value, &rows)),
-        Format::Delimited(delimiter) => Table::of(rows)?
-            .delimited(delimiter)
-            .map_err(|error| error.to_string()),
-        Format::Parquet => Table::of(rows)?
-            .parquet()
-            .map_err(|error| error.to_string()),
-        Format::Xlsx => Table::of(rows)?.xlsx().map_err(|error| error.to_string()),
-    };
-    Ok(Some(vec![Piece::Bytes(bytes?)]))
 }
 
 /// Gives each record of a data frame its own line. Any other list stays one value.
@@ -136,36 +197,40 @@ fn fields_of(row: &str) -> impl Iterator<Item = (Cow<'_, str>, &str)> {
     named.chain(numbered.map(|(index, value)| (index.to_string().into(), value)))
 }
 
-struct Table<'v> {
-    rows: Rows<'v>,
+struct Table<F> {
+    /// Starts reading the rows.
+    rows: F,
     columns: Columns,
     /// Whether any row has named its fields.
     has_header: bool,
 }
 
-impl<'v> Table<'v> {
-    fn of(rows: Rows<'v>) -> Result<Self, String> {
-        if outputs::names_files(&rows.0) {
-            return Err("it has large binary values".into());
-        }
+impl<R: AsRef<str>, I: Iterator<Item = io::Result<R>>, F: Fn() -> io::Result<I>> Table<F> {
+    fn of(rows: F) -> Result<Self, TableError> {
+        let unfit = |problem: String| Err(TableError::Unfit(problem));
         let mut columns = Columns::default();
         let mut has_header = false;
         let mut count = 0_usize;
-        for row in rows.iter() {
+        for row in rows()? {
+            let row = row?;
+            let row = row.as_ref();
+            if outputs::names_files(row) {
+                return unfit("it has large binary values".into());
+            }
             count += 1;
             has_header |= is_object(row);
             for (name, _) in fields_of(row) {
                 columns.add(&name);
                 if columns.names.len() > MAX_TABLE_COLUMNS {
-                    return Err(format!("it has more than {MAX_TABLE_COLUMNS} columns"));
+                    return unfit(format!("it has more than {MAX_TABLE_COLUMNS} columns"));
                 }
             }
-        }
-        if columns.are_too_long() {
-            return Err("its column names are too long".into());
+            if columns.are_too_long() {
+                return unfit("its column names are too long".into());
+            }
         }
         if count.saturating_mul(columns.names.len()) > MAX_CELLS {
-            return Err(format!("it has more than {MAX_CELLS} cells"));
+            return unfit(format!("it has more than {MAX_CELLS} cells"));
         }
         Ok(Self {
             rows,
@@ -174,53 +239,56 @@ impl<'v> Table<'v> {
         })
     }
 
-    fn cells(&self) -> impl Iterator<Item = Vec<Cell<'_>>> {
-        self.rows.iter().map(|row| {
+    fn each_row(
+        &self,
+        mut take: impl FnMut(&[Cell<'_>]) -> Result<(), TableError>,
+    ) -> Result<(), TableError> {
+        for row in (self.rows)()? {
+            let row = row?;
             let mut cells = vec![Cell::Empty; self.columns.names.len()];
-            for (name, value) in fields_of(row) {
+            for (name, value) in fields_of(row.as_ref()) {
                 cells[self.columns.positions[&*name]] = Cell::Json(value);
             }
-            cells
+            take(&cells)?;
+        }
+        Ok(())
+    }
+
+    fn delimited(&self, writer: csv::Writer, to: &mut impl Write) -> Result<(), TableError> {
+        let names = self.has_header.then_some(&self.columns.names[..]);
+        let mut text = writer.start(names.unwrap_or_default());
+        to.write_all(text.as_bytes())?;
+        self.each_row(|cells| {
+            text.clear();
+            writer.row(cells, &mut text);
+            Ok(to.write_all(text.as_bytes())?)
         })
     }
 
-    /// Formula-like cells are not escaped: this file is the program's own output, like a string that it returns.
-    fn delimited(&self, delimiter: u8) -> csv::Result<Vec<u8>> {
-        let mut writer = csv::WriterBuilder::new()
-            .delimiter(delimiter)
-            .from_writer(Vec::new());
-        if self.has_header {
-            writer.write_record(&self.columns.names)?;
-        }
-        for cells in self.cells() {
-            writer.write_record(cells.iter().map(text_of))?;
-        }
-        writer
-            .into_inner()
-            .map_err(|error| error.into_error().into())
-    }
-
-    fn parquet(&self) -> ::parquet::errors::Result<Vec<u8>> {
+    fn parquet(&self, to: &mut impl Write) -> Result<(), TableError> {
         let mut types = ColumnTypes::new(self.columns.names.len());
-        for cells in self.cells() {
-            types.narrow(&cells);
-        }
+        self.each_row(|cells| {
+            types.narrow(cells);
+            Ok(())
+        })?;
         let mut writer = parquet::Writer::new(&self.columns.names, types)?;
-        for cells in self.cells() {
-            writer.push(&cells)?;
-        }
+        self.each_row(|cells| {
+            writer.push(cells)?;
+            Ok(to.write_all(&writer.take_bytes())?)
+        })?;
         writer.finish()?;
-        Ok(writer.take_bytes())
+        Ok(to.write_all(&writer.take_bytes())?)
     }
 
-    fn xlsx(&self) -> Result<Vec<u8>, XlsxError> {
+    fn xlsx(&self, to: impl Write + Seek + Send) -> Result<(), TableError> {
         let mut workbook = Workbook::new();
         let sheet = workbook.add_worksheet_with_constant_memory()?;
         if self.has_header {
             sheet.write_row(0, 0, &self.columns.names)?;
         }
-        for (row, cells) in (u32::from(self.has_header)..).zip(self.cells()) {
-            for (column, cell) in (0..).zip(&cells) {
+        let mut row = u32::from(self.has_header);
+        self.each_row(|cells| {
+            for (column, cell) in (0..).zip(cells) {
                 match xlsx::value(cell) {
                     xlsx::Value::None => continue,
                     xlsx::Value::Boolean(value) => sheet.write_boolean(row, column, value)?,
@@ -228,23 +296,15 @@ impl<'v> Table<'v> {
                     xlsx::Value::Text(text) => sheet.write_string(row, column, text)?,
                 };
             }
-        }
-        workbook.save_to_buffer()
-    }
-}
-
-fn text_of(cell: &Cell<'_>) -> String {
-    match cell {
-        Cell::Empty | Cell::Json("null") => String::new(),
-        Cell::Error(message) => message.clone(),
-        Cell::Json(json) => serde_json::from_str(json).unwrap_or_else(|_| (*json).to_owned()),
+            row += 1;
+            Ok(())
+        })?;
+        Ok(workbook.save_to_writer(to)?)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::io::{self, Write};
-
     use serde_json::{Value, json};
     use shared::outputs::{Layout, NameTemplate};
 
@@ -255,7 +315,7 @@ mod tests {
 
     fn content(name: &str, value: &str) -> Result<Vec<u8>, String> {
         let mut layout = Layout::new(NameTemplate::new(name).ok(), false);
-        let placed = in_named_format(layout.place(0, name, value)?, value)?;
+        let placed = in_named_format(layout.place(0, name, value)?, value, CsvOptions::default())?;
         match &placed.files[0].pieces[..] {
             [Piece::Bytes(bytes)] => Ok(bytes.clone()),
             other => panic!("{other:?}"),
@@ -268,7 +328,7 @@ mod tests {
             (
                 "a.csv",
                 FRAME,
-                "volts,note,ok\n1.50,\"a,\"\"b\"\"\",\n,-c,true\n",
+                "volts,note,ok\n1.50,\"a,\"\"b\"\"\",\n,'-c,true\n",
             ),
             ("a.TSV", r#"{"$rows":[{"x":1,"y":[2]}]}"#, "x\ty\n1\t[2]\n"),
             ("a.csv", r#"{"x":1}"#, "x\n1\n"),
@@ -307,8 +367,16 @@ mod tests {
             let mut items = Items(Vec::new());
             crate::read(&file, &Options::default(), &mut items).unwrap();
             assert_eq!(Value::from(items.0), frame, "{name}");
-            assert!(content(name, "[]").is_ok(), "{name}");
         }
+        assert!(content("a.xlsx", "[]").is_ok());
+    }
+
+    #[test]
+    fn result_without_rows_gets_no_parquet_file() {
+        let mut layout = Layout::new(NameTemplate::new("{index}.parquet").ok(), false);
+        let placed = layout.place(0, "0.parquet", "[]").unwrap();
+        let placed = in_named_format(placed, "[]", CsvOptions::default());
+        assert_eq!(placed.unwrap().files, []);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! The values of XLSX cells.
 
-use super::Cell;
+use super::cells::{Cell, exact_double};
 
 /// Significant digits that spreadsheet programs keep.
 const MAX_DIGITS: usize = 15;
@@ -27,12 +27,9 @@ pub fn value(cell: &Cell<'_>) -> Value {
         Cell::Json("false") => return Value::Boolean(false),
         Cell::Json(json) => *json,
     };
-    if json.starts_with('"') {
-        return Value::Text(serde_json::from_str(json).unwrap_or_default());
-    }
-    match json.parse::<f64>() {
-        Ok(number) if number.is_finite() && !is_long_integer(json) => Value::Number(number),
-        Ok(_) | Err(_) => Value::Text(json.to_owned()),
+    match exact_double(json).filter(|_| !is_long_integer(json)) {
+        Some(number) => Value::Number(number),
+        None => Value::Text(cell.text().into_owned()),
     }
 }
 
@@ -58,6 +55,9 @@ mod tests {
                 Value::Number(1.234_567_890_123_456_7e-7),
             ),
             ("-1234567890123456", text("-1234567890123456")),
+            ("1234567890.1234567891", text("1234567890.1234567891")),
+            ("5.488135039273247529e-01", Value::Number(0.548_813_503_927_324_8)),
+            (r#""a\ud800""#, text(r#""a\ud800""#)),
             ("1e300", Value::Number(1e300)),
             ("100000000000000000000", Value::Number(1e20)),
             ("12345678901234567", text("12345678901234567")),

@@ -4,8 +4,7 @@ use std::fs::File;
 use std::io::{self, Cursor, Read, Seek, SeekFrom, Write};
 
 use calamine::{DataRef, ExcelDateTime, Reader, SheetType, SheetVisible, Xlsx, XlsxError};
-use shared::limits::MAX_WORKBOOK_BYTES;
-use shared::limits::MAX_SHEET_ROWS;
+use shared::limits::{MAX_SHEET_ROWS, MAX_WORKBOOK_BYTES};
 use zip::ZipArchive;
 use zip::result::ZipError;
 

@@ -12,14 +12,16 @@ use std::collections::HashMap;
 use std::str::FromStr;
 use std::time::Duration;
 
+use axum::Json;
 use axum::body::Bytes;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, State};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
+use datasets::export::csv::CsvOptions;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use scheduler::Ending;
-use shared::api::{RESULT_FORMATS, ResultsEnd};
+use shared::api::{ItemError, RESULT_FORMATS, ResultsEnd, ResultsSummary};
 use shared::ids::{JobId, ShardIndex};
 use shared::wire::ShardResult;
 use store::{Arrival, Outcome, Receipt, StoreError, StoredJob, Viewer};
@@ -35,8 +37,7 @@ use crate::dispatch::Watch;
 use crate::http::problem::ApiError;
 use archive::Archive;
 use source::{Export, Input, Source};
-use table::csv::{self, CsvOptions};
-use table::{Table, parquet, xlsx};
+use table::{Table, csv, parquet, xlsx};
 
 /// Longest pause between two database reads for a follower.
 const PACE: Duration = Duration::from_millis(100);
@@ -71,6 +72,10 @@ struct Params {
     from: u64,
     limit: u64,
     follow: bool,
+    /// Send a summary in place of the lines.
+    summary: bool,
+    /// Send `null` in place of each value.
+    omits_values: bool,
     csv_options: CsvOptions,
 }
 
@@ -101,7 +106,16 @@ impl Params {
         if order == Order::Done && format != Format::Ndjson {
             return Err(bad_request("Only format=ndjson has order=done."));
         }
+        let summary = flag(query, "summary")?;
+        let omits_values = query.contains_key("values") && !flag(query, "values")?;
+        if (summary || omits_values) && format != Format::Ndjson || summary && follow {
+            return Err(bad_request(
+                "summary and values need format=ndjson, and a summary cannot be followed.",
+            ));
+        }
         Ok(Self {
+            summary,
+            omits_values,
             format,
             order,
             from: number(query, start, 0)?,
@@ -184,6 +198,9 @@ pub(crate) async fn results(
         began: Instant::now(),
         silent_since: Instant::now(),
     };
+    if params.summary {
+        return Ok(Json(reader.summary().await?).into_response());
+    }
     let content_type = match params.format {
         Format::Ndjson => "application/x-ndjson",
         Format::Json | Format::Csv | Format::Xlsx | Format::Parquet | Format::Zip => {
@@ -301,7 +318,7 @@ async fn download(
             if let Some(Outcome::Single(result)) = &stored.outcome {
                 source.add_single(result.clone());
             }
-            let chunks = stream::try_unfold(Archive::new(source, template), Archive::chunk);
+            let chunks = stream::try_unfold(Archive::new(source, template, params.csv_options), Archive::chunk);
             ("application/zip", "zip", permit.body(chunks))
         }
         Format::Xlsx => {
@@ -384,7 +401,10 @@ impl Reader {
             }
             // Checked before reading the database, so that a read after the job's end has all results.
             let has_ended = !self.params.follow || self.has_ended();
-            let rows = self.rows().await?;
+            let mut rows = self.rows().await?;
+            if self.params.omits_values {
+                rows.iter_mut().for_each(|row| row.result.value = None);
+            }
             let mut text = Vec::new();
             let written = self.write(&rows, has_ended, &mut text);
             if !written && has_ended {
@@ -399,6 +419,29 @@ impl Reader {
                 if self.silent_since.elapsed() >= KEEP_ALIVE {
                     self.silent_since = Instant::now();
                     return Ok(Some((Bytes::from_static(b"\n"), self)));
+                }
+            }
+        }
+    }
+
+    /// Counts the results that exist now, so that a client need not download them for their notes and errors.
+    async fn summary(mut self) -> Result<ResultsSummary, StoreError> {
+        let mut summary = ResultsSummary::default();
+        loop {
+            let mut rows = self.rows().await?;
+            rows.retain(|row| row.position <= self.end);
+            let Some(last) = rows.last() else {
+                return Ok(summary);
+            };
+            self.next = last.position;
+            for Arrival { shard, result, .. } in &rows {
+                match ItemError::of(result) {
+                    Some(error) => summary.count(shard.0, Err(&error), &[]),
+                    None => {
+                        let value = result.value.as_deref().unwrap_or("null");
+                        let notes = result.details.as_ref().map(|it| &it.notes[..]);
+                        summary.count(shard.0, Ok(value), notes.unwrap_or_default());
+                    }
                 }
             }
         }

@@ -4,11 +4,17 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
+use datasets::export::csv;
+
 use crate::disk;
 use crate::terminal::failure::Failure;
 
-/// With the byte order mark, spreadsheets read accents as UTF-8.
-const CSV_HEAD: &str = "\u{feff}name,key\r\n";
+/// With the byte order mark, spreadsheets read accents as UTF-8. A key must stay as it is, even if it starts with a
+/// sign, and a valid name cannot begin a formula.
+const CSV: csv::Writer = csv::Writer::new(csv::CsvOptions {
+    bom: true,
+    raw_formulas: true,
+});
 
 pub(super) struct KeyFile {
     path: PathBuf,
@@ -44,17 +50,19 @@ impl KeyFile {
             is_csv: has_ending("csv"),
         };
         if created.is_csv {
-            created.write(CSV_HEAD)?;
+            created.write(&CSV.start(&["name", "key"]))?;
         }
         Ok(created)
     }
 
-    /// Returns once the key is on the disk. A valid name has no quote or tab, and cannot begin a formula.
+    /// Returns once the key is on the disk. A valid name has no tab.
     pub(super) fn append(&mut self, name: &str, key: &str) -> Result<(), Failure> {
-        self.write(&match self.is_csv {
-            true => format!("\"{name}\",{key}\r\n"),
-            false => format!("{name}\t{key}\n"),
-        })
+        let mut line = String::new();
+        match self.is_csv {
+            true => CSV.texts(&[name, key], &mut line),
+            false => line = format!("{name}\t{key}\n"),
+        }
+        self.write(&line)
     }
 
     /// Removes a file without keys, so that the same command can be run again.

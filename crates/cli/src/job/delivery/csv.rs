@@ -4,6 +4,8 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
+use datasets::export::csv;
+
 /// The number of leading bytes of a file that are scanned for warnings.
 const HEAD_BYTES: u64 = 1 << 20;
 /// The significant digits that a spreadsheet keeps.
@@ -28,6 +30,14 @@ impl CsvOptions {
             .filter(|(is_set, _)| *is_set)
             .map(|(_, part)| *part)
             .collect()
+    }
+
+    /// Returns the options for tables that are written on this machine.
+    pub(super) const fn for_writer(self) -> csv::CsvOptions {
+        csv::CsvOptions {
+            bom: self.bom,
+            raw_formulas: self.raw_formulas,
+        }
     }
 
     /// Returns warnings about cells in the CSV file that were escaped, or that a spreadsheet would change.

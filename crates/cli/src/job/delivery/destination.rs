@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use indicatif::HumanCount;
+use datasets::export::TableFormat;
 use shared::api::RESULT_FORMATS;
 use shared::limits::{MAX_ARCHIVE_ITEMS, MAX_SHEET_ROWS, MAX_TABLE_COLUMNS};
 use shared::outputs::{Layout, NameTemplate};
@@ -232,7 +233,9 @@ impl Destination {
             self,
             Self::Stdout(Format::Whole("csv")) | Self::File(_, Format::Whole("csv"))
         );
-        match is_csv || csv.query().is_empty() {
+        let name = self.template().map(ToString::to_string).unwrap_or_default();
+        let names_csv = matches!(TableFormat::of(&name), Some(TableFormat::Delimited(_)));
+        match is_csv || names_csv || csv.query().is_empty() {
             true => Ok(()),
             false => Err(Failure::usage(
                 "--bom and --raw-formulas only apply to CSV output, such as --output results.csv",

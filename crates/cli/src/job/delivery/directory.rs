@@ -5,14 +5,15 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
+use datasets::export::csv::CsvOptions;
 use datasets::export::in_named_format;
 use sdk::FileDigest;
 use shared::ids::Digest32;
 use shared::outputs::{Layout, NameTemplate, OutputFile, Piece, Placement};
 
-use super::downloads::{Downloads, WriteError};
+use super::downloads::{Downloads, Json, WriteError};
 use super::stale::StaleFiles;
-use super::stamp;
+use super::{large_file, stamp};
 use crate::terminal::output;
 
 const MAX_NOTES: usize = 10;
@@ -29,6 +30,9 @@ pub(super) struct Directory {
     pub(super) stale: StaleFiles,
     /// `None` unless the run is incremental.
     pub(super) renames: Option<Renames>,
+    pub(super) csv: CsvOptions,
+    /// The number of results that get no file, because it would be a Parquet file without columns.
+    without_columns: u64,
     /// The first notes about changed names. `renamed` counts all of them.
     notes: Vec<String>,
     renamed: usize,
@@ -45,6 +49,8 @@ impl Directory {
             template,
             stale: StaleFiles::new(root),
             renames: None,
+            csv: CsvOptions::default(),
+            without_columns: 0,
             notes: Vec::new(),
             renamed: 0,
             written: None,
@@ -59,10 +65,14 @@ impl Directory {
         value: &str,
         downloads: &mut Downloads<'_>,
     ) -> Result<(), WriteError> {
-        let value = downloads.start(value)?;
+        let value = downloads.open(value)?;
         fs::create_dir_all(&self.root)?;
         let name = self.name(index, item);
-        let mut placed = self.place(index, &name, &value)?;
+        let mut placed = self.place(index, &name, &value, downloads)?;
+        if placed.files.is_empty() && !placed.is_directory {
+            self.without_columns += 1;
+            self.fail(index, item);
+        }
         if let Some(renames) = &self.renames {
             if renames.contains_key(&index) {
                 placed.notes.push(format!(
@@ -83,7 +93,7 @@ impl Directory {
                 Some(problem) => format!(" ({problem})"),
                 None => String::new(),
             };
-            placed = self.place(index, &index.to_string(), &value)?;
+            placed = self.place(index, &index.to_string(), &value, downloads)?;
             saved = self.save(&placed, downloads);
             let file = placed.files.first().map_or("", |file| &file.path);
             placed.notes = vec![format!(
@@ -135,6 +145,12 @@ impl Directory {
                 self.renamed
             ));
         }
+        if self.without_columns > 0 {
+            output::err(&format!(
+                "Note: a Parquet file needs columns, so none was written for {} without rows",
+                output::counted(self.without_columns, "result")
+            ));
+        }
         match &self.written {
             Some((1, file)) if self.root == Path::new(".") => {
                 output::err(&format!("Wrote {}", output::one_line(file)));
@@ -151,11 +167,30 @@ impl Directory {
             .unwrap_or_else(|| self.layout.name(index, item))
     }
 
-    fn place(&mut self, index: u64, name: &str, value: &str) -> Result<Placement, WriteError> {
-        let placed = self.layout.place(index, name, value);
-        placed
-            .and_then(|it| in_named_format(it, value))
-            .map_err(WriteError::Unavailable)
+    fn place(
+        &mut self,
+        index: u64,
+        name: &str,
+        value: &Json<'_>,
+        downloads: &mut Downloads<'_>,
+    ) -> Result<Placement, WriteError> {
+        let json = match value {
+            Json::Large(json) => json,
+            Json::Small(value) => {
+                let placed = self.layout.place(index, name, value);
+                let placed = placed.and_then(|it| in_named_format(it, value, self.csv));
+                return placed.map_err(WriteError::Unavailable);
+            }
+        };
+        let Some(stand_in) = large_file::stand_in(json) else {
+            return self.place(index, name, &Json::Small(json.load()?.into()), downloads);
+        };
+        let mut placed = self.layout.place(index, name, stand_in).map_err(WriteError::Unavailable)?;
+        for OutputFile { path, .. } in std::mem::take(&mut placed.files) {
+            let content = large_file::content(json, (&path, self.template.is_some()), self.csv, downloads)?;
+            placed.files.extend(content.map(|it| OutputFile { path, pieces: vec![it] }));
+        }
+        Ok(placed)
     }
 
     fn save(&self, placed: &Placement, downloads: &mut Downloads<'_>) -> Result<(), WriteError> {

@@ -2,11 +2,12 @@
 
 use std::borrow::Cow;
 use std::fs::File;
-use std::io::{self, BufReader, BufWriter, Read, Seek, Write};
+use std::io::{self, BufReader, BufWriter, Seek, Write};
 
 use base64::engine::general_purpose::STANDARD as BASE64;
 use base64::write::EncoderWriter;
-use sdk::{Client, DownloadError};
+use datasets::export::StoredJson;
+use sdk::{Client, DownloadError, FileDigest};
 use shared::ids::Digest32;
 use shared::outputs::{self, MAX_RESULT_BYTES, Piece};
 
@@ -15,6 +16,8 @@ use crate::terminal::failure::Failure;
 use crate::terminal::progress::Progress;
 
 const BUFFER_BYTES: usize = 256 << 10;
+/// A larger value stays in its temporary file, and is copied from there in parts.
+const MAX_LOADED_BYTES: u64 = 1 << 20;
 
 /// The reason why a result was not written.
 #[derive(Debug)]
@@ -38,12 +41,20 @@ impl From<Failure> for WriteError {
     }
 }
 
+/// The JSON of a result.
+pub(super) enum Json<'v> {
+    Small(Cow<'v, str>),
+    Large(StoredJson),
+}
+
 pub(super) struct Downloads<'c> {
     client: &'c Client,
     outage: Outage,
     progress: Progress,
     /// Bytes that the current result may still download.
     budget: u64,
+    /// A file that was made from the current result, and that needs no download.
+    local: Option<(Digest32, File)>,
 }
 
 impl<'c> Downloads<'c> {
@@ -53,24 +64,49 @@ impl<'c> Downloads<'c> {
             outage: Outage::default(),
             progress: Progress::new(),
             budget: MAX_RESULT_BYTES,
+            local: None,
         }
     }
 
-    /// Resets the download budget for the next result, and returns its JSON text, downloading it if it is stored as a
-    /// file.
-    pub(super) fn start<'v>(&mut self, value: &'v str) -> Result<Cow<'v, str>, WriteError> {
-        self.budget = MAX_RESULT_BYTES;
+    /// Resets the download budget for the next result, and returns its JSON, downloading it if it is stored as a file.
+    pub(super) fn open<'v>(&mut self, value: &'v str) -> Result<Json<'v>, WriteError> {
+        (self.budget, self.local) = (MAX_RESULT_BYTES, None);
         let Some(hash) = outputs::json_file(value) else {
-            return Ok(Cow::Borrowed(value));
+            return Ok(Json::Small(value.into()));
         };
-        let mut bytes = Vec::new();
-        self.temporary(hash)?.read_to_end(&mut bytes)?;
-        let text = outputs::json_text(bytes).map(Cow::Owned);
-        text.ok_or_else(|| WriteError::Unavailable(format!("the file {hash} is not JSON")))
+        let file = self.temporary(hash)?.into_inner();
+        let is_small = file.metadata()?.len() <= MAX_LOADED_BYTES;
+        match StoredJson::open(file)? {
+            Some(json) if is_small => Ok(Json::Small(json.load()?.into())),
+            Some(json) => Ok(Json::Large(json)),
+            None => Err(WriteError::Unavailable(format!("the file {hash} is not JSON"))),
+        }
+    }
+
+    /// As [`Self::open`], for a value that is needed in memory.
+    pub(super) fn start<'v>(&mut self, value: &'v str) -> Result<Cow<'v, str>, WriteError> {
+        match self.open(value)? {
+            Json::Small(text) => Ok(text),
+            Json::Large(json) => Ok(json.load()?.into()),
+        }
+    }
+
+    /// Returns a piece that stands for `file`, until the next result is opened.
+    pub(super) fn adopt(&mut self, mut file: File) -> io::Result<Piece> {
+        file.rewind()?;
+        let hash = FileDigest::of(&file)?.hash;
+        self.local = Some((hash, file));
+        Ok(Piece::File(hash))
     }
 
     /// Completes and verifies `file`. A broken connection is resumed, however long the server is away.
     pub(super) fn complete(&mut self, hash: Digest32, file: &mut File) -> Result<(), WriteError> {
+        if let Some((_, local)) = self.local.as_mut().filter(|(own, _)| *own == hash) {
+            file.set_len(0)?;
+            local.rewind()?;
+            io::copy(local, file)?;
+            return Ok(file.rewind()?);
+        }
         let download = || self.client.download(hash, file, self.budget);
         match self.outage.retry(self.client, &self.progress, download)? {
             Ok(bytes) => self.budget = self.budget.saturating_sub(bytes),
@@ -80,7 +116,7 @@ impl<'c> Downloads<'c> {
         Ok(())
     }
 
-    fn temporary(&mut self, hash: Digest32) -> Result<impl Read + use<>, WriteError> {
+    fn temporary(&mut self, hash: Digest32) -> Result<BufReader<File>, WriteError> {
         let mut file = tempfile::tempfile()?;
         self.complete(hash, &mut file)?;
         Ok(BufReader::with_capacity(BUFFER_BYTES, file))
@@ -88,31 +124,46 @@ impl<'c> Downloads<'c> {
 
     pub(super) fn write(&mut self, pieces: &[Piece], to: &mut File) -> Result<(), WriteError> {
         let mut to = BufWriter::with_capacity(BUFFER_BYTES, to);
+        self.write_pieces(pieces, &mut to)?;
+        Ok(to.flush()?)
+    }
+
+    fn write_pieces(&mut self, pieces: &[Piece], to: &mut dyn Write) -> Result<(), WriteError> {
         for piece in pieces {
             match piece {
                 Piece::Bytes(bytes) => to.write_all(bytes)?,
-                Piece::File(hash) => drop(io::copy(&mut self.temporary(*hash)?, &mut to)?),
+                Piece::File(hash) => drop(io::copy(&mut self.temporary(*hash)?, to)?),
                 Piece::Base64(hash) => {
-                    let mut encoder = EncoderWriter::new(&mut to, &BASE64);
+                    let mut encoder = EncoderWriter::new(&mut *to, &BASE64);
                     io::copy(&mut self.temporary(*hash)?, &mut encoder)?;
                     encoder.finish()?;
                 }
             }
         }
-        Ok(to.flush()?)
-    }
-
-    /// Writes JSON with its stored files inlined as base64. Writes nothing if a download fails.
-    pub(super) fn inline(&mut self, json: &str, to: &mut dyn Write) -> Result<(), WriteError> {
-        io::copy(&mut self.inlined(json)?, to)?;
         Ok(())
     }
 
-    /// Returns a temporary file that holds the JSON with its stored files inlined as base64.
-    pub(super) fn inlined(&mut self, json: &str) -> Result<impl Read + use<>, WriteError> {
-        let mut file = tempfile::tempfile()?;
-        self.write(&outputs::json_pieces(json), &mut file)?;
-        file.rewind()?;
-        Ok(BufReader::with_capacity(BUFFER_BYTES, file))
+    /// Writes JSON, or a part of it, with its stored files inlined as base64.
+    pub(super) fn inline(&mut self, json: &str, to: &mut dyn Write) -> Result<(), WriteError> {
+        self.write_pieces(&outputs::json_pieces(json), to)
     }
+}
+
+/// Returns a temporary file with all that `write` has written, so that a failed download leaves nothing in the output.
+pub(super) fn spooled(
+    write: impl FnOnce(&mut BufWriter<File>) -> Result<(), WriteError>,
+) -> Result<BufReader<File>, WriteError> {
+    let mut to = BufWriter::with_capacity(BUFFER_BYTES, tempfile::tempfile()?);
+    write(&mut to)?;
+    let mut file = to.into_inner().map_err(io::Error::from)?;
+    file.rewind()?;
+    Ok(BufReader::with_capacity(BUFFER_BYTES, file))
+}
+
+/// Writes the content of a large string.
+pub(super) fn write_text(json: &StoredJson, to: &mut dyn Write) -> Result<(), WriteError> {
+    json.write_text(to).map_err(|error| match error.kind() == io::ErrorKind::InvalidData {
+        true => WriteError::Unavailable(error.to_string()),
+        false => error.into(),
+    })
 }

@@ -2,13 +2,13 @@
 
 use std::io::{self, Read, Write};
 
+use datasets::export::JsonKind;
 use sdk::{Client, Line};
 use serde_json::json;
-use serde_json::value::RawValue;
 use shared::api::ResultLine;
 use shared::outputs;
 
-use super::downloads::{Downloads, WriteError};
+use super::downloads::{Downloads, Json, WriteError, spooled};
 use super::format::Format;
 
 pub(super) struct Lines<'c, W> {
@@ -71,22 +71,24 @@ impl<'c, W: Write> Lines<'c, W> {
         if outputs::json_file(stored.get()).is_none() && !outputs::names_files(stored.get()) {
             return Ok(None);
         }
-        let value = self.downloads.start(stored.get())?;
-        let rows = outputs::rows(&value);
-        let json = RawValue::from_string(rows.unwrap_or(&value).to_owned()).ok();
-        let (value, rows) = match rows.is_some() || result.rows.is_some() {
-            true => (None, json),
-            false => (json, None),
+        let json = self.downloads.open(stored.get())?;
+        let has_rows = match &json {
+            Json::Small(text) => result.rows.is_some() || outputs::rows(text).is_some(),
+            Json::Large(json) => json.kind() == JsonKind::Rows,
         };
-        let line = ResultLine {
-            index: result.index,
-            value,
-            rows,
-            notes: result.notes.clone(),
-            ..ResultLine::default()
-        };
-        let text = serde_json::to_string(&line).expect("a line is JSON");
-        self.downloads.inlined(&text).map(Some)
+        let line = spooled(|to| {
+            let field = if has_rows { "rows" } else { "value" };
+            write!(to, r#"{{"index":{},"{field}":"#, json!(result.index))?;
+            match &json {
+                Json::Small(text) => self.downloads.inline(outputs::rows(text).unwrap_or(text), to)?,
+                Json::Large(json) => json.each_part(|part| self.downloads.inline(part, to))?,
+            }
+            if !result.notes.is_empty() {
+                write!(to, r#","notes":{}"#, json!(result.notes))?;
+            }
+            Ok(to.write_all(b"}")?)
+        });
+        line.map(Some)
     }
 
     pub(super) fn finish(mut self) -> io::Result<()> {
@@ -96,4 +98,14 @@ impl<'c, W: Write> Lines<'c, W> {
         }
         self.to.flush()
     }
+}
+
+/// Parses a line of an earlier, interrupted run. Of a long one, `head` is only the start: it has a value, since errors
+/// are short.
+pub(super) fn saved_result(head: &[u8]) -> Option<ResultLine> {
+    if head.ends_with(b"\n") {
+        return serde_json::from_slice(head).ok();
+    }
+    let index = head.split(|byte| *byte == b',').next()?;
+    serde_json::from_slice(&[index, br#","value":[]}"#].concat()).ok()
 }

@@ -2,10 +2,13 @@
 
 use std::ffi::OsString;
 use std::fs::{self, File, TryLockError};
-use std::io::{self, BufRead, BufReader, BufWriter, Seek, SeekFrom, Write};
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
 use crate::disk;
+
+/// The most bytes of one line that are held in memory.
+const HEAD_BYTES: u64 = 1 << 20;
 
 /// An output file in progress. Opening it again after an interruption keeps its content.
 #[derive(Debug)]
@@ -38,14 +41,25 @@ impl PartialFile {
         })
     }
 
-    /// Truncates the file before the first line that is incomplete or that `keeps` rejects.
+    /// Truncates the file before the first line that is incomplete or that `keeps` rejects. Of a long line, `keeps` gets
+    /// only the start, without a line break.
     pub(super) fn keep(&mut self, mut keeps: impl FnMut(&[u8]) -> bool) -> io::Result<()> {
         let mut reader = BufReader::new(self.file.get_ref());
         reader.rewind()?;
-        let (mut line, mut kept) = (Vec::new(), 0);
-        while reader.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") && keeps(&line) {
-            kept += line.len() as u64;
-            line.clear();
+        let (mut head, mut rest, mut kept) = (Vec::new(), Vec::new(), 0);
+        let mut read = |part: &mut Vec<u8>| {
+            part.clear();
+            reader.by_ref().take(HEAD_BYTES).read_until(b'\n', part)
+        };
+        loop {
+            let (mut length, mut is_whole) = (read(&mut head)?, head.ends_with(b"\n"));
+            while !is_whole && read(&mut rest)? > 0 {
+                (length, is_whole) = (length + rest.len(), rest.ends_with(b"\n"));
+            }
+            if !is_whole || !keeps(&head) {
+                break;
+            }
+            kept += length as u64;
         }
         self.file.get_ref().set_len(kept)?;
         self.file.seek(SeekFrom::Start(kept)).map(drop)
@@ -81,6 +95,16 @@ impl Write for PartialFile {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn long_line_is_judged_by_its_start_if_it_is_whole() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut part = PartialFile::open(&directory.path().join("out"), "j").unwrap();
+        let long = "x".repeat(3 * HEAD_BYTES as usize);
+        write!(part, "{long}\n{long}").and_then(|()| part.flush()).unwrap();
+        part.keep(|head| head.len() as u64 == HEAD_BYTES).unwrap();
+        assert_eq!(fs::metadata(part.path()).unwrap().len(), 3 * HEAD_BYTES + 1);
+    }
 
     #[test]
     fn partial_file_resumes_after_an_interruption() {

@@ -7,7 +7,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::Deserialize;
 use shared::api::ResultLine;
 
-use super::downloads::{Downloads, WriteError};
+use super::downloads::{Downloads, WriteError, spooled};
 
 /// Maximum width and height, in pixels.
 const MAX_SIDE: usize = 4096;
@@ -53,7 +53,7 @@ impl Picture {
             return Ok(());
         }
         let value = downloads.start(result.value.as_ref().map_or("null", |it| it.get()))?;
-        let tile = serde_json::from_reader(downloads.inlined(&value)?);
+        let tile = serde_json::from_reader(spooled(|to| downloads.inline(&value, to))?);
         tile.ok().and_then(|tile| self.add(tile)).ok_or_else(|| {
             WriteError::Unavailable(format!(
                 "it is no tile; return {{x, y, width, height, rgba}} within {MAX_SIDE} by {MAX_SIDE} pixels, or write to a directory"

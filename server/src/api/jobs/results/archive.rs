@@ -8,6 +8,7 @@ use std::sync::mpsc;
 use axum::body::Bytes;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use datasets::export::csv::CsvOptions;
 use datasets::export::in_named_format;
 use shared::ids::Digest32;
 use shared::limits::MAX_ARCHIVE_ITEMS;
@@ -72,6 +73,7 @@ enum Step {
 pub(super) struct Archive {
     source: Source,
     layout: Layout,
+    csv_options: CsvOptions,
     steps: VecDeque<Step>,
     /// The stored files that `steps` name.
     files: ReadableFiles,
@@ -97,7 +99,7 @@ impl Write for Sink {
 }
 
 impl Archive {
-    pub(super) fn new(source: Source, template: Option<NameTemplate>) -> Self {
+    pub(super) fn new(source: Source, template: Option<NameTemplate>, csv_options: CsvOptions) -> Self {
         let (sink, written) = mpsc::channel();
         let mut steps = VecDeque::new();
         if matches!(source.input, Input::Gone) {
@@ -113,6 +115,7 @@ impl Archive {
             source,
             // The archive may be unpacked on any system.
             layout: Layout::new(template, true),
+            csv_options,
             steps,
             files: ReadableFiles::default(),
             index_bytes: 0,
@@ -151,7 +154,7 @@ impl Archive {
             let placed = outcome.and_then(|value| {
                 let placed = self.layout.place(index, &name, &value);
                 placed
-                    .and_then(|it| in_named_format(it, &value))
+                    .and_then(|it| in_named_format(it, &value, self.csv_options))
                     .map_err(|reason| source::unavailable(&reason))
             });
             Ok((self, name, placed))

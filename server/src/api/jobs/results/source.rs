@@ -1,14 +1,15 @@
 //! A finished job's results beside their items, for the formats that are built from both.
 
 use std::collections::VecDeque;
-use std::io::{self, Read};
+use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
+use datasets::export::{JsonKind, RowReader, StoredJson};
 use quota::Permit;
 use shared::api::ItemError;
 use shared::ids::{Digest32, JobId, ShardIndex};
-use shared::outputs::{json_file, json_text};
+use shared::outputs::json_file;
 use shared::reduce::Kept;
 use shared::wire::ShardResult;
 use store::StoreError;
@@ -21,7 +22,7 @@ use crate::api::extract::ApiClient;
 use crate::api::jobs::missing_inputs::DATASET_GONE;
 use crate::app::App;
 
-/// Size limit of a JSON value that is read from a stored file into memory.
+/// Size limit of a stored JSON value, which may have to be read into memory: as a whole, or as one huge row.
 const MAX_JSON_BYTES: u64 = 256 << 20;
 
 /// The API key that requested an export.
@@ -60,7 +61,7 @@ impl Export {
         Ok(file.ok_or_else(|| unavailable(&format!("the file {hash} is not on the server"))))
     }
 
-    async fn read_json(&self, hash: Digest32) -> Result<Result<String, String>, StoreError> {
+    async fn open_json(&self, hash: Digest32) -> Result<Result<StoredJson, String>, StoreError> {
         let file = match self.file(hash).await? {
             Ok(file) if file.bytes() <= MAX_JSON_BYTES => file,
             Ok(file) => {
@@ -72,13 +73,9 @@ impl Export {
             Err(message) => return Ok(Err(message)),
         };
         self.reserve().await;
-        let text = read(move || {
-            let mut bytes = Vec::new();
-            file.open()?.take(MAX_JSON_BYTES).read_to_end(&mut bytes)?;
-            Ok(json_text(bytes))
-        });
+        let json = read(move || StoredJson::open(file.open()?));
         let not_json = || unavailable(&format!("the file {hash} is not JSON"));
-        Ok(text.await?.ok_or_else(not_json))
+        Ok(json.await?.ok_or_else(not_json))
     }
 }
 
@@ -180,6 +177,15 @@ impl Source {
 
     /// Returns the next entry. A value that is stored as a JSON file is read from that file.
     pub(super) async fn next(&mut self) -> Result<Option<Entry>, StoreError> {
+        Ok(self.advance(false).await?.map(|(entry, _)| entry))
+    }
+
+    /// As [`Self::next`], but a generator's rows that are stored as a file stay there, and come as a reader.
+    pub(super) async fn next_with_rows(&mut self) -> Result<Option<(Entry, Option<RowReader>)>, StoreError> {
+        self.advance(true).await
+    }
+
+    async fn advance(&mut self, streams_rows: bool) -> Result<Option<(Entry, Option<RowReader>)>, StoreError> {
         if self.page.is_empty() && self.selected.is_none() && self.next < self.range.end {
             let store = &self.export.app.store;
             let mut results = store.rows(self.job, ShardIndex(self.next)).await?;
@@ -192,9 +198,15 @@ impl Source {
         };
         self.next = entry.index + 1;
         if let Some(hash) = entry.outcome.as_deref().ok().and_then(json_file) {
-            entry.outcome = self.export.read_json(hash).await?;
+            entry.outcome = match self.export.open_json(hash).await? {
+                Ok(json) if streams_rows && json.kind() == JsonKind::Rows => {
+                    return Ok(Some((entry, Some(read(move || json.rows()).await?))));
+                }
+                Ok(json) => Ok(read(move || json.load()).await?),
+                Err(message) => Err(message),
+            };
         }
-        Ok(Some(entry))
+        Ok(Some((entry, None)))
     }
 }
 

@@ -9,15 +9,16 @@ pub(super) mod csv;
 pub(super) mod parquet;
 pub(super) mod xlsx;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 
-use datasets::export::{Cell, Columns, Fields};
+use datasets::export::{Cell, Columns, Fields, RowReader};
+use shared::api::long_integer;
 use shared::limits::MAX_TABLE_COLUMNS;
 use shared::outputs::RowCursor;
 use store::StoreError;
 
-use super::source::{Entry, Source};
+use super::source::{self, Entry, Source};
 use crate::http::problem::ApiError;
 
 /// Maximum cells per page, including empty ones.
@@ -25,24 +26,62 @@ const PAGE_CELLS: usize = 4 << 20;
 /// A page ends at this many rows, or this many bytes of text.
 const PAGE_ROWS: usize = 4096;
 const PAGE_BYTES: usize = 4 << 20;
-/// Column names for items that are not objects, for results that are not objects, and for errors.
+/// Column names for items that are not objects, for results that are not objects, and for errors. The last two get a
+/// suffix if the name is taken.
 const ITEM: &str = "item";
 const RESULT: &str = "result";
 const ERROR: &str = "error";
+
 /// The results of a job as a table, which is read once from its first row to its last.
 pub(super) struct Table {
     pub(super) columns: Vec<String>,
     /// The number of leading columns that come from the items.
     item_columns: usize,
     positions: HashMap<String, usize>,
+    /// The column of results that are not objects, and that of errors.
+    result_column: Option<usize>,
+    error_column: Option<usize>,
     rows: Rows,
 }
 
 /// The rows of the table, a page at a time.
 struct Rows {
     source: Source,
-    /// The generator result being read: its item, its JSON and the position in it.
-    generated: Option<(Option<Arc<str>>, String, RowCursor)>,
+    /// The generator result being read, after its item.
+    generated: Option<(Option<Arc<str>>, Generated)>,
+}
+
+/// The remaining rows of a generator.
+enum Generated {
+    /// The result's JSON, and the position in it.
+    Inline(String, RowCursor),
+    /// Rows that have been read ahead, and the reader of the others until it is exhausted.
+    Stored(VecDeque<String>, Option<RowReader>),
+}
+
+impl Generated {
+    async fn next(&mut self) -> Result<Option<String>, StoreError> {
+        match self {
+            Self::Inline(value, cursor) => Ok(cursor.next_row(value).map(str::to_owned)),
+            Self::Stored(ahead, reader) => {
+                if let Some(mut rest) = reader.take_if(|_| ahead.is_empty()) {
+                    (*ahead, *reader) = source::read(move || {
+                        let (mut rows, mut bytes) = (VecDeque::new(), 0);
+                        while rows.len() < PAGE_ROWS && bytes < PAGE_BYTES {
+                            let Some(row) = rest.next().transpose()? else {
+                                return Ok((rows, None));
+                            };
+                            bytes += row.len();
+                            rows.push_back(row);
+                        }
+                        Ok((rows, Some(rest)))
+                    })
+                    .await?;
+                }
+                Ok(ahead.pop_front())
+            }
+        }
+    }
 }
 
 pub(super) struct Page(Vec<Row>);
@@ -73,26 +112,31 @@ impl Rows {
     }
 
     async fn next_row(&mut self) -> Result<Option<Row>, StoreError> {
-        if let Some((item, value, cursor)) = &mut self.generated
-            && let Some(row) = cursor.next_row(value)
+        if let Some((item, generated)) = &mut self.generated
+            && let Some(row) = generated.next().await?
         {
             return Ok(Some(Row {
                 item: item.clone(),
-                outcome: Some(Ok(row.to_owned())),
+                outcome: Some(Ok(row)),
             }));
         }
         self.generated = None;
-        let Some(Entry { item, outcome, .. }) = self.source.next().await? else {
+        let Some((Entry { item, outcome, .. }, stored)) = self.source.next_with_rows().await? else {
             return Ok(None);
         };
-        let outcome = match (outcome.as_deref().ok().and_then(RowCursor::of), outcome) {
-            (Some(cursor), Ok(value)) => {
-                self.generated = Some((item.clone(), value, cursor));
-                None
+        let generated = match (outcome.as_deref().ok().and_then(RowCursor::of), outcome) {
+            _ if stored.is_some() => Generated::Stored(VecDeque::new(), stored),
+            (Some(cursor), Ok(value)) => Generated::Inline(value, cursor),
+            (_, outcome) => {
+                let outcome = Some(outcome);
+                return Ok(Some(Row { item, outcome }));
             }
-            (_, outcome) => Some(outcome),
         };
-        Ok(Some(Row { item, outcome }))
+        self.generated = Some((item.clone(), generated));
+        Ok(Some(Row {
+            item,
+            outcome: None,
+        }))
     }
 }
 
@@ -104,7 +148,7 @@ impl Table {
             generated: None,
         };
         let (mut of_items, mut of_results) = (Columns::default(), Columns::default());
-        let (mut has_failed, mut has_empty) = (false, false);
+        let (mut has_failed, mut has_empty, mut has_plain) = (false, false, false);
         while let Some(page) = rows.next(usize::MAX).await? {
             for Row { item, outcome } in &page.0 {
                 if let Some(item) = item {
@@ -114,7 +158,8 @@ impl Table {
                     None => {}
                     Some(Err(_)) => has_failed = true,
                     Some(Ok("null")) => has_empty = true,
-                    Some(Ok(value)) => of_results.note(value, RESULT),
+                    Some(Ok(value)) if value.trim_start().starts_with('{') => of_results.note(value, RESULT),
+                    Some(Ok(_)) => has_plain = true,
                 }
             }
             if of_items.names.len() + of_results.names.len() > MAX_TABLE_COLUMNS {
@@ -128,22 +173,21 @@ impl Table {
                 ));
             }
         }
-        if has_empty && of_results.names.is_empty() {
-            of_results.add(RESULT);
-        }
+        has_plain |= has_empty && of_results.names.is_empty();
         rows.source.rewind();
         let item_columns = of_items.names.len();
         let mut columns = of_items;
         for name in of_results.names {
             columns.add(&name);
         }
-        if has_failed {
-            columns.add(ERROR);
-        }
+        let result_column = has_plain.then(|| columns.add_unused(RESULT));
+        let error_column = has_failed.then(|| columns.add_unused(ERROR));
         Ok(Self {
             columns: columns.names,
             item_columns,
             positions: columns.positions,
+            result_column,
+            error_column,
             rows,
         })
     }
@@ -164,31 +208,44 @@ impl Table {
             let outcome = outcome.as_ref()?;
             let mut cells = vec![Cell::Empty; self.columns.len()];
             if let Some(item) = item {
-                self.fill(item, ITEM, &mut cells);
+                for (column, value) in self.fields(item, self.positions.get(ITEM).copied()) {
+                    cells[column] = Cell::Json(path_in(value).unwrap_or(value));
+                }
             }
-            match (outcome, self.positions.get(ERROR)) {
-                (Ok(value), _) => self.fill(value, RESULT, &mut cells),
-                (Err(error), Some(column)) => cells[*column] = Cell::Error(error.clone()),
+            match (outcome, self.error_column) {
+                (Ok(value), _) => {
+                    for (column, value) in self.fields(value, self.result_column) {
+                        if !matches!(cells[column], Cell::Json(given) if is_copy(given, value)) {
+                            cells[column] = Cell::Json(value);
+                        }
+                    }
+                }
+                (Err(error), Some(column)) => cells[column] = Cell::Error(error.clone()),
                 (Err(_), None) => {}
             }
             Some(cells)
         })
     }
 
-    fn fill<'t>(&self, json: &'t str, whole: &str, cells: &mut [Cell<'t>]) {
-        let mut set = |name: &str, value: &'t str| {
-            if let Some(column) = self.positions.get(name) {
-                cells[*column] = Cell::Json(value);
-            }
+    /// Returns the fields of an object after their columns, or any other value after the column `whole`.
+    fn fields<'t>(&self, json: &'t str, whole: Option<usize>) -> Vec<(usize, &'t str)> {
+        let Ok(Fields(fields)) = serde_json::from_str::<Fields<'t>>(json) else {
+            return Vec::from_iter(whole.map(|column| (column, json)));
         };
-        match serde_json::from_str::<Fields<'t>>(json) {
-            Ok(Fields(fields)) => {
-                for (name, value) in fields {
-                    let path = (whole == ITEM).then(|| path_in(value.get())).flatten();
-                    set(&name, path.unwrap_or(value.get()));
-                }
-            }
-            Err(_) => set(whole, json),
+        let fields = fields.into_iter();
+        let fields = fields.filter_map(|(name, value)| Some((*self.positions.get(&*name)?, value.get())));
+        fields.collect()
+    }
+}
+
+/// Returns whether a program has only passed on a number of its item, which then keeps its type and digits. A long
+/// integer reaches JavaScript as a string, and `3.10` reaches any program as `3.1`.
+fn is_copy(given: &str, returned: &str) -> bool {
+    match returned.strip_prefix('"') {
+        Some(rest) => rest.strip_suffix('"') == Some(given) && long_integer(given.as_bytes()).is_some(),
+        None => {
+            let fraction = |json: &str| json.contains('.').then(|| json.parse::<f64>().ok())?;
+            given == returned || fraction(given).is_some_and(|it| fraction(returned) == Some(it))
         }
     }
 }

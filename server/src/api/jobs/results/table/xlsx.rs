@@ -162,14 +162,15 @@ fn unwritten(error: XlsxError) -> ApiError {
     ApiError::Internal
 }
 
-/// Parses an ISO 8601 date that a workbook holds: from 1900 on, and without a zone. Digits beyond the millisecond are cut.
+/// Parses an ISO 8601 date that a workbook holds: from 1900 on, without a zone, and in whole milliseconds.
 fn date(text: &str) -> Option<ExcelDateTime> {
     const PATTERN: &[u8] = b"0000-00-00T00:00:00.000000000";
     let fits =
         |(byte, wanted): (u8, &u8)| byte == *wanted || (*wanted == b'0' && byte.is_ascii_digit());
     let is_iso =
         matches!(text.len(), 10 | 16 | 19 | 21..=29) && text.bytes().zip(PATTERN).all(fits);
-    is_iso.then(|| ExcelDateTime::parse_from_str(&text[..text.len().min(23)]).ok())?
+    let is_exact = text.bytes().skip(23).all(|digit| digit == b'0');
+    (is_iso && is_exact).then(|| ExcelDateTime::parse_from_str(&text[..text.len().min(23)]).ok())?
 }
 
 #[cfg(test)]
@@ -180,10 +181,11 @@ mod tests {
     fn only_dates_that_a_workbook_can_hold_are_converted() {
         assert_eq!(date("2026-01-31").unwrap().to_excel(), 46053.0);
         assert_eq!(date("2026-01-31T12:00:00").unwrap().to_excel(), 46053.5);
-        let of_python = date("2026-01-31T12:00:00.000900").unwrap();
+        let of_python = date("2026-01-31T12:00:00.000000").unwrap();
         assert_eq!(of_python.to_excel(), 46053.5);
         for text in [
             "2026-02-30",
+            "2026-01-31T12:00:00.000900",
             "1850-01-01",
             "2026-01-31T12:00:00Z",
             "2026-01",
