@@ -37,11 +37,12 @@ pub fn text(bytes: &[u8]) -> Result<String, DecodeError> {
 /// Decodes a Python program, whose `coding:` line may name its encoding. A byte order mark takes precedence.
 pub fn python_source(bytes: &[u8]) -> Result<String, DecodeError> {
     let is_settled = bytes.is_ascii() || Encoding::for_bom(bytes).is_some();
-    let Some(label) = coding_line(bytes).filter(|it| !is_settled && !it.starts_with("utf-8-")) else {
+    let Some(label) = coding_line(bytes).filter(|it| !is_settled && !it.starts_with("utf-8-"))
+    else {
         return text(bytes);
     };
     // WHATWG reads three ISO encodings as Windows code pages, which have letters where Python has control characters.
-    let is_exact = |encoding: &&Encoding| {
+    let is_exact = |encoding: &&'static Encoding| {
         ![WINDOWS_874, WINDOWS_1252, WINDOWS_1254].contains(encoding)
             || label.ends_with(&encoding.name()["windows-".len()..])
             || !bytes.iter().any(|byte| (0x80..0xa0).contains(byte))
@@ -60,7 +61,8 @@ fn coding_line(bytes: &[u8]) -> Option<String> {
     comments.find_map(|comment| {
         comment.split("coding").skip(1).find_map(|rest| {
             let rest = rest.strip_prefix([':', '='])?.trim_start();
-            let mut words = rest.split(|it: char| !it.is_ascii_alphanumeric() && !"-_.".contains(it));
+            let mut words =
+                rest.split(|it: char| !it.is_ascii_alphanumeric() && !"-_.".contains(it));
             let name = words.next().filter(|it| !it.is_empty())?;
             Some(name.to_ascii_lowercase())
         })
@@ -102,7 +104,10 @@ mod tests {
     fn coding_line_names_the_encoding_of_a_python_program() {
         for (source, letter) in [
             (&b"# -*- coding: iso-8859-2 -*-\n\xb3"[..], Some('ł')),
-            (b"#!/bin/python\r\n# vim: fileencoding=CP1254\r\n\xfe", Some('ş')),
+            (
+                b"#!/bin/python\r\n# vim: fileencoding=CP1254\r\n\xfe",
+                Some('ş'),
+            ),
             (b"\n#coding=latin_1\n\xfe", Some('þ')),
             (b"# coding: cp1252\n\x80", Some('€')),
             (b"# coding: utf-8-unix\n\xc5\x82", Some('ł')),

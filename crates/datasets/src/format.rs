@@ -37,7 +37,11 @@ impl Form {
 }
 
 /// Detects the format from the start of the text.
-pub(crate) fn of(file: &File, encoding: &'static Encoding, options: &Options) -> Result<Form, DatasetError> {
+pub(crate) fn of(
+    file: &File,
+    encoding: &'static Encoding,
+    options: &Options,
+) -> Result<Form, DatasetError> {
     let mut text = Text::open(file, encoding)?;
     // Read the whole first line: a table's header can be longer than one chunk.
     while !text.is_whole()

@@ -38,12 +38,17 @@ pub(crate) fn open<'f>(
 /// Returns the key of the list with the most text, if the file is one object.
 pub(crate) fn longest(file: &File, encoding: &'static Encoding) -> Option<String> {
     let mut scan = Scan::default();
-    scan.find(&mut Text::open(file, encoding).ok()?, None).ok()?;
+    scan.find(&mut Text::open(file, encoding).ok()?, None)
+        .ok()?;
     scan.into_longest()
 }
 
 /// Names the option `list` in the error about an object that is too large to be an item.
-pub(crate) fn advise(error: DatasetError, file: &File, encoding: &'static Encoding) -> DatasetError {
+pub(crate) fn advise(
+    error: DatasetError,
+    file: &File,
+    encoding: &'static Encoding,
+) -> DatasetError {
     if let DatasetError::ItemTooLarge { max, .. } = error
         && let Some(key) = longest(file, encoding)
     {

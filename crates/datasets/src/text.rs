@@ -66,7 +66,9 @@ impl<'f> Text<'f> {
         self.raw.clear();
         let read = self.file.take(CHUNK_BYTES).read_to_end(&mut self.raw)?;
         self.is_whole = (read as u64) < CHUNK_BYTES;
-        let most = self.decoder.max_utf8_buffer_length_without_replacement(read);
+        let most = self
+            .decoder
+            .max_utf8_buffer_length_without_replacement(read);
         let end = self.to + most.expect("a chunk is small");
         if self.buffer.len() < end {
             self.buffer.resize(end, 0);

@@ -157,7 +157,10 @@ fn encodings_dialects_and_compression_give_same_items() {
             CLEAN.replace(",", " , ").replace("Köln , ", "Köln,").into(),
         ),
         ("empty lines", CLEAN.replace('\n', "\n\n  \n").into()),
-        ("empty rows at the end", format!("{CLEAN},,,,\n,,,,\n").into()),
+        (
+            "empty rows at the end",
+            format!("{CLEAN},,,,\n,,,,\n").into(),
+        ),
         ("trailing separators", CLEAN.replace('\n', ",\n").into()),
         ("title", format!("Places 2026,,,,\n\n{CLEAN}").into()),
     ];
@@ -941,7 +944,10 @@ fn non_finite_cells_leave_a_column_of_numbers() {
     let expected = r#"{"x":1.5,"word":"inf"}{"x":null,"word":"Nan"}{"x":null,"word":"sup"}{"x":null,"word":"max"}"#;
     assert_eq!(items(file).concat(), expected);
     assert!(diagnostics(file, &[]).contains("'x' has 3 cells without a value"));
-    assert_eq!(items("day,n\n2026-01-31,1\ninfinity,2\n")[1], r#"{"day":"infinity","n":2}"#);
+    assert_eq!(
+        items("day,n\n2026-01-31,1\ninfinity,2\n")[1],
+        r#"{"day":"infinity","n":2}"#
+    );
 }
 
 #[test]
@@ -957,7 +963,10 @@ fn comma_is_a_decimal_mark_only_where_the_table_allows_it() {
     }
     let file = "a,b\n1,\"2,2\"\n";
     assert!(diagnostics(file, &[]).contains("types=b:number"));
-    assert_eq!(read(file, &[("types", "b:number")]).unwrap().0, [r#"{"a":1,"b":2.2}"#]);
+    assert_eq!(
+        read(file, &[("types", "b:number")]).unwrap().0,
+        [r#"{"a":1,"b":2.2}"#]
+    );
 }
 
 const CSV: &[(&str, &str)] = &[("format", "csv")];
@@ -969,7 +978,10 @@ fn empty_rows_inside_a_table_are_items() {
         ("\na\r\n\r\n1\r\n\"\"\r\n", r#"{"a":null}{"a":1}{"a":null}"#),
         ("a\r\r\n1\r\r\n2\r\r\n", r#"{"a":1}{"a":2}"#),
         ("\"\"\napple\n", r#"{"column1":"apple"}"#),
-        (",\na,b\n,\n\n1,2\n,\n", r#"{"a":null,"b":null}{"a":1,"b":2}"#),
+        (
+            ",\na,b\n,\n\n1,2\n,\n",
+            r#"{"a":null,"b":null}{"a":1,"b":2}"#,
+        ),
         ("a,b\n1,2\n\"\",\n", r#"{"a":1,"b":2}{"a":null,"b":null}"#),
     ] {
         assert_eq!(read(file, CSV).unwrap().0.concat(), expected, "{file:?}");

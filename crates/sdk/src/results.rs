@@ -86,7 +86,9 @@ impl Client {
     pub fn results_summary(&self, job: &str) -> Result<ResultsSummary, CallError> {
         let path = format!("/api/jobs/{job}/results?summary=1");
         let mut body = Vec::new();
-        let read = self.open_results(&path, POLL_TIMEOUT)?.read_to_end(&mut body);
+        let read = self
+            .open_results(&path, POLL_TIMEOUT)?
+            .read_to_end(&mut body);
         read.map_err(|error| self.http.unreachable(error.into()))?;
         serde_json::from_slice(&body).map_err(|_| self.invalid_response())
     }

@@ -162,7 +162,11 @@ fn jobs_and_results() -> Vec<Route> {
                 )
                 .query("after", count(), "with order=done: the last 'seq' received")
                 .query("values", flag(), "0 sends null in place of each value")
-                .query("summary", flag(), "sends counts, notes and the first error in place of the lines")
+                .query(
+                    "summary",
+                    flag(),
+                    "sends counts, notes and the first error in place of the lines",
+                )
                 .query(
                     "bom",
                     flag(),

@@ -165,3 +165,46 @@ async fn zip_export_gives_each_output_a_safe_unique_name() {
         assert!(rejected.error(400).contains(problem), "{}", rejected.text);
     }
 }
+
+#[tokio::test]
+async fn table_export_keeps_the_names_and_digits_of_the_input() {
+    let server = TestServer::start().await;
+    let value = |index| match index {
+        0 => "700".to_owned(),
+        1 => r#"{"id":"1234567890123456789","v":3.1,"error_2":"mine"}"#.to_owned(),
+        _ => stored_json(b"never uploaded"),
+    };
+    let item = "{\"id\":1234567890123456789,\"v\":3.10,\"result\":\"-\",\"error\":0.5}\n";
+    let results = finished(&server, &item.repeat(3), &[], value).await;
+    let table = server
+        .client
+        .get(&format!("{results}?format=csv"))
+        .await
+        .text;
+    let table = table.replace("1234567890123456789,3.10,-,0.5,", "");
+    let start =
+        "id,v,result,error,error_2,result_2,error_3\r\n,700,\r\nmine,,\r\n,,ResultUnavailable";
+    assert!(table.starts_with(start), "{table}");
+}
+
+#[tokio::test]
+async fn summary_and_outcomes_come_without_the_values() {
+    let server = TestServer::start().await;
+    let value = |index| {
+        [json!(null), stored(b"x"), json!("long")][usize::try_from(index).unwrap()].to_string()
+    };
+    let results = finished(&server, "a\nb\nc\n", &[b"x"], value).await;
+    assert_eq!(
+        server
+            .client
+            .get(&format!("{results}?summary=1"))
+            .await
+            .json(),
+        json!({"results": 3, "errors": 0, "nulls": 1, "firstError": null, "notes": [], "firstPreview": null, "namesFiles": true})
+    );
+    let last = server
+        .client
+        .get(&format!("{results}?values=0&from=2"))
+        .await;
+    assert_eq!(last.text, "{\"index\":2,\"value\":null}\n");
+}

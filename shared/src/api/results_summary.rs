@@ -42,12 +42,16 @@ impl ResultsSummary {
             }
             Err(error) => {
                 self.errors += 1;
-                self.first_error.get_or_insert_with(|| (index, error.clone()));
+                self.first_error
+                    .get_or_insert_with(|| (index, error.clone()));
             }
         }
         if self.notes.len() < MAX_NOTES
             && let Some(note) = notes.first()
-            && !self.notes.iter().any(|(_, known)| is_same_note_kind(known, note))
+            && !self
+                .notes
+                .iter()
+                .any(|(_, known)| is_same_note_kind(known, note))
         {
             self.notes.push((index, note.clone()));
         }

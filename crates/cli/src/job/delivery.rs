@@ -120,9 +120,15 @@ pub(crate) fn deliver(
             let query = format!("zip&name={name}{}", csv.query());
             download(client, job, &query, path, &mut reading)?
         }
-        Destination::Directory(path, template) => {
-            fill_directory(client, job, path, template.as_ref(), csv, renames, &mut reading)?
-        }
+        Destination::Directory(path, template) => fill_directory(
+            client,
+            job,
+            path,
+            template.as_ref(),
+            csv,
+            renames,
+            &mut reading,
+        )?,
     };
     if end.status != "done" {
         return job_status::check_status(&client.job(job)?);
@@ -234,11 +240,15 @@ pub(crate) fn deliver_value(
         let json = downloads.open(value.get())?;
         let mut text = spooled(|to| match &json {
             Json::Large(json) if json.kind() == JsonKind::Text => downloads::write_text(json, to),
-            Json::Large(json) => json.each_part(|part| downloads.inline(&output::escaped(part), to)),
+            Json::Large(json) => {
+                json.each_part(|part| downloads.inline(&output::escaped(part), to))
+            }
             Json::Small(value) => {
                 let json = outputs::rows(value).unwrap_or(value);
                 match serde_json::from_str(json) {
-                    Ok(json) if !outputs::names_files(value) => Ok(write!(to, "{}", printed(json))?),
+                    Ok(json) if !outputs::names_files(value) => {
+                        Ok(write!(to, "{}", printed(json))?)
+                    }
                     _ => downloads.inline(&output::escaped(json), to),
                 }
             }
@@ -288,22 +298,24 @@ fn follow(
     mut take: impl FnMut(&Line<'_>) -> Result<(), WriteError>,
 ) -> Result<ResultsEnd, Failure> {
     let Reading { summary, screening } = reading;
-    watch(client, job, |outage, progress| client.follow_results(job, from, POLL_FOREVER, |line| {
-        let Some(line) = outage.observe(client, progress, line) else {
-            return Ok(());
-        };
-        screening.check(&line.result)?;
-        summary.count(&line.result);
-        match take(&line) {
-            Ok(()) => {}
-            Err(WriteError::Unavailable(reason)) => {
-                summary.count_unavailable(line.result.index.unwrap_or_default(), reason);
+    watch(client, job, |outage, progress| {
+        client.follow_results(job, from, POLL_FOREVER, |line| {
+            let Some(line) = outage.observe(client, progress, line) else {
+                return Ok(());
+            };
+            screening.check(&line.result)?;
+            summary.count(&line.result);
+            match take(&line) {
+                Ok(()) => {}
+                Err(WriteError::Unavailable(reason)) => {
+                    summary.count_unavailable(line.result.index.unwrap_or_default(), reason);
+                }
+                Err(WriteError::Io(error)) => return Err(unwritable(error)),
+                Err(WriteError::Fatal(failure)) => return Err(failure),
             }
-            Err(WriteError::Io(error)) => return Err(unwritable(error)),
-            Err(WriteError::Fatal(failure)) => return Err(failure),
-        }
-        Ok(())
-    }))
+            Ok(())
+        })
+    })
 }
 
 /// Shows a job's progress while `follow` reads its results.

@@ -18,7 +18,9 @@ pub(crate) fn read(typed: &str) -> Result<Args, Failure> {
         "-" => Some("-"),
         typed => typed.strip_prefix('@'),
     };
-    let text = path.map(|path| text_file::read(path, shared::encoding::text)).transpose();
+    let text = path
+        .map(|path| text_file::read(path, shared::encoding::text))
+        .transpose();
     let text = text
         .map_err(|error| Failure::message(format!("Cannot read --args-json {typed}: {error}")))?;
     let text = text.as_deref().unwrap_or(typed);

@@ -48,7 +48,10 @@ pub(super) fn exact_double(json: &str) -> Option<f64> {
     }
     let digits = |text: &str| {
         let mantissa = text.split(['e', 'E']).next().unwrap_or_default();
-        mantissa.replace(['-', '.'], "").trim_matches('0').to_owned()
+        mantissa
+            .replace(['-', '.'], "")
+            .trim_matches('0')
+            .to_owned()
     };
     let written = digits(json);
     let places = written.len().saturating_sub(1).min(100);

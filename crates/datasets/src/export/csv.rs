@@ -38,7 +38,11 @@ impl Writer {
 
     /// Returns the text that a file starts with: its byte order mark, and its header unless there are no `names`.
     pub fn start(self, names: &[impl AsRef<str>]) -> String {
-        let mut text = String::from(if self.options.bom { BYTE_ORDER_MARK } else { "" });
+        let mut text = String::from(if self.options.bom {
+            BYTE_ORDER_MARK
+        } else {
+            ""
+        });
         if !names.is_empty() {
             self.texts(names, &mut text);
         }
@@ -67,7 +71,10 @@ impl Writer {
                 false => "",
             };
             // A spreadsheet splits at the delimiter of its locale, whichever the file has, and readers trim spaces.
-            let is_special = |byte: u8| matches!(byte, b'"' | b';' | b'\t' | b'\r' | b'\n') || char::from(byte) == self.delimiter;
+            let is_special = |byte: u8| {
+                matches!(byte, b'"' | b';' | b'\t' | b'\r' | b'\n')
+                    || char::from(byte) == self.delimiter
+            };
             if cell.bytes().any(is_special) || cell.starts_with(' ') || cell.ends_with(' ') {
                 to.extend(["\"", guard, &cell.replace('"', "\"\""), "\""]);
             } else {
@@ -125,7 +132,10 @@ mod tests {
     #[test]
     fn cells_are_quoted_where_a_reader_would_change_them() {
         let cells = ["a b", " a", "a;=1", "say \"a\"\n", ""];
-        assert_eq!(written(&cells, false), "a b,\" a\",\"a;=1\",\"say \"\"a\"\"\n\",");
+        assert_eq!(
+            written(&cells, false),
+            "a b,\" a\",\"a;=1\",\"say \"\"a\"\"\n\","
+        );
         assert_eq!(written(&["", ""], false), "\"\",");
     }
 }

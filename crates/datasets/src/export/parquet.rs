@@ -34,9 +34,7 @@ fn types_of(cell: &Cell<'_>) -> u8 {
         Cell::Json(json) => match json.parse::<i64>() {
             Ok(number) if number.unsigned_abs() <= MAX_SAFE_INTEGER => INTEGER | DOUBLE,
             Ok(_) => INTEGER,
-            Err(_) if json.contains(['.', 'e', 'E']) && exact_double(json).is_some() => {
-                DOUBLE
-            }
+            Err(_) if json.contains(['.', 'e', 'E']) && exact_double(json).is_some() => DOUBLE,
             Err(_) => 0,
         },
     }

@@ -45,10 +45,14 @@ impl StoredJson {
             (head.len() - start.len()) as u64..size - (tail.len() - end.len()) as u64
         };
         let (start, end) = (head.trim_ascii_start(), tail.trim_ascii_end());
-        let list = ["{", "\"$rows\"", ":"].iter().try_fold(start, |rest, token| {
-            Some(rest.strip_prefix(token.as_bytes())?.trim_ascii_start())
-        });
-        let rows = list.filter(|it| it.starts_with(b"[")).zip(end.strip_suffix(b"}"));
+        let list = ["{", "\"$rows\"", ":"]
+            .iter()
+            .try_fold(start, |rest, token| {
+                Some(rest.strip_prefix(token.as_bytes())?.trim_ascii_start())
+            });
+        let rows = list
+            .filter(|it| it.starts_with(b"["))
+            .zip(end.strip_suffix(b"}"));
         let kind = match start.first() {
             Some(b'[') => JsonKind::List,
             Some(b'"') => JsonKind::Text,
@@ -80,7 +84,9 @@ impl StoredJson {
         mut take: impl FnMut(&str) -> Result<(), E>,
     ) -> Result<(), E> {
         each_chunk(&self.file, self.range.clone(), |text, is_last| {
-            let open = text.rfind('{').filter(|at| !is_last && text.len() - at < TOKEN_BYTES);
+            let open = text
+                .rfind('{')
+                .filter(|at| !is_last && text.len() - at < TOKEN_BYTES);
             let used = open.unwrap_or(text.len());
             take(&on_one_line(&text[..used])).map(|()| used)
         })
@@ -91,14 +97,18 @@ impl StoredJson {
         let inside = self.range.start + 1..self.range.end - 1;
         each_chunk(&self.file, inside, |text, is_last| {
             // A chunk that ends inside an escape is no valid string, so it is shortened until it is one.
-            let shortest = text.len().saturating_sub(if is_last { 0 } else { TOKEN_BYTES });
+            let shortest = text
+                .len()
+                .saturating_sub(if is_last { 0 } else { TOKEN_BYTES });
             let (used, content) = (shortest..=text.len())
                 .rev()
                 .find_map(|end| {
                     let quoted = format!("\"{}\"", text.get(..end)?);
                     Some((end, serde_json::from_str::<String>(&quoted).ok()?))
                 })
-                .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "its text has a lone surrogate"))?;
+                .ok_or_else(|| {
+                    io::Error::new(io::ErrorKind::InvalidData, "its text has a lone surrogate")
+                })?;
             to.write_all(content.as_bytes()).map(|()| used)
         })
     }
@@ -124,7 +134,9 @@ impl RowReader {
         }
         // After a number, this also consumes the next byte, which belongs to no element.
         let mut json = serde_json::Deserializer::from_reader(&mut self.0);
-        Ok(Some(on_one_line(Box::<RawValue>::deserialize(&mut json)?.get())))
+        Ok(Some(on_one_line(
+            Box::<RawValue>::deserialize(&mut json)?.get(),
+        )))
     }
 }
 
@@ -147,16 +159,29 @@ fn on_one_line(json: &str) -> String {
 fn reader(file: &File, range: Range<u64>) -> io::Result<BufReader<Take<File>>> {
     let mut file = file.try_clone()?;
     file.seek(SeekFrom::Start(range.start))?;
-    Ok(BufReader::new(file.take(range.end.saturating_sub(range.start))))
+    Ok(BufReader::new(
+        file.take(range.end.saturating_sub(range.start)),
+    ))
 }
 
 /// `serde_json` does not check the encoding of a string that it skips.
 fn is_json(file: &File, range: Range<u64>) -> io::Result<bool> {
-    let checked = each_chunk(file, range.clone(), |text, _| io::Result::Ok(text.len()))
-        .and_then(|()| Ok(serde_json::from_reader::<_, IgnoredAny>(reader(file, range)?)?));
+    let checked =
+        each_chunk(file, range.clone(), |text, _| io::Result::Ok(text.len())).and_then(|()| {
+            Ok(serde_json::from_reader::<_, IgnoredAny>(reader(
+                file, range,
+            )?)?)
+        });
     match checked {
         Ok(_) => Ok(true),
-        Err(error) if matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof) => Ok(false),
+        Err(error)
+            if matches!(
+                error.kind(),
+                io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof
+            ) =>
+        {
+            Ok(false)
+        }
         Err(error) => Err(error),
     }
 }
@@ -197,7 +222,14 @@ mod tests {
 
     #[test]
     fn a_file_cannot_add_lines_or_fields() {
-        for bad in [&b"1}\n{\"index\":2"[..], b"", b" ", b"\"\xff\"", b"\"a\nb\"", br#"{"$rows":[1]"#] {
+        for bad in [
+            &b"1}\n{\"index\":2"[..],
+            b"",
+            b" ",
+            b"\"\xff\"",
+            b"\"a\nb\"",
+            br#"{"$rows":[1]"#,
+        ] {
             assert!(stored(bad).is_none(), "{}", bad.escape_ascii());
         }
         let other = stored(r#"{"$rows":[1],"error":[2]}"#).unwrap();
@@ -209,7 +241,10 @@ mod tests {
         let json = stored("{ \"$rows\": [1.50,\"],\", [[\n]] ,{\"a\":null},null,7] }\n").unwrap();
         assert_eq!(json.kind(), JsonKind::Rows);
         let rows = Vec::from_iter(json.rows().unwrap().map(Result::unwrap));
-        assert_eq!(rows, ["1.50", r#""],""#, "[[ ]]", r#"{"a":null}"#, "null", "7"]);
+        assert_eq!(
+            rows,
+            ["1.50", r#""],""#, "[[ ]]", r#"{"a":null}"#, "null", "7"]
+        );
     }
 
     #[test]
@@ -228,7 +263,10 @@ mod tests {
                 io::Result::Ok(())
             });
             read.unwrap();
-            assert!(parts.concat() == list && parts[1].contains(&reference), "{shift}");
+            assert!(
+                parts.concat() == list && parts[1].contains(&reference),
+                "{shift}"
+            );
         }
     }
 }

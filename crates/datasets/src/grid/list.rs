@@ -43,13 +43,16 @@ pub(super) fn parse(text: &str) -> Result<Vec<Value>, &'static str> {
 /// two values would be the same number.
 fn are_versions(text: &str) -> bool {
     let read = |word: &str| {
-        let (major, minor) = word.split_once('.').filter(|(_, it)| it == &"0" || !it.starts_with('0'))?;
+        let (major, minor) = word
+            .split_once('.')
+            .filter(|(_, it)| it == &"0" || !it.starts_with('0'))?;
         let version: (u32, u32) = (major.parse().ok()?, minor.parse().ok()?);
         Some((version, word.parse::<f64>().ok()?))
     };
     let words = || text.split(',').map(str::trim);
     let mut pairs = Vec::from_iter(words().filter_map(read));
-    let is_ordered = pairs.is_sorted_by_key(|it| it.0) || pairs.iter().rev().is_sorted_by_key(|it| it.0);
+    let is_ordered =
+        pairs.is_sorted_by_key(|it| it.0) || pairs.iter().rev().is_sorted_by_key(|it| it.0);
     let is_numeric = pairs.is_sorted_by(|a, b| a.1 < b.1) || pairs.is_sorted_by(|a, b| a.1 > b.1);
     pairs.sort_by(|a, b| a.1.total_cmp(&b.1));
     let collides = |pair: &[((u32, u32), f64)]| pair[0].1 == pair[1].1 && pair[0].0 != pair[1].0;

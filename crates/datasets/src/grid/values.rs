@@ -46,7 +46,10 @@ impl Values {
             return Ok((Self::List(list::json(text, &list)), note));
         }
         if let Some(list) = logarithmic::parse(text) {
-            return Ok((Self::List(list?.iter().map(Value::to_string).collect()), None));
+            return Ok((
+                Self::List(list?.iter().map(Value::to_string).collect()),
+                None,
+            ));
         }
         let range = Self::range(text)?;
         let note = (range.count() == 1).then(|| {

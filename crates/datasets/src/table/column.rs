@@ -22,7 +22,14 @@ const MISSING: [&[u8]; 8] = [
 /// The placeholders that also become null among inferred numbers, dates or booleans. Among text, `NA` may be Namibia.
 const CLEARLY_MISSING: [&[u8]; 6] = [b"na", b"n/a", b"#n/a", b"null", b"nan", b"-nan"];
 /// JSON has no infinite numbers, so these become null among numbers.
-const INFINITE: [&[u8]; 6] = [b"inf", b"+inf", b"-inf", b"infinity", b"+infinity", b"-infinity"];
+const INFINITE: [&[u8]; 6] = [
+    b"inf",
+    b"+inf",
+    b"-inf",
+    b"infinity",
+    b"+infinity",
+    b"-infinity",
+];
 
 fn is_clearly_missing(text: &[u8]) -> bool {
     text.first().is_some_and(|it| !it.is_ascii_digit()) && is_one_of(text, &CLEARLY_MISSING)
@@ -405,7 +412,9 @@ impl Column {
 
     /// Appends a cell as a JSON value.
     pub(super) fn write(&self, text: &[u8], kind: Kind, json: &mut Vec<u8>) {
-        if text.is_empty() || self.has_missing && (is_one_of(text, &MISSING) || is_placeholder(text)) {
+        if text.is_empty()
+            || self.has_missing && (is_one_of(text, &MISSING) || is_placeholder(text))
+        {
             return json.extend_from_slice(b"null");
         }
         match self.form {

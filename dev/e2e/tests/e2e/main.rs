@@ -88,6 +88,7 @@ mod settings;
 mod sharing;
 mod spinning;
 mod sweeps;
+mod tables;
 mod timeline;
 mod translated;
 mod trunk;

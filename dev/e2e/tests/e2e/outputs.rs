@@ -15,7 +15,12 @@ use crate::cluster::{Cluster, JOB_LIMIT};
 use crate::command_line::prepared;
 
 /// Runs `cluster` in `directory`, with `code` as `f.js`, and returns its standard output.
-async fn run(net: &Cluster, directory: &Path, code: &str, arguments: &str) -> Result<String> {
+pub(crate) async fn run(
+    net: &Cluster,
+    directory: &Path,
+    code: &str,
+    arguments: &str,
+) -> Result<String> {
     fs::write(directory.join("f.js"), format!("export default {code}"))?;
     let mut command = prepared(net.server.base(), &Vec::from_iter(arguments.split(' ')))?;
     command.current_dir(directory);

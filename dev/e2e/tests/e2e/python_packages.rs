@@ -102,6 +102,13 @@ async fn numpy_and_pandas(kind: BrowserKind) -> Result<()> {
         );
     }
 
+    fs::write(&main, include_str!("../../python/labels.py"))?;
+    let ran = cluster(&net.server, &run).await?;
+    let pairs: Vec<(Value, Value)> = serde_json::from_str(&ran.stdout).context(ran.stderr)?;
+    for (sent, expected) in pairs {
+        assert_eq!(sent, expected);
+    }
+
     // Both browsers must give the recorded digest, and so must Node without SIMD.
     fs::write(&main, include_str!("../../python/blas.py"))?;
     let ran = cluster(&net.server, &run).await?;

@@ -318,7 +318,10 @@ async fn download(
             if let Some(Outcome::Single(result)) = &stored.outcome {
                 source.add_single(result.clone());
             }
-            let chunks = stream::try_unfold(Archive::new(source, template, params.csv_options), Archive::chunk);
+            let chunks = stream::try_unfold(
+                Archive::new(source, template, params.csv_options),
+                Archive::chunk,
+            );
             ("application/zip", "zip", permit.body(chunks))
         }
         Format::Xlsx => {

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use indicatif::HumanCount;
 use datasets::export::TableFormat;
+use indicatif::HumanCount;
 use shared::api::RESULT_FORMATS;
 use shared::limits::{MAX_ARCHIVE_ITEMS, MAX_SHEET_ROWS, MAX_TABLE_COLUMNS};
 use shared::outputs::{Layout, NameTemplate};

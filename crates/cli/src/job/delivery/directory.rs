@@ -185,10 +185,17 @@ impl Directory {
         let Some(stand_in) = large_file::stand_in(json) else {
             return self.place(index, name, &Json::Small(json.load()?.into()), downloads);
         };
-        let mut placed = self.layout.place(index, name, stand_in).map_err(WriteError::Unavailable)?;
+        let mut placed = self
+            .layout
+            .place(index, name, stand_in)
+            .map_err(WriteError::Unavailable)?;
         for OutputFile { path, .. } in std::mem::take(&mut placed.files) {
-            let content = large_file::content(json, (&path, self.template.is_some()), self.csv, downloads)?;
-            placed.files.extend(content.map(|it| OutputFile { path, pieces: vec![it] }));
+            let content =
+                large_file::content(json, (&path, self.template.is_some()), self.csv, downloads)?;
+            placed.files.extend(content.map(|it| OutputFile {
+                path,
+                pieces: vec![it],
+            }));
         }
         Ok(placed)
     }

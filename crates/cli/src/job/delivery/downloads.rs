@@ -79,7 +79,9 @@ impl<'c> Downloads<'c> {
         match StoredJson::open(file)? {
             Some(json) if is_small => Ok(Json::Small(json.load()?.into())),
             Some(json) => Ok(Json::Large(json)),
-            None => Err(WriteError::Unavailable(format!("the file {hash} is not JSON"))),
+            None => Err(WriteError::Unavailable(format!(
+                "the file {hash} is not JSON"
+            ))),
         }
     }
 
@@ -162,8 +164,9 @@ pub(super) fn spooled(
 
 /// Writes the content of a large string.
 pub(super) fn write_text(json: &StoredJson, to: &mut dyn Write) -> Result<(), WriteError> {
-    json.write_text(to).map_err(|error| match error.kind() == io::ErrorKind::InvalidData {
-        true => WriteError::Unavailable(error.to_string()),
-        false => error.into(),
-    })
+    json.write_text(to)
+        .map_err(|error| match error.kind() == io::ErrorKind::InvalidData {
+            true => WriteError::Unavailable(error.to_string()),
+            false => error.into(),
+        })
 }

@@ -40,7 +40,9 @@ pub(super) fn content(
                 TableError::Io(error) => WriteError::Io(error),
                 TableError::Unfit(_) => WriteError::Unavailable(error.describe(path)),
             })?;
-        } else if kind == JsonKind::Rows || kind == JsonKind::List && is_ndjson(path) && has_records(json)? {
+        } else if kind == JsonKind::Rows
+            || kind == JsonKind::List && is_ndjson(path) && has_records(json)?
+        {
             for row in json.rows()? {
                 downloads.inline(&(row? + "\n"), to)?;
             }
@@ -50,7 +52,9 @@ pub(super) fn content(
         }
         Ok(())
     })?;
-    Ok(has_file.then(|| downloads.adopt(file.into_inner())).transpose()?)
+    Ok(has_file
+        .then(|| downloads.adopt(file.into_inner()))
+        .transpose()?)
 }
 
 /// Returns whether every element of a list is an object, as in a data frame.

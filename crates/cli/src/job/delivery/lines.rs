@@ -80,7 +80,9 @@ impl<'c, W: Write> Lines<'c, W> {
             let field = if has_rows { "rows" } else { "value" };
             write!(to, r#"{{"index":{},"{field}":"#, json!(result.index))?;
             match &json {
-                Json::Small(text) => self.downloads.inline(outputs::rows(text).unwrap_or(text), to)?,
+                Json::Small(text) => self
+                    .downloads
+                    .inline(outputs::rows(text).unwrap_or(text), to)?,
                 Json::Large(json) => json.each_part(|part| self.downloads.inline(part, to))?,
             }
             if !result.notes.is_empty() {

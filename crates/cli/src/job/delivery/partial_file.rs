@@ -101,7 +101,9 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let mut part = PartialFile::open(&directory.path().join("out"), "j").unwrap();
         let long = "x".repeat(3 * HEAD_BYTES as usize);
-        write!(part, "{long}\n{long}").and_then(|()| part.flush()).unwrap();
+        write!(part, "{long}\n{long}")
+            .and_then(|()| part.flush())
+            .unwrap();
         part.keep(|head| head.len() as u64 == HEAD_BYTES).unwrap();
         assert_eq!(fs::metadata(part.path()).unwrap().len(), 3 * HEAD_BYTES + 1);
     }

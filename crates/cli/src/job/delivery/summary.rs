@@ -37,7 +37,9 @@ impl Summary {
     /// Returns whether every result is null, and no note says why.
     pub(super) const fn has_only_nulls(&self) -> bool {
         let counts = &self.results;
-        counts.notes.is_empty() && counts.nulls > 0 && counts.nulls + counts.errors == counts.results
+        counts.notes.is_empty()
+            && counts.nulls > 0
+            && counts.nulls + counts.errors == counts.results
     }
 
     /// Returns the results' notes.
@@ -73,12 +75,15 @@ impl Summary {
                 Err(Failure::WithReason(Reason::ItemsFailed, text))
             });
         }
-        let first = self.results.first_error.map_or_else(String::new, |(index, error)| {
-            let name =
-                name.map_or_else(String::new, |name| format!(" ({})", output::one_line(name)));
-            let reason = job_status::reason(&error);
-            format!("; the first is item {index}{name}: {reason}")
-        });
+        let first = self
+            .results
+            .first_error
+            .map_or_else(String::new, |(index, error)| {
+                let name =
+                    name.map_or_else(String::new, |name| format!(" ({})", output::one_line(name)));
+                let reason = job_status::reason(&error);
+                format!("; the first is item {index}{name}: {reason}")
+            });
         Err(Failure::WithReason(
             Reason::ItemsFailed,
             format!(

@@ -99,7 +99,11 @@ impl Write for Sink {
 }
 
 impl Archive {
-    pub(super) fn new(source: Source, template: Option<NameTemplate>, csv_options: CsvOptions) -> Self {
+    pub(super) fn new(
+        source: Source,
+        template: Option<NameTemplate>,
+        csv_options: CsvOptions,
+    ) -> Self {
         let (sink, written) = mpsc::channel();
         let mut steps = VecDeque::new();
         if matches!(source.input, Input::Gone) {

@@ -181,11 +181,16 @@ impl Source {
     }
 
     /// As [`Self::next`], but a generator's rows that are stored as a file stay there, and come as a reader.
-    pub(super) async fn next_with_rows(&mut self) -> Result<Option<(Entry, Option<RowReader>)>, StoreError> {
+    pub(super) async fn next_with_rows(
+        &mut self,
+    ) -> Result<Option<(Entry, Option<RowReader>)>, StoreError> {
         self.advance(true).await
     }
 
-    async fn advance(&mut self, streams_rows: bool) -> Result<Option<(Entry, Option<RowReader>)>, StoreError> {
+    async fn advance(
+        &mut self,
+        streams_rows: bool,
+    ) -> Result<Option<(Entry, Option<RowReader>)>, StoreError> {
         if self.page.is_empty() && self.selected.is_none() && self.next < self.range.end {
             let store = &self.export.app.store;
             let mut results = store.rows(self.job, ShardIndex(self.next)).await?;

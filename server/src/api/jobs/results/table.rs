@@ -121,7 +121,8 @@ impl Rows {
             }));
         }
         self.generated = None;
-        let Some((Entry { item, outcome, .. }, stored)) = self.source.next_with_rows().await? else {
+        let Some((Entry { item, outcome, .. }, stored)) = self.source.next_with_rows().await?
+        else {
             return Ok(None);
         };
         let generated = match (outcome.as_deref().ok().and_then(RowCursor::of), outcome) {
@@ -158,7 +159,9 @@ impl Table {
                     None => {}
                     Some(Err(_)) => has_failed = true,
                     Some(Ok("null")) => has_empty = true,
-                    Some(Ok(value)) if value.trim_start().starts_with('{') => of_results.note(value, RESULT),
+                    Some(Ok(value)) if value.trim_start().starts_with('{') => {
+                        of_results.note(value, RESULT)
+                    }
                     Some(Ok(_)) => has_plain = true,
                 }
             }
@@ -233,7 +236,8 @@ impl Table {
             return Vec::from_iter(whole.map(|column| (column, json)));
         };
         let fields = fields.into_iter();
-        let fields = fields.filter_map(|(name, value)| Some((*self.positions.get(&*name)?, value.get())));
+        let fields =
+            fields.filter_map(|(name, value)| Some((*self.positions.get(&*name)?, value.get())));
         fields.collect()
     }
 }
@@ -242,7 +246,9 @@ impl Table {
 /// integer reaches JavaScript as a string, and `3.10` reaches any program as `3.1`.
 fn is_copy(given: &str, returned: &str) -> bool {
     match returned.strip_prefix('"') {
-        Some(rest) => rest.strip_suffix('"') == Some(given) && long_integer(given.as_bytes()).is_some(),
+        Some(rest) => {
+            rest.strip_suffix('"') == Some(given) && long_integer(given.as_bytes()).is_some()
+        }
         None => {
             let fraction = |json: &str| json.contains('.').then(|| json.parse::<f64>().ok())?;
             given == returned || fraction(given).is_some_and(|it| fraction(returned) == Some(it))
