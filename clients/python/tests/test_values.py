@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from cluster_client import CannotTravel, ValueChanged
-from cluster_client._support._values import to_json
+from cluster_client._support._values import check_items, to_json
 from cluster_client._transport._results import Restorer
 
 Pair = namedtuple("Pair", "a b")
@@ -98,3 +98,12 @@ def test_unconvertible_value_error_names_its_path() -> None:
         with pytest.raises(CannotTravel) as caught:
             sent(value)
         assert words in str(caught.value)
+
+
+def test_labels_of_pandas_are_not_dropped():
+    pd = pytest.importorskip("pandas")
+    assert to_json(pd.Series([1, 2]), "it") == "[1,2]"
+    with pytest.raises(CannotTravel, match=r"keep its labels with \.to_dict\(\)"):
+        to_json(pd.Series({"a": 1}), "it")
+    with pytest.raises(CannotTravel, match=r"reset_index\(\)"):
+        check_items(pd.DataFrame({"a": [1]}, index=["x"]))

@@ -22,6 +22,8 @@ BUFFER = '\0buffer 6f1c9e52d7a4\0'
 buffers = []
 # Smaller buffers stay in the JSON, as in `trampoline/values/binary.js`.
 MIN_BINARY_BYTES = 4096
+# The labels that pandas gives to groups by month or by bin. They are sent as text.
+LABEL_TYPES = ('Period', 'Interval')
 # Gives the JSON text for a buffer; set by `jobs`.
 bytes_json: collections.abc.Callable[[memoryview], str]
 
@@ -159,18 +161,20 @@ class Plain:
         # Arrays, series and scalars of numpy and pandas.
         if hasattr(value, 'tolist'):
             if has_labels(value):
-                self.change("a series' index was left out, which reset_index() would keep")
+                return self.of_frame(value.to_frame(column_name(value)), place, True)
             return self.of(value.tolist(), place)
         if hasattr(value, 'isoformat'):
             return value.isoformat()
         # A table.
         if hasattr(value, 'to_dict') and hasattr(value, 'columns'):
-            return self.of_frame(value, place)
+            return self.of_frame(value, place, has_labels(value))
         if isinstance(value, complex):
             self.change('a complex number to a list of two')
             return self.listed((value.real, value.imag), place)
         if isinstance(value, numbers.Number):
             self.change(f'a {type(value).__name__} to text')
+            return str(value)
+        if type(value).__name__ in LABEL_TYPES:
             return str(value)
         if isinstance(value, os.PathLike):
             return os.fspath(value)
@@ -180,16 +184,17 @@ class Plain:
         kind = type(value).__name__
         raise TypeError(f'{place} is of type {kind}, which cannot be sent: return numbers, text, lists or dicts')
 
-    def of_frame(self, frame: Any, place: str) -> Any:
+    def of_frame(self, frame: Any, place: str, keeps_index: bool) -> Any:
         if getattr(frame.columns, 'nlevels', 1) > 1:
             raise TypeError(
                 f'{place} is a frame whose columns have several levels, which cannot be sent: '
                 "join them first, as with frame.columns = frame.columns.map('_'.join)"
             )
+        if keeps_index:
+            frame = frame.reset_index(allow_duplicates=True)
         if len(set(frame.columns)) < len(frame.columns):
-            self.change('columns with the same name to the last of them')
-        if has_labels(frame):
-            self.change("a frame's index was left out, which reset_index() would keep")
+            self.change('a repeated column name to one with a number')
+            frame = frame.set_axis(unique(list(frame.columns)), axis='columns')
         return self.of(frame.to_dict('records'), place)
 
     def listed(self, members, place):
@@ -204,7 +209,7 @@ class Plain:
             return json.dumps(key)
         if hasattr(key, 'isoformat'):
             return key.isoformat()
-        if isinstance(key, numbers.Number):
+        if isinstance(key, numbers.Number) or type(key).__name__ in LABEL_TYPES:
             return str(key)
         raise TypeError(f'{place} is a dict with keys of type {type(key).__name__}: only texts can be sent as keys')
 
@@ -214,7 +219,27 @@ def has_labels(value: object) -> bool:
     index: Any = getattr(value, 'index', None)
     if not hasattr(index, 'names') or len(index) == 0:
         return False
-    return any(name is not None for name in index.names) or index.inferred_type != 'integer'
+    if any(name is not None for name in index.names) or index.inferred_type != 'integer':
+        return True
+    # Filtering leaves positions in a frame or one of its columns. Counts and dicts give a series integer labels.
+    name = getattr(value, 'name', None) if hasattr(value, 'tolist') else ''
+    return (name is None and sorted(index) != list(range(len(index)))) or name in ('count', 'proportion')
+
+
+def column_name(series: Any) -> str:
+    return series.name if isinstance(series.name, str) else 'value'
+
+
+def unique(names: list[Any]) -> list[Any]:
+    """Numbers the repeats of a name, as the table reader does: `a`, `a_2`."""
+    given: dict[Any, None] = {}
+    for name in names:
+        own, number = name, 1
+        while own in given or (number > 1 and own in names):
+            number += 1
+            own = f'{name}_{number}'
+        given[own] = None
+    return list(given)
 
 
 def in_order(members):

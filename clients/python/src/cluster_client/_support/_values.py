@@ -41,6 +41,12 @@ def to_json(value: object, owner: str) -> str:
     return _items.json(value, owner)
 
 
+def check_items(items: object) -> None:
+    """Refuses a data frame as a dataset's items: iterating over it gives only the names of its columns."""
+    if hasattr(items, "columns") and hasattr(items, "to_dict"):
+        raise CannotTravel(f"The items are {_kind(items)}: {_advice(items)}")
+
+
 def warn(warning: Warning) -> None:
     """Issues a warning, attributed to the line that called this package."""
     level = 1
@@ -130,10 +136,10 @@ class Converter:
         if dataclasses.is_dataclass(value) and not isinstance(value, type):
             members = {it.name: getattr(value, it.name) for it in dataclasses.fields(value)}
             return self._noted(self._changed_mapping(members, path), path, name, f"a {name} arrives as a dict")
-        if callable(getattr(value, "tolist", None)):  # numpy's arrays and scalars, pandas' columns
+        if callable(getattr(value, "tolist", None)) and not _has_labels(value):  # numpy's arrays and scalars, pandas' columns
             plain = self._changed(value.tolist(), path)
             return self._retyped(plain, value, path, _kind(plain))
-        if isinstance(value, Collection) and not hasattr(value, "columns"):
+        if isinstance(value, Collection) and not hasattr(value, "columns") and not _has_labels(value):
             listed = [self._changed(member, f"{path}[{index}]") for index, member in enumerate(value)]
             return self._retyped(listed, value, path, "a list")
         advice = _advice(value)
@@ -169,6 +175,14 @@ class Converter:
 _items = Converter()
 
 
+def _has_labels(value: object) -> bool:
+    """Whether a frame or a series of pandas has an index that says more than its rows' positions."""
+    index: Any = getattr(value, "index", None)
+    if not hasattr(index, "names") or len(index) == 0:
+        return False
+    return any(name is not None for name in index.names) or index.inferred_type != "integer"
+
+
 def _sorted(members: Collection[Any]) -> list[Any]:
     try:
         return sorted(members)
@@ -185,6 +199,9 @@ def _kind(value: object) -> str:
 
 
 def _advice(value: object) -> str:
+    if _has_labels(value):
+        rows = '.reset_index().to_dict("records")' if hasattr(value, "columns") else ".to_dict()"
+        return f"keep its labels with {rows}"
     if hasattr(value, "to_dict"):
         return 'pass its rows, with .to_dict("records")'
     if hasattr(value, "read"):

@@ -19,7 +19,7 @@ from urllib.parse import urlencode
 
 from .._errors import ClusterError, Refused
 from .._support._task import Blob
-from .._support._values import to_json
+from .._support._values import check_items, to_json
 from ._api import SIZE_REMEDIES, ApiClient
 from ._secrets import Scan, Secrets
 
@@ -191,6 +191,7 @@ class Uploads:
         """Creates a dataset from a file or from values."""
         self._refresh_secrets()
         if not isinstance(source, str | Path):
+            check_items(source)
             lines = (f"{to_json(item, f'item {number}')}\n".encode() for number, item in enumerate(source))
             return _store_data(self._api, self._screened_parts(_parts(lines)), {"format": "ndjson"})
         if (size := _size_of(source)) > (limit := self._api.limits["maxStorageBytes"]):
