@@ -1,7 +1,7 @@
 // Copying of a job's result to the clipboard: as a table for spreadsheets if the job ran over the rows of a file, else
 // as JSON.
 
-import { ask, explain } from '{{sibling:requests.js}}';
+import { ask, explain, parseKeepingDigits } from '{{sibling:requests.js}}';
 import { copy } from '{{sibling:copying.js}}';
 
 /** Longer results must be downloaded instead. */
@@ -33,7 +33,7 @@ const valueOf = (result) => {
 
 /** @param {string} answer */
 const valuesOf = (answer) => {
-  const { result, partial, error } = JSON.parse(answer);
+  const { result, partial, error } = parseKeepingDigits(answer);
   const reduced = result ?? partial;
   // A search without a hit has the aggregate `null`.
   const known = reduced?.aggregate === undefined ? result ?? { error } : reduced.aggregate;

@@ -102,3 +102,13 @@ export const ask = ({ key, signal }, path, init = {}) => sendRequest(key, `api/$
  * @param {unknown} thrown
  */
 export const explain = (thrown) => (thrown instanceof ApiError ? thrown.message : 'The server cannot be reached.');
+
+/**
+ * Parses JSON so that `JSON.stringify` gives long ids their digits back, in browsers that have `JSON.rawJSON`.
+ * @param {string} json
+ */
+export const parseKeepingDigits = (json) => {
+  const { rawJSON } = /** @type {any} */ (JSON);
+  return JSON.parse(json, (_name, value, /** @type {any} */ context = undefined) =>
+    (rawJSON && typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER ? rawJSON(context.source) : value));
+};

@@ -5,7 +5,7 @@
 
 import { readBlob } from '{{sibling:blobs.js}}';
 import { packagesOf } from '{{sibling:packages.js}}';
-import { sendRequest } from '{{sibling:requests.js}}';
+import { parseKeepingDigits, sendRequest } from '{{sibling:requests.js}}';
 
 const TRIAL_TIMEOUT_MS = 10000;
 const LONGEST_CHECK_MS = 2000;
@@ -205,7 +205,7 @@ let computed = null;
 
 /** @type {(asked: string, shard: number, outcome: string, drawn: string | null) => void} */
 const remember = (asked, shard, outcome, drawn) => {
-  const { ok, returnValue } = JSON.parse(outcome);
+  const { ok, returnValue } = parseKeepingDigits(outcome);
   const row = JSON.stringify({ index: shard, value: returnValue });
   const seed = drawn === null ? '' : `"seed":"${drawn}",`;
   computed = ok ? { asked, members: `${seed}"knownResults":[${row}]` } : null;
@@ -275,7 +275,7 @@ const settingLines = (asked) => {
  * @returns {Promise<string>}
  */
 export const runShard = async (request, { shard = 0, item, key, longestMs = TRIAL_TIMEOUT_MS, allowsGpu = false } = {}) => {
-  const asked = typeof request === 'string' ? JSON.parse(request) : request;
+  const asked = typeof request === 'string' ? parseKeepingDigits(request) : request;
   const { isShard, units, offset, totalUnits, totalShards } = partOf(asked, shard);
   const isRandom = asked.random === 'system';
   const drawn = isRandom || asked.seed !== undefined ? null : String(crypto.getRandomValues(new Uint32Array(1))[0]);

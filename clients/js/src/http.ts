@@ -5,6 +5,7 @@
  */
 
 import { ClusterError, withSetting } from './errors.js';
+import { quoteLongIntegers } from './integers.js';
 import { WaitNotices } from './notices.js';
 import { checkEncryption } from './plain-http.js';
 import { SecretFilter } from './secrets.js';
@@ -247,7 +248,7 @@ export class Http {
 
   #parsed(text: string, status: number, response?: Response): unknown {
     try {
-      return JSON.parse(text);
+      return JSON.parse(quoteLongIntegers(text));
     } catch {
       throw this.#notUnderstood(status, response);
     }

@@ -2,6 +2,7 @@
 
 import { ClusterError, errorOf, notify, warn } from './errors.js';
 import { type Http, RefusedError } from './http.js';
+import { markLargeNumbers } from './integers.js';
 import { type LogLine, logsOf } from './logs.js';
 import type { JobCondition } from './notices.js';
 import { type Order, type Outcome, follow, outcomeOf } from './results.js';
@@ -150,7 +151,7 @@ const ABANDON_LIMIT_MS = 5_000;
 
 /** Submits a job, and returns its id. A request in flight is awaited even if `signal` is aborted. */
 export async function submit(http: Http, submission: Submission, signal?: AbortSignal): Promise<string> {
-  const content = await jsonBody(http, JSON.stringify(submission.fields));
+  const content = await jsonBody(http, markLargeNumbers(JSON.stringify(submission.fields)));
   const request = { method: 'POST', path: '/api/jobs/run', ...content, signal, finishes: true } as const;
   const accepted = await withFiles(http, submission, signal, () => http.request(request));
   const { jobId, note } = accepted as { jobId: string; note?: string | null };

@@ -8,6 +8,7 @@
 import { ClusterError, notify } from './errors.js';
 import { type Ending, type Frame, framesOf } from './frames.js';
 import { type Http, RefusedError, randomId } from './http.js';
+import { markLargeNumbers } from './integers.js';
 import { Job, type Submission, withFiles } from './jobs.js';
 import { Receipts } from './receipts.js';
 import { Releases, URGENT_BYTES } from './releases.js';
@@ -109,7 +110,8 @@ export class Session {
   }
 
   async #submit(request: CallRequest): Promise<CallJob> {
-    const job = `${JSON.stringify(request.submission.fields).slice(0, -1)},"items":[${request.items.join()}]}`;
+    const fields = markLargeNumbers(JSON.stringify(request.submission.fields));
+    const job = `${fields.slice(0, -1)},"items":[${request.items.join()}]}`;
     const key = randomId();
     const backoff = new Backoff(this.#http.retryMs);
     const freed = this.#releases.take();

@@ -6,6 +6,7 @@
  */
 
 import { warn } from './errors.js';
+import { markLargeNumbers, quoteLongIntegers } from './integers.js';
 
 /** The nesting limit of servers and devices. */
 const MAX_DEPTH = 100;
@@ -30,8 +31,9 @@ async function readBlobs(blobs: Map<Blob, Uint8Array | null>): Promise<void> {
   for (const blob of blobs.keys()) blobs.set(blob, new Uint8Array(await blob.arrayBuffer()));
 }
 
-/** Parses JSON, and turns `$bytes` objects into `Uint8Array`s. */
-export function decode(json: string): unknown {
+/** Parses JSON, and turns `$bytes` objects into `Uint8Array`s and long integers into strings. */
+export function decode(text: string): unknown {
+  const json = quoteLongIntegers(text);
   return json.includes('"$bytes"') ? JSON.parse(json, revived) : JSON.parse(json);
 }
 
@@ -80,7 +82,7 @@ class Writer {
     const text = JSON.stringify(value, function (this: object, name: string, converted: unknown) {
       return replace(this, name, converted);
     }) as string | undefined;
-    return text ?? 'null';
+    return markLargeNumbers(text ?? 'null');
   }
 
   /** Returns the value to write for a member of `holder`. `converted` is the result of its `toJSON`. */

@@ -77,3 +77,9 @@ void test('a repeated object is not taken for a cycle', async () => {
   const one = { a: 1 };
   assert.deepEqual(await written([one, one, { one }]), [one, one, { one }]);
 });
+
+void test('long ids keep their digits, and large numbers stay numbers', async () => {
+  const json = '[-1234567890123456789, "a\\" 1234567890123456789", 0.12345678901234568, 100000000000000000000]';
+  assert.deepEqual(decode(json), ['-1234567890123456789', 'a" 1234567890123456789', 0.12345678901234568, 1e20]);
+  assert.equal(await encode([2 ** 60, 2 ** 53 - 1], 'it'), '[1.152921504606847e+18,9007199254740991]');
+});

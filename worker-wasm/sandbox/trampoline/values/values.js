@@ -5,8 +5,8 @@
 
 import {
   base64ToText, bufferLength, Bytes, define, eachOfMap, eachOfSet, freeze, getOwnPropertyDescriptor, getPrototypeOf,
-  getter, indexOf, isArray, keys, kindOf, listLength, NativeTypeError, ObjectPrototype, parse, readBytes, reader,
-  readText, sliceFile, sliceText, sortList, stringify, textOf,
+  getter, indexOf, isArray, keys, kindOf, listLength, match, NativeTypeError, ObjectPrototype, parse, readBytes,
+  reader, readText, sliceFile, sliceText, sortList, stringify, textOf,
 } from '../boundary/api.js';
 import { referenceTo } from './binary.js';
 import { job } from './job.js';
@@ -94,7 +94,32 @@ function revived(name, value) {
   return bytes;
 }
 
-export const parseValue = (json) => (indexOf(json, '"$') < 0 ? parse(json) : parse(json, revived));
+const SIXTEEN_DIGITS = /(?:^|[^\d."])\d{16}/;
+const TOKEN = /\\.|"|-?(\d+)([.eE][\d.eE+-]*)?/g;
+// 2^53, above which numbers skip integers.
+const LARGEST_EXACT = '9007199254740992';
+
+// Puts quotes around the integers that a number would round. They are ids, and arrive as text from a CSV file too.
+function quoteLongIntegers(json) {
+  let quoted = '';
+  let copied = 0;
+  let isInString = false;
+  TOKEN.lastIndex = 0;
+  for (let token = match(TOKEN, json); token !== null; token = match(TOKEN, json)) {
+    if (token[0] === '"') isInString = !isInString;
+    const digits = isInString || token[2] !== undefined ? '' : token[1] ?? '';
+    if (digits.length > 16 || (digits.length === 16 && digits > LARGEST_EXACT)) {
+      quoted += sliceText(json, copied, token.index) + '"' + token[0] + '"';
+      copied = TOKEN.lastIndex;
+    }
+  }
+  return quoted + sliceText(json, copied);
+}
+
+export function parseValue(text) {
+  const json = match(SIXTEEN_DIGITS, text) === null ? text : quoteLongIntegers(text);
+  return indexOf(json, '"$') < 0 ? parse(json) : parse(json, revived);
+}
 
 export const MAX_DEPTH = 128;
 
