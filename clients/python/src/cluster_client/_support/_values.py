@@ -136,7 +136,8 @@ class Converter:
         if dataclasses.is_dataclass(value) and not isinstance(value, type):
             members = {it.name: getattr(value, it.name) for it in dataclasses.fields(value)}
             return self._noted(self._changed_mapping(members, path), path, name, f"a {name} arrives as a dict")
-        if callable(getattr(value, "tolist", None)) and not _has_labels(value):  # numpy's arrays and scalars, pandas' columns
+        # numpy's arrays and scalars, and pandas' columns.
+        if callable(getattr(value, "tolist", None)) and not _has_labels(value):
             plain = self._changed(value.tolist(), path)
             return self._retyped(plain, value, path, _kind(plain))
         if isinstance(value, Collection) and not hasattr(value, "columns") and not _has_labels(value):
