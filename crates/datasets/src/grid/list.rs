@@ -43,20 +43,25 @@ pub(super) fn parse(text: &str) -> Result<Vec<Value>, &'static str> {
 /// two values would be the same number.
 fn are_versions(text: &str) -> bool {
     let read = |word: &str| {
-        let (major, minor) = word
-            .split_once('.')
-            .filter(|(_, it)| it == &"0" || !it.starts_with('0'))?;
+        let (major, minor) = word.split_once('.')?;
         let version: (u32, u32) = (major.parse().ok()?, minor.parse().ok()?);
         Some((version, word.parse::<f64>().ok()?))
     };
     let words = || text.split(',').map(str::trim);
+    // No version is written like `0.05`.
+    let is_fraction = |word: &str| word.contains(".0") && !word.ends_with(".0");
+    if !words().any(loses_a_zero) || words().any(is_fraction) {
+        return false;
+    }
     let mut pairs = Vec::from_iter(words().filter_map(read));
-    let is_ordered =
-        pairs.is_sorted_by_key(|it| it.0) || pairs.iter().rev().is_sorted_by_key(|it| it.0);
-    let is_numeric = pairs.is_sorted_by(|a, b| a.1 < b.1) || pairs.is_sorted_by(|a, b| a.1 > b.1);
+    let rise = pairs.is_sorted_by_key(|it| it.1);
+    let fall = pairs.iter().rev().is_sorted_by_key(|it| it.1);
+    // `0.10,0.5` falls as versions, but is far more likely to rise as numbers.
+    let is_ordered = pairs.is_sorted_by_key(|it| it.0)
+        || !fall && pairs.iter().rev().is_sorted_by_key(|it| it.0);
     pairs.sort_by(|a, b| a.1.total_cmp(&b.1));
     let collides = |pair: &[((u32, u32), f64)]| pair[0].1 == pair[1].1 && pair[0].0 != pair[1].0;
-    words().any(loses_a_zero) && (is_ordered && !is_numeric || pairs.windows(2).any(collides))
+    is_ordered && !rise || pairs.windows(2).any(collides)
 }
 
 /// Whether a number such as `3.10` is spelled otherwise once it has been parsed. `3.0` is too common to count.
