@@ -106,7 +106,7 @@ fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) 
     let is_source = flag(move || is_compiled.with(Option::is_none));
     let is_command = flag(move || fields.typed.draft().is_command());
     let has_no_gpu = flag(move || fields.typed.draft().item_language() != Language::Javascript);
-    let is_special = [Field::ItemGpu, Field::ItemMaxFailures]
+    let is_special = [Field::ItemGpu, Field::ItemMaxFailures, Field::ItemTimeoutMs]
         .iter()
         .any(|&it| !fields.typed.peek()[it].is_empty());
     let (dataset, name) = (table.id.clone(), table.name.clone());
@@ -151,6 +151,7 @@ fn chosen(store: Store, fields: Fields, table: &Table, is_busy: RwSignal<bool>) 
         <details class="fold" id="item-more" open=is_special>
             <summary prop:textContent="More settings"></summary>
             <div class="row">
+                {fields.line(Field::ItemTimeoutMs, "Time limit of an item, ms", "")}
                 {fields.line(Field::ItemMaxFailures, "Failed items that end the job", "")}
                 <div hidden=has_no_gpu>{fields.gpu(Field::ItemGpu)}</div>
             </div>

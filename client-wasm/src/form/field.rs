@@ -111,6 +111,8 @@ pub enum Field {
     Quote,
     /// The character that starts a comment line.
     Comment,
+    /// As [`Self::TimeoutMs`], for each item.
+    ItemTimeoutMs,
 }
 
 /// The script that the form starts with.
@@ -157,7 +159,7 @@ pub fn item_example(language: &str, code: &str) -> Option<&'static str> {
 
 impl Field {
     /// All fields, in the order of their declaration.
-    pub const ALL: [Self; 56] = [
+    pub const ALL: [Self; 57] = [
         Self::Code,
         Self::Args,
         Self::TimeoutMs,
@@ -214,6 +216,7 @@ impl Field {
         Self::Format,
         Self::Quote,
         Self::Comment,
+        Self::ItemTimeoutMs,
     ];
 
     /// The options for reading a file. Their ids are their names in the API and in `cluster map`.
@@ -305,6 +308,7 @@ impl Field {
             Self::Format => "format",
             Self::Quote => "quote",
             Self::Comment => "comment",
+            Self::ItemTimeoutMs => "item-timeout",
         }
     }
 
@@ -364,6 +368,7 @@ impl Field {
             | Self::Format
             | Self::Quote
             | Self::Comment
+            | Self::ItemTimeoutMs
             | Self::AllowDowngrade => "",
         }
     }
@@ -374,6 +379,7 @@ impl Field {
         matches!(
             self,
             Self::TimeoutMs
+                | Self::ItemTimeoutMs
                 | Self::TotalUnits
                 | Self::UnitsPerShard
                 | Self::Priority

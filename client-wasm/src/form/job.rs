@@ -81,7 +81,7 @@ impl Draft {
             .collect();
         let mut request = RunRequest {
             args: Some(self.args(Field::Args)?),
-            timeout_ms: self.timeout_ms()?.filter(|&limit| limit > 0),
+            timeout_ms: self.timeout_ms(Field::TimeoutMs)?,
             redundancy: match self.typed(Field::Redundancy) {
                 "quorum" => Some(RedundancyName::Quorum),
                 "adaptive" => Some(RedundancyName::Adaptive),
@@ -158,6 +158,7 @@ impl Draft {
             items: Some(dataset.to_owned()),
             reducer: Some(self.reducer(Field::ItemReducer)?).filter(|it| it.name != "collect"),
             max_failures: self.max_failures(Field::ItemMaxFailures)?,
+            timeout_ms: self.timeout_ms(Field::ItemTimeoutMs)?,
             name: Some(name.chars().take(MAX_NAME_CHARS).collect()),
             ..source
         };
@@ -222,9 +223,9 @@ impl Draft {
         })
     }
 
-    fn timeout_ms(&self) -> Result<Option<u64>, FieldError> {
+    fn timeout_ms(&self, field: Field) -> Result<Option<u64>, FieldError> {
         let text = "The time limit must be a whole number of milliseconds, or 0 for none.";
-        self.number(Field::TimeoutMs, text, whole)
+        Ok(self.number(field, text, whole)?.filter(|&limit| limit > 0))
     }
 
     fn max_failures(&self, field: Field) -> Result<Option<u64>, FieldError> {

@@ -60,8 +60,7 @@ impl RawFields {
     fn describe(&self, name: &str) -> Option<String> {
         let value = self.typed(name);
         Some(match (name, value.as_str()) {
-            ("timeoutMs", "0")
-            | ("priority", "1")
+            ("priority", "1")
             | ("random", "seeded")
             | ("onShardError", "record")
             | ("speculation" | "seedByItem", "true") => return None,
@@ -75,7 +74,6 @@ impl RawFields {
             }
             ("seed" | "priority" | "locale", _) => format!("the {name} {value}"),
             ("timeZone", _) => format!("the time zone {value}"),
-            ("timeoutMs", _) => format!("a time limit of {value} ms"),
             _ => format!("{name}: {value}"),
         })
     }
@@ -99,7 +97,7 @@ pub struct Source {
 }
 
 /// Request fields that both forms show.
-const SHOWN_OF_ITEMS: [&str; 8] = [
+const SHOWN_OF_ITEMS: [&str; 9] = [
     "args",
     "code",
     "items",
@@ -108,9 +106,10 @@ const SHOWN_OF_ITEMS: [&str; 8] = [
     "name",
     "program",
     "reducer",
+    "timeoutMs",
 ];
 /// Request fields that only the script form shows.
-const SHOWN: [&str; 12] = [
+const SHOWN: [&str; 11] = [
     "allowDowngrade",
     "executionModel",
     "onShardError",
@@ -120,7 +119,6 @@ const SHOWN: [&str; 12] = [
     "seed",
     "shardConfig",
     "speculation",
-    "timeoutMs",
     "units",
     "unitsPerShard",
 ];
@@ -203,6 +201,9 @@ impl Draft {
         draft[Field::ItemCode] = parsed.typed("code");
         draft[Field::ItemArgs] = parsed.typed("args");
         draft[Field::ItemMaxFailures] = parsed.typed("maxFailures");
+        draft[Field::ItemTimeoutMs] = Some(parsed.typed("timeoutMs"))
+            .filter(|it| it != "0")
+            .unwrap_or_default();
         draft.load_reducer(Field::ItemReducer, &parsed.object("reducer"));
         let language = parsed.typed("language");
         if language == "wasm" {
@@ -369,7 +370,7 @@ mod tests {
                 .unwrap()
                 .draft
                 .kept(),
-            r#"2 packages; the priority 9; requires: {"memoryMb":5}; a time limit of 7777 ms"#
+            r#"2 packages; the priority 9; requires: {"memoryMb":5}"#
         );
     }
 
@@ -415,7 +416,7 @@ mod tests {
     fn dataset_request_round_trips_through_the_items_form() {
         let request = json!({"language": "python", "code": "def run(it): pass", "items": "ab",
             "args": {"n": 1}, "name": "a.csv", "files": {"a.bin": "cd", "b.bin": "ef"}, "seed": "7",
-            "reducer": {"type": "bottom", "field": "x", "count": 3}, "maxFailures": 2});
+            "reducer": {"type": "bottom", "field": "x", "count": 3}, "maxFailures": 2, "timeoutMs": 5});
         let parsed = Draft::of_request(&request.to_string()).unwrap();
         let Source { dataset, file } = parsed.source.unwrap();
         assert_eq!(
