@@ -28,10 +28,7 @@ fn row(fields: Fields) -> AnyView {
     let visibility = fields.choice(
         Field::Private,
         "Visible to",
-        &[
-            ("", "this key, admins and read keys"),
-            ("true", "this key and admins"),
-        ],
+        &[("", "you, admins, read keys"), ("true", "you and admins")],
     );
     el("div.row")
         .child(group_choice(
