@@ -14,7 +14,7 @@ use crate::rules::PauseCause;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(in crate::page) struct View {
     pub(in crate::page) state: &'static str,
-    /// The cause of a pause, or `banned`, which ends `cluster join`; else empty.
+    /// The cause of a pause, `dead-link` before Start, or `banned`, which ends `cluster join`; else empty.
     pub(in crate::page) cause: &'static str,
     /// The status in a few words. Screen readers announce changes.
     pub(in crate::page) headline: String,
@@ -127,6 +127,7 @@ impl State {
             state: mode.word(),
             cause: match self.is_banned() {
                 true => "banned",
+                false if mode == Mode::Ready && self.dead_link.is_some() => "dead-link",
                 false if mode == Mode::Paused && pause.is_none() => "operator",
                 false => pause.map_or("", |it| strings::pause_word(it.cause)),
             },
