@@ -285,7 +285,7 @@ async fn wrong_address_is_a_page_for_browsers_outside_the_api() {
     let assets = ("ASSETS_DIR", directory.path().to_str().unwrap());
     let server = TestServer::with(&[assets, ("BASE_PATH", "/Grid")]).await;
     let browser = [("accept", "text/html,*/*;q=0.8")];
-    for path in ["/Grid/wroker", "/Grid/j", "/join"] {
+    for path in ["/wroker", "/j", "/join"] {
         let page = server.client.get_with(path, &browser).await;
         assert_eq!((page.status, &*page.text), (404, "<base href=\"/Grid/\">"));
         assert_eq!(
@@ -294,7 +294,7 @@ async fn wrong_address_is_a_page_for_browsers_outside_the_api() {
         );
         assert!(server.client.get(path).await.json()["error"].is_string());
     }
-    let of_api = server.client.get_with("/Grid/api/jbos", &browser).await;
+    let of_api = server.client.get_with("/api/jbos", &browser).await;
     assert!(of_api.json()["error"].is_string());
 }
 
