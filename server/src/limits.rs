@@ -13,6 +13,7 @@ mod download_queue;
 mod failures;
 pub(crate) mod input;
 mod pace;
+pub(crate) mod progress;
 mod read_budget;
 mod request_queues;
 mod requests;

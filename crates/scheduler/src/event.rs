@@ -36,6 +36,8 @@ pub enum Event {
     WorkerSilent { session: WorkerSessionId },
     /// A silent worker responds again. This must precede its messages.
     WorkerResponsive { session: WorkerSessionId },
+    /// A worker's heartbeat waits behind results that are still arriving. Renews all its leases.
+    WorkerSending { session: WorkerSessionId },
     /// A worker resumed its session, which may be unknown here after a restart. Produces `Welcome`.
     WorkerResumed {
         session: WorkerSessionId,

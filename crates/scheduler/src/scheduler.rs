@@ -369,6 +369,7 @@ impl Scheduler {
             Event::WorkerDetached { session } => self.on_detached(session),
             Event::WorkerSilent { session } => self.on_silent(session),
             Event::WorkerResponsive { session } => self.on_responsive(session),
+            Event::WorkerSending { session } => self.on_sending(session),
             Event::WorkerResumed {
                 session,
                 worker,

@@ -121,6 +121,8 @@ pub(crate) enum Report {
     Credit(u32),
     /// A heartbeat, with the attempts that the worker holds.
     Beat(Vec<Held>),
+    /// The worker's heartbeat waits behind results that are still arriving.
+    Sending,
     /// The attempts that the worker rejects.
     Rejected(Vec<Rejected>),
     /// The worker leaves and will not reconnect.
@@ -148,6 +150,7 @@ impl Report {
             Self::Results(batches) => Event::Results { session, batches },
             Self::Credit(limit) => Event::Credit { session, limit },
             Self::Beat(held) => Event::Beat { session, held },
+            Self::Sending => Event::WorkerSending { session },
             Self::Rejected(rejections) => Event::Rejected {
                 session,
                 rejections,

@@ -14,7 +14,7 @@ use shared::group::LOCAL_GROUP;
 use shared::handicap::Handicap;
 use shared::ids::{Nonce, WorkerSessionId};
 use shared::job::FeatureSet;
-use shared::limits::MAX_TICKETS_PER_FRAME;
+use shared::limits::{BEAT_INTERVAL_MS, MAX_TICKETS_PER_FRAME};
 use shared::wire::{
     self, BriefingRequest, ByeReason, Hello, Renewed, ResultDetails, ResultRow, SignedLeaf,
     ToServer, ToWorker,
@@ -30,6 +30,7 @@ use super::{bye, device, tickets};
 use crate::dispatch::outbox::{Outbox, Outgoing, outbox};
 use crate::dispatch::{Join, Report};
 use crate::gateway::transport::Transport;
+use crate::limits::progress::time_for;
 use crate::limits::sockets::{BYE_TIMEOUT, HELLO_TIMEOUT, MAX_FRAMES_BEFORE_HELLO};
 use crate::limits::{Greeting, Joined, Pace};
 use crate::net::address::AddressBlock;
@@ -38,6 +39,9 @@ use crate::telemetry::metrics::Direction;
 
 /// Memory of a decoded result besides its strings; in a frame it takes only a few bytes.
 const ROW_BYTES: usize = size_of::<ResultRow>() + size_of::<ResultDetails>();
+
+/// How long arriving bytes renew a worker's leases in place of its heartbeat.
+const MAX_BEAT_DELAY: Duration = Duration::from_secs(20 * 60);
 
 /// The reason why a connection ends.
 #[derive(Debug)]
@@ -82,6 +86,7 @@ pub(super) async fn serve(
         outgoing,
         heartbeat,
         pinged: None,
+        last_beat: Instant::now(),
         tickets: 0,
         pace,
     };
@@ -120,6 +125,8 @@ struct Connection {
     heartbeat: Heartbeat,
     /// Send time of the unanswered ping.
     pinged: Option<Instant>,
+    /// When the worker last renewed its leases.
+    last_beat: Instant,
     /// Tickets that the worker may still present; limited because each costs a signature verification.
     tickets: usize,
     pace: Pace,
@@ -237,7 +244,7 @@ impl Connection {
                 },
                 message = self.socket.recv() => Box::pin(self.received(me, message)).await,
                 () = &mut timer => {
-                    let beaten = self.beat().await;
+                    let beaten = Box::pin(self.beat(me)).await;
                     beaten.map(|pause| timer.as_mut().reset(Instant::now() + pause))
                 }
             };
@@ -248,11 +255,26 @@ impl Connection {
     }
 
     /// Sends a ping if one is due. Returns the delay until the next call.
-    async fn beat(&mut self) -> Result<Duration, End> {
-        match self.heartbeat.due() {
+    async fn beat(&mut self, me: &Admitted) -> Result<Duration, End> {
+        match self.heartbeat.due(self.socket.reads().total()) {
             Beat::Dead => Err(End::Silent),
             Beat::Rest(pause) => Ok(pause),
+            Beat::Receiving(pause) => self.stand_in_for_beat(me).await.map(|()| pause),
             Beat::Ping(pause) => self.ping().await.map(|()| pause),
+        }
+    }
+
+    /// Keeps both sides from timing out while the worker's heartbeat waits behind its results.
+    async fn stand_in_for_beat(&mut self, me: &Admitted) -> Result<(), End> {
+        let delay = self.last_beat.elapsed();
+        if delay < Duration::from_millis(BEAT_INTERVAL_MS) {
+            return Ok(());
+        }
+        // A page sees no pings, and reconnects if it gets no message for long.
+        self.outbox.send(&ToWorker::Disposed(Vec::new()));
+        match delay < MAX_BEAT_DELAY {
+            true => self.report(me.claims.session, Report::Sending, 0).await,
+            false => Ok(()),
         }
     }
 
@@ -262,7 +284,12 @@ impl Connection {
     }
 
     async fn send(&mut self, message: Message) -> Result<(), End> {
-        let limit = self.gateway.settings.ping_timeout;
+        let bytes = match &message {
+            Message::Binary(frame) => frame.len(),
+            Message::Text(_) | Message::Ping(_) | Message::Pong(_) | Message::Close(_) => 0,
+        };
+        self.heartbeat.note_sent(bytes);
+        let limit = self.gateway.settings.ping_timeout + time_for(bytes as u64);
         match timeout(limit, self.socket.send(message)).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(_)) => Err(End::Gone),
@@ -277,6 +304,7 @@ impl Connection {
     ) -> Result<(), End> {
         let mut bytes = message_bytes(message.as_ref());
         if let Some(Ok(Message::Pong(_))) = &message {
+            self.heartbeat.note_pong();
             self.note_round_trip(me);
         }
         let Some(mut message) = self.decode(message)? else {
@@ -298,7 +326,10 @@ impl Connection {
                 Report::Results(batches)
             }
             ToServer::Credit { limit } => Report::Credit(limit),
-            ToServer::Beat { held } => Report::Beat(held),
+            ToServer::Beat { held } => {
+                self.last_beat = Instant::now();
+                Report::Beat(held)
+            }
             ToServer::Rejected(rejected) => {
                 for rejection in &rejected {
                     let attempts = rejection.range.map_or(1, |range| range.count);

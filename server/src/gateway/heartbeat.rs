@@ -2,7 +2,15 @@
 
 use std::time::Duration;
 
+use shared::limits::BEAT_INTERVAL_MS;
 use store::random;
+
+use crate::limits::progress::time_for;
+
+/// A ping behind this many bytes may be late on a slow link.
+const LARGE_BACKLOG_BYTES: usize = 16 * 1024;
+/// The further time that such a ping gets. The worker sends a heartbeat of its own within it.
+const BACKLOG_GRACE: Duration = Duration::from_millis(BEAT_INTERVAL_MS);
 
 /// Ping state of one connection.
 #[derive(Debug, Clone, Copy)]
@@ -11,8 +19,19 @@ pub(super) struct Heartbeat {
     interval: Duration,
     /// Timeout for the pong.
     pong_timeout: Duration,
-    is_pinged: bool,
+    state: State,
     has_received: bool,
+    /// The bytes that had been read when the last ping was sent.
+    read_at_ping: u64,
+    /// The bytes sent since the last pong.
+    backlog: usize,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum State {
+    Resting,
+    Pinged,
+    InGrace,
 }
 
 /// The action to take when [`Heartbeat::due`] is called.
@@ -22,7 +41,9 @@ pub(super) enum Beat {
     Ping(Duration),
     /// Call `due` again after this delay.
     Rest(Duration),
-    /// Nothing was received since the last ping.
+    /// Like `Rest`, but the pong waits behind bytes that are arriving.
+    Receiving(Duration),
+    /// Next to nothing was received since the last ping.
     Dead,
 }
 
@@ -31,8 +52,10 @@ impl Heartbeat {
         Self {
             interval,
             pong_timeout,
-            is_pinged: false,
+            state: State::Resting,
             has_received: false,
+            read_at_ping: 0,
+            backlog: 0,
         }
     }
 
@@ -42,24 +65,35 @@ impl Heartbeat {
         Duration::from_millis(1 + random::below(interval))
     }
 
-    /// Records that something was received.
+    /// Records that a whole message was received.
     pub(super) const fn mark_seen(&mut self) {
         self.has_received = true;
     }
 
-    /// Advances the heartbeat when its timer fires.
-    pub(super) const fn due(&mut self) -> Beat {
-        match (self.is_pinged, self.has_received) {
-            (true, false) => Beat::Dead,
-            (true, true) => {
-                self.is_pinged = false;
-                Beat::Rest(self.interval.saturating_sub(self.pong_timeout))
-            }
-            (false, _) => {
-                self.is_pinged = true;
-                self.has_received = false;
-                Beat::Ping(self.pong_timeout)
-            }
+    pub(super) const fn note_sent(&mut self, bytes: usize) {
+        self.backlog = self.backlog.saturating_add(bytes);
+    }
+
+    pub(super) const fn note_pong(&mut self) {
+        self.backlog = 0;
+    }
+
+    /// Advances the heartbeat when its timer fires. `read` counts the connection's bytes, including parts of a frame.
+    pub(super) fn due(&mut self, read: u64) -> Beat {
+        let before = std::mem::replace(&mut self.state, State::Resting);
+        let rest = self.interval.saturating_sub(self.pong_timeout);
+        if before == State::Resting {
+            (self.state, self.has_received, self.read_at_ping) = (State::Pinged, false, read);
+            Beat::Ping(self.pong_timeout)
+        } else if time_for(read - self.read_at_ping) >= self.pong_timeout {
+            Beat::Receiving(rest)
+        } else if self.has_received {
+            Beat::Rest(rest)
+        } else if before == State::Pinged && self.backlog >= LARGE_BACKLOG_BYTES {
+            self.state = State::InGrace;
+            Beat::Rest(BACKLOG_GRACE)
+        } else {
+            Beat::Dead
         }
     }
 }
@@ -75,9 +109,9 @@ mod tests {
     fn responsive_worker_is_pinged_once_per_interval() {
         let mut heartbeat = Heartbeat::new(INTERVAL, TIMEOUT);
         for _ in 0..3 {
-            assert_eq!(heartbeat.due(), Beat::Ping(TIMEOUT));
+            assert_eq!(heartbeat.due(0), Beat::Ping(TIMEOUT));
             heartbeat.mark_seen();
-            assert_eq!(heartbeat.due(), Beat::Rest(INTERVAL - TIMEOUT));
+            assert_eq!(heartbeat.due(0), Beat::Rest(INTERVAL - TIMEOUT));
         }
     }
 
@@ -85,8 +119,28 @@ mod tests {
     fn traffic_before_a_ping_is_not_a_pong() {
         let mut heartbeat = Heartbeat::new(INTERVAL, TIMEOUT);
         heartbeat.mark_seen();
-        assert_eq!(heartbeat.due(), Beat::Ping(TIMEOUT));
-        assert_eq!(heartbeat.due(), Beat::Dead);
+        assert_eq!(heartbeat.due(100_000), Beat::Ping(TIMEOUT));
+        assert_eq!(heartbeat.due(100_000), Beat::Dead);
+    }
+
+    #[test]
+    fn part_of_a_frame_is_life_unless_it_drips() {
+        for (bytes, expected) in [
+            (3_000, Beat::Receiving(INTERVAL - TIMEOUT)),
+            (2_999, Beat::Dead),
+        ] {
+            let mut heartbeat = Heartbeat::new(INTERVAL, TIMEOUT);
+            assert_eq!(heartbeat.due(0), Beat::Ping(TIMEOUT));
+            assert_eq!(heartbeat.due(bytes), expected);
+        }
+    }
+
+    #[test]
+    fn ping_behind_a_large_frame_gets_more_time_once() {
+        let mut heartbeat = Heartbeat::new(INTERVAL, TIMEOUT);
+        heartbeat.note_sent(LARGE_BACKLOG_BYTES);
+        let expected = [Beat::Ping(TIMEOUT), Beat::Rest(BACKLOG_GRACE), Beat::Dead];
+        assert_eq!([0; 3].map(|read| heartbeat.due(read)), expected);
     }
 
     #[test]

@@ -9,7 +9,7 @@
 
 use std::io::{Error, ErrorKind, Result};
 use std::pin::Pin;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 
@@ -37,6 +37,7 @@ pub(crate) struct ReadBudget(Arc<Reads>);
 struct Reads {
     meter: Mutex<Option<Meter>>,
     is_active: AtomicBool,
+    total: AtomicU64,
 }
 
 #[derive(Debug)]
@@ -80,7 +81,13 @@ impl ReadBudget {
         self.0.is_active.swap(false, Ordering::Relaxed)
     }
 
+    /// Returns the bytes read so far.
+    pub(crate) fn total(&self) -> u64 {
+        self.0.total.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn took(&self, bytes: usize) {
+        self.0.total.fetch_add(bytes as u64, Ordering::Relaxed);
         self.0.is_active.store(true, Ordering::Relaxed);
         if let Some(meter) = self.lock().as_mut() {
             meter.left = meter.left.saturating_sub_unsigned(bytes as u64);

@@ -173,6 +173,7 @@ impl Checks {
             }
             Event::Results { .. }
             | Event::WorkerResponsive { .. }
+            | Event::WorkerSending { .. }
             | Event::WorkerSuspended { .. }
             | Event::WorkerPaused { .. }
             | Event::NumericClassReported { .. }

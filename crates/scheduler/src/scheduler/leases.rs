@@ -33,6 +33,16 @@ impl Scheduler {
         self.take_late(id);
     }
 
+    pub(super) fn on_sending(&mut self, id: WorkerSessionId) {
+        let queued = |holder: Holder| Held {
+            range: AttemptRange::one(holder.attempt),
+            // This stage leaves an attempt's start as it is.
+            stage: Stage::Queued,
+        };
+        let held = Vec::from_iter(self.held_by(id).into_iter().map(queued));
+        self.renew(id, &held);
+    }
+
     /// Revokes attempts that are far past their job's time limit. The worker sends heartbeats but no result;
     /// the shard is not blamed, and a late result may still count.
     fn take_late(&mut self, id: WorkerSessionId) {

@@ -51,3 +51,18 @@ fn returning_worker_stops_what_others_have_finished() {
         }]
     );
 }
+
+#[test]
+fn arriving_bytes_renew_leases_in_place_of_a_heartbeat() {
+    let mut bench = Bench::new();
+    let alice = bench.join(1, 1);
+    bench.submit_with(1, 2, |it| it.policy.speculation = false);
+    let half_a_lease = shared::limits::LEASE_MS / 2;
+    for _ in 0..4 {
+        bench.wait(half_a_lease);
+        bench.step(Event::WorkerSending { session: alice });
+    }
+    assert_eq!(bench.revoked(alice), []);
+    bench.wait(3 * half_a_lease);
+    assert_ne!(bench.revoked(alice), []);
+}
