@@ -3,12 +3,14 @@
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use axum::body::{Body, Bytes};
 use axum::extract::ws::Message;
 use futures_util::{StreamExt, stream};
 use store::random;
 use tokio::sync::{Semaphore, mpsc};
+use tokio::time::timeout;
 
 use crate::limits::ReadBudget;
 
@@ -18,6 +20,10 @@ pub(super) const LENGTH_BYTES: usize = 4;
 const WAITING: usize = 2;
 /// Maximum concurrent streams. The fallback is meant for the few workers behind filters.
 pub(super) const MAX_OPEN: usize = 1024;
+
+/// Safari can withhold a chunk that arrives while the page is busy, until the next one comes. So a burst of frames is
+/// followed by a ping after each of these pauses. The second is for a page that was still busy at the first.
+const PAUSES_BEFORE_PINGS: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(2)];
 
 /// The open streams, by name.
 #[derive(Debug, Clone, Default)]
@@ -63,7 +69,7 @@ impl Streams {
     /// Opens a stream and returns it with its response body; `None` if too many are open.
     pub(super) fn open(&self) -> Option<(FrameStream, Body)> {
         let (frames, incoming) = mpsc::channel(WAITING);
-        let (outgoing, sent) = mpsc::channel(WAITING);
+        let (outgoing, sent) = mpsc::channel::<Bytes>(WAITING);
         // Lower case, because request paths are normalised to lower case.
         let text = format!("{:032x}", u128::from_le_bytes(random::bytes()));
         let is_welcome = Arc::new(AtomicBool::new(false));
@@ -82,9 +88,18 @@ impl Streams {
         drop(open);
         let first = framed(text.as_bytes());
         let streams = self.clone();
-        let rest = stream::unfold((sent, Name { text, streams }), async |(mut sent, name)| {
-            let frame = sent.recv().await?;
-            Some((frame, (sent, name)))
+        let state = (sent, Name { text, streams }, 0);
+        let rest = stream::unfold(state, async |(mut sent, name, pings): (_, _, usize)| {
+            let frame = match PAUSES_BEFORE_PINGS.get(pings) {
+                Some(pause) => timeout(*pause, sent.recv()).await,
+                None => Ok(sent.recv().await),
+            };
+            let (frame, pings) = match frame {
+                Ok(Some(ping)) if ping.len() == LENGTH_BYTES => (ping, pings),
+                Ok(frame) => (frame?, 0),
+                Err(_) => (framed(&[]), pings + 1),
+            };
+            Some((frame, (sent, name, pings)))
         });
         let frames = stream::once(async { first }).chain(rest);
         let stream = FrameStream {

@@ -142,6 +142,21 @@ mod tests {
         assert_eq!(refused, Err(ApiError::BodyTooLarge { max: 2 }));
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn burst_is_followed_by_two_pings_that_release_a_withheld_chunk() {
+        let (mut stream, body) = Streams::default().open().unwrap();
+        let mut chunks = body.into_data_stream().skip(1);
+        for _ in 0..2 {
+            stream.send(Message::Binary("work".into())).await.unwrap();
+            let mut burst = Vec::new();
+            let quiet = std::time::Duration::from_secs(3);
+            while let Ok(chunk) = tokio::time::timeout(quiet, chunks.next()).await {
+                burst.push(chunk.unwrap().unwrap());
+            }
+            assert_eq!(burst, [framed(b"work"), framed(b""), framed(b"")]);
+        }
+    }
+
     #[tokio::test]
     async fn streams_are_limited_and_close_with_their_response() {
         let streams = Streams::default();
