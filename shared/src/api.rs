@@ -61,7 +61,10 @@ pub use datasets::{
 };
 pub use device::{DeviceContribution, DeviceHandicap, DeviceNaming, DeviceSummary, UnusedCores};
 pub use envelope::{Output, RunEnvelope, RunStats, ScriptError, is_preview, json_type};
-pub use files::{FileList, FileRow, FileStored, MissingFiles};
+pub use files::{
+    FileList, FileRow, FileStored, MissingFiles, UPLOAD_ID, UPLOAD_LENGTH, UPLOAD_OFFSET,
+    UploadOffset,
+};
 pub use groups::{GroupList, GroupRow, unknown_group};
 pub use hints::{foreign_character, hints};
 pub use invite::{

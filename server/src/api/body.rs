@@ -15,6 +15,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::app::App;
 use crate::http::problem::ApiError;
 use crate::limits::input::{BODY_TIMEOUT, CHUNK_TIMEOUT, MAX_BODY_DROPPING, MAX_DROPPED_BYTES};
+use crate::limits::progress::Deadline;
 
 /// A JSON body: an object or an array. An empty body, or one that is not `application/json`, counts as an empty object.
 /// As `curl --data` labels everything a form, a form that starts like JSON is parsed as JSON.
@@ -109,9 +110,9 @@ pub(super) async fn read(request: Request, max: usize) -> Result<Vec<u8>, ApiErr
         return Err(ApiError::BodyTooLarge { max });
     }
     let mut bytes = Vec::new();
-    let deadline = Instant::now() + BODY_TIMEOUT;
+    let mut deadline = Deadline::new(BODY_TIMEOUT);
     loop {
-        let chunk_deadline = deadline.min(Instant::now() + CHUNK_TIMEOUT);
+        let chunk_deadline = deadline.at.min(Instant::now() + CHUNK_TIMEOUT);
         let next = timeout_at(chunk_deadline, chunks.next()).await;
         let Some(chunk) = next.map_err(|_| ApiError::BodyTooSlow)? else {
             return decoded(bytes, encoding, max);
@@ -121,6 +122,7 @@ pub(super) async fn read(request: Request, max: usize) -> Result<Vec<u8>, ApiErr
             drop_rest(chunks).await;
             return Err(ApiError::BodyTooLarge { max });
         }
+        deadline.advance(chunk.len() as u64);
         bytes.extend_from_slice(&chunk);
     }
 }

@@ -9,23 +9,28 @@ use std::sync::Arc;
 use axum::body::Bytes;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Request, State};
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use quota::Claim;
 use scheduler::Profile;
 use serde::{Deserialize, Serialize};
-use shared::ids::WorkerSessionId;
+use shared::ids::{Digest32, WorkerSessionId};
 use shared::limits::MAX_CHECKPOINT_BYTES;
 use store::CheckpointKey;
+use store::blobs::{CheckpointSpace, FileDraft};
 use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::timeout;
 
-use super::body;
 use super::jobs::lookup;
+use super::resumable::{self, Received, Sender, is_resumable};
 use super::upload::reject;
+use super::{body, ranges};
 use crate::api::extract::SessionWorker;
 use crate::app::App;
 use crate::cluster::rpc::RpcRequest;
 use crate::dispatch::{CheckpointRequest, Overloaded};
 use crate::http::problem::ApiError;
+use crate::limits::input::BODY_TIMEOUT;
 
 type ShardPath = Result<Path<(String, u64)>, PathRejection>;
 
@@ -42,31 +47,81 @@ pub(crate) async fn upload(
     SessionWorker { session, .. }: SessionWorker,
     path: ShardPath,
     request: Request,
-) -> Result<StatusCode, ApiError> {
-    let most = body::announced(request.headers()).map_or(MAX_CHECKPOINT_BYTES, |it: usize| {
-        it.min(MAX_CHECKPOINT_BYTES)
-    });
-    let prepared = async {
-        let (key, _) = authorise(&app, session, path, true).await?;
-        let owner = app
-            .store
-            .owner(key.job)
-            .await?
-            .ok_or(ApiError::UnknownJob)?;
-        let memory = reserve(&app, most)?;
-        let claim = app.client_keys.claim_to_submit(owner);
-        let space = app.storage.reserve_checkpoint(key, claim, most as u64);
-        Ok((space.await?, memory))
+) -> Result<Response, ApiError> {
+    let Ok(Path(path)) = path else {
+        return reject(request, ApiError::UnknownJob);
     };
-    let (space, _memory) = match prepared.await {
-        Ok(prepared) => prepared,
+    // A resumable upload counts against the rate of checkpoints only when it begins.
+    let is_whole = !is_resumable(request.headers());
+    let (key, claim) = match target(&app, session, &path, is_whole).await {
+        Ok(target) => target,
         Err(error) => return reject(request, error),
     };
-    let data = body::read(request, most).await?;
-    Ok(match space.fill(data).await? {
+    if is_whole {
+        let announced = body::announced(request.headers()).unwrap_or(usize::MAX);
+        let most = announced.min(MAX_CHECKPOINT_BYTES);
+        let (space, _memory) = match reserve_space(&app, key, claim, most).await {
+            Ok(reserved) => reserved,
+            Err(error) => return reject(request, error),
+        };
+        // All workers share the memory, so this body gets no more time for its progress.
+        let data = timeout(BODY_TIMEOUT, body::read(request, most)).await;
+        return fill(space, data.map_err(|_| ApiError::BodyTooSlow)??).await;
+    }
+    let draft = |_| begin_draft(&app, session, &path, claim.clone());
+    let file = match resumable::receive(Sender::Worker(session), request, draft).await? {
+        Received::Whole(file) => file,
+        Received::Partly(offset) => return Ok(offset.into_response()),
+    };
+    let bytes = file.stored().bytes as usize;
+    let _memory = reserve(&app, bytes)?;
+    let data = tokio::task::spawn_blocking(move || file.into_bytes()).await;
+    let data = data.map_err(|_| ApiError::Internal)??;
+    let space = app.storage.reserve_checkpoint(key, claim, bytes as u64);
+    fill(space.await?, data).await
+}
+
+/// Returns the checkpoint that the session may write, and the claim of the key whose quota it counts against.
+async fn target(
+    app: &App,
+    session: WorkerSessionId,
+    path: &(String, u64),
+    is_upload: bool,
+) -> Result<(CheckpointKey, Claim), ApiError> {
+    let (key, _) = authorise(app, session, path, is_upload).await?;
+    let owner = app.store.owner(key.job).await?;
+    let owner = owner.ok_or(ApiError::UnknownJob)?;
+    Ok((key, app.client_keys.claim_to_submit(owner)))
+}
+
+async fn reserve_space(
+    app: &App,
+    key: CheckpointKey,
+    claim: Claim,
+    bytes: usize,
+) -> Result<(CheckpointSpace, OwnedSemaphorePermit), ApiError> {
+    let memory = reserve(app, bytes)?;
+    let space = app.storage.reserve_checkpoint(key, claim, bytes as u64);
+    Ok((space.await?, memory))
+}
+
+async fn begin_draft(
+    app: &App,
+    session: WorkerSessionId,
+    path: &(String, u64),
+    claim: Claim,
+) -> Result<FileDraft, ApiError> {
+    authorise(app, session, path, true).await?;
+    let account = app.storage.account(claim).await?;
+    Ok(FileDraft::new(&app.storage, account)?.with_limit(MAX_CHECKPOINT_BYTES as u64))
+}
+
+async fn fill(space: CheckpointSpace, data: Vec<u8>) -> Result<Response, ApiError> {
+    let status = match space.fill(data).await? {
         true => StatusCode::CREATED,
         false => StatusCode::OK,
-    })
+    };
+    Ok(status.into_response())
 }
 
 /// `GET /api/content/checkpoints/<job>/<shard>`: the bytes, or 204 if the shard starts from the beginning.
@@ -74,8 +129,10 @@ pub(crate) async fn download(
     State(app): State<App>,
     SessionWorker { session, .. }: SessionWorker,
     path: ShardPath,
+    request: HeaderMap,
 ) -> Result<Response, ApiError> {
-    let (key, may_resume) = authorise(&app, session, path, false).await?;
+    let Path(path) = path.map_err(|_| ApiError::UnknownJob)?;
+    let (key, may_resume) = authorise(&app, session, &path, false).await?;
     let mut memory = reserve(&app, MAX_CHECKPOINT_BYTES)?;
     let Some(data) = app.store.checkpoint(key).await?.filter(|_| may_resume) else {
         return Ok(StatusCode::NO_CONTENT.into_response());
@@ -85,7 +142,11 @@ pub(crate) async fn download(
         (header::CONTENT_TYPE, "application/octet-stream"),
         (header::CACHE_CONTROL, "no-store"),
     ];
-    Ok((headers, Bytes::from_owner(Reserved { data, _memory })).into_response())
+    let hashed = tokio::task::spawn_blocking(move || (Digest32::of(&data), data));
+    let (hash, data) = hashed.await.map_err(|_| ApiError::Internal)?;
+    let bytes = Bytes::from_owner(Reserved { data, _memory });
+    let response = (headers, ranges::respond(&request, hash, bytes)).into_response();
+    Ok(ranges::within_limit(&request, response))
 }
 
 /// Bytes that hold their share of the memory budget until they are sent.
@@ -109,11 +170,10 @@ fn reserve(app: &App, bytes: usize) -> Result<OwnedSemaphorePermit, Overloaded> 
 async fn authorise(
     app: &App,
     session: WorkerSessionId,
-    path: ShardPath,
+    (job, shard): &(String, u64),
     is_upload: bool,
 ) -> Result<(CheckpointKey, bool), ApiError> {
-    let Path((job, shard)) = path.map_err(|_| ApiError::UnknownJob)?;
-    let job = lookup::job_id(Ok(Path(job)))?;
+    let (job, shard) = (lookup::job_id(Ok(Path(job.clone())))?, *shard);
     let request = CheckpointRequest {
         session,
         job,

@@ -7,7 +7,7 @@ use axum::Extension;
 use axum::body::Bytes;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Request, State};
-use axum::http::header;
+use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use shared::ids::{DatasetId, Digest32, ShardIndex, WorkerSessionId};
@@ -20,6 +20,7 @@ use tower_http::services::ServeFile;
 
 use crate::api::body::announced;
 use crate::api::extract::SessionWorker;
+use crate::api::ranges;
 use crate::api::response_budget::InMemory;
 use crate::app::App;
 use crate::cluster::rpc::RpcRequest;
@@ -33,6 +34,7 @@ const IMMUTABLE: (header::HeaderName, &str) = (
 
 /// Media type of the runtime bundles of other languages.
 const BUNDLE_TYPE: &str = "application/x-pack";
+const TEXT_TYPE: &str = "text/plain; charset=utf-8";
 
 /// `GET /api/content/<sha256 in hex>`: the text or the file with this hash.
 pub(crate) async fn show(
@@ -43,18 +45,16 @@ pub(crate) async fn show(
 ) -> Result<Response, ApiError> {
     let Path(hash) = hash.map_err(|_| ApiError::UnknownContent)?;
     let hash: Digest32 = hash.parse().map_err(|_| ApiError::UnknownContent)?;
+    let headers = request.headers().clone();
     if let Some(bundle) = app.pages.runtime(hash) {
-        let response = (
-            [(header::CONTENT_TYPE, BUNDLE_TYPE), IMMUTABLE],
-            [(header::CONTENT_LENGTH, bundle.len())],
-            Extension(InMemory),
-            bundle,
-        );
-        return Ok(queued(&app, session, response.into_response()));
+        let bundle = respond(&headers, hash, BUNDLE_TYPE, bundle);
+        let response = (Extension(InMemory), bundle).into_response();
+        return Ok(queued(&app, session, response));
     }
     let content = match here(&app, session, hash).await? {
         Some(Content::Text(text)) => {
-            return Ok((Extension(InMemory), respond(text)).into_response());
+            let text = respond(&headers, hash, TEXT_TYPE, text);
+            return Ok((Extension(InMemory), text).into_response());
         }
         Some(content) => Some(content),
         // A load balancer may have sent the worker's socket to another node.
@@ -65,20 +65,22 @@ pub(crate) async fn show(
             .pop(),
     };
     match content.ok_or(ApiError::UnknownContent)? {
-        Content::Text(text) => Ok(respond(text)),
+        Content::Text(text) => Ok(respond(&headers, hash, TEXT_TYPE, text)),
         Content::Items(dataset, shards) => {
             app.storage.bring_if_it_can(Stored::Dataset(dataset)).await;
             let storage = Arc::clone(&app.storage);
             let read = move || Slice::new(storage.items(dataset)?, shards).read();
             let read = tokio::task::spawn_blocking(read).await;
             let read = read.map_err(|_| ApiError::Internal)?;
-            read.map(respond).map_err(|error| unreadable(hash, &error))
+            let items = read.map_err(|error| unreadable(hash, &error))?;
+            Ok(respond(&headers, hash, TEXT_TYPE, items))
         }
         Content::File => {
             let file = app.storage.file(hash, &Reader::AssignedWorker).await?;
             // Tabs bypass their HTTP cache for the files of items, which running shards wait for.
-            let is_of_item = request.headers().contains_key(header::PRAGMA);
+            let is_of_item = headers.contains_key(header::PRAGMA);
             let response = serve(file.ok_or(ApiError::UnknownContent)?, request).await?;
+            let response = ranges::within_limit(&headers, response);
             Ok(match is_of_item {
                 true => response,
                 false => queued(&app, session, response),
@@ -129,9 +131,15 @@ fn queued(app: &App, session: WorkerSessionId, response: Response) -> Response {
     response.map(|body| app.downloads.enqueue(session, bytes, body))
 }
 
-fn respond(text: impl AsRef<[u8]> + Send + 'static) -> Response {
-    let content_type = (header::CONTENT_TYPE, "text/plain; charset=utf-8");
-    ([content_type, IMMUTABLE], Bytes::from_owner(text)).into_response()
+fn respond(
+    request: &HeaderMap,
+    hash: Digest32,
+    content_type: &'static str,
+    content: impl AsRef<[u8]> + Send + 'static,
+) -> Response {
+    let headers = [(header::CONTENT_TYPE, content_type), IMMUTABLE];
+    let content = ranges::respond(request, hash, Bytes::from_owner(content));
+    ranges::within_limit(request, (headers, content).into_response())
 }
 
 async fn serve(file: ReadableFile, request: Request) -> Result<Response, ApiError> {

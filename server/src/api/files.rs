@@ -1,6 +1,7 @@
 //! File upload and download routes.
 
 use std::collections::HashMap;
+use std::future::ready;
 use std::sync::Arc;
 
 use axum::Json;
@@ -17,8 +18,8 @@ use tower_http::services::ServeFile;
 
 use super::body::asks_first;
 use super::idempotency::Attempt;
+use super::resumable::{Received, Sender, asks_for_offset, receive};
 use super::run_to_completion;
-use super::upload::receive;
 use crate::api::extract::{ApiClient, Submitter};
 use crate::app::App;
 use crate::http::problem::ApiError;
@@ -37,7 +38,7 @@ pub(crate) async fn put(
 ) -> Result<Response, ApiError> {
     let hash = parse(hash)?;
     let owner = Reader::Owner(client.owner());
-    if asks_first(request.headers())
+    if (asks_first(request.headers()) || asks_for_offset(request.headers()))
         && let Some(file) = app.storage.file(hash, &owner).await?
     {
         let bytes = file.bytes();
@@ -63,7 +64,11 @@ async fn store(
 ) -> Result<Response, ApiError> {
     let attempt = Attempt::begin(&app, &client, &request).await?;
     let account = client.account(&app).await?;
-    let file = receive(request, FileDraft::new(&app.storage, account)?).await?;
+    let draft = |_| ready(FileDraft::new(&app.storage, account).map_err(ApiError::from));
+    let file = match receive(Sender::Key(client.owner()), request, draft).await? {
+        Received::Whole(file) => file,
+        Received::Partly(offset) => return Ok(offset.into_response()),
+    };
     let received = file.stored();
     let hash = received.hash;
     if let Some(announced) = announced.filter(|announced| *announced != hash) {

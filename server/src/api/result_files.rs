@@ -6,14 +6,14 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, Query, Request, State};
-use shared::api::FileStored;
+use axum::response::{IntoResponse, Response};
 use shared::ids::{JobId, ShardIndex, WorkerSessionId};
 use store::blobs::FileDraft;
 
-use super::body::announced;
 use super::jobs::lookup;
+use super::resumable::{Received, Sender, receive};
 use super::run_to_completion;
-use super::upload::{receive, reject};
+use super::upload::reject;
 use crate::api::extract::SessionWorker;
 use crate::app::App;
 use crate::cluster::rpc::RpcRequest;
@@ -27,27 +27,30 @@ pub(crate) async fn upload(
     job: Result<Path<String>, PathRejection>,
     Query(query): Query<HashMap<String, String>>,
     request: Request,
-) -> Result<Json<FileStored>, ApiError> {
+) -> Result<Response, ApiError> {
     // Tabs of earlier releases name no shard.
     let shard = query.get("shard").and_then(|it| it.parse().ok());
     let shard = shard.map(ShardIndex);
-    let bytes = announced(request.headers()).unwrap_or(0);
-    let (job, owner, draft) = match prepare(&app, session, job, bytes).await {
-        Ok(prepared) => prepared,
+    let (job, owner) = match authorise(&app, session, job).await {
+        Ok(authorised) => authorised,
         Err(error) => return reject(request, error),
     };
-    let file = receive(request, draft).await?;
+    let draft = |bytes| reserve(&app, job, owner.clone(), bytes);
+    let file = match receive(Sender::Worker(session), request, draft).await? {
+        Received::Whole(file) => file,
+        Received::Partly(offset) => return Ok(offset.into_response()),
+    };
     let storage = Arc::clone(&app.storage);
     let stored = async move { Ok(storage.add_result_file(file, (job, shard), owner).await?) };
-    run_to_completion(stored).await.map(Json)
+    Ok(Json(run_to_completion(stored).await?).into_response())
 }
 
-async fn prepare(
+/// Returns the job, and the key that owns it.
+async fn authorise(
     app: &App,
     session: WorkerSessionId,
     job: Result<Path<String>, PathRejection>,
-    bytes: u64,
-) -> Result<(JobId, String, FileDraft), ApiError> {
+) -> Result<(JobId, String), ApiError> {
     let job = lookup::job_id(job)?;
     // A load balancer may have sent the worker's socket to another node.
     let request = RpcRequest::MayUpload(session, job);
@@ -56,13 +59,15 @@ async fn prepare(
         return Err(ApiError::UnknownJob);
     }
     let owner = app.store.owner(job).await?.ok_or(ApiError::UnknownJob)?;
-    let account = app
-        .storage
-        .account(app.client_keys.claim_to_submit(owner.clone()))
-        .await?;
+    Ok((job, owner))
+}
+
+async fn reserve(app: &App, job: JobId, owner: String, bytes: u64) -> Result<FileDraft, ApiError> {
+    let claim = app.client_keys.claim_to_submit(owner);
+    let account = app.storage.account(claim).await?;
     let draft = FileDraft::new(&app.storage, account)?.with_limit(app.jobs.max_output_bytes);
     let draft = app.storage.reserve_result_file(draft, job, bytes).await?;
-    Ok((job, owner, draft.ok_or(Overloaded::Results)?))
+    Ok(draft.ok_or(Overloaded::Results)?)
 }
 
 /// Whether the session holds an attempt, on this node, of a job whose results may have files.

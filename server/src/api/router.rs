@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::extract::DefaultBodyLimit;
 use axum::http::{StatusCode, header};
 use axum::middleware::{from_fn, from_fn_with_state, map_response_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
+use axum::{Extension, Router};
 use tower_http::catch_panic::CatchPanicLayer;
 
 use crate::api;
+use crate::api::resumable::UnfinishedUploads;
 use crate::api::{
     checkpoints, contents, entry, health, links, metrics, prometheus, refusals, response_budget,
     result_files, retention, throttle,
@@ -72,6 +73,7 @@ pub(crate) fn router(app: App) -> Router {
     }
     let counted = from_fn_with_state(Arc::default(), response_budget::count);
     let hinted = map_response_with_state(app.clone(), retention::add_hint);
+    let calls = calls.route_layer(Extension(Arc::<UnfinishedUploads>::default()));
     routes = routes.merge(calls.route_layer(hinted).route_layer(counted));
     routes = if base.is_empty() {
         routes.route("/", get(move || async move { found(&client) }))

@@ -7,8 +7,8 @@ use shared::api::{
     DevicesPaused, FileList, FileStored, GroupList, Health, InviteCreated, InviteList,
     InviteRequest, InviteRevoked, JobCreated, JobList, JobShards, JobState, KeyCreated, KeyList,
     KeyRequest, NodeList, PackageList, PublicConfig, RESULT_FORMATS, RunJsRequest, RunRequest,
-    SessionList, SessionReport, SessionReported, SessionView, Stopped, Timeline, WorkerControlled,
-    WorkerList,
+    SessionList, SessionReport, SessionReported, SessionView, Stopped, Timeline, UploadOffset,
+    WorkerControlled, WorkerList,
 };
 use shared::job::Operands;
 
@@ -339,6 +339,7 @@ fn data() -> Vec<Route> {
                     .repeatable()
                     .gives::<FileStored>(201)
                     .gives::<FileStored>(200)
+                    .gives::<UploadOffset>(202)
                     .error(413, "the file exceeds UPLOAD_MAX_BYTES")
                     .error(507, FULL),
             ),
@@ -357,6 +358,7 @@ fn data() -> Vec<Route> {
                     .repeatable()
                     .gives::<FileStored>(201)
                     .gives::<FileStored>(200)
+                    .gives::<UploadOffset>(202)
                     .error(400, "the body does not match the SHA-256")
                     .error(413, "the file exceeds UPLOAD_MAX_BYTES")
                     .error(507, FULL),

@@ -1,18 +1,20 @@
 //! Streaming uploads: bodies too large for memory are decoded and written as they arrive.
 
 use std::io::{self, Write};
+use std::pin::pin;
 
 use axum::body::{BodyDataStream, Bytes};
 use axum::extract::Request;
 use axum::http::HeaderMap;
 use flate2::write::MultiGzDecoder;
-use futures_util::StreamExt;
+use futures_util::{Stream, StreamExt};
 use store::blobs::{BlobError, Receive};
-use tokio::time::timeout;
+use tokio::time::{timeout, timeout_at};
 
 use super::body::{Encoding, announced, asks_first, not_gzip};
 use crate::http::problem::ApiError;
-use crate::limits::input::{UPLOAD_CHUNK_TIMEOUT, UPLOAD_DISCARD_TIME};
+use crate::limits::input::{BODY_TIMEOUT, UPLOAD_DISCARD_TIME};
+use crate::limits::progress::Deadline;
 
 /// Minimum bytes per write, except for the last.
 const BATCH_BYTES: usize = 1 << 20;
@@ -22,24 +24,19 @@ const SHORT_BYTES: usize = 16 * 1024;
 /// Writes a body to `target`, and returns `target`.
 pub(super) async fn receive<R: Receive>(request: Request, target: R) -> Result<R, ApiError> {
     let expected = announced(request.headers());
-    let decoder = Decoder::new(request.headers(), target);
-    let decoder = match decoder {
-        Ok(decoder) => decoder.then(move |it| it.expect(expected)).await,
-        Err(error) => Err(error),
-    };
-    let decoder = match decoder {
+    let decoder = match Decoder::start(request.headers(), target, expected).await {
         Ok(decoder) => decoder,
         Err(error) => return reject(request, error),
     };
     let mut chunks = request.into_body().into_data_stream();
-    let received = write_all(&mut chunks, decoder).await;
-    if received
-        .as_ref()
-        .is_err_and(|error| *error != ApiError::BodyTooSlow)
-    {
-        discard(chunks);
+    match write_all(&mut chunks, decoder).await {
+        Ok((decoder, Ok(()))) => decoder.finish().await,
+        Ok((_, Err(broken))) => Err(broken),
+        Err(error) => {
+            discard(chunks);
+            Err(error)
+        }
     }
-    received
 }
 
 /// Rejects an authenticated request whose body has not been read.
@@ -52,57 +49,79 @@ pub(super) fn reject<T>(request: Request, error: ApiError) -> Result<T, ApiError
 
 /// Reads the rest of a body while the response goes out. Most clients read nothing before they have sent everything,
 /// and would take a reset for an outage and try again.
-fn discard(mut chunks: BodyDataStream) {
+pub(super) fn discard(mut chunks: BodyDataStream) {
     let read_all = async move { while let Some(Ok(_)) = chunks.next().await {} };
     tokio::spawn(timeout(UPLOAD_DISCARD_TIME, read_all));
 }
 
-async fn write_all<R: Receive>(
-    chunks: &mut BodyDataStream,
+/// Whether a body has arrived whole, or why it has broken off.
+type BodyEnd = Result<(), ApiError>;
+
+/// Writes everything that arrives, also of a body that breaks off. Fails if it cannot be decoded or stored.
+pub(super) async fn write_all<R: Receive>(
+    chunks: impl Stream<Item = Result<Bytes, axum::Error>>,
     mut decoder: Decoder<R>,
-) -> Result<R, ApiError> {
+) -> Result<(Decoder<R>, BodyEnd), ApiError> {
+    let mut chunks = pin!(chunks);
+    let mut deadline = Deadline::new(BODY_TIMEOUT);
     loop {
-        let batch = next_batch(chunks).await?;
-        if batch.is_empty() {
-            return decoder.finish().await;
+        let (batch, end) = next_batch(&mut chunks, &mut deadline).await;
+        if !batch.is_empty() {
+            decoder = decoder.then(move |it| it.write(&batch)).await?;
         }
-        decoder = decoder.then(move |it| it.write(&batch)).await?;
+        if let Some(end) = end {
+            return Ok((decoder, end));
+        }
     }
 }
 
 /// Reads chunks until they total at least [`BATCH_BYTES`], or the body ends.
-async fn next_batch(chunks: &mut BodyDataStream) -> Result<Vec<Bytes>, ApiError> {
+async fn next_batch(
+    chunks: &mut (impl Stream<Item = Result<Bytes, axum::Error>> + Unpin),
+    deadline: &mut Deadline,
+) -> (Vec<Bytes>, Option<BodyEnd>) {
     let (mut batch, mut short, mut bytes) = (Vec::new(), Vec::new(), 0);
-    while bytes < BATCH_BYTES {
-        let next = timeout(UPLOAD_CHUNK_TIMEOUT, chunks.next()).await;
-        let Some(chunk) = next.map_err(|_| ApiError::BodyTooSlow)? else {
-            break;
+    let end = loop {
+        let chunk = match timeout_at(deadline.at, chunks.next()).await {
+            Ok(Some(Ok(chunk))) => chunk,
+            Ok(Some(Err(_))) => break Some(Err(ApiError::BadRequest("Body ended early.".into()))),
+            Ok(None) => break Some(Ok(())),
+            Err(_) => break Some(Err(ApiError::BodyTooSlow)),
         };
-        let chunk = chunk.map_err(|_| ApiError::BadRequest("Body ended early.".into()))?;
+        deadline.advance(chunk.len() as u64);
         bytes += chunk.len();
         if chunk.len() < SHORT_BYTES {
             short.extend_from_slice(&chunk);
         } else {
             batch.extend([std::mem::take(&mut short).into(), chunk]);
         }
-    }
+        if bytes >= BATCH_BYTES {
+            break None;
+        }
+    };
     batch.push(short.into());
     batch.retain(|chunk: &Bytes| !chunk.is_empty());
-    Ok(batch)
+    (batch, end)
 }
 
 /// The decoder that the body is written through.
-enum Decoder<R: Receive> {
+pub(super) enum Decoder<R: Receive> {
     Plain(R),
     Gzip(Box<MultiGzDecoder<R>>),
 }
 
 impl<R: Receive> Decoder<R> {
-    fn new(headers: &HeaderMap, target: R) -> Result<Self, ApiError> {
-        Ok(match Encoding::of(headers)? {
+    /// Creates the decoder for a body of `bytes`, and reserves quota for it.
+    pub(super) async fn start(
+        headers: &HeaderMap,
+        target: R,
+        bytes: Option<u64>,
+    ) -> Result<Self, ApiError> {
+        let decoder = match Encoding::of(headers)? {
             Encoding::Identity => Self::Plain(target),
             Encoding::Gzip => Self::Gzip(Box::new(MultiGzDecoder::new(target))),
-        })
+        };
+        decoder.then(move |it| it.expect(bytes)).await
     }
 
     /// Runs `work` on a blocking thread, and returns the decoder.
@@ -137,7 +156,7 @@ impl<R: Receive> Decoder<R> {
         }
     }
 
-    async fn finish(self) -> Result<R, ApiError> {
+    pub(super) async fn finish(self) -> Result<R, ApiError> {
         match self {
             Self::Plain(target) => Ok(target),
             Self::Gzip(decoder) => {
@@ -171,8 +190,8 @@ mod tests {
         let pieces =
             [b"a".as_slice(), b"", b"b", &long, &long, b"c"].map(|it| io::Result::Ok(it.to_vec()));
         let mut chunks = Body::from_stream(stream::iter(pieces)).into_data_stream();
-        let batch = next_batch(&mut chunks).await.unwrap();
+        let (batch, end) = next_batch(&mut chunks, &mut Deadline::new(BODY_TIMEOUT)).await;
         assert_eq!(batch, [b"ab".as_slice(), &long, &long, b"c"]);
-        assert!(next_batch(&mut chunks).await.unwrap().is_empty());
+        assert_eq!(end, Some(Ok(())));
     }
 }

@@ -3,13 +3,16 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// Timeout for a whole body.
+/// Timeout for a whole body, which its bytes extend (see `progress`).
 pub(crate) const BODY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Timeout for the next chunk of a body.
 pub(crate) const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Timeout for the next chunk of an authenticated upload, which has no overall timeout.
-pub(crate) const UPLOAD_CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long an upload that has broken off is kept for its sender to continue.
+pub(crate) const UNFINISHED_UPLOAD_TIME: Duration = Duration::from_secs(10 * 60);
+/// Limits on such uploads, each of which holds an open file.
+pub(crate) const MAX_UNFINISHED_PER_SENDER: usize = 64;
+pub(crate) const MAX_UNFINISHED_UPLOADS: usize = 1024;
 
 /// Time for which the rest of a rejected, authenticated upload is read and discarded.
 pub(crate) const UPLOAD_DISCARD_TIME: Duration = Duration::from_secs(60);

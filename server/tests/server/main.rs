@@ -49,6 +49,7 @@ mod refusals;
 mod rejected_uploads;
 mod released;
 mod restart;
+mod resumable;
 mod retention;
 mod scripts;
 mod secrets;

@@ -5,6 +5,19 @@ use serde::{Deserialize, Serialize};
 use super::IsoTime;
 use crate::ids::Digest32;
 
+/// The request headers of a resumable upload.
+pub const UPLOAD_ID: &str = "upload-id";
+pub const UPLOAD_LENGTH: &str = "upload-length";
+pub const UPLOAD_OFFSET: &str = "upload-offset";
+
+/// Response to a request that leaves a resumable upload unfinished.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct UploadOffset {
+    /// The bytes that have arrived, and so the start of the next piece.
+    pub offset: u64,
+}
+
 /// Response to an upload.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]

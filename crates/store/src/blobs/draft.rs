@@ -107,6 +107,11 @@ impl FileDraft {
         Self { max, ..self }
     }
 
+    /// Reads the bytes received so far, and deletes the draft.
+    pub fn into_bytes(self) -> Result<Vec<u8>, BlobError> {
+        Ok(std::fs::read(self.draft.file.path())?)
+    }
+
     /// Returns the hash and size of the bytes received so far.
     pub fn stored(&self) -> FileStored {
         FileStored {
