@@ -9,6 +9,8 @@ import { Backoff, sleep, throwIfAborted } from './waiting.js';
 /** The limit for the files of one result, which a device chooses. Servers allow 256 MiB by default. */
 const MAX_RESULT_BYTES = 2 ** 30;
 const PARALLEL_FILES = 4;
+const PARTIAL_CONTENT = 206;
+const RANGE_NOT_SATISFIABLE = 416;
 const HASH = /^[0-9a-f]{64}$/;
 
 /** An error of a result that refers to a missing, corrupt or oversized file. */
@@ -100,32 +102,45 @@ export class Downloads {
     }
   }
 
-  /** Reads a file, and starts again if the connection breaks. */
+  /** Reads a file. After a broken or stalled connection, it asks for the rest. */
   async #read(hash: string): Promise<Uint8Array<ArrayBuffer>> {
-    const backoff = new Backoff(this.#http.retryMs);
+    let backoff = new Backoff(this.#http.retryMs);
+    const chunks: Uint8Array[] = [];
+    let length = 0;
+    const onStatus = (status: number): void => {
+      if (status === PARTIAL_CONTENT) return;
+      this.#bytesLeft += length;
+      chunks.length = length = 0;
+    };
     for (;;) {
-      const chunks: Uint8Array[] = [];
-      let length = 0;
-      const body = this.#http.chunks({ path: `/api/files/${hash}`, signal: this.#signal });
+      const before = length;
+      const headers = length > 0 ? { range: `bytes=${String(length)}-` } : {};
+      const body = this.#http.chunks({ path: `/api/files/${hash}`, headers, signal: this.#signal, onStatus });
       for (;;) {
         if (this.#bytesLeft < 0) {
           await body.return(false);
           throw tooLarge();
         }
-        const step = await body.next();
+        const step = await body.next().catch(endOfRange);
         if (step.done === true && step.value) return joined(chunks, length);
         if (step.done === true) break;
         chunks.push(step.value);
         length += step.value.length;
         this.#bytesLeft -= step.value.length;
       }
-      this.#bytesLeft += length;
       throwIfAborted(this.#signal);
+      if (length > before) backoff = new Backoff(this.#http.retryMs);
       const pause = backoff.next();
       if (pause === null) throw new ClusterError(`The download of the file ${hash} keeps breaking off`);
       await sleep(pause, this.#signal);
     }
   }
+}
+
+/** Takes the rejection of a range that starts at the end of a file as the end of its body. */
+function endOfRange(error: unknown): IteratorReturnResult<boolean> {
+  if (error instanceof ClusterError && error.status === RANGE_NOT_SATISFIABLE) return { done: true, value: true };
+  throw error;
 }
 
 /** The hash in `{"$file": HASH}`, if the object has this many fields. */

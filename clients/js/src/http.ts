@@ -32,8 +32,12 @@ export interface Request {
   readonly limitMs?: number;
   /** Whether an attempt in progress runs to its end although `signal` is aborted. */
   readonly finishes?: boolean;
+  /** Whether a transient error resolves to `undefined` instead of being retried. */
+  readonly isSingleAttempt?: boolean;
   /** Suppresses the warning about retries, for background requests. */
   readonly isQuiet?: boolean;
+  /** Gets the status of a streamed response, before its body. */
+  readonly onStatus?: (status: number) => void;
 }
 
 /** The JSON body of an error response. */
@@ -110,6 +114,9 @@ export class Http {
         const response = await this.#send(keyed, link.signal);
         const text = await response.text();
         return text === '' ? null : this.#parsed(text, response.status);
+      } catch (error) {
+        if (keyed.isSingleAttempt === true && isTransient(error)) return undefined;
+        throw error;
       } finally {
         clearTimeout(timer);
         link.release();
@@ -161,6 +168,7 @@ export class Http {
         watch(request.limitMs);
         return this.#send(request, link.signal);
       });
+      request.onStatus?.(response.status);
       const reader = response.body?.getReader();
       for (;;) {
         watch();

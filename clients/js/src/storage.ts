@@ -8,6 +8,7 @@
 
 import { ClusterError } from './errors.js';
 import type { Http, Request } from './http.js';
+import { sendFile } from './resumable.js';
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
@@ -49,12 +50,14 @@ export interface Dataset {
 }
 
 const PIECE_BYTES = 8 << 20;
+/** A larger dataset is uploaded as files, because only their uploads can be continued. */
+const MAX_DIRECT_BYTES = 1 << 20;
 /** From this size on, a HEAD request first checks whether the server has the file. */
 const MIN_PROBED_BYTES = 512 << 10;
 /** Smaller bodies are not compressed. Of larger files, this much is compressed first to see whether it helps. */
 const SAMPLE_BYTES = 16 << 10;
 const MAX_REMEMBERED_UPLOADS = 100_000;
-/** The timeout for one upload, which may take long on a slow connection. */
+/** The timeout for a request with a large body, which may take long on a slow connection. */
 const UPLOAD_LIMIT_MS = 15 * 60_000;
 /** The timeout for creating a dataset, all of which the server parses before it responds. */
 const READ_LIMIT_MS = 60 * 60_000;
@@ -94,12 +97,12 @@ export async function storeAll(http: Http, files: readonly Bytes[], signal?: Abo
 async function upload(http: Http, bytes: Bytes, hash: string | null, signal?: AbortSignal): Promise<string> {
   const path = hash === null ? '/api/files' : `/api/files/${hash}`;
   if (hash !== null && bytes.length >= MIN_PROBED_BYTES && (await isStored(http, path, signal))) return hash;
-  const content = await bodyOf(bytes, 'application/octet-stream');
-  const stored = await http.request({ ...content, method: hash === null ? 'POST' : 'PUT', path, signal, limitMs: UPLOAD_LIMIT_MS });
-  return hash ?? (stored as { hash: string }).hash;
+  const { body, ...content } = await bodyOf(bytes, 'application/octet-stream');
+  const stored = await sendFile(http, { ...content, method: hash === null ? 'POST' : 'PUT', path, signal }, body);
+  return hash ?? stored;
 }
 
-type Content = Pick<Request, 'body' | 'headers' | 'limitMs'>;
+type Content = Pick<Request, 'headers' | 'limitMs'> & { readonly body: Bytes };
 
 async function bodyOf(bytes: Bytes, type: string): Promise<Content> {
   const plain = { body: bytes, headers: { 'content-type': type } };
@@ -151,12 +154,8 @@ export async function createDataset(
   let first: Bytes | null = null;
   const files: string[] = [];
   for await (const piece of pieces(http.secrets.stream(content instanceof Blob ? slices(content) : content))) {
-    if (first === null) {
-      first = piece;
-      continue;
-    }
-    if (files.length === 0) files.push(await storeFiltered(http, first, signal));
-    files.push(await storeFiltered(http, piece, signal));
+    if (files.length === 0 && piece.length <= MAX_DIRECT_BYTES) first = piece;
+    else files.push(await storeFiltered(http, piece, signal));
   }
   if (files.length > 0) {
     const headers = { 'content-type': 'application/vnd.cluster.files+json' };

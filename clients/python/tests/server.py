@@ -71,6 +71,8 @@ class State:
         self.accepted = {(f"Bearer {KEY}", None)}
         # The size of each request body on the wire.
         self.received = []
+        # The start of each resumable upload, by its id.
+        self.unfinished = {}
         self.changed = threading.Condition()
         self.is_stopped = False
         self.devices = {}
@@ -153,9 +155,15 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self):
         body = self.rfile.read(int(self.headers.get("content-length", 0)))
         self.state.received.append(len(body))
+        if upload := self.headers["upload-id"]:
+            kept = self.state.unfinished.get(upload, b"")
+            if not body or len(kept + body) < int(self.headers["upload-length"]):
+                self.state.unfinished[upload] = kept + body
+                return self._json(202, {"offset": len(kept + body)})
+            body = kept + body
         if self.headers.get("content-encoding") == "gzip":
             body = gzip.decompress(body)
-        self._respond(body)
+        return self._respond(body)
 
     def do_PUT(self):
         if not self._rejects_upload():
@@ -165,7 +173,7 @@ class Handler(BaseHTTPRequestHandler):
         return not self.state.supports_expect or (not self._rejects_upload() and super().handle_expect_100())
 
     def _rejects_upload(self):
-        if self.state.max_upload is None or int(self.headers["content-length"]) <= self.state.max_upload:
+        if self.state.max_upload is None or int(self.headers.get("content-length", 0)) <= self.state.max_upload:
             return False
         self._json(413, {"error": "The upload is too large."})
         self.close_connection = True

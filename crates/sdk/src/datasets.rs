@@ -79,7 +79,7 @@ impl Client {
             Method::POST,
             &path,
             &headers,
-            length,
+            0..length,
             &mut Cursor::new(body),
             READ_LIMIT,
         );

@@ -12,7 +12,7 @@ use crate::error::CallError;
 use crate::files::FileDigest;
 
 /// Read timeout. Long, because the node may first have to copy the file from another node.
-const SILENCE_LIMIT: Duration = Duration::from_secs(120);
+const SILENCE_LIMIT: Duration = Duration::from_secs(60);
 const CHUNK_BYTES: usize = 256 << 10;
 
 /// A failed download that repeating the call would not fix.

@@ -33,7 +33,7 @@ impl Unreachable {
     }
 
     /// Whether every retry would fail in the same way.
-    fn is_permanent(&self) -> bool {
+    pub(crate) fn is_permanent(&self) -> bool {
         let tls = tls_error(&self.cause);
         self.is_unreadable_body()
             || matches!(tls, Some(rustls::Error::InvalidCertificate(_)))

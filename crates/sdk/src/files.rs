@@ -1,27 +1,21 @@
 //! File uploads. Files are content-addressed, so one that the server already has is not sent again.
 
 use std::io::{self, Cursor, Read, Seek, Write};
-use std::time::Duration;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use sha2::{Digest, Sha256};
 use shared::api::FileStored;
 use shared::ids::Digest32;
-use ureq::http::Method;
 
 use crate::calls::Client;
 use crate::error::CallError;
 use crate::http::Content;
 
-/// Large input is uploaded in pieces of this size, so that an interrupted upload only repeats one piece.
+/// A dataset is uploaded as files of this size, so that no more of it is in memory, and a later run skips those sent.
 pub const PIECE_BYTES: usize = 8 << 20;
-/// Minimum size for `Expect: 100-continue`. A smaller body is quicker to send than the extra round trip.
-const MIN_EXPECT_BYTES: u64 = 64 << 10;
 /// Data that does not compress below this ratio is sent uncompressed.
 const MAX_COMPRESSION_RATIO: f64 = 0.9;
-/// Timeout for the response to an upload, which the server sends after writing the file to disk.
-const STORE_LIMIT: Duration = Duration::from_secs(120);
 
 /// The SHA-256 and size of a file. The server names files by this hash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -84,7 +78,7 @@ impl Client {
         Ok(digest.hash)
     }
 
-    /// Uploads `length` bytes of `content`. A large body waits for `100 Continue`, so that the server can decline it.
+    /// Uploads `length` bytes of `content`.
     fn put(
         &self,
         digest: FileDigest,
@@ -98,13 +92,8 @@ impl Client {
             ("content-type", "application/octet-stream"),
         ];
         all.extend(headers);
-        if length >= MIN_EXPECT_BYTES {
-            all.push(("expect", "100-continue"));
-        }
-        let upload = self
-            .http
-            .upload(Method::PUT, &path, &all, length, content, STORE_LIMIT);
-        self.read::<FileStored>(upload?).map(drop)
+        let response = self.upload(&path, &all, length, content)?;
+        self.read::<FileStored>(response).map(drop)
     }
 }
 

@@ -2,7 +2,8 @@
 //!
 //! Timeouts apply to inactivity, so a response may take any time while data keeps arriving.
 
-use std::io::{self, Read, Seek};
+use std::io::{self, Read, Seek, SeekFrom};
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -177,20 +178,21 @@ impl Http {
         })
     }
 
-    /// Streams `length` bytes of `content` as the request body, padded with zeros if it is shorter. The upload may take
-    /// any time while it makes progress; the response must then start within `limit`.
+    /// Streams a range of `content` as the request body, padded with zeros if it ends earlier. The upload may take any
+    /// time while it makes progress; the response must then start within `limit`.
     pub(crate) fn upload(
         &self,
         method: Method,
         path: &str,
         headers: &[(&str, &str)],
-        length: u64,
+        range: Range<u64>,
         content: &mut dyn Content,
         limit: Duration,
     ) -> Result<Reply, Unreachable> {
         self.read_whole(|| {
             self.send_to_path(path, &mut |endpoint, url| {
-                content.rewind()?;
+                content.seek(SeekFrom::Start(range.start))?;
+                let length = range.end - range.start;
                 let mut content = LocalBody(&mut *content).chain(io::repeat(0)).take(length);
                 let request = endpoint.request(method.clone(), url, headers);
                 let request = request.header("content-length", length);

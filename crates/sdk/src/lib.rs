@@ -24,6 +24,7 @@ mod query;
 mod rejected_certificate;
 mod reply;
 mod results;
+mod resumable;
 pub mod supervision;
 mod trust;
 pub mod views;

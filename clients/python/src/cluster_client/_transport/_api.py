@@ -70,7 +70,7 @@ class ApiClient:
 
     def get(self, path: str, until: float | None = None) -> Any:
         """Returns the JSON at a path. The deadline `until`, in `time.monotonic()` seconds, limits the retries."""
-        return self._json(self.request("GET", path, until=until))
+        return self.parsed(self.request("GET", path, until=until))
 
     def post(self, path: str, body: object = None) -> Any:
         """Posts JSON, and returns the parsed response. An idempotency key makes retries safe."""
@@ -82,10 +82,14 @@ class ApiClient:
         headers = {"content-type": kind}
         if method != "PUT":  # PUT is idempotent anyway, and the server stores a response for each key.
             headers["idempotency-key"] = str(uuid.uuid4())
-        if len(content) >= _MIN_COMPRESSED_BYTES and not self.http.is_loopback:
-            content, encoding = compressed(content)
-            headers |= encoding
-        return self._json(self.request(method, path, content, headers, seconds))
+        return self.parsed(self.request(method, path, *self.encoded(content, headers), seconds))
+
+    def encoded(self, content: bytes, headers: Mapping[str, str]) -> tuple[bytes, Mapping[str, str]]:
+        """Returns a request's body and headers, with compression where that pays."""
+        if len(content) < _MIN_COMPRESSED_BYTES or self.http.is_loopback:
+            return content, headers
+        content, encoding = compressed(content)
+        return content, {**headers, **encoding}
 
     def request(
         self,
@@ -99,16 +103,24 @@ class ApiClient:
         """Sends a request, and retries transient errors. Returns a response with a status below 400, or raises."""
         backoff = self.backoff(until)
         while True:
-            try:
-                response = self.http.request(method, path, body, headers, seconds)
-            except Unreachable as error:
-                backoff.wait(error)
-                continue
-            self.has_responded = True
-            if response.status < 400:
-                self.outages.clear()
+            if response := self.attempt(method, path, body, headers, seconds, backoff):
                 return response
-            self._wait_or_raise(backoff, response.status, response.headers, response.body)
+
+    def attempt(
+        self, method: str, path: str, body: bytes, headers: Mapping[str, str] | None, seconds: float, backoff: Backoff
+    ) -> Response | None:
+        """Sends a request once. After a transient error, waits for the backoff and returns None."""
+        try:
+            response = self.http.request(method, path, body, headers, seconds)
+        except Unreachable as error:
+            backoff.wait(error)
+            return None
+        self.has_responded = True
+        if response.status < 400:
+            self.outages.clear()
+            return response
+        self._wait_or_raise(backoff, response.status, response.headers, response.body)
+        return None
 
     def stream(
         self,
@@ -119,9 +131,8 @@ class ApiClient:
         headers: Mapping[str, str] | None = None,
     ) -> Stream | None:
         """Opens a streaming response. After a transient error, waits for the backoff and returns None."""
-        if body and len(body) >= _MIN_COMPRESSED_BYTES and not self.http.is_loopback:
-            body, encoding = compressed(body)
-            headers = {**(headers or {}), **encoding}
+        if body:
+            body, headers = self.encoded(body, headers or {})
         try:
             stream = self.http.stream(path, _MAX_SILENCE_SECONDS, until, body, headers)
         except Unreachable as error:
@@ -148,7 +159,8 @@ class ApiClient:
         """Returns a new backoff for one request. `until` is a deadline in `time.monotonic()` seconds."""
         return Backoff(self, until)
 
-    def _json(self, response: Response) -> Any:
+    def parsed(self, response: Response) -> Any:
+        """Returns the JSON of a response, or None if it is empty."""
         if not response.body:
             return None
         try:

@@ -326,6 +326,10 @@ class Stream:
             self._is_broken = True
             return b""
 
+    def finish(self) -> bool:
+        """Ends a body of which `chunk` returns no more. Returns False if the connection has failed."""
+        return not self._is_broken and not self.read() and not self._is_broken
+
     def interrupt(self) -> None:
         """Ends the response for another thread that is reading it."""
         with self._lock, contextlib.suppress(OSError):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import contextlib
 import hashlib
+import io
 import json
 import re
 from collections.abc import Iterator, Sequence
@@ -193,24 +194,40 @@ class Restorer:
         return self._files[digest]
 
     def _fetch(self, digest: str) -> bytes | None:
-        backoff = self._api.backoff()
+        """Downloads a file. After a broken or stalled connection, it asks for the rest."""
+        buffer, backoff = io.BytesIO(), self._api.backoff()
         while True:
+            before = buffer.tell()
+            headers = {"range": f"bytes={before}-"} if before else None
             try:
-                stream = self._api.stream(f"/api/files/{digest}", backoff)
+                stream = self._api.stream(f"/api/files/{digest}", backoff, headers=headers)
             except Refused as error:
                 if error.status in (403, 404):
                     return None
-                raise
+                if error.status != 416:  # The range starts at the end.
+                    raise
+                break
             if stream is None:
                 continue
+            if stream.status != 206:
+                buffer = io.BytesIO()
             with contextlib.closing(stream):
-                size = int(stream.headers.get("content-length", 0))
-                content = b"" if size > self._remaining else stream.read(size or self._remaining + 1)
-            if max(size, len(content)) > self._remaining:
-                raise ClusterError(f"The files of a result have more than {_MAX_FILE_BYTES:,} bytes: return less")
-            if hashlib.sha256(content).hexdigest() == digest:
-                self._remaining -= len(content)
-                return content
-            if size and len(content) == size:
-                raise ClusterError(f"The file {digest} of a result does not match its hash: run it again")
+                if self._read_rest(stream, buffer):
+                    break
+            if buffer.tell() > before:
+                backoff = self._api.backoff()
             backoff.wait(Unreachable(f"{self._api.http.url} stopped sending the file {digest}"))
+        content = buffer.getvalue()
+        if hashlib.sha256(content).hexdigest() != digest:
+            raise ClusterError(f"The file {digest} of a result does not match its hash: run it again")
+        self._remaining -= len(content)
+        return content
+
+    def _read_rest(self, stream: Stream, buffer: io.BytesIO) -> bool:
+        """Appends a body to `buffer`, and returns whether all of it has arrived."""
+        size = buffer.tell() + int(stream.headers.get("content-length", 0))
+        while max(size, buffer.tell()) <= self._remaining:
+            if not (chunk := stream.chunk()):
+                return buffer.tell() >= size and stream.finish()
+            buffer.write(chunk)
+        raise ClusterError(f"The files of a result have more than {_MAX_FILE_BYTES:,} bytes: return less")

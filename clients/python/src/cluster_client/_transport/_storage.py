@@ -21,11 +21,12 @@ from .._errors import ClusterError, Refused
 from .._support._task import Blob
 from .._support._values import check_items, to_json
 from ._api import SIZE_REMEDIES, ApiClient
+from ._resumable import put
 from ._secrets import Scan, Secrets
 
 _T = TypeVar("_T")
 
-# Large input is uploaded in parts of this size, so that a broken connection repeats only one part.
+# A dataset is uploaded as files of this size, so that no more of it is in memory, and a later run skips those sent.
 PART_BYTES = 8 << 20
 # The server's limit on a JavaScript or Python program.
 _MAX_PROGRAM_BYTES = 4 << 20
@@ -349,14 +350,14 @@ def _digest(chunks: Iterable[bytes]) -> str:
 def store(api: ApiClient, content: bytes, digest: str | None = None) -> str:
     """Uploads a file, and returns its hash."""
     digest = digest or _digest([content])
-    api.send("PUT", f"/api/files/{digest}", content, "application/octet-stream")
+    put(api, f"/api/files/{digest}", content)
     return digest
 
 
 def _store_data(api: ApiClient, parts: Iterator[bytes], reading: Mapping[str, str]) -> DataSet:
     first = list(islice(parts, 2))
     path = f"/api/datasets?{urlencode(reading)}"
-    if len(first) < 2:
+    if len(first) < 2 and sum(map(len, first)) <= _SMALL_BYTES:  # Only the upload of a file can be continued.
         response = api.send("POST", path, b"".join(first), "application/octet-stream", _READ_SECONDS)
     else:
         hashes = [store(api, part) for part in chain(first, parts)]
