@@ -10,6 +10,7 @@
 mod assignments;
 mod batches;
 mod contents;
+mod data_limit;
 mod flush;
 mod housekeeping;
 mod link;
@@ -80,6 +81,10 @@ pub struct Session {
     alive_at: Millis,
     /// Moving average of the time that one shard takes a slot, in microseconds.
     shard_us: Option<f64>,
+    /// The bytes that the daily data limit leaves; `None` without a limit.
+    data_left: Option<u64>,
+    /// The size of the last assignment's frame, per attempt, in bytes.
+    attempt_bytes: u64,
     disposed: u64,
     succeeded: u64,
     refused: u64,
@@ -112,6 +117,8 @@ impl Session {
             flush: Flush::default(),
             alive_at: Millis(0),
             shard_us: None,
+            data_left: None,
+            attempt_bytes: 0,
             disposed: 0,
             succeeded: 0,
             refused: 0,
@@ -142,12 +149,8 @@ impl Session {
                     self.refuse(&wire::to_ranges(withdrawn), reason);
                 }
             }
-            Input::FileOverLimit(hash) => {
-                self.contents.give_up(hash);
-                let attempts = self.batches.withdraw_reading(hash);
-                self.refuse(&wire::to_ranges(attempts), RejectionReason::DataLimit);
-            }
-            Input::RunOverLimit(attempts) => self.give_back(&attempts, RejectionReason::DataLimit),
+            Input::FetchOverLimit(hash) => self.fetch_over_limit(hash),
+            Input::RunOverLimit(attempts) => self.results_over_limit(&attempts),
             Input::Status(status) => self.worker_status = Some(status),
             Input::Update(update) => self.send_joined(&ToServer::Update(update)),
             Input::WatchPause => self.send_joined(&ToServer::WatchPause),
@@ -317,7 +320,13 @@ impl Session {
         match message.and_then(|message| self.check_order(message)) {
             Ok(ToWorker::Welcome(welcome)) => self.welcomed(now, *welcome),
             Ok(ToWorker::Time(signed)) => self.time_received(now, *signed, entropy),
-            Ok(ToWorker::Assign(assign)) => self.assigned(now, *assign, false, entropy),
+            Ok(ToWorker::Assign(assign)) => {
+                let queued = self.queued();
+                self.assigned(now, *assign, false, entropy);
+                if let Some(bytes) = frame.len().checked_div(self.queued() - queued) {
+                    self.attempt_bytes = bytes as u64;
+                }
+            }
             Ok(ToWorker::Disposed(disposed)) => {
                 for entry in disposed {
                     let forgotten = self.batches.forget(entry.range);

@@ -65,6 +65,7 @@ async function follow(socket, address, protocol, control) {
     while (waiting.length > 0) {
       const body = new Blob(waiting);
       waiting = [];
+      chargeData(REQUEST_BYTES);
       const taken = await send(path, body).catch(() => null);
       if (!taken?.ok) control.abort();
     }

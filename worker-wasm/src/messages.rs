@@ -29,7 +29,7 @@ pub(crate) enum ToRuntime {
     Memory(MemoryBudget),
     /// The volunteer's name for the device.
     Name(Option<DeviceName>),
-    /// The bytes that all tabs of this device have transferred on a day.
+    /// The bytes that this device had transferred on a day when the runtime started.
     Traffic {
         /// Days since 1970, in local time.
         day: u32,

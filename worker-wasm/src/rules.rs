@@ -8,7 +8,6 @@ use crate::settings::Settings;
 
 /// Hysteresis: a low battery must rise this many percentage points above the threshold to end the pause.
 const RECOVERY_PERCENT: u8 = 5;
-const MEGABYTE: u64 = 1_000_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum PauseCause {
@@ -21,7 +20,7 @@ pub(crate) enum PauseCause {
     Hidden,
     /// The time is outside the allowed hours.
     Hours,
-    /// The volunteer's daily data limit is used up.
+    /// The daily data limit is used up.
     DataCap,
 }
 
@@ -42,8 +41,8 @@ pub(crate) struct Conditions {
     pub(crate) is_hidden: bool,
     /// Minute of the day, local time.
     pub(crate) minute: u16,
-    /// Bytes transferred since midnight.
-    pub(crate) day_bytes: u64,
+    /// Whether the daily data limit is used up.
+    pub(crate) is_data_spent: bool,
 }
 
 #[derive(Debug, Default)]
@@ -68,17 +67,21 @@ impl Rules {
             PauseCause::LowBattery => is_battery_low,
             PauseCause::Hidden => settings.is_visible_only && now.is_hidden,
             PauseCause::Hours => !is_within(settings.from, settings.to, now.minute),
-            PauseCause::DataCap => is_past_data_cap(settings.data_cap_mb, now.day_bytes),
+            PauseCause::DataCap => now.is_data_spent,
         };
         self.overridden.retain(holds);
         RULES
             .into_iter()
-            .find(|cause| holds(cause) && !self.overridden.contains(cause))
+            .find(|cause| holds(cause) && !self.is_overridden(*cause))
     }
 
     /// Ignores `cause` until its condition has ended.
     pub(crate) fn override_once(&mut self, cause: PauseCause) {
         self.overridden.push(cause);
+    }
+
+    pub(crate) fn is_overridden(&self, cause: PauseCause) -> bool {
+        self.overridden.contains(&cause)
     }
 
     /// Applies hysteresis only if the threshold is unchanged since the battery fell below it.
@@ -103,12 +106,6 @@ const fn is_within(from: u16, to: u16, minute: u16) -> bool {
     } else {
         from <= minute || minute < to
     }
-}
-
-/// Whether traffic exceeds the volunteer's limit by the margin that work without downloads may still use.
-pub(crate) const fn is_past_data_cap(cap_mb: u32, day_bytes: u64) -> bool {
-    const MARGIN_MB: u64 = 10;
-    cap_mb > 0 && day_bytes >= (cap_mb as u64 + MARGIN_MB) * MEGABYTE
 }
 
 #[cfg(test)]
@@ -208,16 +205,13 @@ mod tests {
     }
 
     #[test]
-    fn data_cap_pauses_once_its_margin_is_used_up() {
-        let used = Conditions {
-            day_bytes: 12 * MEGABYTE,
+    fn spent_data_limit_pauses() {
+        let spent = Conditions {
+            is_data_spent: true,
             ..Conditions::default()
         };
-        let mut rules = Rules::default();
-        for (cap, cause) in [(0, None), (2, Some(PauseCause::DataCap)), (3, None)] {
-            let settings = settings(|it| it.data_cap_mb = cap);
-            assert_eq!(rules.check(&settings, &used), cause);
-        }
+        let cause = Rules::default().check(&settings(|_| {}), &spent);
+        assert_eq!(cause, Some(PauseCause::DataCap));
     }
 
     #[test]

@@ -19,6 +19,8 @@ mod turns;
 mod work;
 
 #[cfg(target_family = "wasm")]
+mod account;
+#[cfg(target_family = "wasm")]
 mod contents;
 #[cfg(target_family = "wasm")]
 mod driver;

@@ -5,6 +5,9 @@ use serde::{Deserialize, Serialize};
 /// The number of settings in the stored line.
 pub(crate) const COUNT: usize = 10;
 
+/// The number that stands for a data limit of 0 MB, since 0 stands for an empty field.
+pub(crate) const NO_DATA: u32 = u32::MAX;
+
 const LAST_MINUTE: u32 = 24 * 60 - 1;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,8 +26,8 @@ pub(crate) struct Settings {
     pub(crate) from: u16,
     /// The end of the allowed hours. A value below `from` means the next day; an equal one means all day.
     pub(crate) to: u16,
-    /// The daily data limit, in units of 10^6 bytes; 0 if the volunteer has set none.
-    pub(crate) data_cap_mb: u32,
+    /// The daily data limit, in units of 10^6 bytes, if the volunteer has set one.
+    pub(crate) data_cap_mb: Option<u32>,
     /// Keep the screen on while the page is visible.
     pub(crate) is_kept_awake: bool,
     /// The memory for all executors, in MB; 0 if the volunteer has set none.
@@ -73,7 +76,11 @@ impl Settings {
             is_visible_only: visible > 0,
             from: narrow(from, LAST_MINUTE),
             to: narrow(to, LAST_MINUTE),
-            data_cap_mb: cap,
+            data_cap_mb: match cap {
+                0 => None,
+                NO_DATA => Some(0),
+                _ => Some(cap),
+            },
             is_kept_awake: awake > 0,
             memory_mb: if memory == 0 {
                 0
@@ -93,7 +100,11 @@ impl Settings {
             self.is_visible_only.into(),
             self.from.into(),
             self.to.into(),
-            self.data_cap_mb,
+            match self.data_cap_mb {
+                None => 0,
+                Some(0) => NO_DATA,
+                Some(cap) => cap,
+            },
             self.is_kept_awake.into(),
             self.memory_mb,
         ]
@@ -127,6 +138,16 @@ mod tests {
     #[test]
     fn settings_round_trip_through_their_stored_line() {
         let settings = Settings::of([3, 50, 1, 30, 1, 1_320, 360, 250, 1, 900]);
+        assert_eq!(Settings::parse(&settings.line()), settings);
+    }
+
+    #[test]
+    fn data_limit_of_zero_differs_from_none() {
+        assert_eq!(Settings::parse("0 100 0 20 0 0 0 0 0 0 ").data_cap_mb, None);
+        let settings = Settings {
+            data_cap_mb: Some(0),
+            ..Settings::default()
+        };
         assert_eq!(Settings::parse(&settings.line()), settings);
     }
 

@@ -28,7 +28,13 @@ pub(crate) const EDITOR: &str = "editor.js";
 pub(crate) const MATH_FILE: &str = "worker-wasm/libm/libm.wasm";
 /// The entry point of the runtime's Web Worker, and the scripts that are put in front of it to save requests.
 const RUNTIME_SCRIPT: &str = "worker-runtime.js";
-const RUNTIME_PARTS: [&str; 3] = ["file-cache.js", "jit-probe.js", "transfers.js"];
+const RUNTIME_PARTS: [&str; 5] = [
+    "data-account.js",
+    "downloads.js",
+    "file-cache.js",
+    "jit-probe.js",
+    "uploads.js",
+];
 /// The sources of the iframe in which job code runs.
 const SANDBOX_DIR: &str = "worker-wasm/sandbox";
 

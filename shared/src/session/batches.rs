@@ -295,6 +295,17 @@ impl Batches {
         (!frame.is_empty()).then_some(frame)
     }
 
+    /// Returns the unsent results that do not fit into `bytes`, if they are taken in order.
+    pub(super) fn unsent_beyond(&self, mut bytes: u64) -> Vec<AttemptId> {
+        let is_beyond = |attempt: &AttemptId| {
+            let size = self.unsent_result(*attempt).map_or(0, size_of_result);
+            let rest = bytes.checked_sub(size as u64);
+            bytes = rest.unwrap_or(bytes);
+            rest.is_none()
+        };
+        self.unsent.iter().copied().filter(is_beyond).collect()
+    }
+
     fn unsent_result(&self, attempt: AttemptId) -> Option<&ShardResult> {
         match self
             .by_nonce
@@ -378,11 +389,13 @@ impl Batches {
 
     pub(super) fn running_of(&self, job: JobId) -> Vec<AttemptId> {
         let mut running = self.running();
-        running.retain(|attempt| {
-            let batch = self.by_nonce.get(&attempt.nonce);
-            batch.and_then(|batch| batch.assignment.job_of(attempt.index)) == Some(job)
-        });
+        running.retain(|attempt| self.job_of(*attempt) == Some(job));
         running
+    }
+
+    pub(super) fn job_of(&self, attempt: AttemptId) -> Option<JobId> {
+        let batch = self.by_nonce.get(&attempt.nonce)?;
+        batch.assignment.job_of(attempt.index)
     }
 
     /// Removes and returns a batch's waiting attempts whose job matches the predicate.

@@ -64,6 +64,7 @@ impl Session {
         if !is_due && self.batches.unsent() < FLUSH_ROWS && !self.batches.must_resend() {
             return;
         }
+        self.drop_unaffordable_results();
         let counts = self.batches.counts();
         let is_busy = counts.queued + counts.running > 0;
         self.flush.done(now.mono, is_busy);
@@ -123,7 +124,8 @@ impl Session {
     }
 
     /// Returns how many attempts this worker is willing to hold: as many as it can start within half of their lifetime,
-    /// up to a fixed cap, but at least one per slot. Returns 0 while it is paused or has too many undisposed results.
+    /// up to a fixed cap and its data limit, but at least one per slot. Returns 0 while it is paused or has too many
+    /// undisposed results.
     pub(super) fn credit(&self) -> u32 {
         let is_full = self.batches.counts().finished >= MAX_UNDISPOSED_RESULTS
             || self.batches.finished_bytes() >= MAX_UNDISPOSED_BYTES;
@@ -142,6 +144,7 @@ impl Session {
             (_, _) => u64::MAX,
         };
         let most = (2 * MAX_ATTEMPTS_PER_LEAF) as u64 + slots;
-        u32::try_from(by_pace.clamp(slots, most)).expect("most fits u32")
+        let credit = by_pace.min(self.affordable_credit());
+        u32::try_from(credit.clamp(slots, most)).expect("most fits u32")
     }
 }

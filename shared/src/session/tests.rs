@@ -5,6 +5,7 @@
 )]
 
 mod bounds;
+mod data_limit;
 mod files;
 mod hostile;
 mod silence;

@@ -67,9 +67,9 @@ pub enum Input {
         /// The file's size; `None` if the fetch failed or the hash did not match.
         bytes: Option<u64>,
     },
-    /// [`Action::FetchFile`] was not carried out, because of the daily data limit.
-    FileOverLimit(Digest32),
-    /// Attempts that were taken but not started or not uploaded, because of the daily data limit.
+    /// [`Action::Fetch`] or [`Action::FetchFile`] was given up, because of the daily data limit.
+    FetchOverLimit(Digest32),
+    /// Attempts whose results were not uploaded, because of the daily data limit.
     RunOverLimit(Vec<AttemptId>),
     /// The state of the executors and limits has changed.
     Status(WorkerStatus),
@@ -137,6 +137,8 @@ pub enum Notice {
         reason: RejectionReason,
         detail: String,
     },
+    /// Attempts were returned, because their transfers do not fit into the daily data limit.
+    OverDataLimit,
     /// The server's time could not be used.
     TimeRejected(TimeError),
     /// The server sent an invalid frame.

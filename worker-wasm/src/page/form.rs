@@ -6,7 +6,7 @@ use web_sys::Element;
 
 use super::device::{number, property};
 use super::dom::Dom;
-use crate::settings::{COUNT, Settings};
+use crate::settings::{COUNT, NO_DATA, Settings};
 
 /// The ids of the inputs, in the order of [`Settings::numbers`].
 const FIELDS: [&str; COUNT] = [
@@ -22,6 +22,7 @@ const FIELDS: [&str; COUNT] = [
     "memory",
 ];
 const THREADS: usize = 0;
+const DATA_CAP: usize = 7;
 /// The inputs that are empty for 0.
 const OPTIONAL: [&str; 2] = ["data-cap", "memory"];
 /// The id of each slider, and of the element that shows its value.
@@ -44,6 +45,7 @@ pub(super) fn show(dom: &Dom, settings: &Settings, slots: u16) {
             Kind::Check => put(&field, "checked", number > 0),
             Kind::Time => put(&field, VALUE_AS_NUMBER, f64::from(number) * MINUTE_MS),
             Kind::Number if OPTIONAL.contains(&id) && number == 0 => put(&field, VALUE, ""),
+            Kind::Number if index == DATA_CAP && number == NO_DATA => put(&field, VALUE, 0),
             Kind::Number if index == THREADS && number == 0 => put(&field, VALUE, slots),
             Kind::Number => put(&field, VALUE, number),
         }
@@ -56,7 +58,21 @@ pub(super) fn read(dom: &Dom, before: &Settings, slots: u16) -> Settings {
     let read = |id| dom.element(id).map_or(0, |field| number_in(&field));
     let mut numbers = FIELDS.map(read);
     numbers[THREADS] = before.threads_meant(numbers[THREADS], slots);
-    Settings::of(numbers)
+    let data_cap = dom.element(FIELDS[DATA_CAP]);
+    Settings {
+        data_cap_mb: data_cap.and_then(|it| data_cap_in(&it, before.data_cap_mb)),
+        ..Settings::of(numbers)
+    }
+}
+
+/// Reads the data limit. Only an empty field lifts it: text that is no number leaves it as it was `before`.
+fn data_cap_in(field: &Element, before: Option<u32>) -> Option<u32> {
+    let validity = property(field, "validity");
+    if validity.and_then(|it| property(&it, "badInput")) == Some(JsValue::TRUE) {
+        return before;
+    }
+    let typed = number(field, VALUE_AS_NUMBER);
+    typed.map(|mb| (mb as u32).min(NO_DATA - 1))
 }
 
 /// Shows the sliders' current values as text.

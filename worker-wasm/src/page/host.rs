@@ -22,7 +22,7 @@ use super::state::{Event, State};
 use super::{address, device, form};
 use crate::memory::MemoryBudget;
 use crate::messages::{FromRuntime, ToRuntime};
-use crate::page::persisted::{MEMORY_CEILING, PersistedState};
+use crate::page::persisted::{DEVICE_NAME, MEMORY_CEILING, PersistedState, SETTINGS};
 use crate::page::storage::BrowserStorage;
 use crate::page::web_lock::WebLock;
 use crate::settings::Settings;
@@ -41,6 +41,8 @@ enum HostEvent {
     DeviceChanged,
     /// Another tab has changed the cap on this device's memory use, which is lowered after a crash.
     CeilingChanged,
+    /// Another tab has changed the settings or the name.
+    SettingsStored,
     AutoStartChanged,
     BackoffOver,
     /// The server has other pages than this one.
@@ -187,7 +189,7 @@ impl Host {
         self.show_settings();
         self.show_name();
         self.learn_from_page_crash();
-        self.watch_ceiling();
+        self.watch_storage();
         self.listen_to_buttons();
         self.listen_to_lifecycle();
         self.fetch_config();
@@ -215,6 +217,7 @@ impl Host {
                 self.persisted.retract_crash(self.page_id);
                 self.update_offer();
             }
+            HostEvent::SettingsStored => self.reload_settings(),
             HostEvent::DeviceChanged => {
                 self.prepare_for_crash(self.crash_ceiling_mb);
                 self.state.apply(Event::Hidden(self.facts().is_hidden()));
@@ -262,6 +265,10 @@ impl Host {
                 self.prepare_for_crash(None);
                 self.notify(&ToRuntime::Frozen(is_frozen));
                 self.state.apply(Event::Frozen(is_frozen));
+                // A page in the back/forward cache gets no `storage` events.
+                if self.persisted.has_other_settings(&self.settings) {
+                    self.reload_settings();
+                }
             }
         }
         self.continue_unattended();
@@ -334,11 +341,14 @@ impl Host {
         changed.forget();
     }
 
-    fn watch_ceiling(&self) {
+    fn watch_storage(&self) {
         let emit = Rc::clone(&self.emit);
         let changed = Closure::<dyn FnMut(JsValue)>::new(move |event: JsValue| {
-            if device::property(&event, "key").is_some_and(|key| key == MEMORY_CEILING) {
-                emit(HostEvent::CeilingChanged);
+            let key = device::property(&event, "key").and_then(|it| it.as_string());
+            match key.as_deref() {
+                Some(MEMORY_CEILING) => emit(HostEvent::CeilingChanged),
+                Some(SETTINGS | DEVICE_NAME) => emit(HostEvent::SettingsStored),
+                _ => {}
             }
         });
         self.window

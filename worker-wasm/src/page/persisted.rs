@@ -19,10 +19,10 @@ const INVITE: &str = "cluster_worker_invite";
 /// The session storage key for an invite link that the volunteer has just opened. The entry is cleared once the server
 /// has accepted or rejected the invite.
 const UNTRIED_INVITE: &str = "cluster_untried_invite";
-const SETTINGS: &str = "cluster_worker_settings";
+pub(super) const SETTINGS: &str = "cluster_worker_settings";
 const TRAFFIC: &str = "cluster_worker_traffic";
 const PAUSE: &str = "cluster_worker_pause";
-const DEVICE_NAME: &str = "cluster_device_name";
+pub(super) const DEVICE_NAME: &str = "cluster_device_name";
 pub(super) const MEMORY_CEILING: &str = "cluster_memory_ceiling";
 const CRASH_CEILING: &str = "cluster_crash_ceiling";
 /// The local storage key for the id of the page that last seemed to have crashed, and the device's memory cap before
@@ -79,6 +79,12 @@ impl<S: KeyValueStore> PersistedState<S> {
 
     pub(super) fn settings(&self) -> Settings {
         Settings::parse(&self.device.get(SETTINGS).unwrap_or_default())
+    }
+
+    /// Whether settings are stored that differ from `own`.
+    #[cfg(target_family = "wasm")]
+    pub(super) fn has_other_settings(&self, own: &Settings) -> bool {
+        self.device.get(SETTINGS).is_some_and(|it| it != own.line())
     }
 
     pub(super) fn save_settings(&self, settings: &Settings) {
@@ -170,17 +176,21 @@ impl<S: KeyValueStore> PersistedState<S> {
         }
     }
 
-    /// Adds `more` to the device's traffic on `day`, and returns the new total.
-    pub(super) fn add_bytes(&self, day: u32, more: u64) -> u64 {
-        let kept = self.device.get(TRAFFIC).unwrap_or_default();
-        let kept = kept.split_once(' ').and_then(|(of, bytes)| {
-            let is_of_day = of.parse() == Ok(day);
-            bytes.parse::<u64>().ok().filter(|_| is_of_day)
-        });
-        let bytes = kept.unwrap_or(0).saturating_add(more);
-        let text = format!("{day} {bytes}");
-        self.device.set(TRAFFIC, &text);
-        bytes
+    /// Returns the last day on which the device transferred data, and its bytes.
+    pub(super) fn traffic(&self) -> Option<(u32, u64)> {
+        let kept = self.device.get(TRAFFIC)?;
+        let (day, bytes) = kept.split_once(' ')?;
+        Some((day.parse().ok()?, bytes.parse().ok()?))
+    }
+
+    /// Stores the total of all tabs for `day`, unless another tab has stored a higher one.
+    pub(super) fn save_traffic(&self, day: u32, bytes: u64) {
+        if self
+            .traffic()
+            .is_none_or(|kept| kept.0 != day || kept.1 < bytes)
+        {
+            self.device.set(TRAFFIC, &format!("{day} {bytes}"));
+        }
     }
 
     /// Returns the stored worker id, or creates one from `random`.
@@ -447,13 +457,14 @@ mod tests {
     }
 
     #[test]
-    fn daily_traffic_is_summed_across_tabs() {
+    fn highest_total_of_a_day_is_kept() {
         let device = Memory::default();
-        assert_eq!(tab_of(&device).add_bytes(7, 5), 5);
-        assert_eq!(tab_of(&device).add_bytes(7, 6), 11);
-        assert_eq!(tab_of(&device).add_bytes(8, 1), 1);
+        for (total, kept) in [((7, 11), (7, 11)), ((7, 6), (7, 11)), ((8, 1), (8, 1))] {
+            tab_of(&device).save_traffic(total.0, total.1);
+            assert_eq!(tab_of(&device).traffic(), Some(kept));
+        }
         device.set(TRAFFIC, "nonsense");
-        assert_eq!(tab_of(&device).add_bytes(8, 1), 1);
+        assert_eq!(tab_of(&device).traffic(), None);
     }
 
     #[test]

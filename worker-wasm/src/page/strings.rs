@@ -212,7 +212,7 @@ pub(super) fn no_jit(handicap: Handicap) -> &'static str {
 pub(super) fn data_use(limit_mb: Option<u32>) -> String {
     match limit_mb {
         Some(limit) => fill(
-            tr("Downloads stop at {} MB a day, which you can change under Settings."),
+            tr("Work stops at {} MB a day, which you can change under Settings."),
             &[&limit],
         ),
         None => {

@@ -7,22 +7,17 @@ use sha2::{Digest, Sha256};
 use shared::ids::Digest32;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::{JsFuture, spawn_local};
-use web_sys::{
-    AbortController, Blob, DedicatedWorkerGlobalScope, RequestCache, RequestInit, Response,
-};
+use web_sys::Blob;
 
+use super::account::is_over_limit;
 use super::event::{Emit, Event, File};
 use super::pool::ExecutorId;
-use super::traffic::Allowance;
 use super::turns::SnapshotKey;
-use crate::bearer::request;
 
 /// Blobs are hashed in chunks of this size, so that the event loop stays responsive and WASM memory, which never
 /// shrinks, stays small.
 const CHUNK_BYTES: f64 = 1_048_576.0;
 
-/// An item's file up to this size is kept as a buffer. Each access to a blob is a round trip to another process.
-const MAX_BUFFERED_BYTES: u64 = 1 << 20;
 /// The browser cannot move a buffer to disk, so it counts this many times towards the cache's size.
 const BUFFER_WEIGHT: u64 = 8;
 
@@ -44,21 +39,20 @@ extern "C" {
     #[wasm_bindgen(js_name = snapshotPut)]
     fn snapshot_put(key: &str, parts: &Array);
 
-    /// In `pages/transfers.js`.
+    /// In `pages/downloads.js`.
     #[wasm_bindgen(js_name = nativeDigest)]
     fn native_digest(blob_or_buffer: &JsValue) -> Promise;
-    #[wasm_bindgen(js_name = wasCached)]
-    fn was_cached(url: &str, started_at: f64) -> bool;
+    #[wasm_bindgen(js_name = fetchText)]
+    fn fetch_text(url: &str, token: &str) -> Promise;
+    #[wasm_bindgen(js_name = fetchFile)]
+    fn fetch_file(url: &str, token: &str, is_persistent: bool) -> Promise;
 }
 
 #[derive(Debug)]
 pub(super) struct Download {
-    scope: DedicatedWorkerGlobalScope,
     url: String,
     token: String,
     hash: Digest32,
-    /// By `performance.now()`.
-    started_at: f64,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -70,125 +64,74 @@ pub(super) struct FileOptions {
 }
 
 impl Download {
-    pub(super) fn new(
-        scope: &DedicatedWorkerGlobalScope,
-        contents_url: &str,
-        token: &str,
-        hash: Digest32,
-    ) -> Self {
-        Self {
-            scope: scope.clone(),
-            url: format!("{contents_url}{hash}"),
-            token: token.to_owned(),
-            hash,
-            started_at: scope
-                .performance()
-                .expect_throw("workers have a clock")
-                .now(),
-        }
+    pub(super) fn new(contents_url: &str, token: String, hash: Digest32) -> Self {
+        let url = format!("{contents_url}{hash}");
+        Self { url, token, hash }
     }
 
     /// Emits the text. The session checks it against its hash.
     pub(super) fn text(self, emit: &Emit) {
-        let emit = Rc::clone(emit);
+        let (hash, emit) = (self.hash, Rc::clone(emit));
         spawn_local(async move {
-            let text =
-                async { JsFuture::from(self.respond(&RequestInit::new()).await?.text()?).await };
-            let text = text.await.ok().and_then(|text| text.as_string());
-            emit(Event::Fetched {
-                hash: self.hash,
-                text,
-            });
+            emit(
+                match JsFuture::from(fetch_text(&self.url, &self.token)).await {
+                    Err(error) if is_over_limit(&error) => Event::FetchOverLimit(hash),
+                    text => {
+                        let text = text.ok().and_then(|text| text.as_string());
+                        Event::Fetched { hash, text }
+                    }
+                },
+            );
         });
     }
 
     /// Emits the file, checked against its hash, from the cache if it is there.
-    pub(super) fn file(self, options: FileOptions, allowance: &Rc<Allowance>, emit: &Emit) {
-        let (allowance, emit) = (Rc::clone(allowance), Rc::clone(emit));
-        spawn_local(async move { emit(self.get_file(options, &allowance).await) });
+    pub(super) fn file(self, options: FileOptions, emit: &Emit) {
+        let (hash, emit) = (self.hash, Rc::clone(emit));
+        spawn_local(async move {
+            emit(match self.get_file(options).await {
+                Err(error) if is_over_limit(&error) => Event::FetchOverLimit(hash),
+                file => {
+                    let file = file.ok().flatten();
+                    Event::FetchedFile { hash, file }
+                }
+            });
+        });
     }
 
-    async fn get_file(self, options: FileOptions, allowance: &Allowance) -> Event {
-        let (hash, key) = (self.hash, self.hash.to_string());
+    /// Returns `None` if the hash differs.
+    async fn get_file(&self, options: FileOptions) -> Result<Option<File>, JsValue> {
+        let key = self.hash.to_string();
         if options.is_persistent
             && let Some(blob) = cached(&key).await
             && let Some(file) = self.open(blob, options).await
         {
-            return Event::FetchedFile {
-                hash,
-                file: Some(file),
-                bytes: 0,
-            };
+            return Ok(Some(file));
         }
-        if !allowance.covers(0) {
-            return Event::FileOverLimit(hash);
-        }
-        let failed = |bytes| Event::FetchedFile {
-            hash,
-            file: None,
-            bytes,
+        let content = fetch_file(&self.url, &self.token, options.is_persistent);
+        let blob = match JsFuture::from(content).await?.dyn_into::<Blob>() {
+            Ok(blob) => blob,
+            Err(buffer) => return self.open_buffer(buffer).await,
         };
-        let abort = AbortController::new().expect_throw("workers can abort requests");
-        let init = RequestInit::new();
-        init.set_signal(Some(&abort.signal()));
-        if !options.is_persistent {
-            init.set_cache(RequestCache::NoStore);
+        // With less than 4 GB of free disk, Chromium can fail this once. It uses memory for the session's next try.
+        let file = self.open(blob.clone(), options).await;
+        if options.is_persistent && file.is_some() {
+            cache_put(&key, &blob);
         }
-        let Ok(response) = self.respond(&init).await else {
-            return failed(0);
-        };
-        let length = response.headers().get("content-length").ok().flatten();
-        let length = length.and_then(|it| it.parse().ok()).unwrap_or(0);
-        if !allowance.reserve(length) {
-            abort.abort();
-            return Event::FileOverLimit(hash);
-        }
-        let event = if !options.is_persistent && (1..=MAX_BUFFERED_BYTES).contains(&length) {
-            self.receive_buffer(response).await
-        } else {
-            self.receive(response, options).await
-        };
-        allowance.release(length);
-        // Browsers do not tell how much of a broken download has arrived.
-        event.unwrap_or_else(|| failed(length as usize))
+        Ok(file)
     }
 
-    async fn receive_buffer(&self, response: Response) -> Option<Event> {
-        let content = JsFuture::from(response.array_buffer().ok()?).await.ok()?;
+    async fn open_buffer(&self, content: JsValue) -> Result<Option<File>, JsValue> {
         let bytes = Uint8Array::new(&content);
-        let hash = match native(&content).await.ok()? {
+        let hash = match native(&content).await? {
             Some(hash) => hash,
             None => Digest32::of(&bytes.to_vec()),
         };
-        let file = File {
+        Ok((hash == self.hash).then(|| File {
             content,
             bytes: u64::from(bytes.length()) * BUFFER_WEIGHT,
             derived: None,
-        };
-        Some(Event::FetchedFile {
-            hash: self.hash,
-            file: (hash == self.hash).then_some(file),
-            bytes: bytes.length() as usize,
-        })
-    }
-
-    async fn receive(&self, response: Response, options: FileOptions) -> Option<Event> {
-        let hash = self.hash;
-        // With less than 4 GB of free disk, Chromium can fail this once. It uses memory for the session's next try.
-        let blob: Blob = JsFuture::from(response.blob().ok()?)
-            .await
-            .ok()?
-            .unchecked_into();
-        let bytes = if was_cached(&self.url, self.started_at) {
-            0
-        } else {
-            blob.size() as usize
-        };
-        let file = self.open(blob.clone(), options).await;
-        if options.is_persistent && file.is_some() {
-            cache_put(&hash.to_string(), &blob);
-        }
-        Some(Event::FetchedFile { hash, file, bytes })
+        }))
     }
 
     /// Verifies a blob and prepares it for executors; `None` if its hash differs.
@@ -211,14 +154,6 @@ impl Download {
             content: for_executors(blob, options.as_buffer).await?,
             derived,
         })
-    }
-
-    /// Sends the request, and returns a successful response with its body unread.
-    async fn respond(&self, init: &RequestInit) -> Result<Response, JsValue> {
-        let request = request(&self.url, &self.token)?;
-        let response = self.scope.fetch_with_request_and_init(&request, init);
-        let response: Response = JsFuture::from(response).await?.unchecked_into();
-        response.ok().then_some(response).ok_or(JsValue::NULL)
     }
 }
 
@@ -289,7 +224,7 @@ async fn native(content: &JsValue) -> Result<Option<Digest32>, JsValue> {
     }))
 }
 
-async fn digest(file: &Blob) -> Result<Digest32, JsValue> {
+pub(super) async fn digest(file: &Blob) -> Result<Digest32, JsValue> {
     if let Some(digest) = native(file).await? {
         return Ok(digest);
     }

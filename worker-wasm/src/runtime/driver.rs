@@ -19,7 +19,7 @@ use indexmap::IndexMap;
 use js_sys::ArrayBuffer;
 use shared::caption::DeviceName;
 use shared::cores::CoreUse;
-use shared::ids::{AttemptId, JobId, ScriptId};
+use shared::ids::{AttemptId, ScriptId};
 use shared::job::FeatureSet;
 use shared::session::{Input, Session};
 use shared::time::{Millis, Reading};
@@ -38,7 +38,6 @@ use super::pool::Pool;
 use super::sandbox::Sandbox;
 use super::self_test::SelfTest;
 use super::socket::Socket;
-use super::traffic::{Allowance, Traffic};
 use super::turns::Turns;
 use super::uploads::{Parts, Uploads};
 use crate::memory::MemoryBudget;
@@ -97,7 +96,8 @@ struct Runtime {
     device: DeviceFacts,
     governor: Governor,
     contention: Contention,
-    traffic: Traffic,
+    /// Days since 1970, in local time.
+    day: u32,
     /// Buffers of the results that the pool is about to pass on.
     to_upload: IndexMap<AttemptId, Parts>,
     uploads: Uploads,
@@ -107,11 +107,9 @@ struct Runtime {
     restored: Vec<(AttemptId, ArrayBuffer)>,
     features: FeatureSet,
     gpu: Gpu,
-    /// Recent jobs with large results, and recent file lists.
-    heavy_jobs: Vec<JobId>,
-    allowance: Rc<Allowance>,
     /// The day and the limit in MB that last prevented a transfer.
     binding_limit: Option<(u32, u32)>,
+    /// Recent file lists.
     file_lists: Vec<u128>,
     /// The last status given to the session.
     worker_status: Option<WorkerStatus>,
@@ -155,7 +153,7 @@ impl Runtime {
             device: DeviceFacts::default(),
             governor: Governor::new(),
             contention: Contention::default(),
-            traffic: Traffic::default(),
+            day: 0,
             to_upload: IndexMap::new(),
             uploads: Uploads::default(),
             live: Vec::new(),
@@ -163,8 +161,6 @@ impl Runtime {
             restored: Vec::new(),
             features: features::detect(),
             gpu: Gpu::default(),
-            heavy_jobs: Vec::new(),
-            allowance: Rc::default(),
             binding_limit: None,
             file_lists: Vec::new(),
             worker_status: None,
@@ -198,20 +194,20 @@ impl Runtime {
             Event::Page(message, port) => self.on_page_message(now, message, port),
             Event::Socket(event) => self.on_socket_event(now, event),
             Event::Sandbox(event) => self.on_sandbox_event(now, event),
-            Event::Fetched { hash, text } => {
-                self.traffic.add_bytes(text.as_ref().map_or(0, String::len));
-                self.input(now, Input::Fetched { hash, text });
-            }
-            Event::FetchedFile { hash, file, bytes } => {
-                self.traffic.add_bytes(bytes);
-                self.update_allowance(now);
+            Event::Fetched { hash, text } => self.input(now, Input::Fetched { hash, text }),
+            Event::FetchedFile { hash, file } => {
                 let bytes = file.as_ref().map(|file| file.bytes);
                 if let Some(file) = file {
                     self.sandbox.keep_file(hash, file);
                 }
                 self.input(now, Input::FetchedFile { hash, bytes });
             }
-            Event::FileOverLimit(hash) => self.refuse_transfer(now, Input::FileOverLimit(hash)),
+            Event::FetchOverLimit(hash) => self.input(now, Input::FetchOverLimit(hash)),
+            Event::AttemptOverLimit(attempt) => {
+                self.uploads.cancel(&[attempt]);
+                self.forget_live(&|it| it == attempt);
+                self.input(now, Input::RunOverLimit(vec![attempt]));
+            }
             Event::Uploaded { attempt, json } => {
                 if let Some(result) = self.uploads.finish(attempt, json) {
                     self.finished(now, vec![(attempt, result)]);

@@ -28,11 +28,11 @@ pub(super) enum Event {
     FetchedFile {
         hash: Digest32,
         file: Option<File>,
-        /// Bytes transferred over the network.
-        bytes: usize,
     },
-    /// The file is not cached, and the daily data limit forbids the download.
-    FileOverLimit(Digest32),
+    /// The daily data limit forbids the download of a text, or of a file that is not cached.
+    FetchOverLimit(Digest32),
+    /// The daily data limit forbids the upload of an attempt's result, or the download of its checkpoint.
+    AttemptOverLimit(AttemptId),
     /// The JSON that refers to the stored parts of a result, or an error message.
     Uploaded {
         attempt: AttemptId,

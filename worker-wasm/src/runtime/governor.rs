@@ -143,6 +143,12 @@ impl Governor {
         })
     }
 
+    /// Whether the volunteer has chosen to compute despite this rule.
+    #[cfg(target_family = "wasm")]
+    pub(super) fn is_overridden(&self, cause: PauseCause) -> bool {
+        self.rules.is_overridden(cause)
+    }
+
     pub(super) fn is_finishing(&self) -> bool {
         self.lifecycle != Lifecycle::Open
     }

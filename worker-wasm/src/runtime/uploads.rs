@@ -1,4 +1,4 @@
-//! Results whose large parts are being uploaded as files (`pages/transfers.js`). Their attempts count as running.
+//! Results whose large parts are being uploaded as files (`pages/uploads.js`). Their attempts count as running.
 
 use std::rc::Rc;
 
@@ -8,9 +8,11 @@ use shared::ids::{AttemptId, JobId};
 use shared::limits::MAX_STATUS_ENTRIES;
 use shared::wire::{ResultStatus, ShardResult};
 use wasm_bindgen::prelude::*;
-use wasm_bindgen_futures::{JsFuture, spawn_local};
-use web_sys::AbortController;
+use wasm_bindgen_futures::{JsFuture, future_to_promise, spawn_local};
+use web_sys::{AbortController, Blob};
 
+use super::account::is_over_limit;
+use super::contents::digest;
 use super::event::{Emit, Event};
 use super::report::Delivery;
 use super::sandbox::record;
@@ -59,14 +61,14 @@ struct Upload {
 pub(super) struct Uploads(IndexMap<AttemptId, Upload>);
 
 impl Uploads {
-    /// Starts an upload, which ends with [`Event::Uploaded`]. Returns its size in bytes.
+    /// Starts an upload, which ends with [`Event::Uploaded`] or [`Event::AttemptOverLimit`].
     pub(super) fn start(
         &mut self,
         (attempt, result): (AttemptId, ShardResult),
         parts: Parts,
         to: Destination<'_>,
         emit: &Emit,
-    ) -> usize {
+    ) {
         let Parts {
             job,
             shard,
@@ -75,7 +77,11 @@ impl Uploads {
         } = parts;
         let abort = AbortController::new().expect_throw("workers can abort requests");
         let url = format!("{}results/{job}?shard={shard}", to.contents_url);
+        let hash_of = Closure::<dyn Fn(Blob) -> Promise>::new(|blob: Blob| {
+            future_to_promise(async move { Ok(digest(&blob).await?.to_string().into()) })
+        });
         let target = record([
+            ("hashOf", hash_of.as_ref().clone()),
             ("url", url.into()),
             ("token", to.token.into()),
             ("signal", abort.signal().into()),
@@ -87,7 +93,12 @@ impl Uploads {
         let uploaded = upload_result(json, &buffers.iter().collect(), to.max_json_bytes, &target);
         let emit = Rc::clone(emit);
         spawn_local(async move {
-            let json = match JsFuture::from(uploaded).await {
+            let uploaded = JsFuture::from(uploaded).await;
+            drop(hash_of);
+            let json = match uploaded {
+                Err(error) if is_over_limit(&error) => {
+                    return emit(Event::AttemptOverLimit(attempt));
+                }
                 Ok(json) => Ok(json.as_string().unwrap_or_default()),
                 Err(error) => Err(error.unchecked_into::<Error>().message().into()),
             };
@@ -103,7 +114,6 @@ impl Uploads {
                 abort,
             },
         );
-        bytes
     }
 
     /// The result for an upload that has ended; `None` if it was cancelled.

@@ -73,6 +73,7 @@ mod pi;
 mod pictures;
 mod plain_pages;
 mod politeness;
+mod poor_links;
 mod programs;
 mod projects;
 mod python_packages;

@@ -66,7 +66,7 @@ pub(crate) async fn start() -> Result<Cluster> {
     .await
 }
 
-async fn waiting_reason(api: &ApiClient, job: &str, part: &str) -> Result<String> {
+pub(crate) async fn waiting_reason(api: &ApiClient, job: &str, part: &str) -> Result<String> {
     for _ in 0..600 {
         if let Some(reason) = api.job(job)?["waiting"]
             .as_str()
@@ -228,8 +228,12 @@ pub(crate) async fn reach_limits(cluster: Cluster) -> Result<()> {
             "a suitable device (1 device: 1 has reached its daily data limit); connect one, or cancel the job"
         );
     }
-    set_limit(1).await?;
     assert_eq!(call(&api, json!({"code": "return 1"})).await?["value"], 1);
+    set_limit(0).await?;
+    let paused = "document.body.dataset.cause === 'data'";
+    tab.page().wait_until(paused).await?;
+    let light = submit(json!({"code": "return 1"}))?;
+    waiting_reason(&api, &light, "data").await?;
 
     tab.page().click("#more-data").await?;
     assert_eq!(

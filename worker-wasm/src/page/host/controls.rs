@@ -102,12 +102,20 @@ impl Host {
         self.notify(&ToRuntime::Settings(self.settings));
     }
 
+    /// Takes over the settings and the name that another tab has stored.
+    pub(super) fn reload_settings(&mut self) {
+        self.settings = self.persisted.settings();
+        form::show(&self.dom, &self.settings, self.slots);
+        self.show_name();
+        self.update_offer();
+        self.notify(&ToRuntime::Settings(self.settings));
+    }
+
     /// Sets the volunteer's own limit [`MORE_DATA_MB`] above today's data and the old limit.
     pub(super) fn allow_more_data(&mut self) {
         let used_mb = u32::try_from(self.state.day_bytes().div_ceil(1_000_000)).unwrap_or(u32::MAX);
-        self.settings.data_cap_mb = used_mb
-            .max(self.settings.data_cap_mb)
-            .saturating_add(MORE_DATA_MB);
+        let before_mb = used_mb.max(self.settings.data_cap_mb.unwrap_or(0));
+        self.settings.data_cap_mb = Some(before_mb.saturating_add(MORE_DATA_MB));
         self.persisted.save_settings(&self.settings);
         form::show(&self.dom, &self.settings, self.slots);
         self.send_from_button(&ToRuntime::Settings(self.settings));

@@ -143,33 +143,28 @@ impl Host {
         }
     }
 
-    /// Sends the stored settings and pause to a runtime that has just booted.
+    /// Sends the stored settings, traffic and pause to a runtime that has just booted.
     pub(super) fn restore_runtime_settings(&mut self) {
         self.notify(&ToRuntime::Settings(self.settings));
+        if let Some((day, bytes)) = self.persisted.traffic() {
+            self.notify(&ToRuntime::Traffic { day, bytes });
+        }
         if let Some(until) = self.persisted.pause() {
             self.notify(&ToRuntime::Pause { until });
         }
     }
 
-    /// Adds this tab's traffic to the device's daily total, and sends the runtime that total if other tabs have added
-    /// to it.
+    /// Stores the device's daily total for later visits.
     pub(super) fn count_traffic(&mut self, status: &RuntimeStatus) {
         let (day, kept) = self.traffic_today;
-        let is_same_day = day == status.day;
-        let kept = if is_same_day { kept } else { 0 };
-        let more = status.day_bytes.saturating_sub(kept);
-        if is_same_day && more < TRAFFIC_STEP {
+        if day == status.day && status.day_bytes < kept + TRAFFIC_STEP {
             return;
         }
-        let bytes = self.persisted.add_bytes(status.day, more);
-        self.traffic_today = (status.day, bytes);
+        self.persisted.save_traffic(status.day, status.day_bytes);
+        self.traffic_today = (status.day, status.day_bytes);
         // A lowered memory expires by the day.
-        if !is_same_day {
+        if day != status.day {
             self.update_offer();
-        }
-        if bytes != status.day_bytes {
-            let day = status.day;
-            self.notify(&ToRuntime::Traffic { day, bytes });
         }
     }
 

@@ -2,12 +2,9 @@
 
 use js_sys::{ArrayBuffer, Uint8Array};
 use shared::ids::AttemptId;
-use shared::session::Input;
-use shared::time::Reading;
 use shared::wire::ShardResult;
 
 use super::Runtime;
-use super::limits::LIGHT_BYTES;
 use crate::runtime::pool::ExecutorId;
 use crate::runtime::report::{Delivery, Outcome, Report};
 use crate::runtime::uploads::{Destination, Parts};
@@ -34,21 +31,10 @@ impl Runtime {
     }
 
     fn attach(&mut self, id: ExecutorId, outcome: &mut Outcome) -> Option<()> {
-        let is_large = outcome
-            .result
-            .value
-            .as_ref()
-            .is_some_and(|it| it.len() > LIGHT_BYTES);
-        if outcome.buffers.is_none() && !is_large {
-            return Some(());
-        }
-        let wanted = self.pool.shard_of(id, outcome.id);
-        if let Some((job, ..)) = wanted {
-            self.note_heavy(job);
-        }
         let Some((count, delivery)) = outcome.buffers else {
             return Some(());
         };
+        let wanted = self.pool.shard_of(id, outcome.id);
         let buffers = self.sandbox.take_buffers(id, count)?;
         let Some((job, attempt, shard)) = wanted.filter(|_| outcome.result.has_returned()) else {
             return Some(());
@@ -74,7 +60,6 @@ impl Runtime {
     /// Starts the uploads of these results, and returns those that need none.
     pub(super) fn upload(
         &mut self,
-        now: Reading,
         results: Vec<(AttemptId, ShardResult)>,
     ) -> Vec<(AttemptId, ShardResult)> {
         let (Some(join_request), Some(session), false) =
@@ -88,24 +73,12 @@ impl Runtime {
             token: &token,
             max_json_bytes: self.max_result_bytes() / 10 * 9,
         };
-        let (mut complete, mut over_limit) = (Vec::new(), Vec::new());
+        let mut complete = Vec::new();
         for result in results {
-            self.update_allowance(now);
             match self.to_upload.swap_remove(&result.0) {
-                Some(parts) if !self.allowance.covers(total_bytes(&parts.buffers)) => {
-                    over_limit.push(result.0)
-                }
-                Some(parts) => self.traffic.add_bytes(self.uploads.start(
-                    result,
-                    parts,
-                    destination,
-                    &self.emit,
-                )),
+                Some(parts) => self.uploads.start(result, parts, destination, &self.emit),
                 None => complete.push(result),
             }
-        }
-        if !over_limit.is_empty() {
-            self.refuse_transfer(now, Input::RunOverLimit(over_limit));
         }
         complete
     }

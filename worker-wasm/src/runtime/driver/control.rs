@@ -11,8 +11,7 @@ use super::{Runtime, SECOND_MS};
 use crate::messages::{FromRuntime, ToRuntime};
 use crate::rules::Conditions;
 use crate::runtime::governor::{GovernorAction, InFlight, MINUTES_A_DAY};
-use crate::runtime::gpu;
-use crate::runtime::traffic::Traffic;
+use crate::runtime::{account, gpu};
 use crate::slots::core_use;
 
 impl Runtime {
@@ -39,7 +38,12 @@ impl Runtime {
                 self.governor.settings = settings;
                 self.pool.set_duty(self.governor.settings.duty);
             }
-            ToRuntime::Traffic { day, bytes } => self.traffic.correct(Traffic { day, bytes }),
+            ToRuntime::Traffic { day, bytes } => {
+                self.read_local_time();
+                if day == self.day {
+                    account::restore(bytes);
+                }
+            }
             ToRuntime::Pause { until } => self.governor.pause(until.map(UnixMillis)),
             ToRuntime::Resume => self.governor.resume(),
             ToRuntime::StopRunning => self.governor.stop(),
@@ -83,12 +87,17 @@ impl Runtime {
         self.govern(now);
     }
 
-    /// Applies the volunteer's settings and pause rules.
-    pub(super) fn govern(&mut self, now: Reading) {
+    fn read_local_time(&mut self) {
         let minutes = self.platform.local_minutes();
         let a_day = u32::from(MINUTES_A_DAY);
         self.minute = (minutes % a_day) as u16;
-        self.traffic.turn_to(minutes / a_day);
+        self.day = minutes / a_day;
+        self.apply_data_limit();
+    }
+
+    /// Applies the volunteer's settings and pause rules.
+    pub(super) fn govern(&mut self, now: Reading) {
+        self.read_local_time();
         self.set_slots(now);
         self.request_briefing(now);
         while let Some(action) = self.next_action(now) {
@@ -102,6 +111,8 @@ impl Runtime {
                 },
             );
         }
+        // An override may have ended.
+        self.apply_data_limit();
         let link = self.session.as_ref().map(|it| it.status(now).link);
         if self.governor.pause_view(now).is_some() || matches!(link, Some(LinkStatus::Stopped(_))) {
             self.pool.cool_down();
@@ -125,7 +136,7 @@ impl Runtime {
             battery: self.device.battery_level.map(percent),
             is_hidden: self.device.is_hidden(),
             minute: self.minute,
-            day_bytes: self.traffic.bytes,
+            is_data_spent: self.is_data_spent(),
         }
     }
 

@@ -132,7 +132,7 @@ impl Runtime {
             Command::Ping(id) => self.sandbox.ping_executor(id),
             Command::Finished(results) => {
                 self.forget_live(&|attempt| results.iter().any(|(it, _)| *it == attempt));
-                let complete = self.upload(now, results);
+                let complete = self.upload(results);
                 self.finished(now, complete);
             }
             Command::Interrupted(attempts) => {
@@ -203,10 +203,6 @@ impl Runtime {
             self.note_file_list(hash);
         }
         match Work::of(&run, self.max_result_bytes()) {
-            Some(work) if self.is_over_limit(now, &work) => {
-                let attempts = work.shards.iter().map(|shard| shard.attempt);
-                self.input(now, Input::RunOverLimit(attempts.collect()));
-            }
             Some(work) if task.resumes() => self.resume(work),
             Some(work) => self.give(now, work),
             None => {

@@ -8,6 +8,7 @@ use shared::wire::SelfTest as SelfTestFact;
 
 use super::Runtime;
 use crate::messages::{FromRuntime, JoinRequest, SelfTestOutcome};
+use crate::runtime::account;
 use crate::runtime::contents::{Download, FileOptions};
 use crate::runtime::event::SocketEvent;
 use crate::runtime::numeric_class::arithmetic;
@@ -50,7 +51,10 @@ impl Runtime {
                 self.input(now, Input::Opened);
             }
             SocketEvent::Frame(frame) => {
-                self.traffic.add_bytes(frame.len());
+                account::charge_frame(&frame);
+                if self.is_data_spent() {
+                    self.govern(now);
+                }
                 self.input(now, Input::Frame(frame));
             }
             SocketEvent::Closed => {
@@ -63,6 +67,7 @@ impl Runtime {
     pub(super) fn input(&mut self, now: Reading, input: Input) {
         let platform = &self.platform;
         if let Some(session) = &mut self.session {
+            session.set_data_left(account::share());
             session.handle(now, input, &mut || platform.random16());
         }
     }
@@ -77,7 +82,7 @@ impl Runtime {
             }
             Action::Send(frame) => {
                 if let Some(socket) = &self.socket {
-                    self.traffic.add_bytes(frame.len());
+                    account::charge_frame(&frame);
                     socket.send(&frame);
                 }
             }
@@ -86,7 +91,7 @@ impl Runtime {
                     download.text(&self.emit);
                 }
             }
-            Action::FetchFile(hash) => self.fetch_file(now, hash),
+            Action::FetchFile(hash) => self.fetch_file(hash),
             Action::ForgetFile(hash) => self.sandbox.forget_file(hash),
             Action::Stop(attempts) => {
                 self.uploads.cancel(&attempts);
@@ -114,17 +119,16 @@ impl Runtime {
             &self.join_request.as_ref()?.contents_url,
             self.session.as_ref()?.http_token(),
         );
-        Some(Download::new(self.platform.scope(), url, &token, hash))
+        Some(Download::new(url, token, hash))
     }
 
-    fn fetch_file(&self, now: Reading, hash: Digest32) {
+    fn fetch_file(&self, hash: Digest32) {
         let options = FileOptions {
             as_buffer: self.needs_buffers(),
             is_persistent: self.session.as_ref().is_some_and(|it| it.is_job_file(hash)),
         };
-        self.update_allowance(now);
         if let Some(download) = self.download(hash) {
-            download.file(options, &self.allowance, &self.emit);
+            download.file(options, &self.emit);
         }
     }
 
@@ -144,6 +148,7 @@ impl Runtime {
                 self.notify(&FromRuntime::Rejected { reason, detail });
             }
             Notice::Dismissed(reason) => self.bye = Some(reason),
+            Notice::OverDataLimit => self.note_binding_limit(),
             // The next status shows the effects of these.
             Notice::TimeRejected(_) | Notice::BadFrame(_) => {}
         }

@@ -1,4 +1,5 @@
-//! Progress, live output and checkpoints of running shards. The transfers are in `pages/transfers.js`.
+//! Progress, live output and checkpoints of running shards. `pages/uploads.js` and `pages/downloads.js`
+//! transfer the checkpoints.
 
 use js_sys::{ArrayBuffer, Promise};
 use shared::ids::{AttemptId, JobId};
@@ -11,6 +12,7 @@ use wasm_bindgen_futures::{JsFuture, spawn_local};
 use web_sys::{AbortController, AbortSignal};
 
 use super::Runtime;
+use crate::runtime::account;
 use crate::runtime::event::Event;
 use crate::runtime::pool::ExecutorId;
 use crate::runtime::report::Report;
@@ -139,6 +141,9 @@ impl Runtime {
 
     /// Sends the pending updates and checkpoints. Called once a second.
     pub(super) fn send_live(&mut self, now: Reading) {
+        if account::share() == Some(0) {
+            return;
+        }
         let mut shards = std::mem::take(&mut self.live);
         for live in shards
             .iter_mut()
@@ -160,11 +165,7 @@ impl Runtime {
     }
 
     fn send_checkpoint(&mut self, now: Reading, live: &mut LiveShard) {
-        self.update_allowance(now);
-        let Some(data) = live
-            .checkpoint
-            .take_if(|it| self.allowance.covers(it.byte_length().into()))
-        else {
+        let Some(data) = live.checkpoint.take() else {
             return;
         };
         let (attempt, requests) = (live.update.attempt, Requests::new());
@@ -172,9 +173,8 @@ impl Runtime {
         let sent = send_checkpoint(&url, &token, &requests.0.signal(), &data);
         self.emit_when(sent, move |it| Event::CheckpointSent {
             attempt,
-            is_new: it.as_bool(),
+            is_new: it.ok().and_then(|it| it.as_bool()),
         });
-        self.traffic.add_bytes(data.byte_length() as usize);
         // Half a tick is subtracted, or timer jitter would often add a whole tick.
         let gap_ms =
             CHECKPOINT_GAP_MS - super::SECOND_MS / 2 + u64::from(data.byte_length() / BYTES_PER_MS);
@@ -199,9 +199,12 @@ impl Runtime {
         let (shard, requests) = (work.shards[0], Requests::new());
         let (url, token) = self.checkpoint_address(work.job, shard.shard);
         let fetched = fetch_checkpoint(&url, &token, &requests.0.signal());
-        self.emit_when(fetched, move |it| Event::CheckpointFetched {
-            attempt: shard.attempt,
-            data: it.dyn_into().ok(),
+        self.emit_when(fetched, move |fetched| match fetched {
+            Err(error) if account::is_over_limit(&error) => Event::AttemptOverLimit(shard.attempt),
+            data => Event::CheckpointFetched {
+                attempt: shard.attempt,
+                data: data.and_then(JsValue::dyn_into).ok(),
+            },
         });
         self.resuming = Some(Resuming {
             work,
@@ -211,8 +214,6 @@ impl Runtime {
     }
 
     pub(super) fn checkpoint_fetched(&mut self, attempt: AttemptId, data: Option<ArrayBuffer>) {
-        self.traffic
-            .add_bytes(data.as_ref().map_or(0, |it| it.byte_length() as usize));
         if let Some(resuming) = self
             .resuming
             .as_mut()
@@ -255,8 +256,12 @@ impl Runtime {
         )
     }
 
-    fn emit_when(&self, promise: Promise, event: impl FnOnce(JsValue) -> Event + 'static) {
+    fn emit_when(
+        &self,
+        promise: Promise,
+        event: impl FnOnce(Result<JsValue, JsValue>) -> Event + 'static,
+    ) {
         let emit = self.emit.clone();
-        spawn_local(async move { emit(event(JsFuture::from(promise).await.unwrap_or_default())) });
+        spawn_local(async move { emit(event(JsFuture::from(promise).await)) });
     }
 }

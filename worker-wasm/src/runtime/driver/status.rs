@@ -5,6 +5,7 @@ use shared::time::{Millis, Reading};
 
 use super::{Runtime, SECOND_MS};
 use crate::messages::{FromRuntime, LinkView, RuntimeStatus};
+use crate::runtime::account;
 
 impl Runtime {
     /// Sends the status to the page, if one is due and it has changed.
@@ -47,9 +48,9 @@ impl Runtime {
             has_gpu_overrun: self.gpu.has_overrun,
             is_loading: self.pool.is_loading(now.mono) || !session.downloading().is_empty(),
             abandoned_load_s: self.pool.abandoned_load_ms().map(|ms| ms / SECOND_MS),
-            reached_limit_mb: self.reached_limit_mb(now),
-            day: self.traffic.day,
-            day_bytes: self.traffic.bytes,
+            reached_limit_mb: self.reached_limit_mb(),
+            day: self.day,
+            day_bytes: account::used(),
             jobs: self.jobs(now.mono),
             ended: self.ended_job(now.mono),
         })

@@ -1,0 +1,257 @@
+// @ts-check
+// Downloads that continue where a broken or stalled connection has left them, within the data limit. The page builder puts it in
+// front of `worker-runtime.js`.
+/* global Reservation, REQUEST_BYTES, dataLeft, lostInFlight, sleep */
+
+/** `crypto.subtle` cannot hash in parts, so it gets only what fits in memory easily. */
+const MAX_NATIVE_HASH_BYTES = 128 * 2 ** 20;
+const FIRST_BACKOFF_MS = 250;
+const MAX_BACKOFF_MS = 10000;
+/** A download without a byte for this long has stalled. One that waits for its turn gets some every 10 s. */
+const DOWNLOAD_STALL_MS = 30000;
+/** A download that has begun is kept through this many tries without progress, which take five minutes or more. */
+const MAX_FRUITLESS_TRIES = 35;
+/** The same for responses that deny the content, which they may do for a moment after a reconnect. */
+const MAX_DENIALS = 4;
+/** Under a data limit, a download of unknown size reserves this share of what is left, up to this many bytes. */
+const BLIND_SHARE = 1 / 32;
+const MAX_BLIND_BYTES = 1e6;
+/** An item's file up to this size is kept as a buffer. Each access to a blob is a round trip to another process. */
+const MAX_BUFFERED_BYTES = 2 ** 20;
+/** Chunks are moved into a blob, which the browser can keep on disk, once they have this size. */
+const MAX_CHUNKS_BYTES = 16 * 2 ** 20;
+/** A download that lasts longer is charged at this interval. A shorter one may turn out to be from the HTTP cache. */
+const CHARGE_MS = 1000;
+
+/** When any download last got bytes. */
+let lastChunkAt = 0;
+
+/** @param {number} failures in a row */
+const backoff = (failures) => sleep(Math.min(FIRST_BACKOFF_MS * 2 ** (failures - 1), MAX_BACKOFF_MS));
+
+/**
+ * @param {Blob | ArrayBuffer} data
+ * @returns {Promise<Uint8Array | undefined>} its SHA-256; nothing on plain http, or if it is too large
+ */
+async function nativeDigest(data) {
+  const isBlob = data instanceof Blob;
+  if (!crypto.subtle || (isBlob && data.size > MAX_NATIVE_HASH_BYTES)) return undefined;
+  return new Uint8Array(await crypto.subtle.digest('SHA-256', isBlob ? await data.arrayBuffer() : data));
+}
+
+/**
+ * Whether a download that has just ended is known to have come from the HTTP cache, and so caused no traffic. WebKit's workers
+ * report all sizes as 0, so a `transferSize` of 0 alone proves nothing.
+ * @param {string} url
+ * @param {number} startedAt by `performance.now()`. A full buffer takes no new entries, so the last one may be of an earlier download
+ */
+function wasCached(url, startedAt) {
+  const entry = /** @type {PerformanceResourceTiming | undefined} */ (performance.getEntriesByName(url).pop());
+  return entry !== undefined && entry.startTime >= startedAt && entry.transferSize === 0 && entry.decodedBodySize > 0;
+}
+
+/**
+ * Returns a controller that is also aborted with `signal`.
+ * @param {AbortSignal} [signal]
+ */
+function following(signal) {
+  const control = new AbortController();
+  signal?.addEventListener('abort', () => control.abort(), { signal: control.signal });
+  if (signal?.aborted) control.abort();
+  return control;
+}
+
+class Download {
+  /**
+   * @param {string} url
+   * @param {string} token
+   * @param {RequestCache} cache
+   * @param {AbortSignal} [signal]
+   */
+  constructor(url, token, cache, signal) {
+    this.url = url;
+    this.token = token;
+    this.cache = cache;
+    this.signal = signal;
+    this.reservation = new Reservation();
+    /** @type {Blob[]} */
+    this.blobs = [];
+    /** What follows the blobs. @type {Uint8Array<ArrayBuffer>[]} */
+    this.chunks = [];
+    this.chunksBytes = 0;
+    this.received = 0;
+    /** @type {number | undefined} */
+    this.size = undefined;
+    this.type = '';
+    this.tag = '';
+  }
+
+  /**
+   * Downloads everything. Returns false for a response without content.
+   * @param {number} firstTries how often to try while nothing has arrived
+   */
+  async run(firstTries) {
+    try {
+      for (let failures = 0, denials = 0; !this.signal?.aborted;) {
+        const [before, startedAt] = [this.received, performance.now()];
+        const outcome = await this.attempt(DOWNLOAD_STALL_MS * Math.min(failures + 1, 4));
+        if (outcome === 'whole' || outcome === 'empty') return outcome === 'whole';
+        if (this.received > before) failures = denials = 0;
+        // A browser opens only six connections to a server, so a request may wait for other downloads.
+        else if (outcome === 'sized' || (outcome === 'stalled' && lastChunkAt > startedAt)) continue;
+        else if (++failures >= (this.received > 0 ? MAX_FRUITLESS_TRIES : firstTries + Number(outcome === 'stalled'))) break;
+        else if (outcome === 'denied' && this.received > 0 && ++denials === MAX_DENIALS) break;
+        else await backoff(failures);
+      }
+      throw new Error('The download failed.');
+    } finally {
+      this.reservation.set(0);
+    }
+  }
+
+  /**
+   * Requests the rest. `sized` means that the server has only told the size, because it exceeds the reservation.
+   * @param {number} stallMs
+   * @returns {Promise<'whole' | 'empty' | 'sized' | 'denied' | 'stalled' | 'broken'>}
+   */
+  async attempt(stallMs) {
+    const isLimited = dataLeft() < Infinity;
+    const blind = Math.floor(Math.max(0, Math.min(dataLeft() * BLIND_SHARE, MAX_BLIND_BYTES)));
+    const allowed = this.size === undefined ? blind : this.size - this.received;
+    await this.reservation.require(allowed + REQUEST_BYTES);
+    this.reservation.spend(REQUEST_BYTES);
+    /** @type {Record<string, string>} */
+    const headers = { 'x-worker-token': this.token };
+    if (isLimited) headers['x-max-bytes'] = String(allowed);
+    if (this.received > 0) headers['range'] = `bytes=${this.received}-`;
+    if (this.received > 0 && this.tag) headers['if-range'] = this.tag;
+    const [control, startedAt] = [following(this.signal), performance.now()];
+    let timer = setTimeout(() => control.abort(), stallMs);
+    const noteProgress = () => {
+      clearTimeout(timer);
+      timer = setTimeout(() => control.abort(), DOWNLOAD_STALL_MS);
+    };
+    try {
+      const cache = this.received > 0 ? 'no-store' : this.cache;
+      const response = await fetch(this.url, { headers, cache, signal: control.signal });
+      if (response.status === 204) return 'empty';
+      if (!response.ok) return response.status < 500 && response.status !== 429 ? 'denied' : 'broken';
+      if (response.status === 202) {
+        this.size = this.received + Number(response.headers.get('x-bytes'));
+        return 'sized';
+      }
+      if (response.status !== 206) this.begin(response.headers);
+      if (this.size !== undefined) await this.reservation.require(this.size - this.received);
+      await this.read(response, startedAt, noteProgress);
+      return 'whole';
+    } catch (error) {
+      if (/** @type {Error} */ (error).name === 'OverDataLimit') throw error;
+      return control.signal.aborted ? 'stalled' : 'broken';
+    } finally {
+      clearTimeout(timer);
+      control.abort();
+    }
+  }
+
+  /** @param {Headers} headers of a response with the whole content */
+  begin(headers) {
+    Object.assign(this, { blobs: [], chunks: [], chunksBytes: 0, received: 0 });
+    // The length of a body that a proxy has compressed is not that of the content.
+    const length = headers.has('content-encoding') ? null : headers.get('content-length');
+    this.size = length === null ? undefined : Number(length);
+    this.type = headers.get('content-type') ?? '';
+    this.tag = headers.get('etag')?.replace('W/', '') ?? '';
+  }
+
+  /**
+   * @param {Response} response
+   * @param {number} startedAt
+   * @param {() => void} noteProgress
+   */
+  async read(response, startedAt, noteProgress) {
+    const reader = /** @type {ReadableStream<Uint8Array<ArrayBuffer>>} */ (response.body).getReader();
+    const start = this.received;
+    let [charged, chargedAt] = [start, startedAt];
+    try {
+      for (let step; !(step = await reader.read()).done;) {
+        noteProgress();
+        lastChunkAt = performance.now();
+        this.keep(step.value);
+        if (lastChunkAt - chargedAt < CHARGE_MS) continue;
+        this.reservation.spend(this.received - charged);
+        [charged, chargedAt] = [this.received, lastChunkAt];
+        await this.reservation.require(this.reservation.bytes);
+      }
+      if (this.received < (this.size ?? 0)) throw new Error('The response has ended early.');
+      if (this.cache !== 'no-store' && wasCached(this.url, startedAt)) charged = this.received;
+    } catch (error) {
+      this.reservation.spend(lostInFlight(this.received - start, (this.size ?? Infinity) - start));
+      throw error;
+    } finally {
+      this.reservation.spend(this.received - charged);
+    }
+  }
+
+  /** @param {Uint8Array<ArrayBuffer>} chunk */
+  keep(chunk) {
+    this.chunks.push(chunk);
+    this.received += chunk.length;
+    this.chunksBytes += chunk.length;
+    if (this.chunksBytes < MAX_CHUNKS_BYTES) return;
+    this.blobs.push(new Blob(this.chunks.splice(0)));
+    this.chunksBytes = 0;
+  }
+
+  blob() {
+    return new Blob([...this.blobs, ...this.chunks], { type: this.type });
+  }
+
+  async buffer() {
+    if (this.blobs.length > 0) return this.blob().arrayBuffer();
+    const bytes = new Uint8Array(this.received);
+    let at = 0;
+    for (const chunk of this.chunks) {
+      bytes.set(chunk, at);
+      at += chunk.length;
+    }
+    return bytes.buffer;
+  }
+}
+
+/**
+ * Like the functions below, it rejects with an error named `OverDataLimit` if the content does not fit.
+ * @param {string} url
+ * @param {string} token
+ * @param {boolean} isPersistent whether the file may be needed again. The files of items are read only once
+ * @returns {Promise<Blob | ArrayBuffer>}
+ */
+async function fetchFile(url, token, isPersistent) {
+  const download = new Download(url, token, isPersistent ? 'default' : 'no-store');
+  await download.run(1);
+  return !isPersistent && download.received > 0 && download.received <= MAX_BUFFERED_BYTES ? download.buffer() : download.blob();
+}
+
+/**
+ * @param {string} url
+ * @param {string} token
+ */
+async function fetchText(url, token) {
+  const download = new Download(url, token, 'default');
+  await download.run(1);
+  return new TextDecoder().decode(await download.buffer());
+}
+
+/**
+ * Downloads a shard's checkpoint. Retries for about as long as a server takes to restart; after that the shard starts
+ * from its beginning.
+ * @param {string} url
+ * @param {string} token
+ * @param {AbortSignal} signal
+ * @returns {Promise<ArrayBuffer | undefined>}
+ */
+async function fetchCheckpoint(url, token, signal) {
+  const download = new Download(url, token, 'no-store', signal);
+  return (await download.run(8)) ? download.buffer() : undefined;
+}
+
+Object.assign(globalThis, { nativeDigest, fetchFile, fetchText, fetchCheckpoint });
