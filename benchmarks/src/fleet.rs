@@ -1,4 +1,4 @@
-//! Twelve tabs behind delayed links, some slow or silent, against Dask and the ideal schedule. The links and scenarios
+//! Twelve tabs behind delayed links, some slow, silent or breaking, against Dask and the ideal schedule. The links and scenarios
 //! are in `clients/python/benchmarks/fleet.py`.
 
 use std::io::{BufRead, BufReader};
@@ -26,6 +26,8 @@ struct Output {
 struct Scenario {
     title: String,
     goal: f64,
+    /// Whether it counts towards the means.
+    compared: bool,
     tabs: Measured,
     dask: Option<Measured>,
 }
@@ -108,11 +110,12 @@ fn figures(output: &Output) -> Vec<Figure> {
     for Scenario {
         title,
         goal,
+        compared,
         tabs,
         dask,
     } in &output.scenarios
     {
-        ours.push(tabs.efficiency);
+        ours.extend(compared.then_some(tabs.efficiency));
         figures.push(Figure::high(title, "of ideal", vec![tabs.efficiency]).goal(*goal));
         figures.push(Figure::low(
             format!("{title}, lost attempts"),

@@ -35,6 +35,8 @@ IS_BRIEF = "--brief" in sys.argv
 DEVICES, ROUND_TRIP = 3 if IS_BRIEF else 12, 0.04
 SLOTS = 2 * DEVICES
 SILENT_DEVICES, SILENT_SECONDS = 2, 60
+#: On poor links, this many devices are slow, and connections break after this many bytes.
+SLOW_DEVICES, BREAK_BYTES = 2, 2_000_000
 PAYLOAD_BYTES, LINK_BYTES_PER_SECOND = 250_000, 50e6 / 8
 
 #: The interpreter that ran a call, the call's time, and the time of all calls that this interpreter has begun.
@@ -110,6 +112,20 @@ def with_files(fleet: Fleet, call: Call, times: Sequence[float]) -> list[Receipt
     return list(fleet.map(partial(call_with_time_from_file, call), paths))
 
 
+def call_with_payload(call: Call, seconds: float, payload: bytes) -> tuple[Receipt, bytes]:
+    return call(seconds), payload[::-1]
+
+
+def over_poor_links(fleet: Fleet, call: Call, times: Sequence[float]) -> list[Receipt]:
+    """Runs a map whose calls take and return 10 kB. One in 48 has 3 MB, which no single connection carries."""
+    payloads = [os.urandom(10_000 if number % 48 else 3_000_000) for number in range(len(times))]
+    fleet.links.slow_links.value, fleet.links.break_bytes.value = SLOW_DEVICES, BREAK_BYTES
+    results = list(fleet.map(partial(call_with_payload, call), times, payloads))
+    fleet.links.slow_links.value = fleet.links.break_bytes.value = 0
+    assert [payload for _, payload in results] == [it[::-1] for it in payloads]
+    return [receipt for receipt, _ in results]
+
+
 @dataclass(frozen=True)
 class Scenario:
     title: str
@@ -121,9 +137,15 @@ class Scenario:
     phases: Sequence[Slowness] = (EQUAL,)
     silent: int = 0
 
+    @property
+    def is_compared(self) -> bool:
+        """Whether Dask runs it too, and it counts towards the means. Dask's results bypass the links."""
+        return self.run is not over_poor_links
+
     def ideal_seconds(self, slowness: Slowness) -> float:
         """Each call goes, in order, to the slot that finishes it first. Waiting for results costs two round trips."""
-        factors = [slowness[slot // 2 % 3] for slot in range(2 * self.silent, SLOTS)]
+        absent = SLOW_DEVICES if self.run is over_poor_links else self.silent
+        factors = [slowness[slot // 2 % 3] for slot in range(2 * absent, SLOTS)]
         free = [0.0] * len(factors)
         for seconds in self.times:
             finish, slot = min((at + seconds * factors[slot], slot) for slot, at in enumerate(free))
@@ -156,6 +178,7 @@ def scenarios() -> list[Scenario]:
         Scenario("hard: all differ", 0.85, [draw.uniform(0.3, 1.2) for _ in range(60)], 5, phases=[(1, 3, 10)]),
         Scenario("hard: speeds change", 0.7, [1] * 15, 6, phases=[(1, 1, 3), (3, 1, 1)]),
         Scenario("hard: a file for each call", 0.85, [0.5] * 12 * SLOTS, run=with_files),
+        Scenario("poor: slow and breaking links", 0.7, [2] * 12 * left, run=over_poor_links),
     ]
 
 
@@ -244,12 +267,14 @@ def dask(directory: Path) -> Iterator[Fleet]:
 def main() -> None:
     wanted = os.environ.get("FLEET_ONLY", "").split(",")
     chosen = [it for it in scenarios() if any(part in it.title for part in wanted)]
-    rows: list[dict[str, Any]] = [{"title": it.title, "goal": it.goal} for it in chosen]
+    rows: list[dict[str, Any]] = [{"title": it.title, "goal": it.goal, "compared": it.is_compared} for it in chosen]
     for system in [tabs] if IS_BRIEF or "FLEET_ONLY" in os.environ else [tabs, dask]:
         with tempfile.TemporaryDirectory() as directory, system(Path(directory)) as fleet:
             totals: dict[str, float] = {}
             record(settle(fleet), totals)
             for scenario, row in zip(chosen, rows):
+                if system is dask and not scenario.is_compared:
+                    continue
                 if scenario.run is with_files:
                     sharing_fleet = replace(fleet, map=fleet.map_with_files)
                     record(settle(sharing_fleet), totals)
@@ -257,7 +282,7 @@ def main() -> None:
                 else:
                     row[system.__name__] = measure(fleet, scenario, totals)
                 print(system.__name__, scenario.title, row[system.__name__], file=sys.stderr)
-                if scenario.silent:
+                if scenario.silent or scenario.run is over_poor_links:
                     record(settle(fleet), totals)
             if system is tabs:
                 link = link_use(fleet)

@@ -1,4 +1,4 @@
-"""Simulated network links on loopback: TCP proxies with a delay, a shared rate limit, and a switch for silence.
+"""Simulated network links on loopback: TCP proxies with a delay, rate limits, and switches for silence and for breaks.
 
 They run in a process of their own, so that a busy client does not delay them.
 """
@@ -14,6 +14,7 @@ from functools import partial
 
 # A sender may be this far ahead of the link, like the buffers of a router and a socket.
 _SEGMENT_BYTES, _MAX_SEGMENTS, _BUFFER_SECONDS = 32 << 10, 256, 0.02
+SLOW_BYTES_PER_SECOND, _SLOW_SEGMENT_BYTES = 20e3, 1500
 
 
 class Links:
@@ -27,7 +28,12 @@ class Links:
         self.silent_links, self.silent_until = multiprocessing.RawValue("i"), multiprocessing.RawValue("d")
         #: The limit for each direction; 0 for none.
         self.bytes_per_second = multiprocessing.RawValue("d")
-        self._free_at = [0.0, 0.0]
+        #: The first links instead have `SLOW_BYTES_PER_SECOND` each.
+        self.slow_links = multiprocessing.RawValue("i")
+        #: Every connection, also the client's, breaks after this many bytes in one direction; 0 for never.
+        self.break_bytes = multiprocessing.RawValue("i")
+        #: When each direction of a slow link, or of the shared one (None), is free again.
+        self._free_at: dict[tuple[int | None, int], float] = {}
         multiprocessing.get_context("spawn").Process(target=self._run, daemon=True).start()
 
     def _run(self) -> None:
@@ -46,11 +52,18 @@ class Links:
     async def _carry(self, link: int, direction: int, source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None:
         under_way: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue(_MAX_SEGMENTS)
         delivery = asyncio.create_task(self._deliver(link, under_way, sink))
+        carried = 0
         with contextlib.suppress(OSError):
-            while segment := await source.read(_SEGMENT_BYTES):
+            while segment := await source.read(_SLOW_SEGMENT_BYTES if link < self.slow_links.value else _SEGMENT_BYTES):
+                carried = carried + len(segment) if self.break_bytes.value else 0
+                if carried > self.break_bytes.value:
+                    break
                 sent = now = time.monotonic()
-                if (rate := self.bytes_per_second.value) and link < len(self.device_ports):
-                    sent = self._free_at[direction] = max(now, self._free_at[direction]) + len(segment) / rate
+                is_slow = link < self.slow_links.value
+                rate = SLOW_BYTES_PER_SECOND if is_slow else self.bytes_per_second.value
+                if rate and link < len(self.device_ports):
+                    way = link if is_slow else None, direction
+                    sent = self._free_at[way] = max(now, self._free_at.get(way, 0)) + len(segment) / rate
                 await under_way.put((sent + self._delay, segment))
                 await asyncio.sleep(sent - now - _BUFFER_SECONDS)
         await under_way.put((0, b""))
