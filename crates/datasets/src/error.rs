@@ -108,6 +108,11 @@ pub enum DatasetError {
          header=none if it is data, or header={line} if it names the columns."
     )]
     UnclearHeader { line: u64, near: String },
+    #[error(
+        "Line {line} may be a title or a comment rather than the header: '{near}'; set header={line} if it names the \
+         column, or else header=LINE with the line that does."
+    )]
+    UnclearTitle { line: u64, near: String },
     /// The `header` option names a line that cannot be used.
     #[error("Line {line} cannot be the header: it is empty, or below the first {searched} rows.")]
     NoHeader { line: u64, searched: usize },

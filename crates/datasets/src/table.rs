@@ -130,13 +130,17 @@ fn read_rows(
     format: DataFormat,
 ) -> Result<DatasetSummary, DatasetError> {
     let mut head = Vec::with_capacity(HEAD_ROWS);
-    let mut head_bytes = 0;
+    let (mut head_bytes, mut follows_empty_row) = (0, false);
     table.each(&mut |row| {
         // An empty row says nothing about the header, unless it is that of a single column without a name.
         if row.is_empty() && !(head.is_empty() && row.cells.len() == 1) {
+            follows_empty_row = true;
             return Ok(true);
         }
-        let row = OwnedRow::new(row);
+        let row = OwnedRow::new(
+            row,
+            std::mem::take(&mut follows_empty_row) || row.gap.blank > 0,
+        );
         head_bytes += row.bytes();
         head.push(row);
         Ok(head.len() < HEAD_ROWS && head_bytes < HEAD_BYTES)

@@ -210,6 +210,7 @@ fn column_is_typed_only_if_lossless_and_unambiguous() {
     };
     for (cells, values) in [
         ("1 2.50 -3", "1 2.50 -3"),
+        ("1 −2.5", "1 -2.5"),
         ("1 01234", r#""1" "01234""#),
         ("5 12345678901234567", r#""5" "12345678901234567""#),
         ("5 1e999", r#""5" "1e999""#),
@@ -990,6 +991,16 @@ fn empty_rows_inside_a_table_are_items() {
     }
     let sheet = r#"<row r="1"><c r="A1"><v>1</v></c></row><row r="3"><c r="A3"><v>2</v></c></row>"#;
     assert_eq!(items(workbook(&[("S", sheet)]))[1], r#"{"column1":null}"#);
+}
+
+#[test]
+fn title_above_a_single_column_is_not_taken_for_its_header() {
+    for title in ["Report\n\n", "Report\n\"\"\n", "# Exported\n# today\n"] {
+        let file = format!("{title}fruit\napple\n");
+        assert!(diagnostics(&file, CSV).starts_with("Line 1 may be a title"));
+        let (items, _) = read(file, &[("header", "3")]).unwrap();
+        assert_eq!(items, [r#"{"fruit":"apple"}"#]);
+    }
 }
 
 #[test]

@@ -32,6 +32,9 @@ fn classify_text(text: &[u8]) -> Candidates {
             .or_else(|| date::read(text))
             .unwrap_or(Candidates::TEXT),
         Some(b'-' | b'.' | b',') => number::read(text).unwrap_or(Candidates::TEXT),
+        Some(_) if text.starts_with(number::MINUS) => {
+            number::read(text).unwrap_or(Candidates::TEXT)
+        }
         Some(_) if is_boolean(text) => Candidates {
             readings: BOOLEAN,
             marks: 0,

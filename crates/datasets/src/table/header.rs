@@ -21,16 +21,18 @@ pub(super) struct OwnedRow {
     line: u64,
     text: Vec<u8>,
     cells: Vec<Cell>,
+    follows_empty_row: bool,
 }
 
 impl OwnedRow {
-    pub(super) fn new(row: &Row<'_>) -> Self {
+    pub(super) fn new(row: &Row<'_>, follows_empty_row: bool) -> Self {
         // Workbooks may have the cells of a row in any order.
         let end = row.cells.iter().map(|cell| cell.to).max().unwrap_or(0);
         Self {
             line: row.line,
             text: row.text[..end].to_vec(),
             cells: row.cells.to_vec(),
+            follows_empty_row,
         }
     }
 
@@ -138,6 +140,12 @@ pub(super) fn find(
                 }
             }
             match role {
+                Role::Names if head.may_be_title(first) => {
+                    return Err(DatasetError::UnclearTitle {
+                        line: row.line,
+                        near: excerpt(row.text(0)),
+                    });
+                }
                 Role::Names => row,
                 Role::Unclear => return Err(row.unclear()),
                 Role::Values => {
@@ -249,6 +257,17 @@ impl Head<'_> {
             None if alike > 0 && alike >= unlike => Role::Unclear,
             None => Role::Names,
         }
+    }
+
+    /// Whether the first row of a single column is a comment or a code fence, or is set apart from text below it. Only in
+    /// wider tables does a title have fewer cells than the header.
+    fn may_be_title(&self, at: usize) -> bool {
+        let text = self.rows[at].text(0);
+        let is_apart = |next: &OwnedRow| next.follows_empty_row && next.readings(0) == 0;
+        self.width == 1
+            && (text.starts_with(b"# ")
+                || text.starts_with(b"```")
+                || self.rows.get(at + 1).is_some_and(is_apart))
     }
 
     /// Whether a row above the table has as many cells as its rows, or starts with a value.

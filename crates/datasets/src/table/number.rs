@@ -27,9 +27,24 @@ const GROUP_MARKS: [&[u8]; 8] = [
     "\u{2009}".as_bytes(),
 ];
 
+/// The minus sign of typeset text, U+2212.
+pub(super) const MINUS: &[u8] = "−".as_bytes();
+
 /// Returns the readings of `text` as a number, if any.
 pub(super) fn read(text: &[u8]) -> Option<Candidates> {
-    let body = text.strip_prefix(b"-").unwrap_or(text);
+    let mut candidates = read_unsigned(unsigned(text))?;
+    if text.starts_with(MINUS) {
+        candidates.marks |= NOT_JSON;
+    }
+    Some(candidates)
+}
+
+fn unsigned(text: &[u8]) -> &[u8] {
+    let body = text.strip_prefix(b"-").or_else(|| text.strip_prefix(MINUS));
+    body.unwrap_or(text)
+}
+
+fn read_unsigned(body: &[u8]) -> Option<Candidates> {
     let (whole, rest) = digits(body);
     match rest {
         [] => is_exact_whole(whole).then_some(Candidates {
@@ -259,7 +274,7 @@ pub(super) fn unit(text: &[u8]) -> Option<(&[u8], &[u8])> {
 /// Appends `text`, read in this `reading`, as a JSON number with the same digits.
 pub(super) fn write(text: &[u8], reading: u8, json: &mut Vec<u8>) {
     let decimal = if reading == COMMA { b',' } else { b'.' };
-    let body = text.strip_prefix(b"-").unwrap_or(text);
+    let body = unsigned(text);
     if body.len() < text.len() {
         json.push(b'-');
     }
