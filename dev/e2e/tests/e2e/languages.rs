@@ -245,6 +245,16 @@ async fn read_files(kind: BrowserKind) -> Result<()> {
         fs::write(&letters, saved)?;
         assert_eq!(map(&net, &script, "1", &file).await?, [r#""ä""#]);
     }
+    let caught = "try { return files.letters.text() } catch (error) { return error.message }";
+    fs::write(&script, caught)?;
+    for (saved, expected) in [
+        (&b"a\xef\xbf\xbd"[..], "\"a\u{fffd}\""),
+        (b"a\n\xe4", "\"line 2 of the file is not valid UTF-8"),
+    ] {
+        fs::write(&letters, saved)?;
+        let results = map(&net, &script, "1", &file).await?;
+        assert!(results[0].starts_with(expected), "{results:?}");
+    }
     net.close().await
 }
 

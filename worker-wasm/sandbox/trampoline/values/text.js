@@ -23,6 +23,15 @@ export function decoderOf(encoding, ignoreBOM) {
   };
 }
 
+export function isValidText(bytes, encoding) {
+  try {
+    decode(new Decoder(encoding, { __proto__: null, fatal: true }), bytes);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 // Replaces lone surrogates, so that what it makes can be decoded as UTF-8 text anywhere.
 export const decodeUtf16 = decoderOf('utf-16le', true);
 export const utf8 = new TextEncoder();

@@ -11,7 +11,7 @@ import {
 import { referenceTo } from './binary.js';
 import { job } from './job.js';
 import { describe } from './look.js';
-import { copyCodes, decoderOf } from './text.js';
+import { copyCodes, decoderOf, isValidText } from './text.js';
 
 // Stored files come as blobs, which take no memory here. WebKit lets no executor read one, so there they come as buffers.
 function isBuffer(file) {
@@ -51,12 +51,27 @@ export function textIn(file, from, to) {
   return (DECODERS[(bytes[0] << 8) | bytes[1]] ?? DECODERS[0])(bytes);
 }
 
+// The same for a whole file, but bytes that are no text are an error, where a decoder replaces them with U+FFFD.
+function exactTextIn(file) {
+  const text = textIn(file, 0);
+  const replaced = indexOf(text, '\ufffd');
+  if (replaced < 0) return text;
+  const bytes = bytesIn(file, 0);
+  const mark = (bytes[0] << 8) | bytes[1];
+  const encoding = mark === 0xfffe ? 'UTF-16LE' : mark === 0xfeff ? 'UTF-16BE' : 'UTF-8';
+  if (isValidText(bytes, encoding)) return text;
+  let line = 1;
+  for (let at = indexOf(text, '\n'); at >= 0 && at < replaced; at = indexOf(text, '\n', at + 1)) line += 1;
+  throw new NativeTypeError('line ' + line + ' of the file is not valid ' + encoding
+    + "; name its encoding, as in new TextDecoder('windows-1252').decode(file.bytes())");
+}
+
 // A stored file as job code reads it.
 export const blobSize = getter(Blob.prototype, 'size');
 export function fileOf(file, hash) {
   let known = null;
   const text = () => {
-    if (known === null) known = textIn(file, 0);
+    if (known === null) known = exactTextIn(file);
     return known;
   };
   const size = isPacked(file) ? file.size : isBuffer(file) ? bufferLength(file) : blobSize(file);
