@@ -110,7 +110,7 @@ function revived(name, value) {
 }
 
 const SIXTEEN_DIGITS = /(?:^|[^\d."])\d{16}/;
-const TOKEN = /\\.|"|-?(\d+)([.eE][\d.eE+-]*)?/g;
+const JSON_TOKEN = /\\.|"|-?(\d+)([.eE][\d.eE+-]*)?/g;
 // 2^53, above which numbers skip integers.
 const LARGEST_EXACT = '9007199254740992';
 
@@ -119,13 +119,13 @@ function quoteLongIntegers(json) {
   let quoted = '';
   let copied = 0;
   let isInString = false;
-  TOKEN.lastIndex = 0;
-  for (let token = match(TOKEN, json); token !== null; token = match(TOKEN, json)) {
+  JSON_TOKEN.lastIndex = 0;
+  for (let token = match(JSON_TOKEN, json); token !== null; token = match(JSON_TOKEN, json)) {
     if (token[0] === '"') isInString = !isInString;
     const digits = isInString || token[2] !== undefined ? '' : token[1] ?? '';
     if (digits.length > 16 || (digits.length === 16 && digits > LARGEST_EXACT)) {
       quoted += sliceText(json, copied, token.index) + '"' + token[0] + '"';
-      copied = TOKEN.lastIndex;
+      copied = JSON_TOKEN.lastIndex;
     }
   }
   return quoted + sliceText(json, copied);
