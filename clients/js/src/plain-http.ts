@@ -7,10 +7,14 @@ const PRIVATE_IPV6 = /^(?:::1?$|f[cd]\w\w:|fe[89ab]\w:)/;
 /** Names without a dot, and domains that public DNS does not have. */
 const PRIVATE_NAME = /^[^.]+\.?$|\.(?:localhost|local|internal|lan|home\.arpa|test)\.?$/;
 
+const { process } = globalThis as { process?: Partial<NodeJS.Process> };
+
 /** Throws if a key for `address` may cross the public internet unencrypted. */
 export async function checkEncryption(address: string): Promise<void> {
   const { protocol, hostname } = new URL(address);
-  if (protocol !== 'http:' || !mayBePublic(hostname, await addressesOf(hostname))) return;
+  if (protocol !== 'http:') return;
+  const addresses = await addressesOf(hostname);
+  if (!mayBePublic(hostname, addresses) || (addresses.length > 0 && addresses.every(isOwn))) return;
   const problem = `The key was not sent, because ${address} is not encrypted, and not known to be on a private network`;
   const consent = 'pass { allowPlainHttp: true } or set CLUSTER_ALLOW_PLAIN_HTTP=1 if others on the way may read the key';
   throw new ClusterError(`${problem}. Use https://, or ${consent}`);
@@ -24,7 +28,16 @@ export function mayBePublic(name: string, addresses: readonly string[]): boolean
 
 async function addressesOf(hostname: string): Promise<string[]> {
   if (/^\[|^[\d.]+$/.test(hostname)) return [hostname.replace(/[[\]]/g, '')];
-  const { process } = globalThis as { process?: Partial<NodeJS.Process> };
   const found = await process?.getBuiltinModule?.('dns').promises.lookup(hostname, { all: true }).catch(() => []);
   return (found ?? []).map((it) => it.address);
+}
+
+/** Whether an address is this machine's. Browsers cannot tell, nor can Deno without permission. */
+function isOwn(address: string): boolean {
+  try {
+    const interfaces = process?.getBuiltinModule?.('os').networkInterfaces() ?? {};
+    return Object.values(interfaces).some((all) => all?.some((it) => it.address === address));
+  } catch {
+    return false;
+  }
 }

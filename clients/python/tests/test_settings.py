@@ -133,6 +133,8 @@ def test_a_host_is_public_by_its_addresses_or_else_by_its_name() -> None:
 
 def test_plain_http_to_a_public_address_needs_consent(home: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """`account` opens no connection, and looks up no name for these addresses."""
+    monkeypatch.setattr("cluster_client._transport._plain_http._is_own", lambda it: it == "203.0.113.7")
+    assert account("http://203.0.113.7", "key")
     saved, other = "http://203.0.113.5:8080", "http://203.0.113.6"
     keep(home, json.dumps({"host": saved, "key": "kept", "allowPlainHttp": True}))
     assert account(None, None) == (saved, "kept")

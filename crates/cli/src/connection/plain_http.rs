@@ -2,7 +2,7 @@
 //!
 //! The Python and JavaScript clients and the dashboard have the same rule.
 
-use std::net::{IpAddr, ToSocketAddrs};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, ToSocketAddrs, UdpSocket};
 
 use sdk::Host;
 use shared::network::is_public;
@@ -27,6 +27,20 @@ pub(super) fn exposes_key(host: &Host) -> bool {
     let found = (host.name(), host.port()).to_socket_addrs();
     let addresses = Vec::from_iter(found.into_iter().flatten().map(|it| it.ip()));
     may_be_public(host.name(), &addresses)
+        && (addresses.is_empty() || !addresses.into_iter().all(is_own))
+}
+
+/// Whether an address is this machine's: the system then picks it as the source too. No packet is sent.
+fn is_own(address: IpAddr) -> bool {
+    let any: IpAddr = match address {
+        IpAddr::V4(_) => Ipv4Addr::UNSPECIFIED.into(),
+        IpAddr::V6(_) => Ipv6Addr::UNSPECIFIED.into(),
+    };
+    let source = UdpSocket::bind((any, 0)).and_then(|socket| {
+        socket.connect((address, 1))?;
+        socket.local_addr()
+    });
+    source.is_ok_and(|source| source.ip() == address)
 }
 
 /// Judges a host by its `addresses`. If it has none here, a proxy or a later lookup may find one, so its name decides.
@@ -63,6 +77,11 @@ mod tests {
                 "{public}"
             );
         }
+    }
+
+    #[test]
+    fn loopback_is_an_own_address() {
+        assert!(is_own(Ipv4Addr::LOCALHOST.into()));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import ipaddress
 import socket
 from collections.abc import Sequence
@@ -24,7 +25,16 @@ def exposes_key(url: str) -> bool:
         addresses = [str(it[4][0]) for it in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)]
     except (OSError, UnicodeError):
         addresses = []
-    return may_be_public(name, addresses)
+    return may_be_public(name, addresses) and not (addresses and all(map(_is_own, addresses)))
+
+
+def _is_own(address: str) -> bool:
+    """Whether an address is this machine's: the system then picks it as the source too. No packet is sent."""
+    family = socket.AF_INET6 if ":" in address else socket.AF_INET
+    with contextlib.suppress(OSError), socket.socket(family, socket.SOCK_DGRAM) as probe:
+        probe.connect((address, 1))
+        return bool(probe.getsockname()[0] == address)
+    return False
 
 
 def may_be_public(name: str, addresses: Sequence[str]) -> bool:
