@@ -12,6 +12,7 @@ from pathlib import Path, PureWindowsPath
 
 import hostile
 import pytest
+from doubts import doubts_of
 
 from cluster_client import (
     CannotTravel,
@@ -377,7 +378,8 @@ def test_change_after_submission_is_never_used_silently(
     monkeypatch.setattr(_sharing, "_FEW_ENTRIES", 1)
     for name in "01":
         (root / "data" / name).touch()
-    with ClusterExecutor(share="data") as pool:
+    with ClusterExecutor(share="data") as pool, warnings.catch_warnings(record=True) as caught:
+        warnings.simplefilter("always", DeviceDiffers)
         state.forged = forged()
         pool.submit(abs, 1).result()
         for name in before:
@@ -394,8 +396,9 @@ def test_change_after_submission_is_never_used_silently(
             for module in "_contents", "_snapshot":
                 monkeypatch.setattr(f"cluster_client._files.{module}.changed_at", lambda it: min(exact(it), tick))
         state.set(permits=None)
-        error = future.exception()
-    assert isinstance(error, DeviceDiffers) and "after submitting" in str(error) if is_reported else error is None
+        doubts = doubts_of(future)
+    assert all("read the newer" in str(it.message) for it in caught) and all("perhaps also" in it for it in doubts)
+    assert len(caught) + len(doubts) == is_reported
 
 
 def test_shared_file_changed_without_a_copy_fails_the_call(state, root, monkeypatch):

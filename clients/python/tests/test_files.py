@@ -290,10 +290,11 @@ def test_doubts_about_files_suggest_share_or_outputs(sharing, tmp_path):
         (lambda: os.getcwd(), "working directory", "share="),
         (lambda: append("log.txt"), "log.txt", "outputs="),
         (lambda: write({tmp_path / "results/1.txt": ""}), "1.txt", "outputs="),
-        (lambda: write({Path(tempfile.gettempdir(), "2.txt"): ""}), "2.txt", "outputs="),
     ]:
         texts = doubts_of(pool.submit(call))
         assert len(texts) == 1 and path in texts[0] and option in texts[0], (path, texts)
+    assert "2.txt" in doubts_of(pool.submit(lambda: write({Path(tempfile.gettempdir(), "2.txt"): ""})))[0]
+    assert "path of a temporary file" in doubts_of(pool.submit(lambda: tempfile.mkdtemp()))[0]
     assert "shop.db" in notes(pool.submit(lambda: sqlite3.connect("shop.db").execute("select * from prices")))
     assert re.search("outputs=.*one file for each call", notes(pool.submit(append, "data/b.csv")))
     assert "a.csv" in (text := notes(pool.submit(read, tmp_path / "data/a.csv"))) and text.count("share=") == 1

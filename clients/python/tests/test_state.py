@@ -157,6 +157,7 @@ def test_time_zone_is_the_callers(real_pool, monkeypatch):
     assert [it.result() for it in futures] == expected
 
 
+@pytest.mark.filterwarnings("ignore:Devices cannot detect numpy")
 def test_options_of_libraries_apply_and_return_to_their_defaults(science):
     import numpy as np
     import pandas as pd

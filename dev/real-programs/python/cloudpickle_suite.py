@@ -30,7 +30,7 @@ from typing import Any
 
 import pytest
 
-from cluster_client import CannotTravel, ClusterExecutor
+from cluster_client import CannotTravel, ClusterExecutor, DeviceDiffers
 
 #: The last release whose source distribution has the tests.
 VERSION = "2.2.1"
@@ -184,6 +184,7 @@ def outcome(case: unittest.TestCase, name: str) -> tuple[str, str]:
 
 def main() -> int:
     warnings.simplefilter("ignore")
+    warnings.simplefilter("ignore", DeviceDiffers)  # Tests change globals on purpose, and check the values themselves.
     reasons = {f"test_{name}": reason for reason, names in EXPECTED.items() for name in names.split()}
     counts: collections.Counter[str] = collections.Counter()
     with tempfile.TemporaryDirectory() as directory:

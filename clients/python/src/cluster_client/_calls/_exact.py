@@ -35,6 +35,7 @@ from ._request import Request, ResultReader
 from ._snapshot import ProcessSettings
 
 _MAX_FROZEN = 16
+_MAX_SCANNED = 1000
 _MAX_REUSED_BYTES = 1 << 20
 _CHECKED_LIMIT = (
     "With redundancy or verify_on, an attempt that the server repeats may reuse an interpreter despite "
@@ -186,10 +187,13 @@ class ExactRequests:
 
     def statements(self, definitions: Packed) -> list[Statement]:
         """Returns the statements that have configured a library of the code, and that devices do not run."""
-        if definitions.key not in self._statements:
+        found = self._statements.get(definitions.key)
+        if found is None:
             found = self.pool.warned.statements.unsent(definitions, self._options.initializer)
+            if len(self._statements) >= _MAX_SCANNED:
+                self._statements = {}
             self._statements[definitions.key] = found
-        return self._statements[definitions.key]
+        return found
 
     def prepare(self, request: Request, listener: Listener | None) -> tuple[Request, ResultReader]:
         if not self._is_local:

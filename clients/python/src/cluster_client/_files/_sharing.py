@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 from .._device._call_hooks import SETUP
 from .._device._files import DEVICE_HOME
 from .._errors import ClusterError, DeviceDiffers, RemoteError, UntrustedOutput
-from .._support._notices import Origin
+from .._support._notices import Notices, Origin
 from .._support._task import MISSING_FILE, Outcome, Part, RunAgain
 from .._support._values import warn
 from .._transport._storage import Uploads
@@ -65,6 +65,7 @@ class Sharing:
         self.directories += islice((it.real for it in self.roots if it.real.is_dir()), _FEW_ENTRIES)
         self.home = home().resolve()
         self.reveals_home = any(it.real.is_relative_to(self.home) for it in roots)
+        self.notices = Notices()
         self._lock = threading.Lock()
         self._copies = Copies()
         self._snapshot: SharedFiles | None = None
@@ -214,7 +215,7 @@ class ItemFiles:
         self._attachments: Attachments | None = None
         self._verified: set[str] = set()
         self._changed: list[str] = []
-        #: The message for a file of which the device may have had another version than the one at submission.
+        #: The message for a file of which the device may have had an older version than the one at submission.
         self._other_version: str | None = None
         # Paths whose version in a renewed snapshot may be newer than the submission.
         self._late: frozenset[str] = frozenset()
@@ -290,14 +291,13 @@ class ItemFiles:
         if not self._state.is_exact and self._renew(seen):
             raise self._again()
         late = self._late.intersection(seen)
-        if late:
+        advice = "With many shared files, pass the paths of those that change as arguments"
+        if late:  # A process might have found that version too, so the result counts.
             sentence = f"read the newer {shown(min(late))}, which you changed just before or after submitting it"
+            self._sharing.notices.warn(self._origin, "changed file", f"{sentence}. {advice}")
         elif self._changed:
             sentence = f"read {shown(self._changed[0])}, which you changed after submitting it, and perhaps also before"
-        else:
-            return
-        advice = "With many shared files, pass the paths of those that change as arguments"
-        self._other_version = f"{sentence}. {advice}"
+            self._other_version = f"{sentence}. {advice}"
 
     def _renew(self, paths: Iterable[str]) -> bool:
         """Takes a new snapshot if one of these shared paths may have changed before the submission."""
