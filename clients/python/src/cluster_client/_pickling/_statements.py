@@ -194,7 +194,7 @@ def message_of(found: Sequence[Statement]) -> str:
         lines[_MAX_LISTED:] = [f"\n  and {len(lines) - _MAX_LISTED} more"]
     return (
         f"Your program configures {libraries} with statements that do not run on devices. "
-        f"Put them in a function, and pass it as initializer=:{''.join(lines)}"
+        f"Put them in a function, and give that to the pool as its initializer:{''.join(lines)}"
     )
 
 
