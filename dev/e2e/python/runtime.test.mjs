@@ -220,18 +220,41 @@ test('an extension module that the engine rejects is an ImportError that names t
   assert.match(await call(job(code, { files })), /CompileError: /);
 });
 
-test('a file that a program writes for an item gets a note, unless it was only a step on the way', async () => {
-  async function noteOf(body) {
-    const run = await runtime.load(job(`import os, pathlib\ndef run(item):\n  ${body}`, { hasItems: true }));
-    const reply = run('1', 0, 1, 0);
-    assert.equal(reply[0], '=', reply);
-    return reply.slice(1, reply.indexOf('\n'));
-  }
-  assert.match(await noteOf('open("a.txt", "w").close()'), /^The file "a.txt" stays on the device.*several files$/);
-  assert.match(await noteOf('open("b", "w").close(); os.rename("b", "c"); return {1}'), /^The file "c" .*; Changed in the result/);
+/** Returns a function that runs `body` for an item, and returns the reason for its failure, or an empty string. */
+async function doubtsOf(body, { top = '', caller } = {}) {
+  const files = caller ? { '.cluster-caller.json': JSON.stringify({ paths: [], variables: [], ...caller }) } : {};
+  const run = await runtime.load(job(`import glob, os, pathlib\n${top}\ndef run(item):\n  ${body}`, { hasItems: true, files }));
+  return (item = 1) => {
+    const reply = run(JSON.stringify(item), 0, 1, 0);
+    return reply[0] === '=' ? '' : JSON.parse(reply.slice(1))[0];
+  };
+}
+
+test("a shard fails if it misses one of its caller's files or variables", async () => {
+  const caller = { paths: ['calibration.txt', 'tables/*', 'run_*', '/srv/lab/a.csv', '/tmp', '.'], variables: ['SCALE'] };
+  for (const [body, cause] of [
+    ['return os.path.exists("calibration.txt")', /"calibration.txt".*--file/],
+    ['return glob.glob("tables/*.csv")', /"tables\/\*"/],
+    ['return pathlib.Path(f"run_{item}.log").is_file()', /"run_\*"/],
+    ['return os.path.exists("/srv/lab/a.csv")', /"\/srv\/lab\/a.csv"/],
+    ['return glob.glob("*.csv")', /listed the working directory/],
+    ['return os.getenv("SCALE", "1")', /variable SCALE.*--arg/],
+    ['return os.path.exists("absent.txt"), os.path.exists("/tmp/absent"), os.getenv("UNSET")', /^$/],
+    ['assert os.listdir("/data") == []', /^$/],
+  ]) assert.match((await doubtsOf(body, { caller }))(), cause, body);
+  const cached = await doubtsOf('return FACTOR', { top: 'FACTOR = os.getenv("SCALE", "1")', caller });
+  for (const item of [1, 2]) assert.match(cached(item), /^DeviceDiffers: .*SCALE/);
+  assert.equal((await doubtsOf('return os.getenv("SCALE")'))(), '');
+  assert.match((await doubtsOf('return os.path.exists(item["path"])'))({ path: 'photos/a.png' }), /"photos"/);
+});
+
+test('a shard fails if it writes a file, unless that was only a step on the way', async () => {
+  const doubtOf = async (body) => (await doubtsOf(body))();
+  assert.match(await doubtOf('open("a.txt", "w").close()'), /^DeviceDiffers: the program wrote "a.txt".*several files/);
+  assert.match(await doubtOf('open("b", "w").close(); os.rename("b", "c"); return {1}'), /wrote "c"/);
   for (const body of [
     'path = pathlib.Path("d.png"); path.write_bytes(b"x"); return path.read_bytes()',
     'open("e", "w").close(); os.remove("e")',
     'open("/tmp/f", "w").close(); open(".cache", "w").close(); open("/dev/null", "w").close()',
-  ]) assert.equal(await noteOf(body), '', body);
+  ]) assert.equal(await doubtOf(body), '', body);
 });

@@ -146,7 +146,7 @@ const definitions = Object.entries({
   BYTECODE_VERSION: `pyodide ${JSON.parse(read('package.json')).version}, format 1`,
 }).map(([name, value]) => `const ${name} = ${JSON.stringify(value)};`);
 const scripts = [
-  'start.js', 'filesystem.js', 'source.js', 'zip.js', 'side-module.js', 'blas.js', 'bytecode-cache.js', 'wheels.js', 'stack.js', 'time-zone.js',
+  'start.js', 'filesystem.js', 'verdict.js', 'source.js', 'zip.js', 'side-module.js', 'blas.js', 'bytecode-cache.js', 'wheels.js', 'stack.js', 'time-zone.js',
   'early-imports.js', 'stubs.js', 'snapshot-file.js', 'snapshot.js', 'launch.js', 'runtime.js', 'run.js',
 ].map(here);
 const script = Buffer.from([...definitions, ...scripts].join('\n'));

@@ -26,7 +26,10 @@
  */
 /** @typedef {(item: string | null, index: number, units: number, offset: number) => string} Run */
 /** @typedef {{ key: unknown, parkedAt: string }} FileSet */
-/** @typedef {{ code: string, hasItems: boolean, fileSet: FileSet, program: any }} LoadedProgram */
+/**
+ * `doubt` stays for all later shards, because the program may have kept a default value in a variable.
+ * @typedef {{ code: string, hasItems: boolean, fileSet: FileSet, program: any, doubt?: string }} LoadedProgram
+ */
 
 const KEPT_PROGRAMS = 8;
 const KEPT_FILE_BYTES = 128 << 20;
@@ -55,18 +58,6 @@ function saveCheckpoint(host, encode) {
     if (error instanceof TypeError) return error.message;
     throw error;
   }
-}
-
-/**
- * @param {string} answer `=NOTE\nJSON`, or an error
- * @param {string | undefined} name a file that the program has written, and has not read again
- */
-function withNoteOfOutput(answer, name) {
-  if (name === undefined || answer[0] !== '=') return answer;
-  const note = `The file ${JSON.stringify(name)} stays on the device. To get it, return its content as str or bytes, `
-    + 'or a dict of names and bytes for several files';
-  const separator = answer[1] === '\n' ? '' : '; ';
-  return `=${note}${separator}${answer.slice(1)}`;
 }
 
 class Interpreter {
@@ -119,6 +110,7 @@ class Interpreter {
     this.forgetData = python.pyimport('_cluster.imports').forget_data.copy();
     python.FS.mkdir(PARKED);
     this.writtenFiles = watchWrittenFiles(python);
+    this.verdict = new Verdict(python);
   }
 
   /**
@@ -139,12 +131,13 @@ class Interpreter {
   load(job) {
     const { code, hasItems, args, seed } = job;
     const fileSet = this.mount(job);
+    this.verdict.select(job.files);
     let loaded = this.programs.find((it) => it.fileSet === fileSet && it.hasItems === hasItems && it.code === code);
     this.programs = this.programs.filter((it) => it !== loaded);
     if (loaded === undefined || !this.select(loaded.program, args, seed)) {
       loaded?.program.destroy();
       this.evict();
-      loaded = { code, hasItems, fileSet, program: this.start(code, hasItems, args, seed) };
+      loaded = { code, hasItems, fileSet, program: this.start(code, hasItems, args, seed), doubt: this.verdict.take(null) };
     }
     this.programs.unshift(loaded);
     return loaded.program;
@@ -170,7 +163,7 @@ class Interpreter {
       if (this.wheels.mount(python)) python.pyimport('_cluster.imports').refresh();
       const data = directoryAt(python, '/data');
       for (const [name, file] of Object.entries(files)) {
-        if (!name.startsWith(':')) addLazyFile(python, data, name, file.size, () => file.bytes());
+        if (!name.startsWith(':') && name !== CALLER_FILE) addLazyFile(python, data, name, file.size, () => file.bytes());
       }
     } else {
       python.FS.rename(fileSet.parkedAt, '/data');
@@ -195,7 +188,8 @@ class Interpreter {
     this.writtenFiles.clear();
     // Only `undefined` becomes `None`.
     let answer = this.runShard(item ?? undefined, index, units, offset, Math.floor(Math.random() * 2 ** 53));
-    if (item !== null && this.writtenFiles.size > 0) answer = withNoteOfOutput(answer, firstOutput(this.python, this.writtenFiles));
+    const [loaded, doubt] = [this.programs[0], this.verdict.take(item)];
+    answer = this.verdict.judged(answer, (loaded.doubt ??= doubt), this.writtenFiles);
     if (this.itemPaths.size > 0) removeTree(this.python, '/items');
     this.itemPaths.clear();
     return answer;

@@ -38,7 +38,7 @@ async function startPython(files, options, randomByte = () => Math.random() * 25
     if (/\.pyc?$/.test(name)) pyodide.FS.writeFile(`${folder}/_cluster/${name}`, files[name]);
   }
   pyodide.FS.writeFile(`${folder}/_cluster/numpy-loops.so`, files[numpyLoopsIn(files)]);
-  if (!options._loadSnapshot) pyodide.runPython('import _cluster.bytecode, _cluster.early, _cluster.jobs');
+  if (!options._loadSnapshot) pyodide.runPython('import _cluster.bytecode, _cluster.doubts, _cluster.early, _cluster.jobs');
   return pyodide;
 }
 

@@ -1,5 +1,6 @@
 //! A Python program's needs: its sibling modules, its declared dependencies, and the packages that it imports.
 
+mod caller;
 mod imports;
 mod pip;
 mod script_metadata;
@@ -9,12 +10,14 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use sdk::Client;
+use serde_json::json;
 use shared::api::{Language, PackageList};
 use shared::ids::Digest32;
 
 use super::{Program, ProgramArgs};
 use crate::connection::upload::unreadable;
 use crate::terminal::failure::Failure;
+use caller::CallerHas;
 
 impl Program {
     /// Adds the files and packages of a Python program to the request.
@@ -33,7 +36,8 @@ impl Program {
         let declared = script_metadata::dependencies(&code);
         let mut declared = declared.map_err(|error| Failure::usage(format!("{path}: {error}")))?;
         let directory = Path::new(path).parent().unwrap_or(Path::new(""));
-        let modules = self.add_siblings(code, directory)?;
+        let (modules, sources) = self.add_siblings(code, directory)?;
+        self.add_caller_list(&sources, directory)?;
         let is_name = |package: &String| package.parse::<Digest32>().is_err();
         if declared.is_empty() && modules.is_empty() && !self.request.packages.iter().any(is_name) {
             return Ok(());
@@ -67,15 +71,29 @@ impl Program {
         Ok(())
     }
 
+    /// Tells devices which of the paths and variables in the sources and the arguments this machine has.
+    fn add_caller_list(&mut self, sources: &[String], directory: &Path) -> Result<(), Failure> {
+        let mut found = CallerHas::default();
+        let args = json!(self.request.args).to_string();
+        for text in sources.iter().chain([&args]) {
+            found.add(text, &[Path::new("."), directory]);
+        }
+        if !found.is_empty() {
+            let hash = self.named_text(&json!(found).to_string())?;
+            self.request.files.insert(caller::FILE.to_owned(), hash);
+        }
+        Ok(())
+    }
+
     /// Adds the modules in `directory` that `code` imports, directly or not. Returns the other top-level modules that
-    /// they require.
+    /// they require, and all the sources.
     fn add_siblings(
         &mut self,
         code: String,
         directory: &Path,
-    ) -> Result<BTreeSet<String>, Failure> {
+    ) -> Result<(BTreeSet<String>, Vec<String>), Failure> {
         let (mut required, mut own) = (BTreeSet::new(), BTreeSet::new());
-        let mut seen = BTreeSet::new();
+        let (mut seen, mut sources) = (BTreeSet::new(), Vec::new());
         let mut pending = vec![(code, String::new())];
         while let Some((code, package)) = pending.pop() {
             for import in imports::of(&code, &package) {
@@ -97,8 +115,9 @@ impl Program {
                     required.insert(top);
                 }
             }
+            sources.push(code);
         }
-        Ok(&required - &own)
+        Ok((&required - &own, sources))
     }
 
     /// The job file name and local path of a module. A file given with `--file` takes precedence.

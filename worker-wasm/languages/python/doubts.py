@@ -1,0 +1,49 @@
+"""Tells `verdict.js` when a program misses a variable of its caller, or lists the caller's working directory."""
+
+import functools
+import os
+from collections.abc import Callable
+from typing import Any
+
+_Environ: Any = type(os.environ)
+
+_variables: list[str] = []
+_directory: str | None = None
+_report: Callable[[str], object]
+
+
+def watch(variables: str, has_directory: bool, report: Callable[[str], object]) -> None:
+    """Begins a job. `variables` are separated by spaces."""
+    global _variables, _directory, _report
+    _variables, _report = variables.split(), report
+    _directory = os.path.abspath(os.curdir) if has_directory else None  # noqa: PTH100
+    if type(os.environ) in (_Environ, _Watched):
+        os.environ.__class__ = _Watched if _variables else _Environ
+    if has_directory:
+        _watch_listings()
+
+
+class _Watched(_Environ):  # type: ignore[misc]
+    def __getitem__(self, name: str) -> Any:
+        try:
+            return super().__getitem__(name)
+        except KeyError:
+            if name in _variables:
+                _report(f'the program read the environment variable {name}, which devices lack. Pass it with --arg')
+            raise
+
+
+@functools.cache
+def _watch_listings() -> None:
+    """The import system lists directories too, but calls the functions of `posix` itself."""
+
+    def watched(original: Callable[..., Any]) -> Callable[..., Any]:
+        @functools.wraps(original)
+        def list_directory(path: Any = None) -> Any:
+            if not isinstance(path, int) and os.path.abspath(os.fsdecode(path or os.curdir)) == _directory:  # noqa: PTH100
+                _report('the program listed the working directory, whose files devices lack. Pass them with --input')
+            return original(path)
+
+        return list_directory
+
+    os.listdir, os.scandir = watched(os.listdir), watched(os.scandir)
