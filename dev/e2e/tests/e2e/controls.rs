@@ -95,8 +95,8 @@ async fn each_pause_rule_shows_its_cause_and_can_be_overridden() -> Result<()> {
     let api = cluster.api();
     let tab = join(&cluster).await?;
     let page = tab.page();
-    // Enough data for the smallest limit and its margin.
-    for _ in 0..16 {
+    // Enough data for the limit of 1 MB.
+    for _ in 0..2 {
         let job = api.run_js(&single("return 'x'.repeat(700000)"))?;
         api.ended(&job, JOB_LIMIT).await?;
     }
