@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import venv
 from pathlib import Path
 
 import pytest
@@ -164,7 +165,7 @@ def test_remedy_is_another_python_only_if_this_one_lacks_the_versions(monkeypatc
     assert "use_device_versions(['lxml'])" in _remedy.versions_remedy(["lxml"])
 
 
-def test_only_the_processes_of_pools_get_the_devices_versions(tmp_path):
+def test_devices_versions_reach_pools_but_no_other_interpreter(tmp_path):
     (tmp_path / "side").mkdir()
     (tmp_path / "side/acme.py").touch()
     (tmp_path / "script.py").write_text("""
@@ -172,7 +173,7 @@ import importlib.util, joblib, multiprocessing, os, pathlib, subprocess, sys
 from cluster_client._packages._side_directory import put_first_on_path
 
 def look():
-    tool = subprocess.run([sys.executable, "-c", "import acme"], capture_output=True)
+    tool = subprocess.run([sys.argv[1], "-c", "import acme"], capture_output=True)
     return bool(importlib.util.find_spec("acme")), tool.returncode == 0
 
 def path_at_start():
@@ -183,7 +184,9 @@ if __name__ == "__main__":
     with multiprocessing.get_context("spawn").Pool(1) as pool:
         print(look(), pool.apply(look), *joblib.Parallel(2)(joblib.delayed(it)() for it in (look, path_at_start)))
 """)
-    output = subprocess.check_output([sys.executable, "script.py"], cwd=tmp_path, text=True, timeout=200)
+    venv.create(tmp_path / "tool")
+    tool = tmp_path / "tool" / ("Scripts" if os.name == "nt" else "bin") / "python"
+    output = subprocess.check_output([sys.executable, "script.py", tool], cwd=tmp_path, text=True, timeout=200)
     assert output == "(True, False) " * 3 + "True\n"
 
 

@@ -106,7 +106,9 @@ def test_statements_of_scripts_and_modules_are_named_in_one_error(state, tmp_pat
     done = subprocess.run([sys.executable, "script.py"], cwd=tmp_path, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     [warning] = json.loads(done.stdout)
-    assert warning.startswith("DeviceDiffers") and "as its initializer" in warning and "line 9: random.seed(1)" in warning
+    assert (
+        warning.startswith("DeviceDiffers") and "as its initializer" in warning and "line 9: random.seed(1)" in warning
+    )
     lines = [(name, number, it) for name, text in files.items() for number, it in enumerate(text.split("\n"), 1)]
     expected = {(name, str(number)) for name, number, it in lines if it.endswith("# !")}
     assert set(re.findall(r"(\S+), line (\d+)", warning)) == expected, warning

@@ -24,7 +24,7 @@ from ._managed import ManagedProcess
 
 
 def use_device_versions(packages: Sequence[str | Path] = (), *, url: str | None = None, key: str | None = None) -> None:
-    """Makes this process and its pools import the devices' versions of packages. Call it before importing them.
+    """Makes this process and its children import the devices' versions of packages. Call it before importing them.
 
     That covers those of NumPy, pandas, SciPy, scikit-learn and Matplotlib that are installed, and the server's packages
     among `packages`. They are installed once into the user's cache, so the Python environment does not change.

@@ -7,10 +7,13 @@ import hashlib
 import importlib
 import json
 import os
+import shutil
+import subprocess
 import sys
 import sysconfig
 import tempfile
-from functools import partial
+from collections.abc import Callable
+from functools import partial, wraps
 from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
 from typing import Any
@@ -42,14 +45,33 @@ def directory_with(pins: Pins, constraints: Pins) -> Path:
 
 
 def put_first_on_path(directory: Path) -> None:
-    """Makes this process and those of its pools prefer a directory to the environment. The script's own stays ahead.
+    """Makes this process and its children prefer a directory to the environment. The script's own stays ahead of it.
 
-    `multiprocessing` passes `sys.path` on. `PYTHONPATH` would also reach the interpreters of other environments.
+    `multiprocessing` passes `sys.path` on. Only further children of this interpreter get `PYTHONPATH`, because
+    another environment's Python may not be able to load these packages.
     """
     sys.path.insert(1, str(directory))
     importlib.invalidate_caches()
+    _pass_to_subprocesses(directory)
     for package in ("loky", "joblib.externals.loky"):
         when_imported(f"{package}.backend.process", partial(_pass_to_loky, directory))
+
+
+def _with_directory(directory: Path, python_path: str | None) -> dict[str, str]:
+    return {"PYTHONPATH": os.pathsep.join(filter(None, (str(directory), python_path)))}
+
+
+def _pass_to_subprocesses(directory: Path) -> None:
+    start: Callable[..., None] = subprocess.Popen.__init__
+
+    @wraps(start)
+    def start_with_directory(process: Any, args: Any, *others: Any, **named: Any) -> None:
+        if isinstance(args, list | tuple) and args and shutil.which(os.fsdecode(args[0])) == sys.executable:
+            variables = os.environ if named.get("env") is None else named["env"]
+            named["env"] = {**variables, **_with_directory(directory, variables.get("PYTHONPATH"))}
+        start(process, args, *others, **named)
+
+    subprocess.Popen.__init__ = start_with_directory  # type: ignore[method-assign, assignment]
 
 
 def _pass_to_loky(directory: Path, module: Any) -> None:
@@ -58,7 +80,7 @@ def _pass_to_loky(directory: Path, module: Any) -> None:
 
     def start_with_directory(process: Any) -> None:
         own = process.env.get("PYTHONPATH", os.environ.get("PYTHONPATH"))
-        process.env = {**process.env, "PYTHONPATH": os.pathsep.join(filter(None, (str(directory), own)))}
+        process.env = {**process.env, **_with_directory(directory, own)}
         process.python_path = _RestoredWhenUnpickled(own)
         start(process)
 
