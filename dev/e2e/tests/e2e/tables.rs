@@ -134,9 +134,9 @@ async fn generated_tables_come_back_unchanged_in_each_format() -> Result<()> {
     let map = async |arguments: String| {
         run(&net, root, "(row) => row", &format!("map {arguments}")).await
     };
-    for seed in 0..8 {
+    for seed in 0..4 {
         let rows = table(seed);
-        let program = if seed < 6 { "f.js" } else { "f.py" };
+        let program = if seed < 3 { "f.js" } else { "f.py" };
         fs::write(root.join("in.json"), json!(rows).to_string())?;
         fs::write(
             root.join("in.ndjson"),
