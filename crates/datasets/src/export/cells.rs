@@ -40,10 +40,10 @@ impl Cell<'_> {
 
 /// Returns the double of a JSON number, unless that would lose digits, as it does of a long decimal.
 pub(super) fn exact_double(json: &str) -> Option<f64> {
-    /// A double keeps this many digits of any number.
-    const SAFE_DIGITS: usize = 15;
+    /// Programs print doubles with up to this many significant digits.
+    const DOUBLE_DIGITS: usize = 17;
     let number = json.parse().ok().filter(|it: &f64| it.is_finite())?;
-    if json.len() <= SAFE_DIGITS {
+    if json.len() <= DOUBLE_DIGITS {
         return Some(number);
     }
     let digits = |text: &str| {
@@ -55,8 +55,8 @@ pub(super) fn exact_double(json: &str) -> Option<f64> {
     };
     let written = digits(json);
     let places = written.len().saturating_sub(1).min(100);
-    let is_exact = written == digits(ryu_js::Buffer::new().format(number))
-        || written == digits(&format!("{number:.places$e}"));
+    let is_exact =
+        written.len() <= DOUBLE_DIGITS || written == digits(&format!("{number:.places$e}"));
     is_exact.then_some(number)
 }
 

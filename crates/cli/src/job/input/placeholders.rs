@@ -98,7 +98,7 @@ mod tests {
     fn only_changed_hidden_and_file_cells_get_a_note() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("sheet.tsv");
-        let table = "n\tlanes\tpaired\tindex\tday\n1,50\t1\ttrue\tA\t31.01.2024\n\t3,4\tFalse\tC\t28.02.2024\n";
+        let table = "n\tlanes\tpaired\tindex\tday\n1.50\t1\ttrue\tA\t31.01.2024\n\t1e3\tFalse\tC\t28.02.2024\n";
         std::fs::write(&path, table).unwrap();
         let options = ReadOptions::default();
         let parsed = local_table::options_of(&options).unwrap();
@@ -107,7 +107,7 @@ mod tests {
         let notes = notes(&templates, &table.columns, Some((&path, &options)));
         assert_eq!(notes.len(), 3, "{notes:?}");
         for (note, part) in notes.iter().zip([
-            "'3,4'; --types lanes:text",
+            "'1e3'; --types lanes:text",
             "'False'",
             "{index} is a built-in",
         ]) {
