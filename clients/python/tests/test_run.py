@@ -1,6 +1,7 @@
 """Unchanged programs, and the advice that they get."""
 
 import multiprocessing.pool
+import os
 import re
 import shlex
 import subprocess
@@ -61,6 +62,17 @@ def test_options_that_the_first_run_names_give_the_local_result(state, tmp_path,
     monkeypatch.setenv("OFFSET", "3")
     second = run(tmp_path, *options, "-m", "script", "--seed", "10")
     assert (second.stdout, second.returncode, "DeviceDiffers" in second.stderr) == ("[13, 23]\n", 7, False)
+
+
+def test_an_installed_command_runs_also_beside_its_package(tmp_path, monkeypatch):
+    (tmp_path / "mytool").mkdir()
+    (tmp_path / "mytool/cli.py").write_text("import sys\ndef main():\n    print(sys.argv[1:])\n    return 7\n")
+    (info := tmp_path / "mytool-1.0.dist-info").mkdir()
+    (info / "METADATA").write_text("Name: mytool\nVersion: 1.0\n")
+    (info / "entry_points.txt").write_text("[console_scripts]\nmytool = mytool.cli:main\n")
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=os.pathsep)
+    ran = run(tmp_path, "--url", "http://127.0.0.1:1", "--key", "unused", "mytool", "a", "--b")
+    assert (ran.stdout, ran.returncode) == ("['a', '--b']\n", 7)
 
 
 def test_advice_for_files_beside_the_script_works(real_pool, tmp_path):

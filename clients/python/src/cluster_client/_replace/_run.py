@@ -121,14 +121,17 @@ def run(given: argparse.Namespace) -> int:
         raise ClusterError("Name a script, or a module after -m")
     name = sys.argv[0]
     path = Path(sys.argv[0]).absolute()
-    if not (given.is_module or path.exists()):
+    command = None if given.is_module else _console_script(name)
+    if not (given.is_module or command or path.exists()):
         raise ClusterError(f"The script {name} does not exist. Options take one value each, and come before it")
-    is_file = not given.is_module and pkgutil.get_importer(str(path)) is None
+    is_file = not (given.is_module or command) and pkgutil.get_importer(str(path)) is None
     has_cwd = not getattr(sys.flags, "safe_path", sys.flags.isolated)
     if not given.is_module:
         if has_cwd:
             del sys.path[0]
-        if not is_file:
+        if command:
+            sys.path.insert(0, sysconfig.get_path("scripts"))
+        elif not is_file:
             sys.path.insert(0, str(path))
         elif has_cwd:
             sys.path.insert(0, str(path.resolve().parent))
@@ -155,7 +158,9 @@ def run(given: argparse.Namespace) -> int:
     if not given.is_module and (has_cwd or not is_file):
         _forget_shadowed_modules(sys.path[0])
     try:
-        if is_file:
+        if command:
+            sys.exit(pkgutil.resolve_name(command)())
+        elif is_file:
             main.__file__ = str(path)
             main.__loader__ = SourceFileLoader("__main__", str(path))
             remember(str(path))
@@ -177,6 +182,15 @@ def run(given: argparse.Namespace) -> int:
             sys.stderr.writelines(f"{note}\n" for note in vars(error).get("__notes__", ()))
         return 1
     return 0
+
+
+def _console_script(name: str) -> str | None:
+    """Returns the function of an installed command as `MODULE:NAME`, unless `name` is a path that Python can run."""
+    if Path(name).is_file() or Path(name, "__main__.py").is_file():
+        return None
+    from importlib.metadata import entry_points  # Scripts start sooner without it.
+
+    return next((f"{it.module}:{it.attr}" for it in entry_points(group="console_scripts", name=name)), None)
 
 
 def _flags(options: dict[str, Any]) -> list[str]:
