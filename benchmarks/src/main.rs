@@ -22,6 +22,7 @@ mod rates;
 mod report;
 mod restart;
 mod setting;
+mod shell;
 mod sweeps;
 mod timeline;
 mod traffic;
@@ -121,6 +122,8 @@ enum Part {
     Data,
     /// Programs in Python and compiled ones, beside the same without a cluster.
     Languages,
+    /// A compiled program over many files, against GNU parallel and `xargs`.
+    Shell,
     /// `ClusterExecutor` on two tabs, against Dask and a process pool.
     Calls,
     /// Twelve uneven and unreliable tabs, against Dask and the ideal schedule.
@@ -156,6 +159,7 @@ impl Part {
             Self::Timeline => timeline::run(setting).await,
             Self::Data => data::run(setting).await,
             Self::Languages => languages::run(setting).await,
+            Self::Shell => shell::run(setting).await,
             Self::Calls => calls::run(setting).await,
             Self::Fleet => fleet::run(setting).await,
             Self::Hybrid => hybrid::run(setting).await,

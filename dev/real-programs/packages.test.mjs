@@ -11,18 +11,18 @@ let mirror;
 
 const valuesOf = ({ stdout }) => stdout.trim().split('\n').map((line) => JSON.parse(line).value);
 
-async function assertSameAsNode(code, items) {
+async function assertSameAsNode(code, items, ...flags) {
   write('p.mjs', code);
   write('in.json', JSON.stringify(items));
   write('local.mjs', `import f from './p.mjs';
     for (const item of ${JSON.stringify(items)}) console.log(JSON.stringify({ value: await f(item) }));`);
-  const mapped = await cluster('map', 'p.mjs', '--input', 'in.json');
+  const mapped = await cluster('map', 'p.mjs', '--input', 'in.json', ...flags);
   assert.doesNotMatch(mapped.stderr, /The job lacks/);
   assert.deepEqual(valuesOf(mapped), valuesOf(await exec('node', 'local.mjs')));
 }
 
 before(async () => {
-  await harness.npmInstall('esbuild@0.28.2', 'tiktoken@1.0.22', 'xml2js@0.6.2');
+  await harness.npmInstall('esbuild@0.28.2', 'tiktoken@1.0.22', 'xml2js@0.6.2', 'csv-parse@6.1.0', 'gray-matter@4.0.3', 'jpeg-js@0.4.4', 'pngjs@7.0.0');
   write('same.mjs', 'export const same = (value) => value;');
   await exec('npm', 'pack', '@jspm/core@2.1.0', 'node-inspect-extracted@3.3.4');
   mirror = await startMirror({
@@ -41,6 +41,32 @@ after(async () => {
 test("a package's .wasm import is linked", () => assertSameAsNode(`
   import { get_encoding } from 'tiktoken';
   export default (line) => [...get_encoding('gpt2').encode(line)];`, ['How many tokens is this?']));
+
+test("packages that use Node's globals run unchanged", async () => {
+  await assertSameAsNode("import { parse } from 'csv-parse/sync'; export default (text) => parse(text);", ['a,"b,c"\n1,2']);
+  await assertSameAsNode("import matter from 'gray-matter'; export default (text) => matter(text).data;", ['---\na: 1\n---\nb']);
+  await assertSameAsNode(`import jpeg from 'jpeg-js';
+    export default (grey) => [...jpeg.decode(jpeg.encode({ width: 2, height: 1, data: Array(8).fill(grey) }).data).data];`, [90]);
+  await assertSameAsNode(`import { PNG } from 'pngjs';
+    export default (width) => new Promise((resolve) => {
+      const bytes = PNG.sync.write(new PNG({ width, height: 2 }));
+      new PNG().parse(bytes, (error, image) => resolve([String(error), image.width, PNG.sync.read(bytes).height]));
+    });`, [3, 4, 5]);
+});
+
+test("fs reads the job's files by their typed paths, and a package reads its own", async () => {
+  write('ref/v1/words.txt', 'one\ntwo');
+  write('ref/v1/more/é a.txt', 'three');
+  write('node_modules/reader/lib/table.txt', 'own');
+  write('node_modules/reader/lib/index.js', "exports.own = () => require('fs').readFileSync(__dirname + '/table.txt', 'utf8');");
+  await assertSameAsNode(`import fs from 'node:fs';
+    import { readFile } from 'node:fs/promises';
+    import { own } from 'reader/lib/index.js';
+    export default async (name) => [
+      own(), fs.readFileSync(name).toString('hex'), await readFile(new URL(name, import.meta.url), 'utf8'), fs.statSync(name).size,
+      fs.readdirSync('ref', { recursive: true }).sort(), (await fs.createReadStream(name, 'utf8')[Symbol.asyncIterator]().next()).value,
+    ];`, ['ref/v1/words.txt', './ref/v1/more/é a.txt'], '--file', 'ref/v1');
+});
 
 test("a package's default import of a .wasm file is an address and bytes, and the user's own is bytes", async () => {
   for (const name of ['node_modules/located/a.wasm', 'own.wasm']) write(name, Uint8Array.of(0, 97, 115, 109, 1, 0, 0, 0));

@@ -56,8 +56,8 @@ test('CommonJS, function bodies, Node built-ins and large bundles run', async ()
   assert.equal(await run('common.cjs'), 5 << 20);
   write('body.js', "return require('./lib/twice.ts').twice(args.n);");
   assert.equal(await run('body.js', '--arg', 'n=4'), 8);
-  write('reads.js', "import { readFile } from 'node:fs/promises';\nexport default () => readFile('x');");
-  assert.match(await failureOf('run', 'reads.js'), /fs\/promises\.readFile is part of Node\.js.*\(reads\.js:2:/);
+  write('reads.js', "import { writeFile } from 'node:fs/promises';\nexport default () => writeFile('x', '');");
+  assert.match(await failureOf('run', 'reads.js'), /fs\.promises\.writeFile is part of Node\.js.*\(reads\.js:2:/);
 });
 
 test("a library's Buffer is returned as bytes", async () => {

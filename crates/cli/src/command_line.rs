@@ -8,6 +8,7 @@ use clap::{CommandFactory, FromArgMatches, Parser};
 
 use crate::command_groups::with_grouped_help;
 use crate::commands::Command;
+use crate::job::parallel;
 use crate::terminal::exit_code::{self, ExitStyle};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
@@ -67,8 +68,14 @@ pub(crate) fn run(args: &[OsString]) -> ExitCode {
 }
 
 fn parse(args: &[OsString]) -> Result<Command, Failure> {
-    let cli = with_grouped_help(Cli::command())
-        .try_get_matches_from(attach_values(args))
+    let command = with_grouped_help(Cli::command());
+    let map = command.find_subcommand("map");
+    let rearranged = match map.filter(|_| args.get(1).is_some_and(|name| name == "map")) {
+        Some(map) => parallel::rearranged(&args[2..], map)?.map(|it| [&args[..2], &it].concat()),
+        None => None,
+    };
+    let cli = command
+        .try_get_matches_from(attach_values(rearranged.as_deref().unwrap_or(args)))
         .and_then(|matches| Cli::from_arg_matches(&matches))
         .map_err(|error| parse_failure(&error))?;
     cli.command.ok_or_else(|| Failure::Usage(usage()))
@@ -193,14 +200,14 @@ mod tests {
     #[test]
     fn a_switch_takes_no_value() {
         assert_fields(
-            &["map", "--json", "score.js", "--arg", "a=-1"],
+            &["map", "--json", "score.js", "--arg", "a=-1", "--input", "a"],
             &[
                 "json: true",
                 r#"program: Some("score.js")"#,
                 r#"arg: ["a=-1"]"#,
             ],
         );
-        assert_fields(&["map", "score.js"], &["json: false"]);
+        assert_fields(&["map", "score.js", "--input", "a"], &["json: false"]);
     }
 
     #[test]

@@ -39,7 +39,8 @@ pub(crate) enum Command {
     Up(up::UpArgs),
     /// Run a program on each item of a dataset: table rows, lines, the files in a directory, or a grid of parameters
     #[command(
-        after_help = "Example: cluster map score.js --input customers.csv --output scored.csv"
+        after_help = "Example: cluster map score.js --input customers.csv --output scored.csv\n\
+            cluster map convert.py {} {.}.png ::: *.csv"
     )]
     Map(Box<map::MapArgs>),
     /// Run a program, once or split into shards, and print its result

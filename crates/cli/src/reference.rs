@@ -59,11 +59,15 @@ struct Argument {
 }
 
 fn arguments(command: &Command, is_shown: impl Fn(&Arg) -> bool) -> Vec<Argument> {
-    let shown = command.get_arguments().filter(|arg| is_shown(arg));
+    let shown = command
+        .get_arguments()
+        .filter(|arg| !arg.is_hide_set() && is_shown(arg));
     let argument = |arg: &Arg| Argument {
-        name: match arg.get_long() {
-            Some(long) => format!("--{long}"),
-            None => arg.get_id().as_str().to_uppercase(),
+        name: match (arg.get_short(), arg.get_long()) {
+            (Some(short), Some(long)) => format!("-{short}, --{long}"),
+            (Some(short), None) => format!("-{short}"),
+            (None, Some(long)) => format!("--{long}"),
+            (None, None) => arg.get_id().as_str().to_uppercase(),
         },
         help: text(arg.get_help()) + &default(arg),
     };

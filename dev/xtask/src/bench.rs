@@ -4,7 +4,7 @@ use std::env;
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use build_pages::Mode;
 use devenv::artifacts::{RECOMMENDED_PYTHON, dask_directory, venv_program};
 
@@ -72,6 +72,12 @@ pub(crate) fn run(args: &Args) -> Result<()> {
     if measures("native") || measures("cold") || measures("hybrid") {
         clients::ensure()?;
         python_wheels::ensure()?;
+    }
+    if has("shell") || !names_parts {
+        ensure!(
+            tools::ensure_parallel()?,
+            "`shell` needs GNU parallel: install it"
+        );
     }
     if has("oldest") || !names_parts {
         oldest_browsers::ensure_chromium()?;

@@ -263,6 +263,18 @@ pub(crate) fn ensure_pebble() -> Result<bool> {
     Ok(is_there() || (install("pebble")? && is_there()))
 }
 
+/// Installs GNU parallel if it is missing and we can, and Rust's WASI target for the program that both tools run. Returns
+/// whether they are there.
+pub(crate) fn ensure_parallel() -> Result<bool> {
+    let mut rustup = Command::new("rustup");
+    run(rustup
+        .args(["target", "add", "wasm32-wasip1"])
+        .current_dir(root()))?;
+    // The program of that name in moreutils has no `--version`.
+    let is_there = || succeeds("parallel", "--version");
+    Ok(is_there() || (install("parallel")? && is_there()))
+}
+
 /// Installs Valgrind if it is missing and we can. Returns whether it is there.
 pub(crate) fn ensure_valgrind() -> Result<bool> {
     Ok(is_installed("valgrind") || (install("valgrind")? && is_installed("valgrind")))

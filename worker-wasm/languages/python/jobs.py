@@ -9,7 +9,7 @@ from pathlib import Path
 from types import GeneratorType, ModuleType
 from typing import Any, Protocol
 
-from . import adapter, imports, seeding, streams, values
+from . import adapter, command, imports, seeding, streams, values
 from .job import Job, ShardHost, load_format
 
 
@@ -92,7 +92,8 @@ class Interpreter:
         seeding.reseed(seed)
         self.restart_clock()
         try:
-            program.call = call = adapter.read_program(source, has_items)
+            call = command.Command(source) if command.SETTINGS.exists() else adapter.read_program(source, has_items)
+            program.call = call
             program.wants_job = call.wants_job
             program.depends_on_seed = seeding.has_drawn()
             if isinstance(program.call, adapter.Function):

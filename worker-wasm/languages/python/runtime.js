@@ -184,10 +184,15 @@ class Interpreter {
   }
 
   /** @type {Run} */
-  run(item, index, units, offset) {
+  call(item, index, units, offset) {
     this.writtenFiles.clear();
     // Only `undefined` becomes `None`.
-    let answer = this.runShard(item ?? undefined, index, units, offset, Math.floor(Math.random() * 2 ** 53));
+    return this.runShard(item ?? undefined, index, units, offset, Math.floor(Math.random() * 2 ** 53));
+  }
+
+  /** @type {Run} */
+  run(item, index, units, offset) {
+    let answer = this.call(item, index, units, offset);
     const [loaded, doubt] = [this.programs[0], this.verdict.take(item)];
     answer = this.verdict.judged(answer, (loaded.doubt ??= doubt), this.writtenFiles);
     if (this.itemPaths.size > 0) removeTree(this.python, '/items');
@@ -260,9 +265,12 @@ function createRuntime(boot, variant, host) {
       }
       current = interpreter;
       if (job.args === '') return () => '=\nnull';
+      const shared = sharedPathsOf(job.files);
       return (item, index, units, offset) => {
         current = undefined;
-        const answer = interpreter.run(item, index, units, offset);
+        const answer = shared === undefined || item === null
+          ? interpreter.run(item, index, units, offset)
+          : runScriptCommand(interpreter.python, host, shared, item, (argv) => interpreter.verdict.judgedCommand(interpreter.call(argv, index, units, offset)));
         current = interpreter;
         return answer;
       };

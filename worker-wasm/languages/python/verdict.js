@@ -94,6 +94,15 @@ class Verdict {
   }
 
   /**
+   * Returns the reply for a script that runs as a command. Only variables count, because `cluster` judges its files.
+   * @param {string} answer
+   */
+  judgedCommand(answer) {
+    this.missed.clear();
+    return this.judged(answer, this.take(null)?.replace('--arg', '--env NAME=VALUE'), new Set());
+  }
+
+  /**
    * Returns the runtime's reply for a shard.
    * @param {string} answer `=NOTE\nJSON`, or an error
    * @param {string | undefined} doubt a result of `take`

@@ -157,6 +157,7 @@ const DESCRIPTOR_CALLS = {
     const directory = process.directory(fd);
     const descriptor = process.descriptor(fd);
     if (cookie === 0n || descriptor.listing === null) {
+      process.fileSystem.lookups?.listed.add(directory);
       descriptor.listing = [['.', directory], ['..', directory.parent], ...directory.entries];
     }
     let used = 0;

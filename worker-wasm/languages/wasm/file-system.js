@@ -160,6 +160,7 @@ class Symlink extends Inode {
  *
  * @typedef {{ size: number, bytes: () => Uint8Array }} InputFile
  * @typedef {Map<string, InputFile | InputTree>} InputTree
+ * @typedef {{ missed: Map<Directory, Set<string>>, listed: Set<Directory> }} Lookups
  */
 
 class MemoryFileSystem {
@@ -178,6 +179,8 @@ class MemoryFileSystem {
   root = new Directory(this.nextNumber++);
   /** @type {Map<string, RegularFile>} */
   inputs = new Map();
+  /** @type {Lookups | null} If set, it records the names that were not found and the directories that were listed. */
+  lookups = null;
   /** @type {Directory | undefined} */
   #impliedDev;
   /** @type {Map<string, Inode | undefined>} */
@@ -228,6 +231,7 @@ class MemoryFileSystem {
       }
       if (name.length > MAX_NAME_LENGTH) throw Errno.NAMETOOLONG;
       const node = parent.entries.get(name) ?? this.#unlisted(parent, name);
+      if (node === undefined) this.lookups?.missed.set(parent, (this.lookups.missed.get(parent) ?? new Set()).add(name));
       const isLast = pending.length === 0;
       if (node instanceof Symlink && (follow || !isLast)) {
         if (++hops > MAX_SYMLINK_HOPS) throw Errno.LOOP;

@@ -14,6 +14,7 @@
  * @property {string[]} env The variables of `command`.
  * @property {string[]} argVariables
  * @property {InputTree} files
+ * @property {InputTree} paths Files at the paths that the user typed.
  * @property {() => InputFiles} itemFiles
  * @property {(index: number) => number} repeatsBefore
  *
@@ -22,10 +23,18 @@
  */
 
 const PROGRAM_NAME = 'job.wasm';
+const PATHS_FILE = '.cluster/paths.json';
 const OUT_PATH = 'tmp/out';
 // `{{name}}`, `{out}` with its extension, or `{name}`.
 const PLACEHOLDER = /\{\{([^{}]*)\}\}|\{out\}((?:\.[A-Za-z0-9]+)*)|\{([^{}]*)\}/g;
 const IDENTIFIER = /^[A-Za-z_]\w*$/;
+/** GNU parallel's placeholders for the parts of `{}`. @type {Map<string, (path: string) => string>} */
+const PATH_PARTS = new Map([
+  ['.', (path) => path.replace(/\.[^/.]*$/, '')],
+  ['/', (path) => path.replace(/^[^]*\//, '')],
+  ['//', (path) => path.replace(/\/*[^/]*\/*$/, '') || (path.startsWith('/') ? '/' : '.')],
+  ['/.', (path) => path.replace(/^[^]*\//, '').replace(/\.[^.]*$/, '')],
+]);
 
 /**
  * @param {{ code?: string, args: string, seed: number, isSeededByItem?: boolean, files: Record<string, InputFile> }} job
@@ -35,7 +44,10 @@ const IDENTIFIER = /^[A-Za-z_]\w*$/;
 function readJob({ code = '', args, seed, isSeededByItem = false, files }, { itemFiles, repeatsBefore = () => 0, timeZone = 'UTC' }) {
   /** @type {CommandFields} */
   const command = JSON.parse(code.split('\n')[1] || '{}');
-  const names = Object.keys(files).filter((name) => !name.startsWith(':'));
+  const names = Object.keys(files).filter((name) => !name.startsWith(':') && name !== PATHS_FILE);
+  /** @type {Record<string, string>} */
+  const paths = files[PATHS_FILE] ? JSON.parse(decodeStrictly(files[PATHS_FILE].bytes())) : {};
+  const byPath = Object.fromEntries(Object.entries(paths).map(([path, name]) => [path.slice(1), files[name]]));
   return {
     command,
     isCommand: command.argv !== undefined || command.stdin !== undefined,
@@ -45,6 +57,7 @@ function readJob({ code = '', args, seed, isSeededByItem = false, files }, { ite
     env: Object.entries({ ...(timeZone !== 'UTC' && { TZ: timeZone }), ...command.env }).map(([name, value]) => `${name}=${value}`),
     argVariables: Object.entries(fieldsOf(args)).flatMap(([name, json]) => variableOf(name, json)),
     files: treeOf(names.sort(), files),
+    paths: treeOf(Object.keys(byPath).sort(), byPath),
     itemFiles,
     repeatsBefore,
   };
@@ -112,6 +125,7 @@ function addInputs(fileSystem, job, item, directories) {
     if (file !== undefined) fileSystem.addInput(`items/${hash}`, readOnce(file));
   }
   if (job.files.size > 0) for (const name of directories) fileSystem.mount(name === '' ? job.files : new Map([[name, job.files]]));
+  fileSystem.mount(job.paths);
   fileSystem.ensureDirectory(['tmp']);
   return fileSystem;
 }
@@ -208,6 +222,8 @@ function commandInvocation(job, { item, index, units, offset }) {
   /** @type {(key: string) => string | undefined} */
   const valueOf = (key) => {
     if (key === 'index') return String(index);
+    if (key === '#' && !(key in fields)) return String(index + 1);
+    if (PATH_PARTS.has(key) && item !== null && !(key in fields)) return PATH_PARTS.get(key)?.(inPath ?? textOf(item));
     if (key === 'in' && inPath !== undefined) return inPath;
     if (key === '') return item === null ? undefined : (inPath ?? textOf(item));
     if (key === 'name') return name;
@@ -229,7 +245,10 @@ function commandInvocation(job, { item, index, units, offset }) {
 
   /** @type {(match: string, escaped?: string, extension?: string, key?: string) => string} */
   const expand = (match, escaped, extension, key = '') => {
-    if (escaped !== undefined) return escaped === '' || IDENTIFIER.test(escaped) || escaped in fields ? `{${escaped}}` : match;
+    if (escaped !== undefined) {
+      const isKey = ['', '#'].includes(escaped) || PATH_PARTS.has(escaped) || IDENTIFIER.test(escaped) || escaped in fields;
+      return isKey ? `{${escaped}}` : match;
+    }
     if (extension !== undefined) {
       outPaths.add(OUT_PATH + extension);
       return `/${OUT_PATH}${extension}`;

@@ -110,6 +110,16 @@ return {
       const job = readJob(given, host);
       const program = await programOf(given.files[PROGRAM]);
       const freshMemory = program.limits === undefined ? () => null : createMemory(program.limits);
+      if (given.files[PARALLEL_FILE] !== undefined) {
+        const command = JSON.parse(decodeStrictly(given.files[PARALLEL_FILE].bytes()));
+        return (item) => {
+          try {
+            return runCommandLine(job, command, JSON.parse(item), host, (process) => start(program, freshMemory(), process));
+          } catch (error) {
+            return failureReply(error, '', null);
+          }
+        };
+      }
       return (item, index, units, offset) => runShard(job, program, freshMemory, { item, index, units, offset });
     } catch (error) {
       return () => `!${JSON.stringify([`${error.name}: ${error.message}`, 'job.wasm:'])}`;

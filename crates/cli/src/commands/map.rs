@@ -11,6 +11,7 @@ use crate::job::discovery::{self, Library};
 use crate::job::incremental::Incremental;
 use crate::job::input::{self, Input, InputArgs};
 use crate::job::outcome::{self, OutputOptions};
+use crate::job::parallel::{self, ParallelArgs};
 use crate::job::program::{Program, ProgramArgs};
 use crate::job::resume::Bookmark;
 use crate::job::{late_files, limits, trial};
@@ -23,6 +24,8 @@ pub(crate) struct MapArgs {
     program: ProgramArgs,
     #[command(flatten)]
     input: InputArgs,
+    #[command(flatten)]
+    parallel: ParallelArgs,
     #[command(flatten)]
     output: OutputArgs,
     /// Submit the job, print its id and exit; `cluster results JOB` fetches the results later
@@ -54,12 +57,17 @@ impl MapArgs {
 }
 
 pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
+    if args.parallel.command_lines {
+        let output = args.output.output.as_deref();
+        return parallel::map(&args.parallel, args.program, output, &args.server);
+    }
     args.find_program();
     let mut program = Program::read(&args.program, &args.server, args.input.stdin_count())?;
     let command = &args.program.command;
     let templates = [command.arguments(), args.output.output_name.as_slice()].concat();
     let mut input = Input::read(&args.input, command.needs_file(), templates)?;
     let destination = Destination::read(&args.output, None, input.has_files())?;
+    destination.check_joined(&program.request.command)?;
     if program.selects() {
         destination.check_selection()?;
     } else if !program.keeps_results() {

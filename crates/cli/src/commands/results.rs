@@ -29,7 +29,10 @@ pub(super) fn run(args: &ResultsArgs) -> Result<(), Failure> {
     let destination = Destination::read(&args.output, args.format.as_deref(), false);
     // The bytes of a single run can go to a file of any type, but only the server knows the kind of job.
     let single = (args.format.is_none()
-        && matches!(destination, Err(_) | Ok(Destination::Picture(_))))
+        && matches!(
+            destination,
+            Err(_) | Ok(Destination::Picture(_) | Destination::Joined(_))
+        ))
     .then(|| Destination::read_single(&args.output).ok())
     .flatten();
     if single.is_none() && destination.is_err() {

@@ -9,7 +9,7 @@ use crate::job::delivery::{Destination, OutputArgs, Screening};
 use crate::job::outcome::{self, OutputOptions};
 use crate::job::program::{Program, ProgramArgs};
 use crate::job::resume::Bookmark;
-use crate::job::{discovery, limits, trial};
+use crate::job::{discovery, limits, parallel, trial};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -36,6 +36,19 @@ pub(super) fn run(mut args: RunArgs) -> Result<(), Failure> {
     if args.program.program.is_none() {
         args.program.program = args.program.command.take_program();
     }
+    let is_script = args
+        .program
+        .program
+        .as_deref()
+        .is_some_and(parallel::is_script);
+    if is_script && args.program.command.arguments().len() > 1 {
+        if args.units.is_some() || args.detach || args.output.output_name.is_some() {
+            return Err(Failure::usage(
+                "A script with arguments runs once, and takes none of --units, --detach and --output-name",
+            ));
+        }
+        return parallel::run_once(args.program, args.output.output.as_deref(), &args.server);
+    }
     let mut program = Program::read(&args.program, &args.server, 0)?;
     program.request.units = args.units;
     program.request.units_per_shard = args.units_per_shard;
@@ -44,6 +57,7 @@ pub(super) fn run(mut args: RunArgs) -> Result<(), Failure> {
         None => Destination::read_single(&args.output)?,
     };
     destination.check_name(|| Ok(None))?;
+    destination.check_joined(&program.request.command)?;
     if matches!(destination, Destination::Picture(_)) {
         program
             .request

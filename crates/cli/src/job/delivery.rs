@@ -6,12 +6,13 @@ mod directory;
 mod downloads;
 mod format;
 mod items;
+mod joined;
 mod large_file;
 mod lines;
 mod partial_file;
 mod picture;
 mod stale;
-mod stamp;
+pub(crate) mod stamp;
 mod summary;
 
 use std::io::{self, BufWriter, Write};
@@ -35,11 +36,13 @@ pub(crate) use csv::CsvOptions;
 pub(crate) use destination::{Destination, OutputArgs};
 use directory::Directory;
 pub(crate) use directory::Renames;
-use downloads::{Downloads, Json, WriteError, spooled};
+pub(crate) use downloads::{Downloads, WriteError};
+use downloads::{Json, spooled};
 use format::Format;
 pub(crate) use items::{Items, dataset_of};
+pub(crate) use joined::{Content, is_stdout_the_result};
 use lines::Lines;
-use partial_file::PartialFile;
+pub(crate) use partial_file::PartialFile;
 use picture::Picture;
 use summary::Summary;
 
@@ -114,6 +117,7 @@ pub(crate) fn deliver(
             }
             end
         }
+        Destination::Joined(path) => joined::follow_into(client, job, path, &mut reading)?,
         Destination::Picture(path) => paint(client, job, path, &mut reading)?,
         Destination::Archive(path, template) => {
             let name = sdk::quoted(&template.to_string());
@@ -185,7 +189,10 @@ pub(crate) fn flag_earlier_output(destination: &Destination, is_single_run: bool
             directory.fail(0, "null");
             directory.report();
         }
-        Destination::File(path, _) | Destination::Picture(path) | Destination::Archive(path, _)
+        Destination::File(path, _)
+        | Destination::Picture(path)
+        | Destination::Joined(path)
+        | Destination::Archive(path, _)
             if path.is_file() =>
         {
             let note = format!(
@@ -198,6 +205,7 @@ pub(crate) fn flag_earlier_output(destination: &Destination, is_single_run: bool
         | Destination::File(..)
         | Destination::Directory(..)
         | Destination::Picture(_)
+        | Destination::Joined(_)
         | Destination::Archive(..) => {}
     }
 }
@@ -258,6 +266,20 @@ pub(crate) fn deliver_value(
     })
 }
 
+/// Writes the standard output that is the result of a command's single run.
+pub(crate) fn deliver_output(
+    client: &Client,
+    job: &str,
+    value: &RawValue,
+    destination: &Destination,
+) -> Result<(), Failure> {
+    let mut downloads = Downloads::new(client);
+    write_single(job, destination, |to| {
+        joined::write_output(&mut downloads, value.get(), to)?;
+        Ok(to.flush()?)
+    })
+}
+
 fn write_single(
     job: &str,
     destination: &Destination,
@@ -273,6 +295,7 @@ fn write_single(
         Destination::Stdout(_)
         | Destination::Directory(..)
         | Destination::Picture(_)
+        | Destination::Joined(_)
         | Destination::Archive(..) => write(&mut output::results()),
     };
     match written {
@@ -576,7 +599,7 @@ pub(crate) fn stdout_error(error: io::Error) -> Failure {
     }
 }
 
-fn unwritable(path: &Path, error: &io::Error) -> Failure {
+pub(crate) fn unwritable(path: &Path, error: &io::Error) -> Failure {
     // The error may contain a file name from untrusted data.
     let text = format!("Cannot write {}: {error}", path.display());
     Failure::message(output::one_line(&text))

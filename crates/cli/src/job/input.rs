@@ -23,7 +23,8 @@ use crate::terminal::output;
 pub(crate) use args::InputArgs;
 pub(crate) use directory::{files_in, name_in};
 use files::NamesFrom;
-pub(crate) use files::expand;
+pub(crate) use files::{expand, normalised};
+pub(crate) use item_list::upload_files;
 use kind::Kind;
 pub(crate) use upload::discard;
 
@@ -50,7 +51,7 @@ impl Input {
     ) -> Result<Self, Failure> {
         if args.input.is_empty() && args.grid.is_empty() {
             return Err(Failure::usage(
-                "Missing --input, the file or directory with your data; - is standard input",
+                "Missing --input, the file or directory with your data; - is standard input. A command takes its values after :::",
             ));
         }
         let options = args.read_options()?;
@@ -76,8 +77,14 @@ impl Input {
         }
     }
 
-    /// Suggests `--file-column` if a cell of `item` names a local file.
+    /// Suggests `--file-column` if a cell of `item` names a local file, and `:::` if files were read as lines.
     pub(crate) fn note_unsent_files(&self, item: &str) {
+        let has_braces = self.templates.iter().any(|it| it.contains("{}"));
+        if matches!(self.kind, Kind::Rows) && has_braces && item.starts_with('"') {
+            output::err(
+                "Note: with --input FILE, {} is a line of the file. To run the program on each file, write `PROGRAM ARGUMENTS ::: FILES`",
+            );
+        }
         let tables = Vec::from_iter(self.paths.iter().map(PathBuf::as_path));
         if !matches!(self.kind, Kind::Files(_))
             && let Some(note) = placeholders::file_column_note(item, &tables)

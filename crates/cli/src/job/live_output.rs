@@ -14,7 +14,7 @@ use crate::terminal::failure::Failure;
 use crate::terminal::output;
 use crate::terminal::progress::Progress;
 
-/// Delay before the log is requested, so that short jobs cost no extra request.
+/// Delay before the log is requested, so that a short job costs only the request at its end.
 const DELAY: Duration = Duration::from_secs(2);
 /// Limits on the lines and distinct shards shown, as (burst, per second). Exceeding either stops the output for good.
 const MAX_LINES: (f64, f64) = (100.0, 20.0);
@@ -154,7 +154,15 @@ impl LiveOutput {
 
     /// Prints the last lines of the shards of a job that has ended, and stops. A single run has them in its result.
     pub(crate) fn finish(&self) {
-        let printed = self.printed();
+        let mut printed = self.printed();
+        if printed.phase == Phase::Idle {
+            // The results have arrived before any state of the job.
+            let state = self.client.job_without_result(&self.job);
+            printed.is_sharded = state.is_ok_and(|it| it.is_sharded());
+        }
+        if matches!(printed.phase, Phase::Idle | Phase::Delayed) {
+            printed.phase = Phase::Following(Instant::now());
+        }
         let has_rest = printed.is_sharded && matches!(printed.phase, Phase::Following(_));
         let after = printed.seq;
         drop(printed);

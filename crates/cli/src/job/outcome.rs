@@ -4,8 +4,8 @@ use sdk::Client;
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 use shared::api::{
-    AggregateView, ControlState, JobState, JobStatus, ReducedResult, RunEnvelope, TaskView,
-    is_preview, long_integer, without_sandbox_frames,
+    AggregateView, ControlState, JobState, JobStatus, Language, ReducedResult, RunEnvelope,
+    TaskView, is_preview, long_integer, without_sandbox_frames,
 };
 
 use crate::connection::settings;
@@ -157,12 +157,23 @@ fn fetch_results(
     }
     match returned? {
         _ if writes_files => deliver(screening),
+        Some(value) if destination.is_stdout() && returns_stdout(client, &state) => {
+            delivery::deliver_output(client, job, value, destination)
+        }
         Some(value) => delivery::deliver_value(client, job, value, printed, destination),
         None => {
             let aggregate = aggregate.unwrap_or_default();
             deliver_aggregate(client, job, &aggregate, destination, options.csv).and(is_complete)
         }
     }
+}
+
+/// Returns whether a job's result is what a WASI command wrote to standard output.
+fn returns_stdout(client: &Client, state: &JobState) -> bool {
+    let is_wasm =
+        matches!(&state.task, TaskView::RunJs(task) if task.language == Some(Language::Wasm));
+    let command = || client.get(&format!("/api/jobs/{}/request", state.job_id));
+    is_wasm && command().is_ok_and(|it| delivery::is_stdout_the_result(&it))
 }
 
 /// Writes the rows that a sweep or search has selected so far, without waiting for its end.

@@ -11,6 +11,7 @@ mod reducer;
 mod redundancy;
 mod reuse;
 mod time_zone;
+mod typed_paths;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -97,6 +98,9 @@ pub(crate) struct ProgramArgs {
     pub(crate) options: JobOptions,
     #[command(flatten)]
     pub(crate) command: command::CommandArgs,
+    /// Set for a script that runs as a command: its directory on a device.
+    #[arg(skip)]
+    pub(crate) script_directory: Option<String>,
 }
 
 /// A program that can be submitted.
@@ -113,6 +117,7 @@ pub(crate) struct Program {
     aliased: BTreeMap<String, String>,
     packs: packs::Packs,
     keys: KeySearch,
+    script_directory: Option<String>,
     pub(crate) project: Option<Project>,
 }
 
@@ -152,6 +157,7 @@ impl Program {
             aliased: BTreeMap::new(),
             packs: packs::Packs::default(),
             keys: KeySearch::new(server.client_token.as_deref()),
+            script_directory: args.script_directory.clone(),
             project: None,
         };
         redundancy::read(
@@ -171,9 +177,10 @@ impl Program {
             None => None,
         };
         args.command.apply(&mut program.request)?;
-        for (name, path) in files {
-            program.add_file(name, &path)?;
+        for (name, path) in &files {
+            program.add_file(name.clone(), path)?;
         }
+        program.add_typed_paths(&files)?;
         for package in &args.package {
             let package = if is_wheel(package) {
                 program.named_file(Path::new(package))?

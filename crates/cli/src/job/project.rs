@@ -8,10 +8,12 @@ mod detect;
 mod download;
 mod esbuild;
 mod exports;
+mod globals;
 mod library_files;
 mod lock;
 mod positions;
 mod registry;
+mod script;
 mod wasm_imports;
 
 use std::fs;
@@ -20,6 +22,7 @@ use std::path::{Path, PathBuf};
 use shared::ids::Digest32;
 
 use crate::terminal::failure::Failure;
+use bundle::Bundle;
 use detect::Bundling;
 pub(crate) use download::{Missing, cache_directory, store};
 pub(crate) use library_files::{LibraryFiles, is_model};
@@ -40,6 +43,9 @@ const LOADERS: [&str; 8] = [
     "XMLHttpRequest",
 ];
 
+/// Code by which a package finds its own files for `fs`. The first is its `__dirname`.
+const OWN_LOCATIONS: [&str; 2] = ["\"/node_modules/", "import.meta.url"];
+
 /// A program that is bundled, or that may load library files.
 #[derive(Debug)]
 pub(crate) struct Project {
@@ -55,6 +61,8 @@ pub(crate) struct Project {
     pub(crate) lock_path: Option<PathBuf>,
     /// `None` if the bundle cannot load files.
     pub(crate) library_files: Option<LibraryFiles>,
+    /// Whether the bundle has Node's `fs`.
+    pub(crate) uses_fs: bool,
 }
 
 /// Job files by name, with their text.
@@ -62,9 +70,16 @@ pub(crate) type GeneratedFiles = Vec<(String, String)>;
 
 impl Project {
     /// Bundles the program at `path`, whose text is `code`, if it needs that. Returns `None` if devices can run it as it
-    /// is, and it names no library file.
-    pub(crate) fn build(path: &str, code: &str) -> Result<Option<(Self, GeneratedFiles)>, Failure> {
-        let shape = detect::shape(Path::new(path), code);
+    /// is, and it names no library file. A script, which runs as a command, has its `directory` on a device.
+    pub(crate) fn build(
+        path: &str,
+        code: &str,
+        directory: Option<&str>,
+    ) -> Result<Option<(Self, GeneratedFiles)>, Failure> {
+        let mut shape = detect::shape(Path::new(path), code);
+        if directory.is_some() {
+            shape.bundling = Bundling::Required;
+        }
         if shape.bundling == Bundling::Unneeded && !loads_files(code) {
             return Ok(None);
         }
@@ -78,13 +93,15 @@ impl Project {
         let entry = entry.map_err(unreadable)?;
         let root = entry.parent().unwrap_or(&entry);
         let text = match shape.is_function_body {
+            _ if directory.is_some() => Some(script::entry(path, code)?),
             true => Some(format!(
                 "export default async function(_,{{args,console}}){{{}\n}}",
                 code.replacen("#!", "//", usize::from(code.starts_with("#!")))
             )),
             false => (path == "-").then(|| code.to_owned()),
         };
-        let run = |esbuild: PathBuf| bundle::run(&esbuild, root, &entry, text.as_deref());
+        let run =
+            |esbuild: PathBuf| bundle::run(&esbuild, root, &entry, text.as_deref(), directory);
         let bundle = match shape.bundling {
             Bundling::Unneeded => None,
             Bundling::Optional => esbuild::find(root).and_then(run).ok(),
@@ -92,7 +109,7 @@ impl Project {
         };
         let Some(bundle) = bundle else {
             let module = text.unwrap_or_else(|| code.to_owned());
-            let project = Self::new(path, root, &module, &[]);
+            let project = Self::new(path, root, &module, None);
             let project = project.library_files.is_some().then_some(Self {
                 unbundled: Some(module),
                 ..project
@@ -107,7 +124,7 @@ impl Project {
                     .map(|it| (it.name.clone(), it.path.clone())),
             ),
             preload: pdfjs_worker(code, &bundle.origins.sources),
-            ..Self::new(path, root, &bundle.code, &bundle.origins.sources)
+            ..Self::new(path, root, &bundle.code, Some(&bundle))
         };
         let origins = serde_json::to_string(&bundle.origins).expect("positions are JSON");
         let mut files = vec![
@@ -123,8 +140,11 @@ impl Project {
         Ok(Some((project, files)))
     }
 
-    /// `sources` are the files that `module` was bundled from, relative to `root`.
-    fn new(path: &str, root: &Path, module: &str, sources: &[String]) -> Self {
+    fn new(path: &str, root: &Path, module: &str, bundle: Option<&Bundle>) -> Self {
+        let sources = bundle.map_or(&[][..], |it| &it.origins.sources);
+        let code = bundle.map_or(module, |it| &it.own_code);
+        let uses_fs = bundle.is_some_and(|it| it.uses_fs);
+        let reads_packages = uses_fs && OWN_LOCATIONS.iter().any(|it| code.contains(it));
         let hash = Digest32::of(module.as_bytes()).to_string();
         let library_files = LibraryFiles::new(root, sources);
         Self {
@@ -132,9 +152,10 @@ impl Project {
             unbundled: None,
             imported: Vec::new(),
             preload: None,
+            uses_fs,
             lock_path: (path != "-").then(|| format!("{path}.lock").into()),
             library_files: Some(library_files)
-                .filter(|it| loads_files(module) && it.may_serve(module)),
+                .filter(|it| (loads_files(code) || reads_packages) && it.may_serve(code)),
         }
     }
 

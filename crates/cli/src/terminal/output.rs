@@ -90,6 +90,26 @@ impl Write for Terminal {
     }
 }
 
+/// A writer of a program's own standard error, which sanitises the bytes only for a terminal.
+#[derive(Debug)]
+pub(crate) struct ProgramErrors;
+
+impl Write for ProgramErrors {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match is_interactive() {
+            true => {
+                io::stderr().write_all(sanitized(&String::from_utf8_lossy(bytes)).as_bytes())?
+            }
+            false => io::stderr().write_all(bytes)?,
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
 /// Returns whether stderr is a terminal.
 pub(crate) fn is_interactive() -> bool {
     io::stderr().is_terminal()

@@ -1,4 +1,4 @@
-//! JavaScript projects, npm libraries and a model on two real tabs (`dev/real-programs/*.test.mjs`).
+//! JavaScript projects, npm libraries, a model and command lines on two real tabs (`dev/real-programs/*.test.mjs`).
 
 use std::process::Command;
 
@@ -10,6 +10,13 @@ use crate::cluster::{Cluster, KEY};
 #[tokio::test(flavor = "multi_thread")]
 async fn npm_packages_give_the_results_of_node() -> Result<()> {
     pass("packages.test.mjs").await
+}
+
+mod gnu_parallel {
+    #[tokio::test(flavor = "multi_thread")]
+    async fn command_lines_give_the_same_output_and_files() -> anyhow::Result<()> {
+        super::pass("parallel.test.mjs").await
+    }
 }
 
 mod models {

@@ -43,6 +43,7 @@ const ROWS: &[Row] = {
         (&["*::chromium_32"], Extended, &[Chromium32]),
         (&["*::scientific", "e2e::python_packages"], Extended, &[Wheels]),
         (&["*::javascriptcore"], Extended, &[JavaScriptCore]),
+        (&["*::gnu_parallel"], Extended, &[Parallel]),
         (&["*::root", "e2e::low_disk"], Extended, &[Root]),
         (&["server::https::acme", "e2e::https"], Extended, &[Pebble]),
         (&["server::https::acme", "server::clocks", "server::released", "server::stalls"], Extended, &[Faketime]),
@@ -68,7 +69,7 @@ const ROWS: &[Row] = {
         (&["*::interpreters"], Full, &[Interpreters]),
         (&["e2e::clients::newest_python"], Full, &[NewestPython]),
         (&["deploy", "proxy", "e2e::doctor::fronts", "e2e::nodes::upgrade"], Full, &[Root, Machines, Systemd]),
-        (&["smoke"], Full, &[Pages, Chromium, Postgres, WasmCheck, OldestBrowsers]),
+        (&["smoke"], Full, &[Pages, Chromium, Postgres, WasmCheck, OldestBrowsers, Parallel]),
     ]
 };
 

@@ -4,12 +4,13 @@ use std::path::{Path, PathBuf};
 
 use datasets::export::TableFormat;
 use indicatif::HumanCount;
-use shared::api::RESULT_FORMATS;
+use shared::api::{CommandFields, RESULT_FORMATS};
 use shared::limits::{MAX_ARCHIVE_ITEMS, MAX_SHEET_ROWS, MAX_TABLE_COLUMNS};
 use shared::outputs::{Layout, NameTemplate};
 
 use super::csv::CsvOptions;
 use super::format::Format;
+use super::joined::{is_joined, is_stdout_the_result};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -24,6 +25,8 @@ pub(crate) enum Destination {
     Archive(PathBuf, NameTemplate),
     /// A PNG file that joins the results' tiles.
     Picture(PathBuf),
+    /// One file with the standard output of all items.
+    Joined(PathBuf),
 }
 
 impl Destination {
@@ -44,6 +47,7 @@ impl Destination {
             (Self::File(path, Format::Whole("zip")), Some(template)) => {
                 Ok(Self::Archive(path, template))
             }
+            (Self::Joined(path), template) => Ok(Self::Directory(path, template)),
             (Self::Stdout(_) | Self::File(..) | Self::Picture(_) | Self::Archive(..), Some(_)) => {
                 Err(Failure::usage(
                     "--output-name needs --output with a directory or a .zip file",
@@ -102,7 +106,7 @@ impl Destination {
         let format = format.or_else(|| Format::of(path));
         if path.is_dir()
             || output.ends_with(std::path::is_separator)
-            || (is_for_files && format.is_none())
+            || (is_for_files && format.is_none() && !is_joined(path))
         {
             return Ok(Self::Directory(path.to_owned(), None));
         }
@@ -117,6 +121,7 @@ impl Destination {
         }
         match format {
             Some(format) => Ok(Self::File(path.to_owned(), format)),
+            None if is_joined(path) => Ok(Self::Joined(path.to_owned())),
             None if path
                 .extension()
                 .is_some_and(|it| it.eq_ignore_ascii_case("png")) =>
@@ -189,14 +194,14 @@ impl Destination {
         match self {
             Self::Directory(_, template) => template.as_ref(),
             Self::Archive(_, template) => Some(template),
-            Self::Stdout(_) | Self::File(..) | Self::Picture(_) => None,
+            Self::Stdout(_) | Self::File(..) | Self::Picture(_) | Self::Joined(_) => None,
         }
     }
 
     /// Returns whether the format is tabular, such as CSV or XLSX.
     pub(super) fn is_table(&self) -> bool {
         !self.has_files()
-            && !matches!(self, Self::Picture(_))
+            && !matches!(self, Self::Picture(_) | Self::Joined(_))
             && self.check_single_result().is_err()
     }
 
@@ -223,6 +228,7 @@ impl Destination {
             Self::File(path, _)
             | Self::Directory(path, _)
             | Self::Archive(path, _)
+            | Self::Joined(path)
             | Self::Picture(path) => path,
         }
     }
@@ -251,11 +257,32 @@ impl Destination {
             Self::Stdout(_)
             | Self::File(..)
             | Self::Picture(_)
+            | Self::Joined(_)
             | Self::Directory(..)
             | Self::Archive(..) => Err(Failure::usage(
                 "The job has one result, not one per item, so it cannot be written as a table or a directory. \
                  Use --output result.json, or omit --output",
             )),
+        }
+    }
+
+    /// Fails if the output is to be joined, and the results are not the standard output of a command.
+    pub(crate) fn check_joined(&self, command: &CommandFields) -> Result<(), Failure> {
+        match self {
+            Self::Joined(path) if !is_stdout_the_result(command) => {
+                Err(Failure::usage(output::one_line(&format!(
+                    "--output {}: only the standard output of a command is joined into such a file. End the name in one of {}, \
+                     or in / for a directory",
+                    path.display(),
+                    Format::endings()
+                ))))
+            }
+            Self::Stdout(_)
+            | Self::File(..)
+            | Self::Directory(..)
+            | Self::Archive(..)
+            | Self::Picture(_)
+            | Self::Joined(_) => Ok(()),
         }
     }
 
@@ -315,7 +342,7 @@ pub(crate) struct OutputArgs {
 
 fn output_help() -> String {
     format!(
-        "Where to write the results: a file ending in {} (use .xlsx for spreadsheets), a .png file that joins tiles, a directory, or - for standard output [default: -]",
+        "Where to write the results: a file ending in {} (use .xlsx for spreadsheets), a .png file that joins tiles, a .tsv or .txt file that joins a command's standard output (any name after :::), a directory, or - for standard output [default: -]",
         Format::endings()
     )
 }

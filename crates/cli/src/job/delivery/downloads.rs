@@ -21,7 +21,7 @@ const MAX_LOADED_BYTES: u64 = 1 << 20;
 
 /// The reason why a result was not written.
 #[derive(Debug)]
-pub(super) enum WriteError {
+pub(crate) enum WriteError {
     /// Only this result is affected, so that one device cannot stop the delivery of the others.
     Unavailable(String),
     /// The output cannot be written.
@@ -47,7 +47,7 @@ pub(super) enum Json<'v> {
     Large(StoredJson),
 }
 
-pub(super) struct Downloads<'c> {
+pub(crate) struct Downloads<'c> {
     client: &'c Client,
     outage: Outage,
     progress: Progress,
@@ -58,7 +58,7 @@ pub(super) struct Downloads<'c> {
 }
 
 impl<'c> Downloads<'c> {
-    pub(super) fn new(client: &'c Client) -> Self {
+    pub(crate) fn new(client: &'c Client) -> Self {
         Self {
             client,
             outage: Outage::default(),

@@ -12,14 +12,14 @@ const HEAD_BYTES: u64 = 1 << 20;
 
 /// An output file in progress. Opening it again after an interruption keeps its content.
 #[derive(Debug)]
-pub(super) struct PartialFile {
+pub(crate) struct PartialFile {
     file: BufWriter<File>,
     partial_path: PathBuf,
     destination: PathBuf,
 }
 
 impl PartialFile {
-    pub(super) fn open(destination: &Path, job: &str) -> io::Result<Self> {
+    pub(crate) fn open(destination: &Path, job: &str) -> io::Result<Self> {
         let mut partial_path = OsString::from(destination);
         partial_path.push(format!(".{job}.part"));
         let partial_path = PathBuf::from(partial_path);
@@ -43,7 +43,7 @@ impl PartialFile {
 
     /// Truncates the file before the first line that is incomplete or that `keeps` rejects. Of a long line, `keeps` gets
     /// only the start, without a line break.
-    pub(super) fn keep(&mut self, mut keeps: impl FnMut(&[u8]) -> bool) -> io::Result<()> {
+    pub(crate) fn keep(&mut self, mut keeps: impl FnMut(&[u8]) -> bool) -> io::Result<()> {
         let mut reader = BufReader::new(self.file.get_ref());
         reader.rewind()?;
         let (mut head, mut rest, mut kept) = (Vec::new(), Vec::new(), 0);
@@ -66,7 +66,7 @@ impl PartialFile {
     }
 
     /// Returns the path of the `.part` file.
-    pub(super) fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.partial_path
     }
 
@@ -75,7 +75,7 @@ impl PartialFile {
     }
 
     /// Syncs the file and renames it to its destination.
-    pub(super) fn finish(self) -> io::Result<()> {
+    pub(crate) fn finish(self) -> io::Result<()> {
         let file = self.file.into_inner()?;
         disk::sync(&file)?;
         fs::rename(self.partial_path, self.destination)

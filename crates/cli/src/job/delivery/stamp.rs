@@ -11,7 +11,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 /// Whole microseconds, which all common file systems but FAT keep.
 const STAMP_NANOS: u32 = 271_000;
 
-pub(super) fn apply(path: &Path) {
+pub(crate) fn apply(path: &Path) {
     let now = SystemTime::now().duration_since(UNIX_EPOCH);
     let time = UNIX_EPOCH + Duration::new(now.unwrap_or_default().as_secs(), STAMP_NANOS);
     let file = File::options().write(true).open(path);
@@ -20,7 +20,7 @@ pub(super) fn apply(path: &Path) {
 }
 
 /// Whether something without the mark is at `path`.
-pub(super) fn is_foreign(path: &Path) -> bool {
+pub(crate) fn is_foreign(path: &Path) -> bool {
     fs::symlink_metadata(path).is_ok_and(|metadata| {
         let time = metadata.modified().ok();
         let time = time.and_then(|time| time.duration_since(UNIX_EPOCH).ok());

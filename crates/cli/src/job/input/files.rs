@@ -160,7 +160,7 @@ pub(super) fn common_parent(paths: &[PathBuf]) -> PathBuf {
 }
 
 /// The absolute path without `.` and `..`. Symbolic links keep their own names.
-fn normalised(path: &Path) -> PathBuf {
+pub(crate) fn normalised(path: &Path) -> PathBuf {
     let absolute = path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let mut plain = PathBuf::new();
     for component in absolute.components() {

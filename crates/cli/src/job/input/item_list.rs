@@ -76,7 +76,7 @@ impl<'a> ItemList<'a> {
 }
 
 /// Uploads the files that the server lacks. Returns the hash or error of each, in order.
-pub(super) fn upload_files(
+pub(crate) fn upload_files(
     client: &Client,
     limits: &UploadLimits,
     progress: &Progress,

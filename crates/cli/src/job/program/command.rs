@@ -1,7 +1,10 @@
 //! The flags that run a WASI program as a command, and its arguments after `--`.
 
+use std::collections::BTreeMap;
+
 use shared::api::{CommandFields, Language, RunRequest, Stdin};
 
+use super::ProgramArgs;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -18,19 +21,48 @@ pub(crate) struct CommandArgs {
     /// Give a .wasm command the item's file or text as standard input [default: empty]
     #[arg(long, value_name = "item", value_parser = ["item"], hide_possible_values = true)]
     stdin: Option<String>,
-    /// Set an environment variable of a .wasm program (repeatable)
+    /// Set an environment variable of a command (repeatable)
     #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
     env: Vec<(String, String)>,
-    /// Exit codes of a .wasm program that count as success, such as 10,20 [default: 0]
+    /// Exit codes of a command that count as success, such as 10,20 [default: 0]
     #[arg(long, value_name = "CODES", value_delimiter = ',')]
     ok_exit: Vec<u8>,
-    /// Return the files that a .wasm program wrote and that match, such as 'out/*.png' (repeatable)
+    /// Return the files that a command wrote and that match, such as 'out/*.png' (repeatable)
     #[arg(long, value_name = "GLOB")]
     collect: Vec<String>,
-    /// After --, the arguments of a .wasm command; {in}, {out}, {name}, {stem}, {index}, {seed}, {offset}, {units}, {} and {COLUMN} are filled in
+    /// After --, the arguments of a command. For a .wasm program, {in}, {out}, {name}, {stem}, {index}, {seed}, {offset}, {units}, {}, {.}, {/}, {//}, {/.}, {#} and {COLUMN} are filled in
     #[arg(last = true, id = "arguments", value_name = "ARGUMENTS")]
     // Starts with the `--` itself, which `command_line` repeats because clap does not report one without arguments.
     separated: Vec<String>,
+}
+
+/// The flags that this machine applies itself to command lines.
+#[derive(Debug)]
+pub(crate) struct CommandFlags {
+    pub(crate) argv0: Option<String>,
+    pub(crate) env: BTreeMap<String, String>,
+    pub(crate) ok_exit: Vec<u8>,
+    pub(crate) collect: Vec<String>,
+    pub(crate) files: Vec<String>,
+}
+
+impl ProgramArgs {
+    /// Takes the flags of a job over command lines, which must not reach its request.
+    pub(crate) fn take_command_flags(&mut self) -> Result<CommandFlags, Failure> {
+        if !self.arg.is_empty() || self.args_json.is_some() || self.reducer.is_some() || self.json {
+            return Err(Failure::usage(
+                "A script with arguments is a command, and takes none of --arg, --args-json, --reducer and --json",
+            ));
+        }
+        let command = std::mem::take(&mut self.command);
+        Ok(CommandFlags {
+            argv0: command.argv0,
+            env: command.env.into_iter().collect(),
+            ok_exit: command.ok_exit,
+            collect: command.collect,
+            files: std::mem::take(&mut self.file),
+        })
+    }
 }
 
 fn variable(text: &str) -> Result<(String, String), &'static str> {
@@ -50,6 +82,10 @@ impl CommandArgs {
 
     pub(crate) fn arguments(&self) -> &[String] {
         &self.separated
+    }
+
+    pub(crate) const fn has_stdin(&self) -> bool {
+        self.stdin.is_some()
     }
 
     /// Returns whether an argument has the placeholder `{in}`.
@@ -73,8 +109,8 @@ impl CommandArgs {
         };
         if !is_wasm && command != CommandFields::default() {
             return Err(Failure::usage(
-                "--argv0, --stdin, --env, --ok-exit, --collect and arguments after -- need a .wasm program; \
-                 pass values to other programs with --arg",
+                "--argv0, --stdin, --env, --ok-exit, --collect and arguments after -- need a .wasm program, or \
+                 a script with values after :::; pass values to other programs with --arg",
             ));
         }
         let has_args = request.args.as_ref().is_some_and(|it| it.text() != "{}");

@@ -38,7 +38,8 @@ impl Program {
         if self.request.language.is_some() {
             return Ok(code);
         }
-        let Some((project, files)) = Project::build(path, &code)? else {
+        let Some((project, files)) = Project::build(path, &code, self.script_directory.as_deref())?
+        else {
             return Ok(code);
         };
         for (name, text) in files {

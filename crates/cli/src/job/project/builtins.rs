@@ -1,4 +1,4 @@
-//! Node's built-in modules in a bundle. Those that only compute come from `@jspm/core`; the others throw when used.
+//! Node's built-in modules in a bundle. Those that need no operating system come from `@jspm/core`; the others throw when used.
 
 use std::fs;
 use std::io;
@@ -11,13 +11,26 @@ use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
 /// `crypto` is not among them: it would add 3.5 MB to each library that only probes for it.
-const PURE: &str = "assert assert/strict buffer events path path/posix punycode querystring stream stream/promises \
-    string_decoder url util util/types zlib";
+const PURE: &str = "assert assert/strict buffer events path path/posix process punycode querystring stream \
+    stream/promises string_decoder url util util/types zlib";
 const OTHERS: &str = "async_hooks child_process cluster console constants crypto dgram diagnostics_channel dns \
-    dns/promises domain fs fs/promises http http2 https inspector module net os path/win32 perf_hooks process readline \
+    dns/promises domain http http2 https inspector module net os path/win32 perf_hooks \
     readline/promises repl stream/consumers stream/web timers timers/promises tls tty v8 vm wasi worker_threads";
+/// The modules that read the job's files.
+const READING: &str = "fs fs/promises readline";
 const STAND_INS: &str = include_str!("node_builtin.js");
-const CORRECTIONS: &str = include_str!("node_polyfills.js");
+/// Our own modules around the package's, and the modules that are made of them.
+const ADAPTERS: [(&str, &str); 6] = [
+    ("node_polyfills.js", include_str!("node_polyfills.js")),
+    ("node_fs.js", include_str!("node_fs.js")),
+    ("node_readline.js", include_str!("node_readline.js")),
+    ("node_script.js", include_str!("node_script.js")),
+    ("fs/promises.js", "module.exports = require('fs').promises;"),
+    (
+        "readline.js",
+        "module.exports = require('node_readline').lineReader(require('events'));",
+    ),
+];
 
 /// A package of the npm registry, with the SHA-512 of its archive in base64.
 struct Pinned {
@@ -44,19 +57,33 @@ const DEPENDENCIES: [(&str, &str); 3] = [
     ("util", "cluster-polyfills/inspect.js"),
     ("zlib", "buffer"),
 ];
-/// JavaScript that defines Node's global `Buffer`. The `@__PURE__` annotation lets esbuild drop the definition from a
-/// bundle that never uses `Buffer`.
-const GLOBALS: &str = "export const Buffer = /* @__PURE__ */ (() => require('buffer').Buffer)();";
 const MODULES: &str = "nodelibs/browser";
-/// The package runs `process.nextTick` on a timer. Timers end with their shard, which would block its queue for good.
-const NEXT_TICK: (&str, &str) = ("setTimeout(drainQueue, 0)", "queueMicrotask(drainQueue)");
+/// The package runs `process.nextTick`, and its recovery from an exception, on a timer. Timers end with their shard, which would block its queue for good.
+const NEXT_TICK: [(&str, &str); 6] = [
+    (
+        "setTimeout(cleanUpNextTick, 0)",
+        "queueMicrotask(cleanUpNextTick)",
+    ),
+    (
+        "runTimeout(cleanUpNextTick)",
+        "queueMicrotask(cleanUpNextTick)",
+    ),
+    ("var e=c$2(h$1);", "var e=queueMicrotask(h$1);"),
+    ("setTimeout(drainQueue, 0)", "queueMicrotask(drainQueue)"),
+    ("runTimeout(drainQueue)", "queueMicrotask(drainQueue)"),
+    ("||f$1||c$2(d$1);", "||f$1||queueMicrotask(d$1);"),
+];
 
 pub(super) fn names() -> impl Iterator<Item = &'static str> {
-    PURE.split(' ').chain(OTHERS.split(' '))
+    [PURE, READING, OTHERS]
+        .into_iter()
+        .flat_map(|it| it.split(' '))
 }
 
-pub(super) fn is_pure(name: &str) -> bool {
-    PURE.split(' ').any(|it| it == name)
+pub(super) fn has_polyfill(name: &str) -> bool {
+    PURE.split(' ')
+        .chain(READING.split(' '))
+        .any(|it| it == name)
 }
 
 pub(super) fn write_stand_ins(directory: &Path) -> io::Result<()> {
@@ -68,25 +95,24 @@ pub(super) fn write_stand_ins(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Whether a user's source file seems to use Node's global `Buffer`.
-pub(super) fn uses_buffer(code: &str) -> bool {
-    let in_name = |c: char| c.is_alphanumeric() || "_$.".contains(c);
-    code.match_indices("Buffer.")
-        .any(|(at, _)| !code[..at].ends_with(in_name))
-}
-
 /// Writes polyfills for Node's built-in modules that need no operating system, such as `path`, over their stubs.
 ///
-/// Returns the file that defines Node's globals. If the polyfills cannot be downloaded, it returns `None` instead of an
-/// error, because many programs import a module without using it.
-pub(super) fn write_pure(directory: &Path, root: &Path) -> io::Result<Option<PathBuf>> {
+/// If they cannot be downloaded, it returns `false` instead of an error, because many programs import a module without
+/// using it. Only a script gets the writing half of `fs`.
+pub(super) fn write_polyfills(directory: &Path, root: &Path, is_script: bool) -> io::Result<bool> {
     let Some(polyfills) = package_or_note(&POLYFILLS, root, "Node's built-in modules") else {
-        return Ok(None);
+        return Ok(false);
     };
     let modules = polyfills.join(MODULES);
     // Copied, so that the bundle and its hash do not depend on where the package is.
     let copy = |name: &str| {
-        let code = fs::read_to_string(modules.join(name))?.replace(NEXT_TICK.0, NEXT_TICK.1);
+        let mut code = fs::read_to_string(modules.join(name))?;
+        for (timer, microtask) in NEXT_TICK {
+            code = code.replace(timer, microtask);
+        }
+        if name == "fs.js" {
+            code.push_str("export { vol, Buffer };");
+        }
         write(&directory.join("cluster-polyfills").join(name), &code)
     };
     for entry in fs::read_dir(&modules)? {
@@ -113,10 +139,20 @@ pub(super) fn write_pure(directory: &Path, root: &Path) -> io::Result<Option<Pat
         None => "module.exports = require('cluster-polyfills/util.js');".to_owned(),
     };
     write(&directory.join("cluster-polyfills/inspect.js"), &inspect)?;
-    write(&directory.join("node_polyfills.js"), CORRECTIONS)?;
-    let globals = directory.join("cluster-globals.js");
-    write(&globals, GLOBALS)?;
-    Ok(Some(globals))
+    for (name, code) in ADAPTERS {
+        write(&directory.join(name), code)?;
+    }
+    copy("fs.js")?;
+    let adapter = if is_script {
+        "writableFs"
+    } else {
+        "readOnlyFs"
+    };
+    let code = format!(
+        "require('buffer'); module.exports = require('node_fs').{adapter}(require('cluster-polyfills/fs.js'));"
+    );
+    write(&directory.join("fs.js"), &code)?;
+    Ok(true)
 }
 
 /// Fetches a pinned npm package like [`package`], but on failure prints a note and returns `None`. `contents` tells the

@@ -10,17 +10,19 @@ use serde::Deserialize;
 use shared::browser_support::oldest_versions;
 use tempfile::TempDir;
 
-use super::builtins;
+use super::globals::{self, Globals};
 use super::positions::Origins;
 use super::wasm_imports::WasmImport;
+use super::{builtins, script};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
 /// Nothing is minified: error messages contain identifiers, and `positions` reads the comments.
 const OPTIONS: &str = "--bundle --format=esm --platform=browser \
     --sourcemap=inline --sources-content=false --log-level=error --log-limit=5 --color=false \
-    --define:global=globalThis --define:process.env={} --define:process.env.NODE_ENV=\"production\" \
-    --loader:.wasm=binary --loader:.bin=binary --loader:.csv=text";
+    --define:global=globalThis --loader:.wasm=binary --loader:.bin=binary --loader:.csv=text";
+/// The variables of a function. A script has those of its command line.
+const ENVIRONMENT: [&str; 2] = ["process.env={}", "process.env.NODE_ENV=\"production\""];
 const BUILTINS_PREFIX: &str = "node-builtins-";
 const SOURCE_MAP_COMMENT: &str = "//# sourceMappingURL=data:application/json;base64,";
 
@@ -49,6 +51,9 @@ pub(super) struct Bundle {
     pub(super) code: String,
     pub(super) origins: Origins,
     pub(super) wasm: Vec<WasmImport>,
+    pub(super) uses_fs: bool,
+    /// The code of the user's files and of packages, without Node's modules.
+    pub(super) own_code: String,
 }
 
 /// The part of esbuild's metafile that lists each input's imports.
@@ -87,12 +92,13 @@ impl Metafile {
     }
 }
 
-/// Bundles `entry`, which is in `root`; or `text` under that name.
+/// Bundles `entry`, which is in `root`; or `text` under that name. A `script` has its directory on a device.
 pub(super) fn run(
     esbuild: &Path,
     root: &Path,
     entry: &Path,
     text: Option<&str>,
+    script: Option<&str>,
 ) -> Result<Bundle, Failure> {
     let name = entry.file_name().unwrap_or_default().to_string_lossy();
     let failed = |reason: &dyn std::fmt::Display| {
@@ -117,6 +123,7 @@ pub(super) fn run(
         match text {
             Some(text) => command
                 .arg(format!("--sourcefile={name}"))
+                .args(script.map(|_| script::loader(&name)))
                 .stdin(file_with(text).map_err(unwritten)?),
             None => command.arg(format!("./{name}")),
         };
@@ -136,6 +143,7 @@ pub(super) fn run(
     );
     run(&[
         "--external:*.wasm".to_owned(),
+        format!("--define:{}", ENVIRONMENT[1]),
         format!("--metafile={}", metafile.display()),
         format!(
             "--outfile={}",
@@ -145,29 +153,46 @@ pub(super) fn run(
     let metafile = fs::read(metafile).unwrap_or_default();
     let metafile: Metafile = serde_json::from_slice(&metafile).unwrap_or_default();
     let inputs = metafile.inputs.keys();
-    let mut used = inputs.filter_map(|it| {
+    let used = Vec::from_iter(inputs.filter_map(|it| {
         it.split_once(&*random)?
             .1
             .strip_prefix('/')?
             .strip_suffix(".js")
-    });
-    // Define the global `Buffer` only if the program seems to be written for Node. Browser libraries test for `Buffer`
-    // to detect Node, and should otherwise not find it.
-    let own_files = metafile
-        .inputs
-        .keys()
-        .filter(|path| !path.contains("node_modules/") && !path.contains(&*random));
-    let mut own_code = own_files
-        .filter_map(|path| fs::read_to_string(root.join(path)).ok())
-        .chain(text.map(str::to_owned));
-    let globals =
-        match used.any(builtins::is_pure) || own_code.any(|code| builtins::uses_buffer(&code)) {
-            true => builtins::write_pure(generated, root).map_err(unwritten)?,
-            false => None,
-        };
+    }));
+    let mut globals = Globals::default();
+    globals.add(text.unwrap_or_default(), true);
+    for path in metafile.inputs.keys().filter(|it| !it.contains(&*random)) {
+        let code = fs::read_to_string(root.join(path)).unwrap_or_default();
+        globals.add(&code, !path.contains("node_modules/"));
+    }
+    // Code that imports one of Node's modules is written for Node.
+    globals.buffer |= used.iter().any(|it| builtins::has_polyfill(it));
+    if script.is_some() || globals.need_polyfills() {
+        let are_written =
+            builtins::write_polyfills(generated, root, script.is_some()).map_err(unwritten)?;
+        if !are_written && script.is_some() {
+            return Err(failed(&"a script needs Node's built-in modules"));
+        }
+        globals.buffer &= are_written;
+    }
+    let (injected, definitions) = match script {
+        Some(_) => (script::PRELUDE.to_owned(), globals.script_definitions()),
+        None => {
+            let environment = ENVIRONMENT.map(str::to_owned).to_vec();
+            (
+                globals.module(),
+                [environment, globals.definitions()].concat(),
+            )
+        }
+    };
     let wasm = metafile.wasm_of_packages(root);
     let mut options = Vec::from_iter(wasm.iter().map(|it| format!("--external:{}", it.specifier)));
-    options.extend(globals.map(|file| format!("--inject:{}", file.display())));
+    options.extend(definitions.iter().map(|it| format!("--define:{it}")));
+    if !injected.is_empty() {
+        let file = generated.join("cluster-globals.js");
+        fs::write(&file, injected).map_err(unwritten)?;
+        options.push(format!("--inject:{}", file.display()));
+    }
     let links = String::from_iter(wasm.iter().enumerate().map(|(id, it)| it.linker(id)));
     if !links.is_empty() {
         fs::write(&linker, links).map_err(unwritten)?;
@@ -176,7 +201,7 @@ pub(super) fn run(
     let ran = run(&options)?;
     let printed = String::from_utf8_lossy(&ran.stdout);
     let (code, map) = printed.rsplit_once(SOURCE_MAP_COMMENT).unwrap_or_default();
-    if !code.contains(" as default") && !code.contains("export default") {
+    if script.is_none() && !code.contains(" as default") && !code.contains("export default") {
         return Err(failed(
             &"it has no default export; write `export default (item) => …`",
         ));
@@ -188,6 +213,18 @@ pub(super) fn run(
         None => (path == name || root.join(path).is_file()).then(|| path.to_owned()),
     };
     let origins = Origins::read(code, map.trim(), name_of);
+    let mut code = globals::with_locations(code, script.unwrap_or("/"), name_of);
+    let mut is_builtin = false;
+    let own_code = code.split_inclusive('\n').filter(|line| {
+        if let Some(name) = line.trim().strip_prefix("// ").and_then(name_of) {
+            is_builtin = name.starts_with("node:");
+        }
+        !is_builtin
+    });
+    let own_code = own_code.collect();
+    if script.is_some() {
+        code = script::as_function(&code);
+    }
     let redirect = |code: String, it: &WasmImport| {
         code.replace(
             &format!("\"{}\"", it.specifier),
@@ -197,6 +234,8 @@ pub(super) fn run(
     Ok(Bundle {
         code: wasm.iter().fold(code.replace(&*random, &fixed), redirect),
         wasm,
+        own_code,
+        uses_fs: used.iter().any(|it| it.starts_with("fs")),
         origins: origins.ok_or_else(|| failed(&"its source map is invalid"))?,
     })
 }

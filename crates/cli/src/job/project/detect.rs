@@ -6,6 +6,7 @@
 use std::path::Path;
 
 const COMPILED_EXTENSIONS: [&str; 5] = ["ts", "mts", "cts", "tsx", "jsx"];
+const NODE_GLOBALS: [&str; 4] = ["Buffer", "process", "__dirname", "__filename"];
 /// A slash after one of these tokens starts a regular expression.
 const BEFORE_REGEXP: &str = "( , = : [ ! & | ? { } ; > return typeof case";
 /// Stands for any string, template or regular expression.
@@ -14,7 +15,7 @@ const LITERAL: &str = "\"";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Bundling {
     Unneeded,
-    /// The program has only dynamic imports, which may also name job files.
+    /// The program has only dynamic imports, which may also name job files, or seems to use Node's globals.
     Optional,
     Required,
 }
@@ -67,9 +68,23 @@ pub(super) fn shape(path: &Path, code: &str) -> Shape {
         .iter()
         .any(|it| extension.eq_ignore_ascii_case(it));
     let has_require = calls("require") && is_free("require");
+    let uses_node = NODE_GLOBALS.into_iter().any(|word| {
+        // A declaration, a parameter or a test has other neighbours.
+        let is_use = |index: usize| match at(index.wrapping_sub(1)) {
+            "const" | "let" | "var" | "typeof" => false,
+            before => {
+                at(index + 1) == "."
+                    || matches!(before, "new" | "instanceof")
+                    || word.starts_with("__")
+            }
+        };
+        uses(word).next().is_some() && uses(word).all(is_use)
+    });
+    // A program that is one expression has no form that could be bundled.
+    let uses_node = uses_node && (has_export || uses("return").any(|index| is_top(&index)));
     let bundling = if is_compiled || has_import || has_reexport || is_commonjs || has_require {
         Bundling::Required
-    } else if calls("import") {
+    } else if calls("import") || uses_node {
         Bundling::Optional
     } else {
         Bundling::Unneeded
@@ -78,6 +93,12 @@ pub(super) fn shape(path: &Path, code: &str) -> Shape {
         bundling,
         is_function_body: !(has_import || has_export || is_commonjs),
     }
+}
+
+/// Returns whether a program has a default export, as the function of `--input` has.
+pub(super) fn exports_default(code: &str) -> bool {
+    let tokens = tokens(code);
+    (tokens.windows(2)).any(|pair| pair == [("export", 0), ("default", 0)])
 }
 
 /// Words and punctuation with their bracket depth, without comments.
@@ -171,6 +192,7 @@ mod tests {
             ("a.js", "exports.default = () => 1", Required, false),
             ("a.js", "return require('b').f(item)", Required, true),
             ("a.TS", "export default (): number => 1", Required, false),
+            ("a.js", "return Buffer.from(item)", Optional, true),
             ("a.js", "return (await import('./b.js')).x", Optional, true),
         ] {
             let expected = Shape {

@@ -5,10 +5,12 @@
 /** @param {string} name */
 const unavailable = (name) => function () {
   throw new Error(
-    `${name} is part of Node.js, and jobs run in browsers. Read job files with files or fetch; ` +
+    `${name} is part of Node.js, and jobs run in browsers. Return a file's content instead of writing it; ` +
       'for crypto or os, install a browser version under that name',
   );
 };
+
+export const pathOfUrl = (/** @type {string | URL} */ url) => decodeURIComponent(new URL(url).pathname);
 
 const same = (/** @type {unknown} */ value) => value;
 /** @type {(ms: number, value: unknown) => Promise<unknown>} */
@@ -76,6 +78,7 @@ const WORKING = {
     env: {}, argv: [], versions: {}, browser: true,
     nextTick: (/** @type {Function} */ call, /** @type {unknown[]} */ ...given) => queueMicrotask(() => call(...given)),
   }),
+  os: () => ({ EOL: '\n', tmpdir: () => '/tmp' }),
   'stream/web': () => ({ ReadableStream, WritableStream, TransformStream }),
   timers: () => ({
     setTimeout, clearTimeout, setInterval, clearInterval,
@@ -83,7 +86,7 @@ const WORKING = {
     clearImmediate: clearTimeout,
   }),
   'timers/promises': () => ({ setTimeout: delayed, setImmediate: (/** @type {unknown} */ value) => delayed(0, value) }),
-  url: () => ({ URL, URLSearchParams, fileURLToPath: (/** @type {string} */ url) => new URL(url).pathname }),
+  url: () => ({ URL, URLSearchParams, fileURLToPath: pathOfUrl }),
   util: () => ({
     TextDecoder,
     TextEncoder,

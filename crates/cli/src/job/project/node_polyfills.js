@@ -1,7 +1,7 @@
 // @ts-check
 // Corrections to the modules of `@jspm/core`, which behave like early versions of Node.
 
-import { workingMembers } from './node_builtin.js';
+import { builtin, workingMembers } from './node_builtin.js';
 
 /** @typedef {Record<string, any>} Module */
 
@@ -61,11 +61,15 @@ const unescapeQuery = (text) => new URLSearchParams(`=${String(text).replace(/[+
 /**
  * Functions that patch the polyfills of built-in modules to behave like current Node, by module name. A function's
  * second argument is the helper module that `DEPENDENCIES` in `builtins.rs` lists for it.
- * @type {Record<string, (module: Module, dependency: Module) => unknown>}
+ * @type {Record<string, (module: Module, dependency: Module) => object | void>}
  */
 const CORRECTIONS = {
   buffer: addBase64Url,
+  // The package's `exit` returns, and its variables are made up.
+  process: (process) => Object.assign(process, { env: {}, argv: [], exit: builtin('process').exit }),
   querystring: (querystring) => Object.assign(querystring, { escape: encodeURIComponent, unescape: unescapeQuery }),
+  // The package's default export is `Readable`, whose subclasses must implement `_read`.
+  stream: ({ Stream }) => Stream,
   string_decoder: ({ StringDecoder }, buffer) => acceptBytes(StringDecoder.prototype, ['write', 'end'], buffer),
   util: (util, { format, formatWithOptions, inspect, stripVTControlCharacters }) =>
     Object.assign(util, { format, formatWithOptions, inspect, stripVTControlCharacters }),
@@ -86,6 +90,5 @@ export function completed(name, { default: main = {}, ...named }, dependency) {
     // `import.meta.url` is an https address in a job, which the package's function rejects.
     if (main[member] === undefined || member === 'fileURLToPath') Reflect.set(main, member, value);
   }
-  CORRECTIONS[name]?.(main, dependency);
-  return main;
+  return CORRECTIONS[name]?.(main, dependency) ?? main;
 }

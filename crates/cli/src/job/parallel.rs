@@ -1,0 +1,178 @@
+//! Command lines in the form of GNU parallel: `cluster map PROGRAM ARGUMENTS ::: VALUES`.
+//!
+//! This machine fills in the placeholders and chooses every path. An item is one finished command line with its files,
+//! and its result is all that the program did (`docs/dev/COMMAND_LINES.md`).
+
+mod arguments;
+mod changes;
+mod layout;
+mod results;
+mod task;
+mod template;
+mod upload;
+mod values;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use sdk::Client;
+use serde_json::json;
+
+use crate::connection::groups;
+use crate::connection::settings::ServerArgs;
+use crate::job::program::{Program, ProgramArgs};
+use crate::job::resume::Bookmark;
+use crate::job::{device_path, discovery, input, limits, trial};
+use crate::terminal::failure::Failure;
+use crate::terminal::{interrupt, output};
+pub(crate) use arguments::{ParallelArgs, rearranged};
+use layout::Layout;
+use results::Policy;
+use task::{Recipe, Task};
+use template::Template;
+
+const INTERPRETERS: [&str; 3] = ["python", "python3", "node"];
+const SCRIPT_EXTENSIONS: [&str; 7] = ["py", "js", "mjs", "cjs", "ts", "mts", "cts"];
+/// Python's own files are in the root. WASI has no working directory but the root, and neither has Node's `fs`.
+const PYTHON_DIRECTORY: &str = "/work";
+
+/// Runs the command once for each combination of values.
+pub(crate) fn map(
+    options: &ParallelArgs,
+    args: ProgramArgs,
+    output: Option<&str>,
+    server: &ServerArgs,
+) -> Result<(), Failure> {
+    let words = args.command.arguments().get(1..).unwrap_or_default();
+    let (command, sources) = words.split_at(arguments::first_separator(words));
+    let typed = args.program.as_deref().unwrap_or_default();
+    let mut template = Template::parse(typed, command, options.quote)?;
+    let mut program = template.take_program()?;
+    if INTERPRETERS.contains(&program.as_str()) {
+        program = template.take_program()?;
+    }
+    template.complete(args.command.has_stdin());
+    check_program(&program)?;
+    let rows = values::read(options, sources)?;
+    run(args, program, template, &rows, output, server)
+}
+
+/// Runs a script once, with its arguments as they are.
+pub(crate) fn run_once(
+    args: ProgramArgs,
+    output: Option<&str>,
+    server: &ServerArgs,
+) -> Result<(), Failure> {
+    let template = Template::literal(args.command.arguments().get(1..).unwrap_or_default());
+    let program = args.program.clone().unwrap_or_default();
+    run(args, program, template, &[Vec::new()], output, server)
+}
+
+fn has_extension(program: &str, extensions: &[&str]) -> bool {
+    let extension = Path::new(program).extension().unwrap_or_default();
+    (extensions.iter()).any(|it| extension.eq_ignore_ascii_case(it))
+}
+
+/// Returns whether a program is Python or JavaScript.
+pub(crate) fn is_script(program: &str) -> bool {
+    has_extension(program, &SCRIPT_EXTENSIONS)
+}
+
+fn check_program(program: &str) -> Result<(), Failure> {
+    match is_script(program) || has_extension(program, &["wasm"]) {
+        true => Ok(()),
+        false => Err(Failure::usage(output::one_line(&format!(
+            "Devices cannot run {program}. Name a .py, .js or .ts script, or a .wasm build of the program for WASI preview 1"
+        )))),
+    }
+}
+
+fn run(
+    mut args: ProgramArgs,
+    path: String,
+    template: Template,
+    rows: &[Vec<String>],
+    output: Option<&str>,
+    server: &ServerArgs,
+) -> Result<(), Failure> {
+    let is_python = has_extension(&path, &["py"]);
+    let directory = if is_python { PYTHON_DIRECTORY } else { "/" };
+    let flags = args.take_command_flags()?;
+    let recipe = Recipe::new(directory, template, &flags.files, &flags.collect)?;
+    let argv0 = device_path::with_slashes(&path);
+    let mut shared = recipe.shared_layout()?;
+    if is_script(&path) {
+        shared.share(&argv0, Path::new(&path))?;
+        let script = device_path::resolve(directory, &argv0);
+        args.script_directory = Some(device_path::parent(&script).to_owned());
+    }
+    let tasks = (1..).zip(rows);
+    let tasks = tasks.map(|(number, values)| recipe.task(number, values, &shared));
+    let tasks: Vec<Task> = tasks.collect::<Result<_, _>>()?;
+    let output = output.filter(|it| *it != "-").map(PathBuf::from);
+    if let Some(output) = &output {
+        results::check_output(output, &tasks)?;
+    }
+    args.program = Some(path);
+    let mut program = Program::read(&args, server, 0)?;
+    let settings = json!({
+        "argv0": flags.argv0.unwrap_or(argv0),
+        "cwd": directory,
+        "env": flags.env,
+        "directories": shared.directories(),
+    });
+    program.add_command_files(&settings, &shared_files(&shared))?;
+    if tasks.is_empty() {
+        output::err("Note: there are no values, so nothing was run");
+        return results::write_nothing(output.as_deref());
+    }
+    let client = server.checked_client()?;
+    let (job, bookmark) = submit(&client, server, &args, &mut program, &tasks)?;
+    let policy = Policy {
+        ok_exit: flags.ok_exit,
+        max_failures: program.request.max_failures,
+        is_single_run: rows.iter().all(Vec::is_empty),
+    };
+    let plan = (tasks.as_slice(), &shared);
+    results::fetch(&client, &job, &bookmark, plan, output.as_deref(), &policy)
+}
+
+fn shared_files(shared: &Layout) -> BTreeMap<&str, &Path> {
+    let files = shared.existing_files();
+    BTreeMap::from_iter(files.map(|(path, file)| (path, file.local.as_path())))
+}
+
+/// Submits the job, unless the same command has done so before it was interrupted.
+fn submit(
+    client: &Client,
+    server: &ServerArgs,
+    args: &ProgramArgs,
+    program: &mut Program,
+    tasks: &[Task],
+) -> Result<(String, Bookmark), Failure> {
+    let limits = limits::of(client)?;
+    program.check(&limits, true)?;
+    groups::confirm(client, &args.options.access())?;
+    program.add_python_needs(args, client)?;
+    interrupt::end_with("No job was submitted yet. The same command resumes the upload".into())?;
+    let (dataset, fingerprint) = upload::dataset(client, &limits, tasks)?;
+    let first_item = || trial::first_item(client, &dataset.to_string());
+    discovery::add_library_files(server, client, program, first_item)
+        .inspect_err(|_| input::discard(client, dataset))?;
+    let bookmark = Bookmark::new(client, &program.request, &fingerprint);
+    let job = match bookmark.resume(client)? {
+        Some(job) => {
+            input::discard(client, dataset);
+            job
+        }
+        None => {
+            program.request.items = Some(dataset.to_string());
+            if args.try_first {
+                trial::run_first(server, program, client)?;
+            }
+            program.submit(client)?
+        }
+    };
+    program.remove_temporary_files();
+    Ok((job, bookmark))
+}

@@ -1,0 +1,284 @@
+//! Applies what a program did to its files on a device. A device's report is untrusted, and only selects among the paths
+//! that the command line allows.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use serde::Deserialize;
+use tempfile::TempPath;
+
+use super::layout::{Layout, LocalFile, Version};
+use super::task::Task;
+use crate::job::delivery::{Content, Downloads, WriteError, stamp};
+use crate::job::device_path;
+use crate::job::input::normalised;
+use crate::terminal::output::shell_quoted;
+
+const SCRATCH: &str = "/tmp";
+const CACHES: [&str; 2] = ["/__pycache__/", "/.cache/"];
+
+/// The part of a result that is about files, by their paths on the device.
+#[derive(Debug, Deserialize)]
+pub(super) struct Report {
+    written: BTreeMap<String, Content>,
+    removed: Vec<String>,
+    /// Paths that the program looked for in vain.
+    missed: Vec<String>,
+    listed: Vec<String>,
+}
+
+/// A file to replace or create.
+struct Change<'c> {
+    path: PathBuf,
+    content: &'c Content,
+    is_named_by_device: bool,
+}
+
+/// The local files of a job's command lines.
+pub(super) struct Changes<'s> {
+    shared: &'s Layout,
+    /// The absolute paths that earlier items have written, and their directories.
+    written: BTreeSet<PathBuf>,
+}
+
+/// Makes the item fail.
+fn refusal<T>(text: String) -> Result<T, WriteError> {
+    Err(WriteError::Unavailable(text))
+}
+
+fn shown(path: &Path) -> String {
+    let path = path
+        .strip_prefix(".")
+        .ok()
+        .filter(|it| *it != Path::new(""))
+        .unwrap_or(path);
+    path.to_string_lossy().into_owned()
+}
+
+impl<'s> Changes<'s> {
+    pub(super) const fn new(shared: &'s Layout) -> Self {
+        Self {
+            shared,
+            written: BTreeSet::new(),
+        }
+    }
+
+    /// Changes the task's files. `stdout` goes to the file after `>`. If anything is refused, nothing changes.
+    pub(super) fn apply(
+        &mut self,
+        task: &Task,
+        report: &Report,
+        stdout: &Content,
+        downloads: &mut Downloads<'_>,
+    ) -> Result<(), WriteError> {
+        self.check_reads(task, report)?;
+        let mut changes = Vec::new();
+        for (path, content) in &report.written {
+            changes.extend(self.change(task, path, content)?);
+        }
+        if let Some(file) = task
+            .stdout
+            .as_ref()
+            .filter(|it| it.local != Path::new("/dev/null"))
+        {
+            changes.push(named_change(file, stdout)?);
+        }
+        let removed = report
+            .removed
+            .iter()
+            .filter_map(|it| task.layout.files.get(it));
+        let removed = Vec::from_iter(removed.filter(|it| it.is_writable && it.version.is_some()));
+        removed.iter().try_for_each(|file| check_unchanged(file))?;
+        let staged = changes.iter().map(|it| stage(it, downloads));
+        let staged: Vec<_> = staged.collect::<Result<_, _>>()?;
+        for (change, temporary) in changes.iter().zip(staged) {
+            (temporary.persist(&change.path)).map_err(|it| unwritable(&change.path, &it.error))?;
+            if change.is_named_by_device {
+                stamp::apply(&change.path);
+            }
+            (self.written).extend(normalised(&change.path).ancestors().map(Path::to_owned));
+        }
+        for file in removed {
+            fs::remove_file(&file.local).map_err(|error| unwritable(&file.local, &error))?;
+        }
+        Ok(())
+    }
+
+    /// Returns the local paths that a path on the device stands for, by way of its nearest known directory.
+    fn nearest<'t>(&'t self, task: &'t Task, path: &'t str) -> Vec<(&'t str, PathBuf)> {
+        let mut all = Vec::from_iter(
+            task.layout
+                .local_paths(path)
+                .chain(self.shared.local_paths(path)),
+        );
+        let longest = all.iter().map(|(directory, _)| directory.len()).max();
+        all.retain(|(directory, _)| Some(directory.len()) == longest);
+        all
+    }
+
+    /// Refuses the item if the program would have found more on this machine, since it may have gone on without it.
+    fn check_reads(&self, task: &Task, report: &Report) -> Result<(), WriteError> {
+        let is_hidden = |path: &Path| {
+            path.file_name()
+                .is_some_and(|it| it.as_encoded_bytes().starts_with(b"."))
+        };
+        let is_input = |path: &Path| path.exists() && !self.written.contains(&normalised(path));
+        let layouts = [&task.layout, self.shared];
+        // The paths are normalised, so that none leaves the known directories.
+        for path in report.missed.iter().map(|it| device_path::resolve("/", it)) {
+            let is_named = layouts
+                .iter()
+                .any(|it| it.files.contains_key(&path) || it.directories().contains(&*path));
+            let mut locals = self.nearest(task, &path).into_iter().map(|it| it.1);
+            if let Some(local) =
+                locals.find(|it| !is_named && is_input(it) && !(it.is_dir() && is_hidden(it)))
+            {
+                let local = shown(&local);
+                return refusal(format!(
+                    "it looked for {local}, which was not sent; add --file {}",
+                    shell_quoted(&local)
+                ));
+            }
+        }
+        for path in report.listed.iter().map(|it| device_path::resolve("/", it)) {
+            let mut trees = layouts.iter().flat_map(|it| &it.trees);
+            if trees.any(|tree| device_path::below(&path, tree).is_some()) {
+                continue;
+            }
+            let is_sent = |name: &str| {
+                let inner = device_path::resolve(&path, name);
+                layouts
+                    .iter()
+                    .any(|it| it.files.contains_key(&inner) || it.directories().contains(&*inner))
+            };
+            for (_, local) in self.nearest(task, &path) {
+                let mut entries = fs::read_dir(&local).into_iter().flatten().flatten();
+                if entries.any(|it| {
+                    !is_hidden(&it.path())
+                        && !is_sent(&it.file_name().to_string_lossy())
+                        && is_input(&it.path())
+                }) {
+                    let local = shown(&local);
+                    return refusal(format!(
+                        "it listed the directory {local}, whose files were not sent; add --file {}",
+                        shell_quoted(&local)
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Decides about a file that the program wrote. Returns `None` for a temporary file or a cache.
+    fn change<'c>(
+        &self,
+        task: &Task,
+        path: &str,
+        content: &'c Content,
+    ) -> Result<Option<Change<'c>>, WriteError> {
+        if let Some(file) = task.layout.files.get(path).filter(|it| it.is_writable) {
+            return named_change(file, content).map(Some);
+        }
+        if let Some((glob, rest)) = task
+            .collected
+            .iter()
+            .find_map(|it| Some((it, it.matched(path)?)))
+        {
+            let local = glob.local.join(rest);
+            let mut parents = rest.ancestors().skip(1).filter(|it| *it != Path::new(""));
+            let problem = if parents.any(|it| glob.local.join(it).is_symlink()) {
+                "a symbolic link is in the way"
+            } else if self.written.contains(&normalised(&local)) {
+                "an earlier item has written it too; give each item its own files"
+            } else if stamp::is_foreign(&local) {
+                "it exists and is not known as an earlier result; remove it to have it replaced"
+            } else {
+                return Ok(Some(Change {
+                    path: local,
+                    content,
+                    is_named_by_device: true,
+                }));
+            };
+            return refusal(format!("it wrote {}, but {problem}", shown(&local)));
+        }
+        let nearest = self.nearest(task, path).into_iter().next();
+        let is_scratch =
+            |path: &str| device_path::below(path, SCRATCH).is_some_and(|it| !it.is_empty());
+        let is_beside_named = nearest
+            .as_ref()
+            .is_some_and(|(directory, _)| is_scratch(directory))
+            || task
+                .layout
+                .files
+                .keys()
+                .any(|it| device_path::parent(it) == SCRATCH);
+        if CACHES.iter().any(|it| path.contains(it)) || (is_scratch(path) && !is_beside_named) {
+            return Ok(None);
+        }
+        let local = nearest.map_or_else(|| path.into(), |it| it.1);
+        let pattern = match local.extension() {
+            Some(extension) => local.with_file_name("*").with_extension(extension),
+            None => local.clone(),
+        };
+        refusal(format!(
+            "it wrote {}, which its command line does not name; --collect {} fetches it",
+            shown(&local),
+            shell_quoted(&shown(&pattern))
+        ))
+    }
+}
+
+fn check_unchanged(file: &LocalFile) -> Result<(), WriteError> {
+    match Version::of(&file.local) == file.version {
+        true => Ok(()),
+        false => refusal(format!(
+            "it changed {}, and so has another item or program since the job began; give each item its own files",
+            shown(&file.local)
+        )),
+    }
+}
+
+fn named_change<'c>(file: &LocalFile, content: &'c Content) -> Result<Change<'c>, WriteError> {
+    check_unchanged(file)?;
+    Ok(Change {
+        // A symbolic link stays one.
+        path: fs::canonicalize(&file.local).unwrap_or_else(|_| file.local.clone()),
+        content,
+        is_named_by_device: false,
+    })
+}
+
+fn unwritable(path: &Path, error: &io::Error) -> WriteError {
+    WriteError::Unavailable(format!("cannot write {}: {error}", shown(path)))
+}
+
+/// Writes a file's new content beside it, with its permissions.
+fn stage(change: &Change<'_>, downloads: &mut Downloads<'_>) -> Result<TempPath, WriteError> {
+    let mut write = || -> Result<TempPath, WriteError> {
+        let old = fs::metadata(&change.path).ok();
+        if old
+            .as_ref()
+            .is_some_and(|it| !it.is_file() || it.permissions().readonly())
+        {
+            return Err(io::Error::other("it is read-only, or not a regular file").into());
+        }
+        let directory = change.path.parent().filter(|it| *it != Path::new(""));
+        let directory = directory.unwrap_or(Path::new("."));
+        fs::create_dir_all(directory)?;
+        // Unlike the crate's own, this file has the permissions of any new one.
+        let create = |path: &Path| fs::File::create_new(path);
+        let mut file = tempfile::Builder::new().make_in(directory, create)?;
+        if let Some(old) = old {
+            file.as_file().set_permissions(old.permissions())?;
+        }
+        change.content.write(downloads, &mut file)?;
+        file.flush()?;
+        Ok(file.into_temp_path())
+    };
+    write().map_err(|error| match error {
+        WriteError::Io(error) => unwritable(&change.path, &error),
+        other @ (WriteError::Unavailable(_) | WriteError::Fatal(_)) => other,
+    })
+}

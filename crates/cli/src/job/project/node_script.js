@@ -1,0 +1,254 @@
+// @ts-check
+// The process of a Node script that runs as a command (`docs/dev/COMMAND_LINES.md`). The whole bundle, with this file first, is
+// evaluated again for each item, so no module keeps state.
+
+import { directoryAt, mount, mountTable, requestFile, watchMisses } from './node_fs.js';
+
+/**
+ * @typedef {Record<string, any>} Module
+ * @typedef {import('./node_fs.js').StoredFile} StoredFile
+ * @typedef {{ argv: string[], stdin?: string, directories: string[], files: Record<string, string | Uint8Array | StoredFile> }} CommandLine
+ */
+
+const MAX_STREAM_BYTES = 256 << 20;
+const MAX_LOOKUPS = 1000;
+// Node's exit code for a top-level `await` that nothing can settle.
+const UNSETTLED_CODE = 13;
+/** Thrown by `process.exit`, to leave the code that has called it. */
+const EXIT = new Error('process.exit() was called');
+
+/** @type {(content: string | Uint8Array | StoredFile) => StoredFile} */
+function fileOf(content) {
+  const bytes = typeof content === 'string' ? new TextEncoder().encode(content) : content;
+  return bytes instanceof Uint8Array ? { size: bytes.length, bytes: () => bytes } : bytes;
+}
+
+/**
+ * Puts the files of a command line in place. Returns a function that reports what the script did to them.
+ * @type {(polyfill: Module, line: CommandLine, directories: string[]) => () => object}
+ */
+function mountFiles(polyfill, line, directories) {
+  const { vol } = polyfill;
+  for (const path of [...directories, ...line.directories]) directoryAt(vol, path.split('/').filter(Boolean));
+  const own = Object.entries(line.files).map(([path, content]) => /** @type {const} */ ([path, fileOf(content)]));
+  const unchanged = new Map([...mountTable(polyfill, 'paths.json'), ...own.map(([path, file]) => /** @type {const} */ ([path, mount(polyfill, path, file)]))]);
+  for (const [path, node] of unchanged) node.on('change', () => unchanged.delete(path));
+  /** @type {Set<string>[]} */
+  const [missed, listed] = [new Set(), new Set()];
+  const isOfPackage = (/** @type {string} */ path) => path.startsWith('/node_modules/');
+  watchMisses(polyfill, (path) => (isOfPackage(path) ? requestFile(polyfill, path) : missed.add(path)));
+  const list = vol.readdirBase;
+  vol.readdirBase = (/** @type {string} */ path, /** @type {object} */ options) => {
+    const entries = list(path, options);
+    listed.add(vol.realpathSync(path));
+    return entries;
+  };
+  return () => {
+    /** @type {Map<string, Module>} */
+    const nodes = new Map();
+    const pending = [{ path: '', link: vol.root }];
+    for (const { path, link } of pending) {
+      nodes.set(path, link.getNode());
+      for (const [name, child] of Object.entries(link.children)) {
+        if (name !== '.' && name !== '..') pending.push({ path: `${path}/${name}`, link: child });
+      }
+    }
+    const written = [...nodes].filter(([path, node]) =>
+      node.isFile() && unchanged.get(path) !== node && !/^\/dev\/(std|null)/.test(path) && !(isOfPackage(path) && Object.hasOwn(node, 'getSize')));
+    return {
+      written: Object.fromEntries(written.map(([path, node]) => [path, new Uint8Array(node.buf ?? [])])),
+      removed: own.map(([path]) => path).filter((path) => !nodes.has(path)),
+      missed: [...missed].filter((path) => !nodes.has(path)).slice(0, MAX_LOOKUPS),
+      listed: [...listed].slice(0, MAX_LOOKUPS),
+    };
+  };
+}
+
+/** Counts what would keep Node's event loop alive, through replacements of the functions that start it. */
+class EventLoop {
+  /** @type {Set<unknown>} */
+  #pending = new Set();
+  /** @type {(() => void)[]} */
+  #undo = [];
+  #setTimeout = setTimeout.bind(globalThis);
+  #onIdle = () => {};
+
+  constructor() {
+    for (const name of ['Timeout', 'Interval']) {
+      const [start, clear] = [`set${name}`, `clear${name}`].map((it) => Reflect.get(globalThis, it).bind(globalThis));
+      this.replace(globalThis, `set${name}`, this.#timer(start, name === 'Interval'));
+      this.replace(globalThis, `clear${name}`, (/** @type {unknown} */ timer) => {
+        clear(Number(timer));
+        this.#end(Number(timer));
+      });
+    }
+    this.replace(globalThis, 'setImmediate', (/** @type {Function} */ call, /** @type {unknown[]} */ ...given) => setTimeout(call, 0, ...given));
+    this.replace(globalThis, 'clearImmediate', clearTimeout);
+    const bodies = ['arrayBuffer', 'blob', 'bytes', 'json', 'text'];
+    this.#track(globalThis, ['fetch', 'createImageBitmap']);
+    this.#track(WebAssembly, ['compile', 'instantiate', 'compileStreaming', 'instantiateStreaming']);
+    this.#track(crypto.subtle, ['decrypt', 'deriveBits', 'deriveKey', 'digest', 'encrypt', 'exportKey', 'generateKey', 'importKey', 'sign', 'verify']);
+    for (const { prototype } of [Blob, Response]) this.#track(prototype, bodies);
+  }
+
+  /** Sets a property until `close`. @type {(owner: object, name: string, value: unknown) => void} */
+  replace(owner, name, value) {
+    const original = Object.getOwnPropertyDescriptor(owner, name);
+    Reflect.defineProperty(owner, name, { value, writable: true, configurable: true });
+    this.#undo.push(() => (original ? Reflect.defineProperty(owner, name, original) : Reflect.deleteProperty(owner, name)));
+  }
+
+  /** @type {(start: Function, repeats: boolean) => (call: Function, ms: number, ...given: unknown[]) => object} */
+  #timer(start, repeats) {
+    return (call, ms, ...given) => {
+      const id = start(() => {
+        if (!repeats) this.#end(id);
+        call(...given);
+      }, ms);
+      const timer = { ref: () => (this.#pending.add(id), timer), unref: () => (this.#end(id), timer), [Symbol.toPrimitive]: () => id };
+      return timer.ref();
+    };
+  }
+
+  /** @type {(owner: Module | undefined, names: string[]) => void} */
+  #track(owner = {}, names) {
+    for (const name of names.filter((it) => it in owner)) {
+      this.replace(owner, name, new Proxy(owner[name], {
+        apply: (call, self, given) => {
+          const promise = Reflect.apply(call, self, given);
+          this.#pending.add(promise);
+          return promise.finally(() => this.#end(promise));
+        },
+      }));
+    }
+  }
+
+  /** @param {unknown} work */
+  #end(work) {
+    if (this.#pending.delete(work) && this.#pending.size === 0) this.#onIdle();
+  }
+
+  /** Resolves once nothing is pending, and the browser has had the time to report unhandled rejections. */
+  async drained() {
+    for (let quiet = 0; quiet < 2; quiet = this.#pending.size > 0 ? 0 : quiet + 1) {
+      if (this.#pending.size > 0) await new Promise((resolve) => (this.#onIdle = () => resolve(undefined)));
+      await new Promise((resolve) => this.#setTimeout(resolve, 0));
+    }
+  }
+
+  close() {
+    for (const undo of this.#undo.reverse()) undo();
+  }
+}
+
+/**
+ * Connects descriptors 0 to 2 and `process.stdin`, `stdout` and `stderr`. Returns the chunks written to the last two.
+ * @type {(modules: Module, input: StoredFile) => Uint8Array[][]}
+ */
+function connectStreams({ polyfill, process, stream }, input) {
+  const { vol, Buffer } = polyfill;
+  vol.fds[0].node.buf = Buffer.from(input.bytes());
+  mount(polyfill, '/dev/null', fileOf(''));
+  let stdin = /** @type {unknown} */ (undefined);
+  Object.defineProperty(process, 'stdin', { get: () => (stdin ??= Object.assign(vol.createReadStream('/dev/stdin'), { fd: 0 })), configurable: true });
+  return ['stdout', 'stderr'].map((name, index) => {
+    /** @type {Uint8Array[]} */
+    const chunks = [];
+    let size = 0;
+    const keep = (/** @type {Uint8Array} */ bytes) => {
+      if ((size += bytes.length) > MAX_STREAM_BYTES) throw new RangeError(`the script printed more than ${MAX_STREAM_BYTES >> 20} MiB`);
+      chunks.push(bytes);
+      return bytes.length;
+    };
+    const { node } = vol.fds[index + 1];
+    node.removeAllListeners().write = (/** @type {Uint8Array} */ bytes, offset = 0, length = bytes.length) =>
+      keep(Buffer.from(bytes.subarray(offset, offset + length)));
+    const write = (/** @type {Uint8Array} */ chunk, /** @type {string} */ _encoding, /** @type {() => void} */ done) => (keep(Buffer.from(chunk)), done());
+    process[name] = Object.assign(new stream.Writable({ write, highWaterMark: MAX_STREAM_BYTES }), { fd: index + 1 });
+    return chunks;
+  });
+}
+
+/**
+ * Sets up the process. Returns the function that waits for the script's end, and resolves with the item's result.
+ * @param {CommandLine} line
+ * @param {Module} modules Node's modules by name, and the `polyfill` of `fs`.
+ * @returns {(evaluated: Promise<unknown>) => Promise<object>}
+ */
+export function startProcess(line, modules) {
+  const { polyfill, process, events, path, util } = modules;
+  const { Buffer } = polyfill;
+  const command = Reflect.get(globalThis, 'files')['.cluster/command.json'].json();
+  const fileChanges = mountFiles(polyfill, line, command.directories);
+  const streams = connectStreams(modules, fileOf(line.files[line.stdin ?? ''] ?? ''));
+  const loop = new EventLoop();
+  const emitter = new events.EventEmitter();
+  for (const name of ['on', 'once', 'off', 'addListener', 'removeListener', 'emit']) process[name] = emitter[name].bind(emitter);
+
+  /** @type {(name: string) => (...values: unknown[]) => void} */
+  const printer = (name) => (...values) => void process[name].write(`${util.format(...values)}\n`);
+  const [log, error] = [printer('stdout'), printer('stderr')];
+  const dir = (/** @type {unknown} */ value, /** @type {object} */ options) => log(util.inspect(value, options));
+  const unsupported = (/** @type {string} */ name) => () => {
+    throw new Error(`${name} is not available on devices`);
+  };
+  const { table, group, count } = Object.fromEntries(['table', 'group', 'count'].map((name) => [name, unsupported(`console.${name}`)]));
+  const assert = (/** @type {unknown} */ holds, /** @type {unknown[]} */ ...values) => holds || error(['Assertion failed', util.format(...values)].filter(Boolean).join(': '));
+  loop.replace(globalThis, 'console', { ...console, log, info: log, debug: log, error, warn: error, trace: error, dir, assert, table, group, count });
+  loop.replace(globalThis, 'process', process);
+  loop.replace(globalThis, 'Buffer', Buffer);
+
+  /** @type {(result: object) => void} */
+  let resolve;
+  const result = new Promise((settle) => (resolve = settle));
+  let hasEnded = false;
+  const end = () => {
+    if (hasEnded) return;
+    hasEnded = true;
+    try {
+      emitter.emit('exit', process.exitCode ?? 0);
+    } catch (thrown) {
+      fail(thrown);
+    }
+    const [stdout, stderr] = streams.map((chunks) => new Uint8Array(Buffer.concat(chunks)));
+    resolve({ exit: Number(process.exitCode ?? 0) & 0xff, stdout, stderr, ...fileChanges() });
+  };
+  /** @type {(thrown: unknown, event?: string) => void} */
+  const fail = (thrown, event = 'uncaughtException') => {
+    if (thrown === EXIT || (!hasEnded && emitter.emit(event, thrown))) return;
+    error(thrown);
+    process.exitCode = 1;
+    end();
+  };
+  Object.assign(process, {
+    argv: ['node', path.resolve(command.argv0), ...line.argv],
+    env: command.env,
+    chdir: unsupported('process.chdir'),
+    exit(code = process.exitCode) {
+      process.exitCode = code;
+      end();
+      throw EXIT;
+    },
+  });
+  const onError = (/** @type {ErrorEvent} */ event) => fail(event.error ?? event.message);
+  const onRejection = (/** @type {PromiseRejectionEvent} */ event) => fail(event.reason, 'unhandledRejection');
+  addEventListener('error', onError);
+  addEventListener('unhandledrejection', onRejection);
+
+  return async (evaluated) => {
+    let isEvaluated = false;
+    void evaluated.catch(fail).then(() => (isEvaluated = true));
+    void loop.drained().then(() => {
+      if (!isEvaluated && !hasEnded) {
+        error('Warning: the script awaits a promise that nothing settles');
+        process.exitCode ??= UNSETTLED_CODE;
+      }
+      end();
+    });
+    await result;
+    removeEventListener('error', onError);
+    removeEventListener('unhandledrejection', onRejection);
+    loop.close();
+    return result;
+  };
+}
