@@ -15,8 +15,9 @@ def module(name):
         package = importlib.machinery.ModuleSpec("_cluster", None, is_package=True)
         package.submodule_search_locations.append(str(SOURCES))
         sys.modules["_cluster"] = importlib.util.module_from_spec(package)
-        # It patches numpy's WebAssembly build, and reads the bytecode of the devices' Python.
+        # These patch numpy's WebAssembly build.
         sys.modules["_cluster.numpy_hooks"] = types.SimpleNamespace(install=lambda _module: None)
+        sys.modules["_cluster.wide_libraries"] = types.SimpleNamespace(switch=lambda _name, _module: None)
     return importlib.import_module(f"_cluster.{name}")
 
 

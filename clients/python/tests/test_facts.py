@@ -11,7 +11,6 @@ import shutil
 import sys
 import tempfile
 import time
-import warnings
 from multiprocessing import current_process
 from pathlib import Path
 
@@ -84,6 +83,18 @@ def test_integers_arrive_with_their_local_type_and_values(science):
     assert science.submit(lambda: np.ones(1, "<i4")).result().dtype == np.int32
 
 
+def test_names_from_numpy_keep_their_meaning_in_a_pickle(science):
+    import numpy as np
+    from numpy import arange, int32
+
+    def compute(total, kind):
+        narrow = np.full(2, 2**30, kind)
+        return arange(100_000) ** 2, total(narrow), narrow * 4, np.full(2, 2**30, int32) * 4
+
+    here, there = compute(np.sum, np.int32), science.submit(compute, np.sum, np.int32).result()
+    assert [(it.dtype, it.tolist()) for it in there] == [(it.dtype, it.tolist()) for it in here]
+
+
 def test_legacy_generator_draws_the_local_integers(science):
     import numpy as np
 
@@ -99,23 +110,16 @@ def test_legacy_generator_draws_the_local_integers(science):
 
 def test_remaining_limits_of_32_bits_are_named(science, real_pool):
     import numpy as np
+    import pandas as pd
 
     for function, remedy in [
-        (lambda: np.iinfo(int).max, "np.int64"),
-        (lambda: np.array(["2020"], "M8[ns]").astype(int), "np.int64"),
-        (lambda: np.arange(3) * 2**40, "dtype=np.int64"),
+        (lambda: np.iinfo(pd.factorize(np.ones(1))[0].dtype).max, r"astype\(int\)"),
+        (lambda: pd.factorize(np.ones(1))[0] * 2**40, r"astype\(int\)"),
         (lambda: np.random.poisson(1e10), "default_rng"),
-        (lambda: np.ones(2).repeat(np.ones(2, np.int64)), "np.intp"),
         (lambda: len(range(2**40)), "Divide"),
     ]:
         with pytest.raises(Exception, match=remedy):
             science.submit(function).result()
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("ignore")
-        science.submit(lambda: np.cumsum([2**30] * 2)).result()
-        warnings.simplefilter("ignore", RuntimeWarning)
-        science.submit(lambda: np.arange(100_000).sum()).result()
-    assert [(it.category, it.filename) for it in caught] == [(RuntimeWarning, __file__)]
 
 
 def test_fitted_trees_work_with_the_indices_of_devices(science):

@@ -125,7 +125,7 @@ def test_variable_that_is_set_after_a_library_has_read_it_is_named(account):
 
 @functools.cache
 def cached_setting():
-    warnings.warn("overflow encountered in add", RuntimeWarning, stacklevel=1)
+    warnings.warn("only the first call warns", RuntimeWarning, stacklevel=1)
     return os.environ.setdefault("CACHED", "1")
 
 
@@ -139,11 +139,10 @@ def test_notices_of_checked_jobs_do_not_depend_on_earlier_calls(state, monkeypat
     monkeypatch.setenv("CACHED", "1")
     monkeypatch.setenv("AT_START", "1")
     options = {"redundancy": "quorum", "initializer": os.getenv, "initargs": ["AT_START"]}
-    with ClusterExecutor(**options) as pool, pytest.warns(Warning) as caught:
+    with ClusterExecutor(**options) as pool:
         [messages] = {" ".join(doubts_of(pool.submit(checked, 0))) for _ in range(3)}
     assert len({json.dumps(it["value"]) for job in state.jobs for it in job.results}) == 1
     assert '["AT_START"]' in messages and '["CACHED"]' in messages
-    assert any("overflow encountered" in str(it.message) for it in caught)
 
 
 def test_hostile_notices_are_bounded_and_harmless():

@@ -47,22 +47,25 @@ def test_choosing_the_scheduler_of_dask_is_not_reported():
 
 
 @pytest.mark.usefixtures("real_pool")  # The test server's device has 64 bits.
-def test_overflow_warns_at_the_line_of_the_call(science):
-    def total(samples):
-        return int(samples.sum())
+def test_overflow_fails_its_call_even_if_it_is_caught(science):
+    import pandas as pd
 
-    with pytest.warns(RuntimeWarning, match="^overflow encountered in add") as caught:
-        assert science.submit(total, np.full(100_000, 30_000, np.int16)).result() == 3_000_000_000 - 2**32
-    places = [(it.filename, it.lineno) for it in caught if it.category is RuntimeWarning]
-    assert places == [(__file__, total.__code__.co_firstlineno + 1)]
+    def scaled(factor):
+        codes = pd.factorize(np.arange(3))[0]
+        try:
+            return int((codes * factor).max())
+        except OverflowError:
+            return 0
+
+    results = science.map(scaled, [5, 2**30], chunksize=2)
+    assert next(results) == 10
+    with pytest.raises(OverflowError, match=rf"multiply at .*test_science.py:{scaled.__code__.co_firstlineno + 3}\. "):
+        next(results)
+    assert science.submit(scaled, 7).result() == 14
 
 
-@pytest.mark.filterwarnings("ignore:overflow encountered")
-def test_a_comparison_shows_an_overflow(science):
-    assert science.compare(lambda: {"sums": np.arange(100_000, dtype=np.int64).cumsum(), "small": np.arange(3)})
-    has_32_bits = science.submit(lambda: np.arange(1).itemsize).result() == 4
-    difference = science.compare(lambda: np.arange(100_000).sum()).difference
-    assert difference == ("result is 4999950000 here and 704982704 on the device" if has_32_bits else None)
+def test_sums_past_32_bits_compare_equal(science):
+    assert science.compare(lambda: {"sums": np.arange(100_000).cumsum(), "small": np.arange(3)})
 
 
 def test_joblib_runs_tasks_and_cross_validation_on_devices(science):

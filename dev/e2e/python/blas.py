@@ -12,7 +12,7 @@ import warnings
 import numpy as np
 from scipy.linalg import blas, lapack
 
-count = sys.modules['_cluster.numpy_hooks']._library().blas_count
+count = sys.modules['_cluster.numpy_hooks'].library().blas_count
 TAKEN_OVER, PROBES_AGREED, PROBES_FAILED = range(3)
 random = np.random.default_rng(1)
 digest = hashlib.sha256()

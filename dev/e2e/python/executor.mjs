@@ -10,6 +10,7 @@ import { brotliDecompressSync } from 'node:zlib';
 const root = join(import.meta.dirname, '../../..');
 const pack = brotliDecompressSync(readFileSync(process.env.PYTHON_PACK ?? join(root, 'dist/python.pack')));
 const mirror = process.env.PYTHON_WHEELS ?? join(root, 'target/python-wheels');
+const nativePython = join(mirror, '../python-client/bin/python');
 
 // Pyodide must not see that this is Node, and a channel of its scheduler would keep the process alive.
 for (const name of ['process', 'MessageChannel']) Reflect.deleteProperty(globalThis, name);
@@ -66,6 +67,15 @@ export function numpyFromPypi() {
  * @param {string} name
  */
 export const program = (name) => readFileSync(join(import.meta.dirname, name), 'utf8');
+
+/**
+ * Runs a script of this directory in the Python client's test environment, and parses its output.
+ * @param {string} name
+ * @param {string[]} args
+ */
+export function nativeResult(name, ...args) {
+  return JSON.parse(execFileSync(nativePython, [join(import.meta.dirname, name), ...args], { encoding: 'utf8' }));
+}
 
 /**
  * @param {string} code

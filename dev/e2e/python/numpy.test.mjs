@@ -1,21 +1,28 @@
 // Tests of the loops that the Python runtime puts into NumPy.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { job, numpyFromPypi, program, startExecutor, wheels } from './executor.mjs';
+import { job, nativeResult, numpyFromPypi, program, startExecutor, wheels } from './executor.mjs';
 
 const files = wheels('numpy');
-const OVERFLOWS = 'import numpy as np\nint(np.arange(100_000).sum())';
 // Later executors start from this bytecode.
 const first = await startExecutor();
 const cache = await first.runtime.preload(job('import numpy.random', { files }));
 
-async function assertSameBits({ call, lines }, installed = files) {
+async function assertSameBits({ call }, installed = files) {
   const result = await call(job(program('same_bits.py'), { files: installed }));
   assert.deepEqual(result.different, [], JSON.stringify(result));
   assert.equal(result.hooks, 5);
   assert.ok(result.cases > 15000);
-  assert.equal(await call(job(OVERFLOWS, { files: installed })), 704982704);
-  assert.match(lines[0], /^warn: job\.py:2: RuntimeWarning: overflow encountered in add: .* 32 bits .*np\.int64$/);
+}
+
+/** Compares a group of `integers.py` with this machine. Only an expression with a library's integers may fail instead. */
+async function assertNativeIntegers({ call }, group, installed = files) {
+  const results = await call(job(program('integers.py'), { files: installed, args: { group } }));
+  const native = nativeResult('integers.py', group);
+  const failed = Object.keys(native).filter((line) => line.includes('library(') && results[line] === 'overflow of 32 bits');
+  assert.deepEqual(results, { ...native, ...Object.fromEntries(failed.map((line) => [line, results[line]])) });
+  assert.ok(failed.length < Object.keys(native).length / 10);
+  if (group !== 'random') assert.deepEqual(Object.values(native).filter((it) => /^\w+Error$/.test(it)), []);
 }
 
 test('the replaced NumPy loops give bit-identical results', () => assertSameBits(first));
@@ -26,16 +33,39 @@ test('the loops give bit-identical results without SIMD', async (t) => {
   assert.ok(validate.mock.callCount() > 0);
 });
 
-test('overflow is reported where the default integer would have 64 bits', async () => {
+test("the user's code has the integers of a 64-bit machine", async () => {
+  const executor = await startExecutor(cache);
+  await assertNativeIntegers(executor, 'numpy');
+  await assertNativeIntegers(executor, 'random');
+  await assertNativeIntegers(executor, 'libraries', wheels('numpy', 'scipy', 'pandas', 'python_dateutil', 'six', 'pytz'));
+});
+
+test("an overflow of a library's integers is an error", async () => {
   const { call } = await startExecutor(cache);
   assert.deepEqual(await call(job(program('overflow.py'), { files })), []);
 });
 
+test('an overflow fails its own shard, even if the code catches it', async () => {
+  const { call } = await startExecutor(cache);
+  const code = `import numpy as np
+def run(item):
+    try:
+        return np.apply_along_axis(np.prod, 0, [item, item])
+    except Exception:
+        return 0`;
+  const squares = job(code, { files, hasItems: true });
+  const { error, stack } = await call(squares, 100_000);
+  assert.match(error, /^OverflowError: integer overflow in multiply at job\.py:4\. .* 32 bits\. /);
+  assert.match(stack, /job\.py:4:\d+$/);
+  assert.equal(await call(squares, 100), 10_000);
+});
+
 test("NumPy's own browser wheel gets all hooks", async () => {
-  const executor = await startExecutor();
   const installed = numpyFromPypi();
-  await assertSameBits(executor, installed);
+  await assertSameBits(await startExecutor(), installed);
+  const executor = await startExecutor();
   assert.deepEqual(await executor.call(job(program('overflow.py'), { files: installed })), []);
+  await assertNativeIntegers(executor, 'numpy', installed);
   // This build raises by itself for the Cholesky factor of a matrix with NaN, where native wheels return NaN.
   const unlikeNative = await executor.call(job(program('linalg_errors.py'), { files: installed }));
   assert.deepEqual(unlikeNative.filter((name) => !name.includes('cholesky, NaN:')), []);
@@ -76,7 +106,7 @@ test('without SIMD, BLAS gives the results that browsers give with it', async (t
 async function solveWith(installed) {
   const code = `import sys
 import numpy as np
-count = sys.modules['_cluster.numpy_hooks']._library().blas_count
+count = sys.modules['_cluster.numpy_hooks'].library().blas_count
 a = np.sin(np.arange(10_000.0) ** 2).reshape(100, 100)
 {'isRight': np.allclose(np.linalg.solve(a, a), np.eye(100)), 'isTakenOver': count(0) > 0, 'failedProbes': count(2)}`;
   return (await startExecutor(cache)).call(job(code, { files: installed }));

@@ -25,6 +25,11 @@ def bits(values: Any) -> str:
     return hashlib.sha256(np.ascontiguousarray(values).tobytes()).hexdigest()[:16]
 
 
+def overflow() -> None:
+    with sys.modules['_cluster.overflow'].Guard():
+        scipy.linalg.lu(np.eye(2), p_indices=True)[0] + (2**31 - 1)
+
+
 def error_of(function: Any, *arguments: Any) -> str:
     with warnings.catch_warnings(action='error'):
         try:
@@ -63,7 +68,7 @@ def run() -> dict[str, Any]:
         ],
         'errors': [
             error_of(np.linalg.inv, np.zeros((2, 2))),
-            error_of(np.add, np.array([2**31 - 1]), 1),
+            error_of(overflow),
             error_of(scipy.spatial.ConvexHull, np.zeros((5, 2))),
             error_of(scipy.spatial.distance.cdist, points, points[:, 0]),
         ],

@@ -8,6 +8,8 @@ import warnings
 
 hooks = sys.modules['_cluster.numpy_hooks']
 install, hooks.install = hooks.install, lambda _numpy: None
+# The loops then go on after an overflow, as NumPy's own do.
+hooks.overflow.report = lambda *_: False
 np = importlib.import_module('numpy')
 
 EDGES = [0, 1, -1, 2, 3, 31, 32, 33, 63, 64, 46341, 65536, 2**31 - 1, -(2**31), -77777]

@@ -42,7 +42,7 @@ test('restored and cold interpreters give the same results with the scientific p
   const first = await runOn(device, loaded);
   assert.deepEqual(first.derived, ['bytecode', 'snapshot']);
   assert.equal(first.result.callback, 4, JSON.stringify(first.result));
-  assert.deepEqual(first.result.errors, ['LinAlgError', 'RuntimeWarning', 'QhullError', 'ValueError']);
+  assert.deepEqual(first.result.errors, ['LinAlgError', 'OverflowError', 'QhullError', 'ValueError']);
 
   const instances = t.mock.method(WebAssembly, 'Instance');
   const restored = await startOn(device, loaded);

@@ -15,7 +15,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, NamedTuple
 
-from . import linalg_errors, numpy_hooks, seeding
+from . import linalg_errors, numpy_hooks, seeding, wide_libraries
 
 DATA = '/data'
 SITE = site.getsitepackages()[0]
@@ -62,6 +62,7 @@ def load(spec: ModuleSpec) -> ModuleType:
         linalg_errors.install(module)
     elif spec.name == seeding.NUMPY:
         seeding.seed_numpy()
+    wide_libraries.switch(spec.name, module)
     return module
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from types import GeneratorType, ModuleType
 from typing import Any, Protocol
 
-from . import adapter, command, imports, seeding, streams, values
+from . import adapter, command, imports, overflow, seeding, streams, values
 from .job import Job, ShardHost, load_format
 
 
@@ -92,8 +92,9 @@ class Interpreter:
         seeding.reseed(seed)
         self.restart_clock()
         try:
-            call = command.Command(source) if command.SETTINGS.exists() else adapter.read_program(source, has_items)
-            program.call = call
+            is_command = command.SETTINGS.exists()
+            with overflow.Guard():
+                program.call = call = command.Command(source) if is_command else adapter.read_program(source, has_items)
             program.wants_job = call.wants_job
             program.depends_on_seed = seeding.has_drawn()
             if isinstance(program.call, adapter.Function):
@@ -126,9 +127,10 @@ class Interpreter:
             has_item = item is not None
             job = Job(self.host) if program.wants_job and 'job' not in known else None
             value = values.load(item, self.file, self.content) if has_item else None
-            result = program.call(known, value, has_item, job)
-            has_rows = program.yields_rows and isinstance(result, GeneratorType)
-            text, note = (job or values).dump_rows(result) if has_rows else values.dump(result)
+            with overflow.Guard():
+                result = program.call(known, value, has_item, job)
+                has_rows = program.yields_rows and isinstance(result, GeneratorType)
+                text, note = (job or values).dump_rows(result) if has_rows else values.dump(result)
             return f'={note}\n{text}'
         except BaseException as error:
             answer: str = adapter.explain(error, not adapter.lacks_module(error))

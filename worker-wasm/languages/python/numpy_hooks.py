@@ -7,11 +7,13 @@ from pathlib import Path
 from typing import Any
 
 from . import overflow
+from .integer_types import EXPLICIT
 
 #: `start.js` writes the variant that this engine can run.
 _LIBRARY = Path(__file__).with_name('numpy-loops.so')
 _ABI_VERSION = 0x02000000
-_INTEGERS = 'iIlL'
+#: The types whose overflow is checked. See `integer_types.py`.
+_INTEGERS = 'lL'
 _INTEGER_UFUNCS = (
     *('add', 'subtract', 'multiply', 'power', 'left_shift', 'lcm', 'square', 'negative', 'absolute'),
     *('matmul', 'vecdot', 'matvec', 'vecmat'),
@@ -30,13 +32,13 @@ applied: set[Callable[[Any], list[Hook]]] = set()
 
 
 @functools.cache
-def _library() -> Any:
+def library() -> Any:
     import ctypes  # NumPy has imported it. Here it would enlarge the snapshot of every job.
 
-    library = ctypes.PyDLL(str(_LIBRARY))
-    library.set_overflow_handler.restype = None
-    library.set_overflow_handler(ctypes.py_object(overflow.report))
-    return library
+    loaded = ctypes.PyDLL(str(_LIBRARY))
+    loaded.set_overflow_handler.restype = None
+    loaded.set_overflow_handler(ctypes.py_object(overflow.report))
+    return loaded
 
 
 def install(numpy: Any) -> None:
@@ -53,7 +55,7 @@ def install(numpy: Any) -> None:
         version = getattr(numpy, '__version__', 'without a version')
         warnings.warn(
             f'overflow of 32-bit integers goes unreported, because numpy {version} is an unknown build. '
-            'Use dtype=np.int64 where values can exceed 2**31',
+            "Use the server's numpy",
             RuntimeWarning,
             stacklevel=1,
         )
@@ -64,7 +66,7 @@ def _apply(group: Callable[[Any], list[Hook]], numpy: Any) -> bool:
     import ctypes
 
     def call(hook: Hook, changes: bool) -> bool:
-        function = _library()[hook[0]]
+        function = library()[hook[0]]
         function.restype = ctypes.c_bool
         arguments = [it if isinstance(it, ctypes.c_void_p) else ctypes.py_object(it) for it in hook[1:]]
         return bool(function(*arguments, changes))
@@ -81,7 +83,7 @@ def _apply(group: Callable[[Any], list[Hook]], numpy: Any) -> bool:
     return True
 
 
-def _c_api(numpy: Any) -> Any:
+def c_api(numpy: Any) -> Any:
     import ctypes
 
     core = numpy._core._multiarray_umath
@@ -94,8 +96,11 @@ def _c_api(numpy: Any) -> Any:
 
 
 def _overflow_hooks(numpy: Any) -> list[Hook]:
-    core, dtype, api = numpy._core._multiarray_umath, numpy.dtype, _c_api(numpy)
-    hooks: list[Hook] = [('hook_integer_type', api, dtype(code)) for code in _INTEGERS]
+    core, dtype, api = numpy._core._multiarray_umath, numpy.dtype, c_api(numpy)
+    hooks: list[Hook] = [('hook_integer_type', api, dtype(code), dtype(EXPLICIT[code])) for code in _INTEGERS]
+    for ufunc in dict.fromkeys(it for it in vars(core).values() if isinstance(it, numpy.ufunc)):
+        if all(f'{code * ufunc.nin}->{code * ufunc.nout}' in ufunc.types for code in 'il'):
+            hooks.append(('hook_promotion', ufunc, dtype('l'), dtype('L')))
     hooks += [('hook_ufunc', getattr(core, name), dtype(code)) for name in _INTEGER_UFUNCS for code in _INTEGERS]
     for source, target in (map(dtype, codes) for codes in _CASTS):
         hooks.append(('hook_cast', core._get_castingimpl(type(source), type(target)), source, target))
@@ -119,7 +124,7 @@ def _extreme_hooks(numpy: Any) -> list[Hook]:
 
 
 def _sort_hooks(numpy: Any) -> list[Hook]:
-    api = _c_api(numpy)
+    api = c_api(numpy)
     return [('hook_sort', api, numpy.dtype(code)) for code in 'iIlLqQfd']
 
 

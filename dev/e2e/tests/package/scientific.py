@@ -13,7 +13,7 @@ def check() -> dict[str, float]:
 
     # The fast kernels fall back silently if a wheel's build is not the expected one.
     hooks = next(it for name, it in sys.modules.items() if name.endswith(".numpy_hooks"))
-    count = hooks._library().blas_count
+    count = hooks.library().blas_count
     assert len(hooks.applied) >= 5, hooks.applied
     for solve in np.linalg.solve, scipy.linalg.solve:
         before = count(0)

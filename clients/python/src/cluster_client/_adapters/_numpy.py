@@ -30,8 +30,6 @@ _GENERATOR_WORK = 4096
 _SYMBOLS, _MAX_SYMBOL_LENGTH = ("_symbol", "_variable"), 100
 #: The nodes of a device's default integers. They travel with 32 bits, and arrive in the receiver's default type.
 _DEFAULTS = {"int": "<i4", "uint": "<u4"}
-#: Whether the running code may have chosen C's `long` to get 32 bits. `_device/_word_size.py` replaces this.
-is_ambiguous: Callable[[], bool] = bool
 
 
 def explicit(dtype: Any) -> Any:
@@ -40,7 +38,7 @@ def explicit(dtype: Any) -> Any:
 
 
 def _whole_dtype_node(dtype: Any) -> Any:
-    is_default = dtype.char in "lL" and explicit(dtype).char != dtype.char and not is_ambiguous()
+    is_default = dtype.char in "lL" and explicit(dtype).char != dtype.char
     return dtype.name.removesuffix("32") if is_default else _dtype_node(dtype)
 
 

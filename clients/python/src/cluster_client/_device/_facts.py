@@ -190,14 +190,6 @@ _FACTS: dict[str, list[tuple[str, str, Install]]] = {
         ("sys", "maxsize", _value(lambda _: sent["maxsize"])),
         ("csv _csv", "field_size_limit", _function(_clamped)),
         ("itertools", "islice", _value(lambda _: _word_size.islice)),
-        ("numpy", "int32", _value(lambda numpy: numpy.intc)),
-        ("numpy", "uint32", _value(lambda numpy: numpy.uintc)),
-        ("numpy", "sctypeDict", _word_size.mark_explicit_types),
-        ("numpy", "datetime64", _word_size.watch_casts_of_dates),
-        ("numpy", "iinfo", _word_size.watch_limits),
-        ("numpy._core.fromnumeric", "_wrapit", _word_size.accept_wide_counts),
-        ("numpy.random", "randint", _word_size.widen_random_range),
-        ("warnings", "warn_explicit", _function(_word_size.warn, is_for_libraries=True)),
     ],
 }
 

@@ -52,12 +52,7 @@ def compile_quietly(source: str | ast.Module, flags: int = 0, file: str = _SENT_
     return code
 
 
-def is_overflow(message: object) -> bool:
-    """Whether a warning is that of the runtime's `overflow.py`."""
-    return str(message).startswith("overflow") and "32 bits on devices" in str(message)
-
-
-def insist(warning: Warning, file: str, line: int, module: str, shown: dict[Any, Any] | None = None) -> None:
+def insist(warning: Warning, file: str, line: int, module: str) -> None:
     """Like `warn_explicit`, but only a filter that names the warning's class or text can ignore it."""
     kind, text = type(warning), str(warning)
     matches = [
@@ -66,10 +61,8 @@ def insist(warning: Warning, file: str, line: int, module: str, shown: dict[Any,
         if issubclass(kind, category) and _matches(message, text) and _matches(place, module) and number in (0, line)
     ]
     if not matches or matches[0][0] != "ignore":
-        warn_explicit(warning, kind, file, line, module, shown)
-    elif ("ignore", True) not in matches and (text, kind, line) not in (shown or ()):
-        if shown is not None:
-            shown[text, kind, line] = True
+        warn_explicit(warning, kind, file, line, module)
+    elif ("ignore", True) not in matches:
         warnings.showwarning(warning, kind, file, line)
 
 

@@ -7,9 +7,8 @@ import sys
 import warnings
 from typing import Any
 
-from ._call_hooks import CallHooks, Item, is_importing, module_of, stack
+from ._call_hooks import CallHooks, Item, module_of, stack
 from ._files import files
-from ._filters import is_overflow
 from ._sandbox import ADVICE
 
 MAX_OUTPUT_BYTES = 1 << 20
@@ -40,7 +39,7 @@ class _Tee(io.RawIOBase):
 class Output(CallHooks):
     """Redirects both streams and the display of warnings. Its streams outlive an item, because handlers keep them.
 
-    Text may differ from run to run, so checked jobs return only the warnings of an overflow. The rest is in their log.
+    Text may differ from run to run, so checked jobs return neither. Both are in their log.
     """
 
     def __init__(self) -> None:
@@ -92,10 +91,8 @@ class Output(CallHooks):
         text = str(message)
         if any(it in text for it in ADVICE.values()):  # A library has handled the error, or the call gets a notice.
             return
-        if self._is_checked and not (category is RuntimeWarning and text.startswith("overflow") and not is_importing()):
+        if self._is_checked:
             self._before[2](message, category, file, line, *others)
-        elif is_overflow(text) and any(it[1:4] == (text, file, line) for it in self.warnings):
-            return
         elif len(self.warnings) < _MAX_WARNINGS:
             module = next((module_of(it) for it in stack() if it.f_code.co_filename == file), None)
             self.warnings.append((message, text, file, line, module))

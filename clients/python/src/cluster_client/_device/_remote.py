@@ -21,10 +21,10 @@ import threading
 import types
 import typing
 import weakref
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
-from . import _annotations, _exports, _lookups, _subclass_lookups
+from . import _annotations, _exports, _lookups, _subclass_lookups, _word_size
 from ._filters import compile_quietly, parse_quietly
 from ._variables import Variables
 
@@ -43,6 +43,14 @@ class Absent:
 class _Unpickler(pickle.Unpickler):
     def persistent_load(self, text: str) -> str:
         return sys.intern(text)
+
+    def find_class(self, module: str, name: str, /) -> Any:
+        return _word_size.own_version(super().find_class(module, name))
+
+
+def unpickled(content: bytes, buffers: Iterable[Any] = ()) -> Any:
+    """Loads a pickle from the caller, which is trusted."""
+    return _Unpickler(io.BytesIO(content), buffers=buffers).load()
 
 
 class Scope:
@@ -280,7 +288,7 @@ def is_own_namespace(namespace: object) -> bool:
 def bind(owner: Any, name: str, value: Any) -> None:
     """Sets a variable of a module or class."""
     if value is not Absent and (id(owner), name) not in _active.pinned:
-        (type.__setattr__ if isinstance(owner, type) else setattr)(owner, name, value)
+        (type.__setattr__ if isinstance(owner, type) else setattr)(owner, name, _word_size.own_version(value))
 
 
 def reserve(module: types.ModuleType, name: str, empty: object) -> None:
@@ -306,7 +314,7 @@ def optional(content: bytes, imports: Sequence[str], loaded: Sequence[str]) -> A
         with contextlib.suppress(Exception):
             importlib.import_module(name)
     try:
-        return pickle.loads(content)
+        return unpickled(content)
     except Exception:
         return Absent
 

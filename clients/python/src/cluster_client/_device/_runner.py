@@ -20,7 +20,6 @@ import contextlib
 import functools
 import json
 import math
-import pickle
 import sys
 import traceback
 from collections.abc import Callable, Collection, Sequence
@@ -39,11 +38,12 @@ from ._imports import Imports
 from ._logs import logs
 from ._notices import Notice
 from ._output import Output
-from ._remote import Scope, is_own_namespace
+from ._remote import Scope, is_own_namespace, unpickled
 from ._sandbox import Sandbox
 from ._settings import Settings
 from ._state import Call, Monitor
 from ._variables import Variables
+from ._word_size import guard
 
 _DIRECTORY = "/data/cluster-client"
 _MAX_SCOPES = 8
@@ -250,7 +250,7 @@ def _run_calls(
         if initializer := item.args.get("initializer"):
             initialized = _initialize(initializer, notices[SETUP])
         stage, of_initializer = "call", len(notices[SETUP])
-        with _Call(notices[SETUP]):
+        with _Call(notices[SETUP]), guard:
             item.scope = _scope(entry, initialized, _facts.sent.get("generation", 0))
             classes = item.scope.classes + (initialized.classes if initialized else [])
             references = item.scope.references + (initialized.references if initialized else [])
@@ -268,7 +268,7 @@ def _run_calls(
             break
         try:
             stage, item.position = "call", position
-            with _Call(notices[position]):
+            with _Call(notices[position]), guard:
                 arguments, named = _unpickled(call)
                 with _running(job, classes):
                     value = _invoke(position, (_unpickled(callee), arguments, named))
@@ -288,7 +288,7 @@ def _run_calls(
         item.sections["slow"] = True
     if advanced := draws.advanced():
         item.sections["generators"] = advanced
-    if item.is_checked and (sum(map(len, notices)) > of_initializer or _output.warnings):
+    if item.is_checked and sum(map(len, notices)) > of_initializer:
         # A cache or flag among the caller's variables would hide the cause from the next item, on this device only.
         item.drops_definitions = True
     return encoder, values, failures
@@ -323,7 +323,7 @@ def _initialize(entry: Sequence[Any], notices: list[Notice]) -> Scope:
         del _initialized[earlier]
         _scopes.clear()
     scope = Scope()
-    with _Call(notices):
+    with _Call(notices), guard:
         for hooks in _HOOKS:
             hooks.begin_initializer()
         scope.load(_payload(entry))
@@ -336,7 +336,7 @@ def _initialize(entry: Sequence[Any], notices: list[Notice]) -> Scope:
 
 def _unpickled(parts: Sequence[bytes]) -> Any:
     """Unpickles a callable or its arguments into writable copies. The data comes from the caller, and is trusted."""
-    return pickle.loads(parts[0], buffers=map(bytearray, parts[1:]))
+    return unpickled(parts[0], map(bytearray, parts[1:]))
 
 
 # Cluster
@@ -354,7 +354,8 @@ def _run_json(function: Any, calls: Sequence[Any], args: dict[str, Any]) -> list
     for position, call in chunk:
         arguments, named = json.loads(call, object_hook=_revived) if isinstance(call, bytes) else call
         try:
-            value = function(*arguments, **named)
+            with guard:
+                value = function(*arguments, **named)
         except Exception as error:
             if _may_succeed_elsewhere(error):
                 raise

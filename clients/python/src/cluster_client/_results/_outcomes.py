@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import errno
 import warnings
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures.process import BrokenProcessPool
 from typing import Any, NamedTuple
 
@@ -12,7 +12,6 @@ from .._codec import _decoder
 from .._codec._exceptions import built, has_own_text, printable
 from .._codec._registry import Policy
 from .._codec._stand_ins import class_of, stand_in
-from .._device import _filters
 from .._errors import CannotTravel, ClusterError, advice, raised, reported, with_traceback
 from .._support._display import Piece
 from .._support._forking import no_fork
@@ -131,14 +130,6 @@ def started_among(outcomes: list[Outcome]) -> list[Outcome]:
     return outcomes[:count]
 
 
-def warning_texts(warned: Sequence[object]) -> Iterator[str]:
-    """Yields the text of each well-formed warning in a device's result."""
-    for warning in warned:
-        match warning:
-            case (Exception(), str(text), *_):
-                yield printable(text)
-
-
 def issue_warnings(warned: Sequence[object], source_paths: Mapping[str, str], shown: dict[Any, Any]) -> None:
     """Issues the warnings from a device's result in this process. `shown` is the registry that suppresses repeats."""
     for warning in warned:
@@ -199,10 +190,7 @@ def _warn(warning: object, source_paths: Mapping[str, str], shown: dict[Any, Any
             line = min(max(line, 0), 10**9)
             module = rest[0][:200] if rest and isinstance(rest[0], str) else location.removesuffix(".py")
             try:
-                if _filters.is_overflow(text):
-                    _filters.insist(instance, location, line, module, shown)
-                else:
-                    warnings.warn_explicit(instance, type(instance), location, line, module, shown)
+                warnings.warn_explicit(instance, type(instance), location, line, module, shown)
             except Warning:  # The filters that held for the call have not made it an error.
                 warnings.showwarning(instance, type(instance), location, line)
 

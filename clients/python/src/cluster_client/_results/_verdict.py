@@ -13,14 +13,13 @@ from typing import NamedTuple
 from .._codec._exceptions import printable
 from .._device._call_hooks import SETUP
 from .._device._files import DEVICE_TEMPORARY
-from .._device._filters import is_overflow
 from .._device._notices import MAX_CHARACTERS, MAX_NOTICES
 from .._device._output import MAX_OUTPUT_BYTES
 from .._errors import CannotTravel, DeviceDiffers, advice, has_consent
 from .._files._sharing import ItemFiles
 from .._support._notices import Explain
 from .._support._task import Outcome, Postponed
-from ._outcomes import Message, started_among, warning_texts
+from ._outcomes import Message, started_among
 from ._unread import summary_of
 
 #: The kind of the doubt that a call's own exception causes, if a local process can try the call too.
@@ -90,8 +89,6 @@ def doubts_about(
     errors = [(n, it) for n, (_, it) in enumerate(started_among(message.outcomes)) if it is not None]
     for position, error in errors if can_run_locally else ():
         yield Doubt(position, RAISED, f"A device raised {summary_of(error)}")
-    for text in filter(is_overflow, warning_texts(message.warnings)):
-        yield Doubt(SETUP, "overflow", f"A device warned of an {text}")
     if sum(len(text) for _, text in message.output) > MAX_OUTPUT_BYTES:
         remedy = "Print less, lower chunksize, or write a file to outputs="
         yield Doubt(SETUP, "output", f"{name} prints more than the 1 MiB that a device may return. {remedy}")

@@ -50,16 +50,84 @@ pub(crate) struct Type {
     pub(crate) name: *const c_char,
     pub(crate) instance_size: usize,
     _other: [usize; 7],
-    pub(crate) number_methods: *mut NumberMethods,
+    pub(crate) number_methods: *mut Operators,
+    _sequence_methods: usize,
+    pub(crate) mapping_methods: *mut MappingMethods,
+    _hash_to_str: [usize; 3],
+    pub(crate) get_attribute: Function,
+    _set_attribute_to_clear: [usize; 6],
+    pub(crate) compare: Function,
 }
 
 /// The start of `PyNumberMethods`.
+pub(crate) type Operators = [Function; operator::FLOOR_DIVIDE + 1];
+
+/// Positions in [`Operators`].
+pub(crate) mod operator {
+    pub(crate) const ADD: usize = 0;
+    pub(crate) const SUBTRACT: usize = 1;
+    pub(crate) const MULTIPLY: usize = 2;
+    pub(crate) const REMAINDER: usize = 3;
+    pub(crate) const POWER: usize = 5;
+    pub(crate) const NEGATIVE: usize = 6;
+    pub(crate) const ABSOLUTE: usize = 8;
+    pub(crate) const LEFT_SHIFT: usize = 11;
+    pub(crate) const RIGHT_SHIFT: usize = 12;
+    pub(crate) const AND: usize = 13;
+    pub(crate) const XOR: usize = 14;
+    pub(crate) const OR: usize = 15;
+    pub(crate) const FLOOR_DIVIDE: usize = 29;
+}
+
+/// The start of `PyMappingMethods`.
 #[repr(C)]
-pub(crate) struct NumberMethods {
-    _arithmetic: [Function; 5],
-    pub(crate) power: Function,
-    _unary: [Function; 5],
-    pub(crate) left_shift: Function,
+pub(crate) struct MappingMethods {
+    _length: Function,
+    pub(crate) subscript: Function,
+}
+
+/// The start of `PyThreadState`.
+#[repr(C)]
+pub(crate) struct ThreadState {
+    _other: [usize; 13],
+    pub(crate) frame: *const InterpreterFrame,
+}
+
+/// The start of `_PyInterpreterFrame`, which is private to CPython.
+#[repr(C)]
+pub(crate) struct InterpreterFrame {
+    _code_to_function: [usize; 3],
+    pub(crate) globals: *mut Object,
+    _builtins_to_object: [usize; 3],
+    pub(crate) instruction: *const u16,
+    _stack: usize,
+    _return_offset: u16,
+    pub(crate) owner: u8,
+}
+
+/// `binaryfunc`, which is also the signature of `tp_getattro`.
+pub(crate) type Binary = unsafe extern "C" fn(*mut Object, *mut Object) -> *mut Object;
+/// `ternaryfunc`.
+pub(crate) type Ternary =
+    unsafe extern "C" fn(*mut Object, *mut Object, *mut Object) -> *mut Object;
+
+/// The start of `PyArrayObject`.
+#[repr(C)]
+pub(crate) struct Array {
+    _head: Object,
+    pub(crate) data: *mut u8,
+    pub(crate) rank: c_int,
+    pub(crate) shape: *const usize,
+    _strides_and_base: [usize; 2],
+    pub(crate) dtype: *const Dtype,
+    pub(crate) flags: c_int,
+}
+
+/// One of NumPy's scalars.
+#[repr(C)]
+pub(crate) struct Scalar<T> {
+    _head: Object,
+    pub(crate) value: T,
 }
 
 /// The start of `PyArray_Descr`.
@@ -69,6 +137,21 @@ pub(crate) struct Dtype {
     pub(crate) scalar_type: *mut Type,
     _codes: [c_char; 4],
     pub(crate) number: c_int,
+}
+
+/// `PyArray_DTypeMeta`, the class of a dtype, after its `PyHeapTypeObject`. That may end at an odd multiple of four.
+#[repr(C)]
+pub(crate) struct DtypeClass {
+    pub(crate) singleton: *const Dtype,
+    _number: c_int,
+    pub(crate) scalar_type: *mut Type,
+}
+
+/// The fields that follow a [`DtypeClass`], at the next multiple of eight.
+#[repr(C)]
+pub(crate) struct DtypeSlots {
+    _flags: u64,
+    pub(crate) slots: *mut Function,
 }
 
 /// `PyUFuncObject`.
@@ -87,7 +170,9 @@ pub(crate) struct Ufunc {
     pub(crate) name: *const c_char,
     /// The type numbers of each loop's operands.
     pub(crate) types: *const u8,
-    _other: [usize; 20],
+    _documentation_to_signature: [usize; 10],
+    pub(crate) type_resolver: Function,
+    _other: [usize; 9],
     /// Pairs of `(dtype classes, ArrayMethod or promoter)`: a list, or from NumPy 2.5 on the values of a dictionary.
     pub(crate) methods: *mut Object,
     _process_core_dims: Function,
@@ -136,7 +221,19 @@ pub(crate) struct BoundArrayMethod {
 
 // The linker imports data by another route, and would not find it under an import module.
 unsafe extern "C" {
+    pub(crate) static PyExc_OverflowError: *mut Object;
     pub(crate) static PyExc_ValueError: *mut Object;
+    pub(crate) static mut PyBool_Type: Type;
+    pub(crate) static mut PyDict_Type: Type;
+    pub(crate) static mut PyFloat_Type: Type;
+    pub(crate) static mut PyList_Type: Type;
+    pub(crate) static mut PyLong_Type: Type;
+    pub(crate) static mut PyModule_Type: Type;
+    pub(crate) static mut PyRange_Type: Type;
+    pub(crate) static mut PyTuple_Type: Type;
+    pub(crate) static mut PyType_Type: Type;
+    pub(crate) static mut PyUnicode_Type: Type;
+    pub(crate) static mut _Py_NoneStruct: Object;
 }
 
 #[link(wasm_import_module = "env")]
@@ -146,10 +243,24 @@ unsafe extern "C" {
         data: *mut c_void,
     ) -> c_int;
     pub(crate) fn Py_DecRef(object: *mut Object);
+    pub(crate) fn Py_IncRef(object: *mut Object);
     pub(crate) fn PyBool_FromLong(value: isize) -> *mut Object;
+    pub(crate) fn PyBytes_AsString(bytes: *mut Object) -> *const u8;
+    pub(crate) fn PyCode_GetCode(code: *mut Object) -> *mut Object;
+    pub(crate) fn PyDict_GetItemWithError(dictionary: *mut Object, key: *mut Object)
+    -> *mut Object;
+    pub(crate) fn PyDict_SetItem(
+        dictionary: *mut Object,
+        key: *mut Object,
+        value: *mut Object,
+    ) -> c_int;
     pub(crate) fn PyDict_Values(dictionary: *mut Object) -> *mut Object;
     pub(crate) fn PyErr_Clear();
+    pub(crate) fn PyErr_ExceptionMatches(class: *mut Object) -> c_int;
+    pub(crate) fn PyErr_GetRaisedException() -> *mut Object;
+    pub(crate) fn PyErr_NoMemory() -> *mut Object;
     pub(crate) fn PyErr_Occurred() -> *mut Object;
+    pub(crate) fn PyErr_SetRaisedException(error: *mut Object);
     pub(crate) fn PyErr_SetString(class: *mut Object, message: *const c_char);
     pub(crate) fn PyEval_GetFrame() -> *mut Object;
     pub(crate) fn PyFrame_GetCode(frame: *mut Object) -> *mut Object;
@@ -159,6 +270,8 @@ unsafe extern "C" {
     pub(crate) fn PyList_GetItem(list: *mut Object, index: isize) -> *mut Object;
     pub(crate) fn PyList_Size(list: *mut Object) -> isize;
     pub(crate) fn PyLong_AsLongLong(number: *mut Object) -> i64;
+    pub(crate) fn PyLong_AsLongLongAndOverflow(number: *mut Object, overflow: *mut c_int) -> i64;
+    pub(crate) fn PyMethod_New(function: *mut Object, owner: *mut Object) -> *mut Object;
     pub(crate) fn PyNumber_MatrixMultiply(a: *mut Object, b: *mut Object) -> *mut Object;
     pub(crate) fn PyObject_GetAttrString(object: *mut Object, name: *const c_char) -> *mut Object;
     pub(crate) fn PyObject_IsTrue(object: *mut Object) -> c_int;
@@ -169,8 +282,26 @@ unsafe extern "C" {
         names: *mut Object,
     ) -> *mut Object;
     pub(crate) fn PySequence_List(sequence: *mut Object) -> *mut Object;
+    pub(crate) fn PyThreadState_GetUnchecked() -> *const ThreadState;
     pub(crate) fn PyTuple_GetItem(tuple: *mut Object, index: isize) -> *mut Object;
+    pub(crate) fn PyTuple_Size(tuple: *mut Object) -> isize;
+    pub(crate) fn PyType_FromSpecWithBases(
+        specification: *const c_void,
+        base: *mut Type,
+    ) -> *mut Object;
+    pub(crate) fn PyType_GenericAlloc(class: *mut Type, items: isize) -> *mut Object;
+    pub(crate) fn PyType_IsSubtype(class: *mut Type, base: *mut Type) -> c_int;
+    pub(crate) fn PyUnicode_Compare(a: *mut Object, b: *mut Object) -> c_int;
     pub(crate) fn PyUnicode_FromString(text: *const c_char) -> *mut Object;
+    pub(crate) fn PyUnstable_InterpreterFrame_GetCode(
+        frame: *const InterpreterFrame,
+    ) -> *mut Object;
+    pub(crate) fn PyUnstable_InterpreterFrame_GetLasti(frame: *const InterpreterFrame) -> c_int;
+    pub(crate) fn PyVectorcall_Call(
+        callable: *mut Object,
+        arguments: *mut Object,
+        named: *mut Object,
+    ) -> *mut Object;
     pub(crate) fn free(memory: *mut c_void);
     pub(crate) fn malloc(bytes: usize) -> *mut c_void;
     pub(crate) safe fn sqrt(value: f64) -> f64;

@@ -8,7 +8,7 @@ use core::mem::transmute;
 use core::ptr::{null, null_mut};
 
 use crate::abi::number::{CDOUBLE, CFLOAT, DOUBLE, FLOAT};
-use crate::abi::{self, Dtype, Function, Global, Object, Type};
+use crate::abi::{self, Array, Function, Global, Object, Type};
 
 type Positional = unsafe extern "C" fn(*mut Object, *const *mut Object, usize) -> *mut Object;
 type WithKeywords =
@@ -42,18 +42,6 @@ struct MethodDescriptor {
     owner: *mut Type,
     _names: [usize; 2],
     definition: *mut Definition,
-}
-
-/// The start of `PyArrayObject`.
-#[repr(C)]
-struct Array {
-    _head: Object,
-    _data: usize,
-    rank: c_int,
-    shape: *const usize,
-    _strides_and_base: [usize; 2],
-    dtype: *const Dtype,
-    flags: c_int,
 }
 
 static NDARRAY: Global<*mut Type> = Global::new(null_mut());

@@ -9,14 +9,17 @@ use core::{ptr, slice};
 use crate::abi::number::{
     BOOL, CDOUBLE, CFLOAT, DOUBLE, FLOAT, INT, LONG, LONGLONG, UINT, ULONG, ULONGLONG,
 };
-use crate::abi::{self, ArrayMethod, BoundArrayMethod, CachedLoop, Dtype, Function, Object, Ufunc};
+use crate::abi::{
+    self, ArrayMethod, BoundArrayMethod, CachedLoop, Dtype, DtypeClass, DtypeSlots, Function,
+    Object, Ufunc,
+};
 use crate::integers::{
     self, Absolute, Add, Lcm, LeftShift, Multiply, Negative, Power, Square, Subtract, binary,
     indexed, unary,
 };
 use crate::number::Complex;
 use crate::overflow::{self, Integer};
-use crate::{casts, elementwise, product, scalars, sort};
+use crate::{casts, elementwise, product, promotion, scalars, sort};
 
 /// `NPY_METH_REQUIRES_PYAPI`: NumPy looks for an exception after the loop.
 const MAY_RAISE: c_int = 1;
@@ -24,6 +27,8 @@ const MAY_RAISE: c_int = 1;
 const GET_DTYPE_FUNCTIONS: usize = 365;
 const DOT_FUNCTION: usize = 27;
 const SORT_FUNCTION: usize = 33;
+/// The position of `NPY_DT_setitem` among the slots of a dtype's class.
+const SET_ITEM_SLOT: usize = 6;
 
 /// Whether `object` has the type `name`, and its instances are as large as `T`.
 unsafe fn is<T>(object: &Object, name: &CStr) -> bool {
@@ -133,8 +138,8 @@ unsafe extern "C" fn hook_ufunc(ufunc: &Ufunc, dtype: &Dtype, apply: bool) -> bo
         return false;
     };
     let replacement = match (CStr::from_ptr(ufunc.name).to_bytes(), dtype.number) {
-        (name, INT | LONG) => integer_loops::<i32>(name),
-        (name, UINT | ULONG) => integer_loops::<u32>(name),
+        (name, LONG) => integer_loops::<i32>(name),
+        (name, ULONG) => integer_loops::<u32>(name),
         (b"matmul", FLOAT) => Some((product::matmul::<f32> as Function, None)),
         (b"matmul", DOUBLE) => Some((product::matmul::<f64> as _, None)),
         (b"matmul", CFLOAT) => Some((product::matmul::<Complex<f32>> as _, None)),
@@ -276,23 +281,57 @@ unsafe extern "C" fn hook_sort(api: Api, dtype: &Dtype, apply: bool) -> bool {
     front.is_some()
 }
 
-/// Hooks the dot product and the scalars of an integer type.
+/// The functions of a dtype's class, unless its structure is not the expected one.
+unsafe fn slots_of(dtype: &Dtype) -> Option<*mut Function> {
+    let (class, offset) = (dtype.head.class, abi::PyType_Type.instance_size);
+    let fields = &*class.byte_add(offset).cast::<DtypeClass>();
+    let offset = (offset + size_of::<DtypeClass>()).next_multiple_of(align_of::<DtypeSlots>());
+    (ptr::eq(fields.singleton, dtype) && fields.scalar_type == dtype.scalar_type)
+        .then(|| (*class.byte_add(offset).cast::<DtypeSlots>()).slots)
+}
+
+/// Hooks the dot product, the assignment of Python integers and the scalars of a default integer type. `explicit` is the
+/// type of C's `int` with the same sign.
 #[unsafe(no_mangle)]
-unsafe extern "C" fn hook_integer_type(api: Api, dtype: &Dtype, apply: bool) -> bool {
-    let (dot, wrap_scalar): (Function, unsafe fn(_)) = match dtype.number {
-        INT => (integers::dot::<i32> as _, scalars::wrap::<i32, INT>),
-        LONG => (integers::dot::<i32> as _, scalars::wrap::<i32, LONG>),
-        UINT => (integers::dot::<u32> as _, scalars::wrap::<u32, UINT>),
-        ULONG => (integers::dot::<u32> as _, scalars::wrap::<u32, ULONG>),
-        _ => return false,
+unsafe extern "C" fn hook_integer_type(
+    api: Api,
+    dtype: &Dtype,
+    explicit: &Dtype,
+    apply: bool,
+) -> bool {
+    let (dot, wrap_scalars): (Function, unsafe fn(_, _, &mut Function)) =
+        match (dtype.number, explicit.number) {
+            (LONG, INT) => (integers::dot::<i32> as _, scalars::wrap::<i32>),
+            (ULONG, UINT) => (integers::dot::<u32> as _, scalars::wrap::<u32>),
+            _ => return false,
+        };
+    let dot_slot = &mut *(*api.add(GET_DTYPE_FUNCTIONS))(dtype).add(DOT_FUNCTION);
+    let Some(set_item) = slots_of(dtype).map(|it| &mut *it.add(SET_ITEM_SLOT)) else {
+        return false;
     };
-    let slot = (*api.add(GET_DTYPE_FUNCTIONS))(dtype).add(DOT_FUNCTION);
-    let operators = (*dtype.scalar_type).number_methods.as_ref();
-    let is_known = !(*slot).is_null()
-        && operators.is_some_and(|it| !it.power.is_null() && !it.left_shift.is_null());
+    let has_operators = |dtype: &Dtype| {
+        let operators = (*dtype.scalar_type).number_methods.as_ref();
+        operators.is_some_and(|all| all[..=abi::operator::OR].iter().all(|it| !it.is_null()))
+    };
+    let is_known = !dot_slot.is_null()
+        && !set_item.is_null()
+        && has_operators(dtype)
+        && has_operators(explicit);
     if is_known && apply {
-        *slot = dot;
-        wrap_scalar(dtype.scalar_type);
+        *dot_slot = dot;
+        wrap_scalars(dtype.scalar_type, explicit.scalar_type, set_item);
     }
     is_known
+}
+
+/// Makes a ufunc keep the default integer types, `signed` and `unsigned`. One without a resolver does so already.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn hook_promotion(
+    ufunc: &mut Ufunc,
+    signed: *mut Dtype,
+    unsigned: *mut Dtype,
+    apply: bool,
+) -> bool {
+    is::<Ufunc>(&ufunc.head, c"numpy.ufunc")
+        && (!apply || ufunc.type_resolver.is_null() || promotion::wrap(ufunc, [signed, unsigned]))
 }

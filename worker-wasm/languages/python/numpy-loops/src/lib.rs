@@ -1,9 +1,10 @@
 //! Inner loops for Pyodide's NumPy and SciPy: 32-bit integers that report overflow, and faster arithmetic.
 //!
 //! The crate is a shared library that works on the interpreter's memory. It computes the same bits whether it is
-//! compiled with SIMD or without, and has two interfaces:
+//! compiled with SIMD or without, and has three interfaces:
 //!
 //! - `hooks`, for `numpy_hooks.py`. Each loop gives the bits of the one that it replaces.
+//! - `python`, `lookups`, `wrappers` and `operators`, for `switches.py`. They give the user's code 64-bit default integers.
 //! - `blas`, for `blas.js`. These routines round differently from the originals.
 //!
 //! # Safety
@@ -20,23 +21,32 @@ mod abi;
 mod blas;
 mod blocked;
 mod casts;
+mod classes;
 mod dot;
 mod elementwise;
 mod factorization;
 mod fortran;
 mod hooks;
 mod integers;
+mod kinds;
+mod lookups;
 mod matrix;
 mod number;
+mod operators;
 mod overflow;
 mod probe;
 mod product;
+mod promotion;
+mod python;
+mod resizing;
 mod scalars;
+mod sites;
 mod sort;
 #[cfg(test)]
 mod tests;
 mod triangular;
 mod updates;
+mod wrappers;
 
 #[cfg(target_family = "wasm")]
 #[panic_handler]

@@ -65,7 +65,7 @@ static REPORTED: Global<Place> = Global::new(NOWHERE);
 /// A direct-mapped cache that keeps hash functions fast. It owns references, so that no address is reused.
 static MUTED: [Global<Place>; MUTED_PLACES] = [const { Global::new(NOWHERE) }; MUTED_PLACES];
 
-/// Reports an overflow unless `excess` is zero. Returns -1 if an exception is set, as by a warning filter, or else 0.
+/// Reports an overflow unless `excess` is zero. Returns -1 if that has raised an exception, or else 0.
 pub(crate) unsafe fn check<T: Integer>(operation: &CStr, excess: i64) -> c_int {
     if excess == 0 {
         0

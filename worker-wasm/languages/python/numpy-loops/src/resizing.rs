@@ -1,0 +1,84 @@
+//! Conversions between the default integer of libraries and `int64`, without the overhead of NumPy's casts.
+
+use core::ffi::c_int;
+use core::mem::transmute;
+use core::slice;
+
+use crate::abi::number::{LONG, LONGLONG};
+use crate::abi::{self, Array, Function, Object, Scalar};
+use crate::python::{call, new_reference, objects};
+
+type NewLikeArray = unsafe extern "C" fn(*mut Object, c_int, *mut Object, c_int) -> *mut Object;
+
+/// The position of `PyArray_NewLikeArray` in NumPy's C API, and its argument `NPY_KEEPORDER`.
+const NEW_LIKE_ARRAY: usize = 277;
+const KEEP_ORDER: c_int = 2;
+/// Flags of an array: C or Fortran order, and alignment.
+const CONTIGUOUS: c_int = 0b11;
+const ALIGNED: c_int = 0x100;
+
+/// Returns the elements of a plain array of that type, if they are adjacent.
+unsafe fn elements<'a, T>(object: *mut Object, number: c_int) -> Option<&'a [T]> {
+    let array = ((*object).class == objects().ndarray).then(|| &*object.cast::<Array>())?;
+    let is_plain = array.dtype == objects().dtypes[number as usize].cast_const().cast()
+        && array.rank > 0
+        && array.flags & CONTIGUOUS != 0
+        && array.flags & ALIGNED != 0;
+    is_plain.then(|| {
+        let count = slice::from_raw_parts(array.shape, array.rank as usize)
+            .iter()
+            .product();
+        slice::from_raw_parts(array.data.cast(), count)
+    })
+}
+
+/// Returns a new array with the layout of `array`, which is filled with `values`.
+unsafe fn filled_like<T>(
+    array: *mut Object,
+    number: c_int,
+    values: impl Iterator<Item = T>,
+) -> *mut Object {
+    let create = transmute::<Function, NewLikeArray>(*objects().api.add(NEW_LIKE_ARRAY));
+    let result = create(
+        array,
+        KEEP_ORDER,
+        new_reference(objects().dtypes[number as usize]),
+        0,
+    );
+    if let Some(target) = result.cast::<Array>().as_ref() {
+        let data = target.data.cast::<T>();
+        values
+            .enumerate()
+            .for_each(|(index, value)| data.add(index).write(value));
+    }
+    result
+}
+
+/// Gives 64 bits to a result that has the default integer.
+pub(crate) unsafe fn widened(result: *mut Object) -> *mut Object {
+    if (*result).class == objects().scalar_classes[LONG as usize] {
+        wide_scalar((*result.cast::<Scalar<i32>>()).value.into())
+    } else if let Some(values) = elements::<i32>(result, LONG) {
+        filled_like(result, LONGLONG, values.iter().map(|&it| i64::from(it)))
+    } else {
+        call(objects().widened, &[result])
+    }
+}
+
+/// Returns a new `numpy.int64`.
+pub(crate) unsafe fn wide_scalar(value: i64) -> *mut Object {
+    let object = abi::PyType_GenericAlloc(objects().scalar_classes[LONGLONG as usize], 0);
+    if let Some(scalar) = object.cast::<Scalar<i64>>().as_mut() {
+        scalar.value = value;
+    }
+    object
+}
+
+/// Converts a plain array of `int64` to NumPy's type for indices, if its values fit. Returns null for lack of memory.
+pub(crate) unsafe fn narrowed(index: *mut Object) -> Option<*mut Object> {
+    let values = elements::<i64>(index, LONGLONG)?;
+    let fits = values
+        .iter()
+        .fold(true, |all, &it| all & i32::try_from(it).is_ok());
+    fits.then(|| filled_like(index, LONG, values.iter().map(|&it| it as i32)))
+}
