@@ -159,7 +159,8 @@ def test_killed_and_resumed_hybrid_run_gives_what_plain_python_gives(state, tmp_
     with started(tmp_path / "hybrid", parts, *hybrid) as script:
         lines = (line for line in script.stderr if line == "finished\n")
         finished = len([*zip(range(parts["kill_after"]), lines)])
-    write_input(tmp_path / "hybrid", 1, 4)
+    if parts["reader"] != NO_READER:
+        write_input(tmp_path / "hybrid", 1, 4)
     actual, messages = outcome(tmp_path / "hybrid", parts, *hybrid, "--resume")
     assert actual == expected, (parts, messages)
     if parts["state"] == NO_STATE and parts["reader"] == NO_READER:

@@ -598,7 +598,7 @@ def test_batch_that_overruns_hands_back_its_unstarted_calls_and_each_prints_once
 @pytest.mark.parametrize("kind", ["plain", "chunks", "joblib"])
 def test_finished_calls_of_a_batch_that_overruns_are_kept_for_resuming(state, directory, kind):
     _, rounds, _ = run_overrunning(directory, kind, "pass")
-    _, _, messages = run_overrunning(directory, kind, "pass", "--resume", rounds=rounds)
+    _, _, messages = run_overrunning(directory, kind, "pass", "--ignore-changes", rounds=rounds)
     assert f"Reused {60 * rounds:,} of {60 * rounds:,} calls" in messages
 
 

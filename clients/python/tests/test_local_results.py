@@ -1,11 +1,11 @@
-"""A hybrid run keeps the results of its local processes, and reuses each unless something that it has used changes."""
+"""A hybrid run keeps the results of its local processes, and notes what they use outside the project."""
 
+import ast
 import os
 import re
 import sqlite3
 import subprocess
 import sys
-import time
 from contextlib import closing
 
 import pytest
@@ -23,21 +23,19 @@ READERS = {
     "inherited": "cached(name)",
     "initializer": "LOADED",
     "variable": "os.getenv(name.upper())",
-    "unset": "'OPTIONAL' in os.environ",
+    "unset": "'UNSET' in os.environ",
     "early_reference": "OPENERS[0](f'data/{name}.txt').read()",
     "raw": "io.FileIO(f'data/{name}.txt').readall()",
     "code": "io.open_code(os.path.abspath(f'data/{name}.txt')).read()",
     "examined": "os.stat(f'data/{name}.txt') and unseen(f'data/{name}.txt')",
     "entry": "[it.stat().st_size for it in os.scandir(f'data/{name}-sizes')]",
     "directory": "os.read(os.open(f'{name}.txt', os.O_RDONLY, dir_fd=os.open('data', os.O_RDONLY)), 9)",
-    "uri": "sqlite3.connect('file:data/data%62ase.db?mode=ro', uri=True).execute('PRAGMA user_version').fetchone()",
+    "uri": "sqlite3.connect('file:data/%75ri.db?mode=ro', uri=True).execute('PRAGMA user_version').fetchone()",
     "database": "sqlite3.connect(f'data/{name}.db').execute('PRAGMA user_version').fetchone()",
     "program": "subprocess.check_output(['cat', f'data/{name}.txt'])",
-    "configuration": "calendar.firstweekday()",
-    "constructor": "csv.excel.delimiter",
 }
 DEFINITIONS = """
-import calendar, csv, ctypes, functools, io, pathlib, sqlite3, subprocess
+import ctypes, functools, io, pathlib, sqlite3, subprocess
 from os import listdir
 
 OPENERS = [open]
@@ -47,10 +45,6 @@ def unseen(path):
     library.read(library.open(path.encode(), 0), buffer, 8)
     return buffer.value
 
-class Study:
-    def __init__(self, mark):
-        csv.excel.delimiter = str(mark)
-
 @functools.cache
 def cached(name):
     return open(f"data/{name}.txt").read()
@@ -59,10 +53,17 @@ def load(name):
     global LOADED
     LOADED = name == "initializer" and open(f"data/{name}.txt").read()
 """ + "".join(f"\ndef by_{name}(name): return time.sleep(0.06) or {text}" for name, text in READERS.items())
+#: Prints all differences from the previous run, of which messages name only the first.
+DIFFERENCES = """
+def print_differences():
+    blocks = getattr(sys.modules.get("cluster_client._replace._replacement"), "active", ())
+    for run in (it.context.cache.run for it in blocks):
+        found = run.latest_earlier() and run.differences(run.latest_earlier())
+        print("differences:", sorted(found.paths | found.others) if found else [], file=sys.stderr)
+"""
 BODY = f"""
-    day = int(os.environ["VARIABLE"])
-    calendar.setfirstweekday(day)
-    Study(day)
+    print_differences()
+    os.chdir("../outside")
     for name in {[*READERS]}:
         if name == "inherited":
             cached(name)
@@ -75,38 +76,65 @@ BODY = f"""
 def directory(state, tmp_path, monkeypatch):
     state.workers = []
     monkeypatch.setenv("CLUSTER_RESUME_DIR", str(tmp_path / "store"))
-    return tmp_path
+    (tmp_path / "project").mkdir()
+    return tmp_path / "project"
 
 
-def resume(directory, body, definitions):
-    output, messages = run(directory, body, "--hybrid", "--resume", definitions=definitions)
+def differences_in(messages):
+    return ast.literal_eval(re.search("differences: (.*)", messages)[1])
+
+
+def resume(directory, body, definitions, *options):
+    output, messages = run(directory, body, "--hybrid", "--resume", *options, definitions=definitions)
     return output, int(re.search(r"Reused (\d+) of", messages)[1]), messages
 
 
 @pytest.mark.posix
-def test_result_is_reused_until_an_input_that_its_process_has_read_changes(directory, monkeypatch):
+def test_each_input_that_a_process_has_read_is_in_the_manifest(directory, monkeypatch):
+    data = directory.parent / "outside/data"
+
     def write_inputs(version):
         monkeypatch.setenv("VARIABLE", version)
         for name in READERS:
-            (directory / "data" / name / version).mkdir(parents=True, exist_ok=True)
-            (directory / "data" / f"{name}.txt").write_text(version)
-        (directory / "data/entry-sizes").mkdir(exist_ok=True)
-        (directory / "data/entry-sizes/table").write_bytes(bytes(int(version)))
-        with closing(sqlite3.connect(directory / "data/database.db")) as database:
-            database.execute(f"PRAGMA user_version = {version}")
+            (data / name / version).mkdir(parents=True, exist_ok=True)
+            (data / f"{name}.txt").write_text(version)
+        (data / "entry-sizes").mkdir(exist_ok=True)
+        (data / "entry-sizes/table").write_bytes(bytes(int(version)))
+        for name in "database", "uri":
+            with closing(sqlite3.connect(data / f"{name}.db")) as database:
+                database.execute(f"PRAGMA user_version = {version}")
 
     write_inputs("1")
-    first, _, _ = resume(directory, BODY, DEFINITIONS)
-    second, reused, messages = resume(directory, BODY, DEFINITIONS)
+    first, _, _ = resume(directory, BODY, DEFINITIONS + DIFFERENCES)
+    second, reused, messages = resume(directory, BODY, DEFINITIONS + DIFFERENCES)
     assert (second, reused) == (first, 2 * len(READERS)), messages
-    assert "Not checked: what `cat` read" in messages
     write_inputs("2")
-    monkeypatch.setenv("OPTIONAL", "")
-    third, reused, _ = resume(directory, BODY, DEFINITIONS)
+    monkeypatch.setenv("UNSET", "")
+    third, reused, messages = resume(directory, BODY, DEFINITIONS + DIFFERENCES)
     assert not set(first) & set(third) and reused == 0, third
+    names = (it.removeprefix(f"{data}/").removeprefix("the variable ").lower() for it in differences_in(messages))
+    assert {re.split("[-./]", it)[0] for it in names} == READERS.keys()
 
 
-def test_only_calls_whose_own_files_have_changed_run_again_and_all_output_appears(directory):
+@pytest.mark.parametrize("statement", ["calendar.setfirstweekday(mark)", "Study(mark)"])
+def test_configuration_of_a_library_counts_even_if_changes_are_ignored(directory, statement):
+    definitions = """
+        import calendar, csv
+
+        class Study:
+            def __init__(self, mark):
+                csv.excel.delimiter = str(mark)
+
+        def work():
+            return time.sleep(0.06) or (calendar.firstweekday(), csv.excel.delimiter)
+    """
+    for mark in 1, 2:
+        body = f"{statement}\nwith multiprocessing.Pool(1) as pool: pool.apply(work)"
+        body = f"mark = {mark}\n{body}"
+        assert "Reused 0 of 1" in run(directory, body, "--hybrid", "--ignore-changes", definitions=definitions)[1]
+
+
+def test_only_calls_whose_outputs_have_changed_run_again_and_all_output_appears(directory):
     definitions = """
         import logging, pathlib, shutil, tempfile
         logging.basicConfig(level="INFO", stream=sys.stdout, format="%(message)s")
@@ -125,14 +153,12 @@ def test_only_calls_whose_own_files_have_changed_run_again_and_all_output_appear
     for number in range(6):
         (directory / f"{number}.in").write_text("old")
     first, _, _ = resume(directory, body, definitions)
-    time.sleep(0.1)  # Otherwise the change might be taken for one of the script's own.
-    (directory / "2.in").write_text("new")
+    (directory / "out/2").write_text("edited")
     (directory / "out/4").unlink()
     second, reused, messages = resume(directory, body, definitions)
     assert (sorted(second), len(second), reused) == (sorted(first), 12, 4), messages
-    assert f"because 2.in has changed; out{os.sep}4 has changed\n" in messages
-    assert "since they were kept" not in messages
-    assert [(directory / "out" / name).read_text() for name in "24"] == ["new", "old"]
+    assert f"because the output out{os.sep}2 has changed; the output out{os.sep}4 has changed\n" in messages
+    assert [(directory / "out" / name).read_text() for name in "24"] == ["old", "old"]
     assert (directory / "table.csv").read_text().split() == [*"01234524"]
 
 
@@ -148,7 +174,7 @@ def test_reason_names_the_shared_files_that_were_changed_added_or_removed(direct
     for name, text in ("added", "new"), ("changed", "new"), ("rewritten", "old"):
         (directory / "data" / name).write_text(text)
     (directory / "data/removed").unlink()
-    assert "a shared file has changed (data/added, data/changed, data/removed)".replace("/", os.sep) in resumed()
+    assert "because data/added, data/changed, data/removed have changed".replace("/", os.sep) in resumed()
 
 
 def test_call_that_sets_a_variable_runs_again_and_later_calls_depend_on_it(directory):
@@ -160,7 +186,7 @@ def test_call_that_sets_a_variable_runs_again_and_later_calls_depend_on_it(direc
             return number * FACTOR
     """
     body = "with multiprocessing.Pool(1) as pool: print(pool.map(scaled, [{}, 1, 2], 1))"
-    runs = [resume(directory, body.format(factor), definitions) for factor in (-1, -1, -2)]
+    runs = [resume(directory, body.format(factor), definitions, "--ignore-changes") for factor in (-1, -1, -2)]
     assert [it[:2] for it in runs] == [(["[1, -1, -2]"], 0), (["[1, -1, -2]"], 2), (["[4, -2, -4]"], 0)]
     assert "results of scaled() are not kept for resuming. Reason: It changes `FACTOR`" in runs[0][2]
 
@@ -193,19 +219,29 @@ def test_observed_process_can_pickle_the_functions_that_are_wrapped():
     subprocess.run([sys.executable, "-c", code], check=True)
 
 
-def test_main_process_has_no_audit_hook_and_keeps_its_built_in_functions(directory):
+def test_process_that_keeps_nothing_has_no_audit_hook_and_keeps_its_built_in_functions(directory):
     definitions = """
-        import inspect, sqlite3
+        import inspect
 
         hooks = []
         sys.addaudithook(lambda event, _: event == "sys.addaudithook" and hooks.append(event))
     """
     body = """
         from cluster_client import ClusterExecutor
-        with ClusterExecutor(hybrid=True, resume=True):
-            print(hooks, all(map(inspect.isbuiltin, [open, os.open, os.mkdir, os.rename, sqlite3.connect])))
+        with ClusterExecutor(hybrid=True):
+            print(hooks, all(map(inspect.isbuiltin, [open, os.open, os.stat])))
     """
     assert run(directory, body, definitions=definitions)[0] == ["[] True"]
+
+
+def test_wrapped_functions_of_the_main_process_reach_devices(state, tmp_path):
+    definitions = "from os import stat\ndef examine(path): return bool(stat(path))"
+    body = """
+        from cluster_client import ClusterExecutor
+        with ClusterExecutor(resume=True) as pool:
+            print(pool.submit(examine, "/").result(), pool.submit(os.access, "/", 0).result())
+    """
+    assert run(tmp_path, body, definitions=definitions)[0] == ["True True"]
 
 
 @pytest.mark.parametrize(("work", "notes"), [("copy.deepcopy([])", 1), ("copy.copy([])", 0)])
@@ -225,14 +261,6 @@ def test_reason_names_the_variable_that_a_listing_of_the_environment_would_show(
         monkeypatch.setenv(name, "another")
         _, reused, messages = resume(directory, body, definitions)
         assert reused == 0 and f"the variable {name} has changed" in messages
-
-
-@pytest.mark.posix
-def test_last_line_names_a_child_process_as_not_checked(directory):
-    definitions = "def work(): return time.sleep(0.06) or os.waitpid(os.fork() or os._exit(0), 0)[1]"
-    body = "with multiprocessing.Pool(1) as pool: pool.apply(work)"
-    resume(directory, body, definitions)
-    assert "Not checked: what `python` read" in resume(directory, body, definitions)[2]
 
 
 def test_records_of_an_earlier_format_are_not_reused(directory):

@@ -110,26 +110,27 @@ def draws(items, body="pass", chunksize=1):
 def test_results_of_a_script_that_fails_in_its_last_line_are_reused(project, state):
     _, errors = run(project, draws([1, 2, 3]).replace("json.dumps", "(lambda _: json.dunps)"), status=1)
     assert errors.startswith("note: 3 results are kept. Run the script again with `run --resume --no-hybrid`")
-    results, errors = run(project, "# A comment.\n" + draws([0, 1, 2, 3, 4], chunksize=4), "--resume")
+    results, errors = run(project, "# A comment.\n" + draws([0, 1, 2, 3, 4], chunksize=4), "--ignore-changes")
     assert [number for number, _ in results] == [0, 1, 2, 3, 4]
-    reason = "because argument `number` of draw() has a new value\n"
-    assert errors == f"note: computing again, {reason}Reused 3 of 5 calls. The others were computed, {reason}"
+    note, summary = errors.splitlines()
+    assert note == "note: reusing results as you asked, and ignoring that sweep.py has changed"
+    assert summary.startswith("Reused 3 of 5 calls. The others were computed, because they are new")
     requests = len(state.requests)
-    assert run(project, draws([0, 1, 2, 3, 4]), "--resume") == (results, "Reused 5 of 5 calls\n")
+    assert run(project, draws([0, 1, 2, 3, 4]), "--ignore-changes") == (results, f"{note}\nReused 5 of 5 calls\n")
     assert len(state.requests) == requests
     assert stat.S_IMODE((project.parent / "store" / FILE_NAME).stat().st_mode) == 0o600 or sys.platform == "win32"
 
 
 def test_identical_calls_keep_separate_results_which_are_reused_only_with_resume(project):
     first, _ = run(project, draws([0] * 3))
-    second, _ = run(project, draws([0] * 5, chunksize=2), "--resume")
+    second, _ = run(project, draws([0] * 5, chunksize=2), "--ignore-changes")
     third, _ = run(project, draws([0] * 3), "--no-keep")
     assert second[:3] == first and len({mark for _, mark in second + third}) == 8
-    assert run(project, draws([0] * 5), "--resume")[0] == second
+    assert run(project, draws([0] * 5), "--ignore-changes")[0] == second
 
 
 @pytest.mark.slow
-def test_changed_inputs_cause_recomputation_and_unrelated_edits_do_not(real_project):
+def test_changed_inputs_cause_recomputation_and_unrelated_edits_can_be_ignored(real_project):
     project = real_project
     (project / "data").mkdir()
 
@@ -140,7 +141,7 @@ def test_changed_inputs_cause_recomputation_and_unrelated_edits_do_not(real_proj
 
     first, _ = resumed()
     moved = "# New lines.\n\n" + SCRIPT.replace("return 1", "return 2").replace("(point):", "(point):  # Slow.")
-    assert resumed(moved, f"import sys\n\n{MODEL}") == (first, "Reused 3 of 3 calls\n")
+    assert resumed(moved, f"import sys\n\n{MODEL}", options=(*OPTIONS, "--ignore-changes"))[0] == first
     changes = [
         ("`model.scale`", {"model": MODEL.replace("2 *", "3 *")}),
         ("`model.OFFSET`", {"model": MODEL.replace("= 1", "= 2")}),
@@ -148,13 +149,13 @@ def test_changed_inputs_cause_recomputation_and_unrelated_edits_do_not(real_proj
         ("`WORDS`", {"script": SCRIPT.replace('"e"', '"f"')}),
         ("`Point.weight`", {"script": SCRIPT.replace("= 5", "= 6")}),
         ("`Point.weight`", {"script": SCRIPT.replace("    with multi", "    Point.weight = 6\n    with multi")}),
-        ("argument `value` of the initializer", {"script": SCRIPT.replace("[7]", "[8]")}),
-        (f"a shared file has changed (data{os.sep}in.txt)", {"data": "y"}),
+        ("an argument of the initializer", {"script": SCRIPT.replace("[7]", "[8]")}),
+        (f"data{os.sep}in.txt has changed", {"data": "y"}),
         ("the variable MODE", {"options": ("--share", "data", "--env", "MODE=b")}),
     ]
     for reason, change in changes:
         results, errors = resumed(**change)
-        note, summary = errors.splitlines()
+        note, *_, summary = errors.splitlines()
         assert note.startswith(f"note: computing again, because {reason}"), change
         assert summary.startswith("Reused 0 of 3 calls") and reason in summary, change
         assert results[1][1:] != first[1][1:]
@@ -195,7 +196,7 @@ def test_result_is_not_kept_under_the_package_versions_of_an_earlier_run(project
     state.packages[0]["version"], state.faults = "0.2", [("GET /api/packages", (503, {}))]
     run(project, draws([2]), "--resume", "--packages", "numpy")
     state.packages[0]["version"] = "0.1"
-    assert "Reused 1 of 2 calls" in run(project, draws([1, 2]), "--resume", "--packages", "numpy")[1]
+    assert "Reused 1 of 2 calls" in run(project, draws([1, 2]), "--ignore-changes", "--packages", "numpy")[1]
 
 
 def test_failed_call_runs_again_and_output_appears_once(project):
@@ -262,7 +263,8 @@ def has_device_helped():
 POOLS = {
     "pool": "multiprocessing.Pool(2).map(draw, range(80))",
     "executor": "concurrent.futures.ProcessPoolExecutor(2).map(draw, range(80))",
-    "own executor": "ClusterExecutor(hybrid=True, local_workers=2, resume=True).map(draw, range(80), chunksize=2)",
+    "own executor": "ClusterExecutor(hybrid=True, local_workers=2, resume=True, ignore_changes=True)"
+    ".map(draw, range(80), chunksize=2)",
     "joblib": "joblib.Parallel(2)(map(joblib.delayed(draw), range(80)))",
 }
 
@@ -275,7 +277,7 @@ def test_hybrid_run_reuses_both_local_and_device_results(project, state, kind):
     first, errors = run(project, HELPED + script.replace("ROUNDS", "iter(has_device_helped, True)"), "--hybrid")
     assert re.search(r"on this machine, [1-9]", errors)
     state.faults = [("POST /api/calls", (503, {}))] * 1000
-    second, errors = run(project, script.replace("ROUNDS", f"range({len(first)})"), "--hybrid", "--resume")
+    second, errors = run(project, script.replace("ROUNDS", f"range({len(first)})"), "--hybrid", "--ignore-changes")
     assert second == first and sum(map(int, re.findall(r"Reused (\d+) of \1 calls", errors))) == 80 * len(first)
 
 
@@ -286,11 +288,11 @@ def test_results_survive_another_pool_size_an_added_import_and_adding_or_droppin
     script = "class Box: pass\ndef wrapped(n): box = Box(); box.mark = draw(n); return box\n" + script
     on_devices, _ = run(project, script.replace("COUNT", "4"))
     state.workers = []
-    hybrid, errors = run(project, script.replace("COUNT", "12"), "--hybrid", "--resume")
+    hybrid, errors = run(project, script.replace("COUNT", "12"), "--hybrid", "--ignore-changes")
     assert hybrid[:4] == on_devices and "Reused 4 of 12 calls" in errors
     edited = "import decimal, logging\nlogging.basicConfig(level='INFO')\n" + script.replace("COUNT", "12")
     for options in ["--hybrid"], []:
-        assert run(project, edited.replace("Pool(2)", "Pool(1)"), "--resume", *options)[0] == hybrid
+        assert run(project, edited.replace("Pool(2)", "Pool(1)"), "--ignore-changes", *options)[0] == hybrid
 
 
 def test_hybrid_run_does_not_reuse_a_result_of_a_device_that_lacked_a_variable(project, state, monkeypatch):
@@ -331,7 +333,7 @@ def test_exit_with_an_error_gives_the_command_that_resumes(project):
 
 def test_seeded_chunk_is_reused_whole_or_not_at_all(project):
     run(project, draws([1, 2, 3], chunksize=2), "--seed", "1")
-    assert "Reused 2 of 4" in run(project, draws([1, 2, 3, 4], chunksize=2), "--seed", "1", "--resume")[1]
+    assert "Reused 2 of 4" in run(project, draws([1, 2, 3, 4], chunksize=2), "--seed", "1", "--ignore-changes")[1]
     assert "such as seed" in run(project, draws([1, 2], chunksize=2), "--seed", "2", "--resume")[1]
 
 
@@ -521,7 +523,7 @@ def test_damaged_entry_costs_one_result_once(project, damage):
     assert [it[:13] for it in summaries] == ["Reused 2 of 3", "Reused 3 of 3"]
 
 
-@pytest.mark.parametrize("release", ["3b9cbd2", "1792720", "03b54c8", "5653f41"])
+@pytest.mark.parametrize("release", ["3b9cbd2", "1792720", "03b54c8", "5653f41", "d3f6523"])
 def test_released_store_keeps_its_results_and_the_run_says_why_it_computes(project, release):
     with tarfile.open(Path(__file__).with_name(f"resume-{release}.tar.gz")) as archive:
         files = {Path(it.name).name: archive.extractfile(it).read() for it in archive if it.isfile()}
@@ -608,4 +610,4 @@ def test_result_of_several_chunks_in_one_batch_is_reused(project, state):
     script = HYBRID.replace("MAP", chunks).replace("BODY", "pass").replace("0.25", "0.03").replace(", joblib", "")
     first, _ = run(project, HELPED + script.replace("ROUNDS", "iter(has_device_helped, True)"), "--hybrid")
     state.workers = []
-    assert run(project, script.replace("ROUNDS", f"range({len(first)})"), "--hybrid", "--resume")[0] == first
+    assert run(project, script.replace("ROUNDS", f"range({len(first)})"), "--hybrid", "--ignore-changes")[0] == first

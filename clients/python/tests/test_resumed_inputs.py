@@ -1,18 +1,18 @@
-"""Composes calls from idioms of reading and writing, changes their inputs, and compares resuming with a fresh run.
+"""Composes calls from idioms of reading and writing, changes their inputs, and checks that the manifest notices each.
 
 A call has one or two steps. Each step has its own directory and variables, which it prepares, reads and then writes
-beside. Every idiom can be repeated, so a fresh run can follow the resumed one. INPUT_SEEDS sets the number of scripts.
+beside. The directories are outside the project, so only observation shows them. INPUT_SEEDS sets the number of scripts.
 """
 
 import os
 import random
-import re
 import subprocess
 import sys
 from pathlib import Path
 from typing import NamedTuple
 
 import pytest
+from test_local_results import DIFFERENCES, differences_in
 
 SEEDS = int(os.environ.get("INPUT_SEEDS", 3))
 CALLS = 40
@@ -37,13 +37,14 @@ def placed(place, source, reader, restore=None):
             restore(target, source)
         return value
 
-def begin(number):
-    os.write(2, b"computed %d\\n" % number)
+def begin():
     time.sleep(0.06 if "cluster_client" in sys.modules else 0)
 
 {functions}
 
 if __name__ == "__main__":
+    print_differences()
+    os.chdir("../work")
     for number in range({calls}):
         with multiprocessing.get_context("fork").Pool(1) as pool:
             print(number, pool.apply(globals()[f"call_{{number}}"]))
@@ -116,8 +117,6 @@ READERS = {
 }
 #: Beginnings of variables' names, which resemble those of terminals and logins.
 PREFIXES = ["MODEL", "WINDOW", "TERMS", "STYLE", "CLUSTER_", "SLURM_", "XDG_"]
-#: Calls with one of these may be computed again although their own inputs are unchanged.
-UNSTABLE = re.compile(r"os\.environ(?!\[)|subprocess")
 
 
 class Step(NamedTuple):
@@ -142,8 +141,8 @@ class Step(NamedTuple):
         ]
         return Step(root, step, name, spelling, prefix, reader, "".join(f"    {it}\n" for it in lines))
 
-    def create(self, root, variables, table="1"):
-        for parent, text in ("first", table), ("second", "222"):
+    def create(self, root, variables):
+        for parent, text in ("first", "1"), ("second", "222"):
             directory = root / self.step / parent / self.name
             (directory / "below").mkdir(parents=True)
             (directory / "table").write_text(text)
@@ -175,47 +174,40 @@ class Step(NamedTuple):
         return choice
 
 
-def run(script, directory, variables, *words):
+def run(script, variables, *words):
     command = [sys.executable, *words, script]
-    done = subprocess.run(command, cwd=directory, env=variables, capture_output=True, text=True, timeout=600)
+    done = subprocess.run(command, cwd=script.parent, env=variables, capture_output=True, text=True, timeout=600)
     assert done.returncode == 0, done.stderr
-    return done.stdout.splitlines(), {int(it) for it in re.findall(r"computed (\d+)\n", done.stderr)}
+    return done.stdout.splitlines(), done.stderr
 
 
 @pytest.mark.posix
 @pytest.mark.parametrize("seed", range(SEEDS))
-def test_resuming_after_a_change_equals_a_fresh_run(state, tmp_path, seed):
+def test_each_change_is_a_difference_and_resuming_equals_a_fresh_run(state, tmp_path, seed):
     state.workers = []
     rng = random.Random(seed)
     root = tmp_path / "work"
     calls = [[Step.drawn(rng, root, f"s{n}{it}") for it in "ab"[: rng.randint(1, 2)]] for n in range(CALLS)]
     functions = [
-        f"def call_{n}():\n    begin({n})\n    values = []\n{''.join(it.source for it in steps)}    return values\n"
+        f"def call_{n}():\n    begin()\n    values = []\n{''.join(it.source for it in steps)}    return values\n"
         for n, steps in enumerate(calls)
     ]
     script = tmp_path / "project/sweep.py"
     script.parent.mkdir()
-    script.write_text(SCRIPT.format(functions="\n".join(functions), calls=CALLS))
+    script.write_text(SCRIPT.format(functions="\n".join([DIFFERENCES, *functions]), calls=CALLS))
     variables = {**os.environ, "CLUSTER_RESUME_DIR": str(tmp_path / "store"), "TMPDIR": str(tmp_path)}
     steps = [step for call in calls for step in call]
     for step in steps:
         step.create(root, variables)
     hybrid = "-m", "cluster_client", "run", "--hybrid"
-    run(script, root, variables, *hybrid)
-
-    if seed % 5 == 2:
-        root = tmp_path / "elsewhere"
-        for step in steps:
-            step.create(root, {}, table="99")
-        changes = dict.fromkeys(range(CALLS), "another working directory")
-    else:
-        changes = {n: rng.choice(calls[n]).change(rng, variables) for n in rng.sample(range(CALLS), CALLS * 3 // 4)}
+    first, _ = run(script, variables, *hybrid)
     variables |= {"OLDPWD": "/elsewhere", "SSH_TTY": "/dev/pts/99"}
-    resumed, computed = run(script, root, variables, *hybrid, "--resume")
-    fresh, _ = run(script, root, variables)
+    again, messages = run(script, variables, *hybrid, "--resume")
+    assert again == first and not differences_in(messages), messages
 
-    assert len(resumed) == len(fresh) == CALLS
-    stale = [f"After {changes.get(n)!r}:\n{functions[n]}" for n in range(CALLS) if resumed[n] != fresh[n]]
-    assert not stale, "\n".join(stale)
-    needless = [functions[n] for n in computed - changes.keys() if not UNSTABLE.search(functions[n])]
-    assert not needless, "\n".join(needless)
+    changes = {step: step.change(rng, variables) for step in map(rng.choice, rng.sample(calls, CALLS * 3 // 4))}
+    resumed, messages = run(script, variables, *hybrid, "--resume")
+    assert resumed == run(script, variables)[0]
+    found = " ".join(differences_in(messages))
+    missed = [step for step in changes if f"/{step.step}/" not in found and step.prefix not in found]
+    assert not missed, "\n".join(f"After {changes[it]!r}:\n{it.source}" for it in missed)

@@ -256,6 +256,6 @@ def test_subclasses_are_inputs_for_resuming(directory, state, options):
     for weights in [2], [2], [3], [3, 5]:
         subclasses = "".join(f"class Model{n}(Model): weight = {it}\n" for n, it in enumerate(weights))
         script = textwrap.dedent(definitions) + subclasses
-        output, messages = run(directory, body, "--resume", *options, definitions=script)
+        output, messages = run(directory, body, "--ignore-changes", *options, definitions=script)
         outcomes.append((output, "Reused 1 of 1" in messages))
     assert outcomes == [(["2"], False), (["2"], True), (["3"], False), (["8"], False)]

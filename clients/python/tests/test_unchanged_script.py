@@ -22,34 +22,22 @@ def colour():
 def setting(name):
     return dict(os.environ).get(name)
 """
-#: Calls that use a library's own settings, and those that use nothing of the session.
-SETTINGS = {"__import__('acme').OPTIONS", "__import__('acme').colour()"}
-INDIFFERENT = {"platform.platform()", "tempfile.TemporaryDirectory().cleanup()", "subprocess.check_output(['echo'])"}
-OF_SESSION = {
-    "tempfile.mkdtemp()",
-    "subprocess.check_output('echo $SLURM_JOB_ID', shell=True)",
-    "__import__('acme').setting('HOSTNAME')",
-    "sorted(it for it in os.environ.items() if it[0].startswith('PBS_'))",
-    "os.environ['TERM']",
-    "os.cpu_count()",
-}
-READERS = sorted(SETTINGS | INDIFFERENT | OF_SESSION)
+#: Calls that use nothing of the session.
+INDIFFERENT = "platform.platform(), tempfile.TemporaryDirectory().cleanup(), __import__('acme').colour()"
+PROGRAM = "subprocess.check_output(['echo'])"
 DEFINITIONS = """
-import platform, subprocess, tempfile
+import argparse, platform, subprocess, tempfile
 from cluster_client._calls import _facts
 
 vars(_facts)["_CORES"] = int(os.environ["SLURM_CPUS_ON_NODE"])
+argparse.ArgumentParser().parse_args()
 
-def begin(number):
-    os.write(2, b"computed %d\\n" % number)
+def work():
     time.sleep(0.06)
     tempfile.tempdir = None
-""" + "".join(f"\ndef call_{n}(): return begin({n}) or {text}" for n, text in enumerate(READERS))
-BODY = f"""
-    for number in range({len(READERS)}):
-        with multiprocessing.get_context("fork").Pool(1) as pool:
-            pool.apply(globals()[f"call_{{number}}"])
+    return {}
 """
+BODY = 'with multiprocessing.get_context("fork").Pool(1) as pool: pool.apply(work)'
 
 
 @pytest.fixture
@@ -62,29 +50,38 @@ def directory(state, tmp_path, monkeypatch):
 
 
 @pytest.mark.posix
-def test_only_calls_that_use_a_variable_of_the_new_session_are_computed_again(directory, monkeypatch):
-    def computed_after(**variables):
-        for name, value in variables.items():
-            monkeypatch.setenv(name, value)
-        messages = resume(directory, BODY, DEFINITIONS)[2]
-        return {text for number, text in enumerate(READERS) if f"computed {number}\n" in messages}
-
-    def session(number):
-        (temporary := directory.parent / f"job-{number}").mkdir()
-        names = "SLURM_JOB_ID", "SLURM_CPUS_ON_NODE", "PBS_JOBID", "HOSTNAME", "TERM", "DB_SERVICE_HOST", "POD_NAME"
-        names += "STARSHIP_SESSION_KEY", "ATUIN_SESSION", "P9K_TTY", "TILIX_ID", "TERMINATOR_UUID", "CI_CONCURRENT_ID"
-        names += "JUPYTERHUB_API_TOKEN", "ANY_TTY", "ANY_SOCKET", "ANY_SHELL_PID", "ANY_ACCESS_TOKEN"
-        return dict.fromkeys(names, str(number)) | {"TMPDIR": str(temporary)}
-
+@pytest.mark.parametrize(
+    ("call", "changed", "reused"),
+    [
+        (f"{INDIFFERENT}, {PROGRAM}", "", 1),
+        (INDIFFERENT, "UNKNOWN_SCHEDULER_ID", 1),
+        (INDIFFERENT, "ACME_WIDTH", 0),
+        (INDIFFERENT, "PALETTE", 0),
+        (PROGRAM, "SLURM_ARRAY_TASK_ID", 0),
+        (PROGRAM, "ENVIRONMENT", 0),
+        ("__import__('acme').setting('SIZE')", "SESSION_ID", 0),  # Such a name may select the data of an experiment.
+        ("tempfile.mkdtemp()", "", 0),
+        ("subprocess.check_output('echo $SLURM_JOB_ID', shell=True)", "", 0),
+        ("__import__('acme').setting('HOSTNAME')", "", 0),
+        ("{name.lower(): it for name, it in os.environ.items()}['hostname']", "", 0),
+        ("sorted(it for it in os.environ.items() if it[0].startswith('PBS_'))", "", 0),
+        ("os.environ['TERM']", "", 0),
+        ("os.cpu_count()", "", 0),
+    ],
+)
+def test_variable_of_a_new_session_counts_only_if_calls_may_use_it(directory, monkeypatch, call, changed, reused):
+    names = "SLURM_JOB_ID", "SLURM_CPUS_ON_NODE", "PBS_JOBID", "HOSTNAME", "TERM", "DB_SERVICE_HOST", "POD_NAME"
+    names += "STARSHIP_SESSION_KEY", "ATUIN_SESSION", "P9K_TTY", "TILIX_ID", "TERMINATOR_UUID", "CI_CONCURRENT_ID"
+    names += "JUPYTERHUB_API_TOKEN", "ANY_TTY", "ANY_SOCKET", "ANY_SHELL_PID", "ANY_ACCESS_TOKEN"
     Site(directory.parent / "site-packages").install("acme", {"acme.py": LIBRARY})
-    assert computed_after(**session(1)) == set(READERS)
-    assert computed_after(**session(2)) == OF_SESSION
-    # A program, or a copy of the environment that a call has asked for, may use any ordinary variable.
-    whole = {text for text in READERS if "subprocess" in text or "setting" in text or "items" in text}
-    assert computed_after(UNKNOWN_SCHEDULER_ID="2") == whole
-    assert computed_after(SESSION_ID="2") == whole  # Such a name may also select the data of an experiment.
-    assert computed_after(SLURM_ARRAY_TASK_ID="2") == whole
-    assert computed_after(ACME_WIDTH="2") == computed_after(PALETTE="2") == whole | SETTINGS
+    for number in "12":
+        (directory.parent / number).mkdir()
+        monkeypatch.setenv("TMPDIR", str(directory.parent / number))
+        for name in filter(None, [*names, changed]):
+            monkeypatch.setenv(name, number)
+        _, count, messages = resume(directory, BODY, DEFINITIONS.format(call))
+        monkeypatch.setenv("ENVIRONMENT", "BATCH")
+    assert count == reused and (reused or changed in messages), messages
 
 
 @pytest.mark.posix
@@ -147,59 +144,36 @@ def test_global_generator_in_an_argument_counts_only_if_it_was_seeded(directory)
             np.random.seed({0} + 10)
             pool.apply(work, [unseeded])
     """
-    assert [resume(directory, body.format(seed), definitions)[1] for seed in (1, 1, 2)] == [0, 4, 2]
-
-
-def test_argument_of_the_last_call_is_named_after_a_run_that_did_not_resume(directory):
-    body = "with multiprocessing.Pool(1) as pool: [pool.apply(time.sleep, [it]) for it in (0.06, {})]"
-    run(directory, body.format(0.07), "--hybrid")
-    assert (
-        "computing again, because argument 1 of sleep() has a new value" in resume(directory, body.format(0.08), "")[2]
-    )
+    assert [resume(directory, body.format(seed), definitions, "--ignore-changes")[1] for seed in (1, 1, 2)] == [0, 4, 2]
 
 
 @pytest.mark.parametrize(
     ("call", "reason"),
     [
-        ("pool.starmap(work, [(1, mark), (2, mark)])", "argument `label` of work() has a new value"),
-        ("pool.map(functools.partial(work, label=mark), [1, 2])", "argument `label` of work() has a new value"),
-        ("pool.apply(work, [1, 2, mark])", "argument 3 of work() has a new value"),
-        ("pool.map(Study(mark).work, [1])", "argument `self` of Study.work() has a new value"),
         ("pool.map(with_default, [1])", "`with_default.__defaults__` has changed"),
         ("pool.map(with_global, [1])", "`mark` has changed"),
     ],
 )
 def test_reason_comes_before_the_calls_and_names_what_differs(directory, call, reason):
     definitions = """
-        import functools
-
         def work(number, label=None, *others):
             sys.stderr.write("computing\\n")
             time.sleep(0.06)
 
         def with_default(number, label=mark): work(number)
         def with_global(number): work(mark)
-
-        class Study:
-            def __init__(self, label): self.label = label
-            def work(self, number): work(number)
     """
     body = f"with multiprocessing.Pool(1) as pool: {call}"
     for mark in "first", "second":
         messages = resume(directory, body, f"mark = {mark!r}\n{textwrap.dedent(definitions)}")[2]
     assert messages.count("computing again") == 1, messages
-    assert messages.index(f"note: computing again, because {reason}\n") < messages.index("computing\n")
+    assert messages.index(f"note: computing again, because {reason}, and script.py has changed\n") < messages.index(
+        "computing\n"
+    )
 
 
 def test_calls_that_an_interrupted_run_did_not_reach_need_no_note(directory):
     body = "with multiprocessing.Pool(1) as pool: [pool.apply(square, [it]) for it in range({})]"
     run(directory, body.format(2), "--hybrid")
-    _, reused, messages = resume(directory, body.format(4), "")
+    _, reused, messages = resume(directory, body.format(4), "", "--ignore-changes")
     assert reused == 2 and "computing again" not in messages and "they are new, had not succeeded" in messages
-
-
-def test_argument_is_named_for_each_of_several_library_functions(directory):
-    body = "with multiprocessing.Pool(1) as pool: pool.apply(os.system, ['exit 0']), pool.apply(time.sleep, [{}])"
-    for seconds in 0.06, 0.07:
-        messages = resume(directory, body.format(seconds), "")[2]
-    assert "computing again, because argument 1 of sleep() has a new value" in messages

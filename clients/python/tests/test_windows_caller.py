@@ -272,14 +272,16 @@ def test_resuming_observes_the_functions_that_are_compiled_on_windows():
     code = f"""if True:
         import _winapi, contextlib, glob, os, sys
         sys.path.append({str(Path(_modules.__file__).parents[2])!r})
-        from cluster_client._cache._observing import _accesses, _observer
+        from cluster_client._cache._observing import _journal, _observer
+        _journal.add = lambda _, path, value=None: print(os.path.basename(path))
         _observer.observe()
         glob.glob("missing")
         with contextlib.suppress(TypeError):  # Wine 8 lacks the function, so it must not get as far as copying.
             _winapi.CopyFile2("source", "target", None)
-        print(*dict.fromkeys(os.path.basename(it.path) for it in _accesses.take_log() if hasattr(it, "path")))
     """
-    assert subprocess.check_output([sys.executable, "-Sc", code], text=True).split() == ["missing", "source", "target"]
+    assert {"missing", "source", "target"} <= {
+        *subprocess.check_output([sys.executable, "-Sc", code], text=True).split()
+    }
 
 
 def test_project_may_be_the_root_of_its_environment(state, tmp_path, monkeypatch):

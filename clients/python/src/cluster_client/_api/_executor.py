@@ -83,7 +83,9 @@ class ClusterExecutor(BaseExecutor):
     With `hybrid=True`, `local_workers` processes on this machine compute too, and run the calls that devices cannot.
     The devices' results are first compared with local ones, unless `compare=False`.
 
-    `resume=True`, or a directory, saves the results on this machine, and reuses those of earlier runs.
+    `resume=True`, or a directory, saves the results on this machine, and reuses those of earlier runs with the
+    same files, variables and packages. With `ignore_changes=True`, it reuses each call whose function, globals and
+    arguments are unchanged, including the files that its arguments name.
     """
 
     _is_exact = True
@@ -113,6 +115,7 @@ class ClusterExecutor(BaseExecutor):
         local_workers: int | None = None,
         compare: bool = True,
         resume: Resume = False,
+        ignore_changes: bool = False,
         retry_seconds: float | None = None,
         **submission_fields: Unpack[ExecutorOptions],
     ) -> None:
@@ -127,6 +130,8 @@ class ClusterExecutor(BaseExecutor):
             raise TypeError("max_tasks_per_child must be an integer")
         if max_tasks_per_child is not None and max_tasks_per_child <= 0:
             raise ValueError("max_tasks_per_child must be >= 1")
+        if ignore_changes and not resume:
+            raise ValueError("ignore_changes=True applies to resuming, so pass resume=True too")
         _check_fields(submission_fields)
         check_counts(hybrid=hybrid, local_workers=local_workers, compare=compare)
         if hybrid:
@@ -172,7 +177,8 @@ class ClusterExecutor(BaseExecutor):
         self._hashed_initializer = None
         if store:
             self._hashed_initializer = initializer_of(initializer, initargs)
-            self._start_cache(ResultCache(store, self._api, policy, reuses=resume is not Keeping.ONLY))
+            reuses = resume is not Keeping.ONLY
+            self._start_cache(ResultCache(store, self._api, policy, reuses=reuses, ignores_changes=ignore_changes))
 
     def _start_hybrid(
         self,
@@ -199,7 +205,7 @@ class ClusterExecutor(BaseExecutor):
         self._context.use_cache(cache)
         if self._hybrid_run:
             cache.before_report = self._hybrid_run.count_bypassed
-            cache.expect_local_results()
+        cache.include(self._context.pool.sharing)
 
     @property
     def _hybrid_run(self) -> HybridRun | None:
@@ -349,7 +355,8 @@ def _check_fields(fields: Mapping[str, Any]) -> None:
         raise TypeError(f"result_types must be a list of classes, not {kinds!r}")
     for kind in (it for it in kinds if hasattr(it, "__del__")):
         raise TypeError(f"{kind.__qualname__} cannot be in result_types, because it has __del__: return its data")
-    for name in fields.keys() & {"share", "outputs", "hybrid", "local_workers", "compare", "resume", "retry_seconds"}:
+    common = "share", "outputs", "hybrid", "local_workers", "compare", "resume", "ignore_changes", "retry_seconds"
+    for name in fields.keys() & common:
         raise TypeError(f"{name} applies to all calls: pass it when you create the executor")
     for name in fields.keys() & _OTHER_POOL_ARGUMENTS.keys():
         raise TypeError(f"ClusterExecutor has no argument {name}: {_OTHER_POOL_ARGUMENTS[name]}")

@@ -10,7 +10,7 @@ from typing import Any
 _RESTRICTIONS = ("group", "verify_on", "private", "results", "result_types", "purpose")
 _HYBRID = ("hybrid", "local_workers", "compare")
 _INHERITABLE = _RESTRICTIONS + _HYBRID
-_LONG_RUN = ("resume", "retry_seconds")
+_LONG_RUN = ("resume", "ignore_changes", "retry_seconds")
 
 
 def inheritable_options(options: Mapping[str, Any]) -> dict[str, Any]:

@@ -67,6 +67,7 @@ class LocalCluster(ClusterExecutor):
         local_workers: int | None = None,
         compare: bool = True,
         resume: Resume = False,
+        ignore_changes: bool = False,
         **submission_fields: Unpack[ExecutorOptions],
     ) -> None:
         if {"url", "key"} & submission_fields.keys():
@@ -98,6 +99,7 @@ class LocalCluster(ClusterExecutor):
                 local_workers=local_workers,
                 compare=compare,
                 resume=resume,
+                ignore_changes=ignore_changes,
                 **submission_fields,
             )
             self._api.check_server = self._process.check

@@ -12,29 +12,25 @@ import sys
 import threading
 import time
 from collections import defaultdict
-from collections.abc import Callable, Hashable, Sequence
+from collections.abc import Callable, Collection, Hashable, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 from .._codec._exceptions import printable
+from .._files._sharing import Sharing
 from .._packages._resolver import Offer
 from .._pickling._statements import Statements
 from .._results._reading import ExactReader
-from .._support._display import write_line
+from .._support._display import listed_paths, write_line
 from .._transport._api import ApiClient
-from ._arguments import Arguments
-from ._identifying._fingerprint import Digest, Fingerprint, fingerprint_of
+from ._identifying._fingerprint import Fingerprint, Hasher, NamingHasher, fingerprint_of
 from ._identifying._inputs import Scope, describe_part, digest_of
-from ._listings import Listings
-from ._observing import _journal, _loaded_code
-from ._observing._journal import Journal
-from ._observing._project import ChangedFiles, project_roots
-from ._observing._record import Record
+from ._manifest._run import Run, current_run, program_path, run_of
 from ._policy import ReusePolicy
-from ._report import Report, note_on_changed_files
+from ._report import Report, described, offer_to_ignore
 from ._storing._left_jobs import LeftJobs
 from ._storing._store import Index, Label, Store, default_directory
-from ._validation import unobserved
 
 _MAX_FINGERPRINTS = 256
 #: The pause between two collections of the records of local processes.
@@ -57,8 +53,6 @@ _lock = threading.RLock()
 _stores: dict[Path, Store] = {}
 #: The jobs that killed runs of this program have left on a server, keyed by the result database and the server's URL.
 _left_jobs: dict[tuple[Store, str], LeftJobs] = {}
-#: The arguments of this process's calls, by their store, scope and function.
-_arguments: dict[tuple[Store, str, str], Arguments] = {}
 #: The stores whose records a thread collects, and the time of each function's calls that could not be kept.
 _collected: set[Store] = set()
 _lost_seconds = defaultdict[str, float](float)
@@ -113,7 +107,7 @@ def _collect(store: Store) -> None:
 def _keep_collecting(store: Store) -> None:
     while True:
         _collect(store)
-        _journal.mark_alive()
+        current_run(store).keep_alive()
         time.sleep(_COLLECT_SECONDS)
 
 
@@ -130,38 +124,64 @@ class ResultCache:
     Besides results, those are the open jobs (as a `JobJournal`), and the server's packages (as an `OfferMemory`).
     """
 
-    def __init__(self, store: Store, api: ApiClient, policy: ReusePolicy, *, reuses: bool) -> None:
+    def __init__(
+        self, store: Store, api: ApiClient, policy: ReusePolicy, *, reuses: bool, ignores_changes: bool
+    ) -> None:
         self.store = store
         self.api = api
         self.policy = policy
         self.reuses = reuses
+        self.ignores_changes = ignores_changes
+        #: The command line that repeats this run with `--ignore-changes`, if it has one.
+        self.command_to_ignore: str | None = None
         self.statements = Statements()
         #: The stored results of the scopes so far. A key is removed when a call gets it, so it is used once.
         self.index: Index = {}
         self.left_jobs: LeftJobs | None = None
-        #: None until `expect_local_results`.
-        self.journal: Journal | None = None
         #: Brings the counts of calls up to date.
         self.before_report: Callable[[], object] = bool
         self._fingerprints: dict[Hashable, Fingerprint] = {}
-        self._program_path = os.path.realpath(sys.argv[0]) if sys.argv and sys.argv[0] else ""
-        self.listings = Listings(store, self._program_path)
-        self._roots = project_roots()
+        self._program_path = program_path()
         self._report = Report()
         self._begun_scopes: set[str] = set()
         self._stored_functions: set[str] = set()
-        #: The functions of which some calls got no key, so that the others' positions differ from run to run.
-        self._skipped_functions: set[str] = set()
-        self._checked_code = {self._program_path}
-        #: The scan of the project since the last report, and the earlier runs that it was compared with.
-        self._scan: ChangedFiles | None = None
-        self._compared_runs: set[int] = set()
+        self._run = current_run(store)
+        #: The reasons for computing again that `ignores_changes` would overrule.
+        self._ignorable: set[str] = set()
+        #: The manifest of the latest submission, and the latest among those whose results were reused.
+        self._submitted = self._accepted = ""
 
-    def expect_local_results(self) -> Journal:
-        """Starts the journal that tells later runs when this one was alive."""
-        if self.journal is None:
-            self.journal = _journal.begin(str(self.store.directory), self._program_path)
-        return self.journal
+    def hasher(self, hash_buffer: Callable[[memoryview], str] | None = None) -> Hasher:
+        return (NamingHasher if self.ignores_changes else Hasher)(hash_buffer)
+
+    @property
+    def run(self) -> Run:
+        return current_run(self.store)
+
+    @property
+    def journal(self) -> tuple[str, str]:
+        """Tells a local process where to note its accesses."""
+        return str(self.store.directory), self.run.directory
+
+    def include(self, sharing: Sharing) -> Run:
+        """Begins the manifest, or adds a pool's paths to it."""
+        run = self.run
+        run.include([str(it.real) for it in sharing.roots], [str(it.real) for it in sharing.outputs.roots])
+        return run
+
+    def submit(self, function: str, sharing: Sharing) -> str:
+        """Returns the manifest for calls that are being submitted."""
+        with _lock:
+            run = self.include(sharing)
+            if run is not self._run:  # A further cell uses this pool, whose processes may hold older data.
+                self._run = run
+                if self._submitted:
+                    run.build_on(self._submitted)
+                self._begun_scopes.clear()
+                self.index.clear()
+                self._accepted = ""
+            self._submitted = run.submit(function, reuses=self.reuses)
+            return self._submitted
 
     def remember_offer(self, server: str, offer: Offer) -> None:
         """Saves the list of packages that a server offers, so that a later run can resume while that server is away.
@@ -196,7 +216,7 @@ class ResultCache:
             if scope.digest in self._begun_scopes:
                 return
             self._begun_scopes.add(scope.digest)
-            self._checked_code.update(map(os.path.realpath, scope.sources))
+            self._start_collecting()
             if self.reuses:
                 self._load_results(function, scope)
             self.store.begin_scope(scope.digest, self._program_path, function, scope.parts)
@@ -207,6 +227,7 @@ class ResultCache:
             is_patient = self.policy.waits_for_left_jobs
             _left_jobs[place] = LeftJobs(self.store, self.api, self._program_path, is_patient=is_patient)
         self.left_jobs = _left_jobs[place]
+        _collect(self.store)
         index = self.store.index(scope.digest)
         self.index.update(index)
         if index:
@@ -220,23 +241,49 @@ class ResultCache:
             self.explain(f"no results of {function} were kept", is_announced=False)
             return
         changed = [name for name in (*scope.parts, *earlier) if earlier.get(name) != scope.parts.get(name)]
+        previous = self.run.latest_earlier()
+        differences = previous and not self._accepted and self.run.differences(previous)
         if changed:
-            self.explain(f"{describe_part(changed[0])} has changed")
+            reason = f"{describe_part(changed[0])} has changed"
+            if differences and not self.ignores_changes:
+                reason += f", and {described(differences)}"
+            self.explain(reason)
         else:
             self.explain(f"no results of {function} were kept for this code and data")
 
-    def compare_arguments(self, function: str, scope: Scope, call: Digest, key: bytes) -> None:
-        """Is called for each call, in the order of submission. Names the arguments for which it has no result."""
-        if function in self._skipped_functions:
-            return
+    def rejection(self, manifest: str, scope: Scope) -> str | None:
+        """Returns the reason why results with this manifest must not be reused. It is empty if it needs no mention."""
+        differences = self.run.differences(manifest)
+        if differences and run_of(manifest) < run_of(self._accepted) and not self.ignores_changes:
+            return ""  # The run that is being continued has not reached this call, but an outdated one has.
+        if differences.mixed:
+            reason = f"{listed_paths(differences.mixed)} changed while the earlier run was using it"
+            others = replace(differences, paths=differences.paths - differences.mixed, restored=set())
+            return ", and ".join(filter(None, [reason, described(others)]))
+        if differences and not self.ignores_changes:
+            self._ignorable.add(described(differences))
+            return described(differences)
+        if scope.reads_times and self.run.comparison(manifest).has_rewritten_files:
+            return "the time of a file has changed"
+        return None
+
+    def changed_argument(self, manifest: str, names: Collection[str]) -> str | None:
+        """With `ignores_changes`, returns the reason why a call that has these strings must run again."""
+        if not (self.ignores_changes and names):
+            return None
+        path = self.run.changed_file_among(manifest, names)
+        return path and f"{listed_paths([path])} has changed"
+
+    def accept(self, manifest: str) -> None:
+        """Is called before results with this manifest are reused."""
+        self.run.build_on(manifest)
+        ignored = described(self.run.differences(manifest))
         with _lock:
-            place = self.store, scope.digest, function
-            if place not in _arguments:
-                _arguments[place] = Arguments(self.store, self._program_path, scope.digest, function)
-            names = _arguments[place].add(call.arguments)
-        if self.reuses and key not in self.index:
-            for name in names:
-                self.explain(f"argument {name} of {function} has a new value")
+            self._accepted = max(self._accepted, manifest)
+            is_new = ignored not in self._report.ignored
+            self._report.ignored.add(ignored)
+        if ignored and is_new:
+            write_line(printable(f"note: reusing results as you asked, and ignoring that {ignored}"))
 
     def has_results(self, function: str) -> bool:
         return function in self._stored_functions and bool(self.index)
@@ -244,18 +291,15 @@ class ResultCache:
     def skip(self, function: str, calls: int, seconds: float) -> None:
         """Counts calls that are too short to keep. They earn a note only after a minute, as it is rarely a loss."""
         self.count(calls, 0)
-        self._skipped_functions.add(function)
         self.note_not_kept(function, "Its calls are too short. Give each more work", calls * seconds / 60)
 
-    def inbox(self) -> str | None:
-        """Returns the start of the paths at which local processes leave records, or None if no more are stored."""
+    def _start_collecting(self) -> None:
         with _lock, contextlib.suppress(RuntimeError):  # The interpreter is exiting, and `Store.close` follows.
             if self.store not in _collected:
                 _collected.add(self.store)
                 threading.Thread(
                     target=_keep_collecting, args=[self.store], name="cluster-records", daemon=True
                 ).start()
-        return self.store.inbox
 
     def explain(self, reason: str, *, is_announced: bool = True) -> None:
         """Records why calls will be computed instead of reused, for the last line, and tells the user at once."""
@@ -265,31 +309,13 @@ class ResultCache:
             self._report.reasons[reason] = is_announced
         if is_announced:
             write_line(printable(f"note: computing again, because {reason}"))
+        if reason in self._ignorable and not self._report.has_offered_to_ignore:
+            self._report.has_offered_to_ignore = True
+            write_line(offer_to_ignore(self.command_to_ignore))
 
     def note_not_kept(self, function: str, reason: str, seconds: float = _NOTED_SECONDS) -> None:
         self.explain(f"the results of {function} cannot be kept", is_announced=False)
         _note_not_kept(function, reason, seconds)
-
-    def note_reused_record(self, record: Record, known_paths: Sequence[str]) -> None:
-        """Is called before a local result is reused. Tells the user of changed files that it may depend on unseen.
-
-        `known_paths` are those of `share`, whose content was compared, and of `outputs`.
-        """
-        with _lock:
-            self._report.unchecked.update(record.unchecked)
-            if record.run_began in self._compared_runs or self._report.has_named_changed_files:
-                return
-            self._compared_runs.add(record.run_began)
-            if self._scan is None:
-                self._scan = ChangedFiles(self.expect_local_results(), self._roots, known_paths)
-            # A result that depends on more of a loaded module than its scope covers has that file among its inputs.
-            checked_code = self._checked_code.union(map(os.path.realpath, _loaded_code.module_files()))
-            changed = set(self._scan.since(record.run_began, checked_code))
-            # A file that another call was seen to read is compared for that call, and so is no news.
-            changed = unobserved(changed, self.store, self._program_path)
-            self._report.has_named_changed_files = bool(changed)
-        if changed:
-            write_line(printable(note_on_changed_files(changed)))
 
     def count(self, calls: int, reused_calls: int) -> None:
         if not self.reuses:
@@ -308,12 +334,8 @@ class ResultCache:
         self.before_report()
         _collect(self.store)
         with _lock:
-            for arguments in _arguments.values():
-                arguments.save()
             report = self._report
             self._report = Report()
-            self._scan = None
-            self._compared_runs.clear()
         atexit.unregister(self.report)
         if report.calls:
             write_line(printable(report.last_line()))

@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 import contextlib
-import functools
 import itertools
 import json
-import pickle
+import os
 from collections import defaultdict
 from collections.abc import Hashable, Mapping, Sequence
 from concurrent.futures import Future
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from .._calls._exact import ExactRequests
@@ -18,22 +17,20 @@ from .._device._state import Monitor
 from .._errors import ClusterError, OutOfTime
 from .._files._snapshot import SharedFiles
 from .._results._reading import ExactReader
-from .._support._display import listed_paths
 from .._support._forking import no_fork
 from .._support._task import Outcome, Part
 from .._transport._results import Line
 from ._cache import ResultCache, note_slow_copies
 from ._identifying import _keys
 from ._identifying._fingerprint import Digest
-from ._identifying._inputs import Initializer, Scope, digest_of, environment, scope_of
+from ._identifying._inputs import Initializer, Scope, digest_of, scope_of
 from ._observing import _captured_output
 from ._observing._generators import Continuation, States
-from ._observing._globals import checksums_of
-from ._observing._record import Instructions, Record
+from ._observing._record import HASH_OPTION, HASH_SEED, Instructions, Record
 from ._observing._recorder import PlannedCall, Recorder
-from ._observing._versions import HASH_SEED
+from ._observing._wrappers import paused
 from ._storing import _conditions
-from ._storing._conditions import BATCH, CLASSES, COMPARED, LOCAL, LOCAL_PACKAGES, PACKAGES, PATHS, SHARED_FILES
+from ._storing._conditions import BATCH, CLASSES, COMPARED, LOCAL, MANIFEST, PACKAGES, PATHS, SHARED_FILES
 from ._storing._references import names_of, with_stored_references
 from ._storing._store import NO_KEY, Label, Places
 from ._validation import check_record
@@ -75,24 +72,16 @@ class Lookup:
         #: Where the default generators must continue for the next call that is computed.
         self.continuation: Continuation | None = None
         self._initializer = initializer
-        self._processes = processes
-        self._inherited: dict[str, object] = {HASH_SEED: hash(HASH_SEED)}
+        self._inherited: dict[str, object] = {HASH_OPTION: os.environ.get(HASH_OPTION), HASH_SEED: hash(HASH_SEED)}
         if processes:
             self._inherited.update(processes.seeded_origins)
         self._scopes: dict[Hashable, Scope] = {}
         self._rows: dict[int, Record | dict[int, Any]] = {}
 
-    @functools.cached_property
-    def _environment(self) -> dict[str, bytes]:
-        return environment()
-
-    @functools.cached_property
-    def _pickled_environment(self) -> bytes:
-        return pickle.dumps(self._environment)
-
     def entry(self, name: str, calls: Sequence[Digest | Exception], version: Hashable, salt: bytes = b"") -> Entry:
         """Gives calls their keys, in the order of submission. For `version`, see `ResultCache.fingerprint`."""
-        entry = Entry(self, name, [], [], [])
+        manifest = self.cache.submit(name, self.requests.pool.sharing)
+        entry = Entry(self, name)
         known: dict[Hashable, Scope | Exception] = {}
         problem = None
         for call in calls:
@@ -102,35 +91,34 @@ class Lookup:
                 continue
             identity = call.imports, *map(id, call.definitions)
             if identity not in known:
-                known[identity] = self._scope(name, call, identity, version)
+                known[identity] = self._scope(name, call, identity, version, manifest)
             scope = known[identity]
             if isinstance(scope, Exception):
                 problem = scope
                 entry.append(None, NO_KEY)
             else:
-                entry.append(scope, _keys.issue(scope.digest, salt + call.hash))
-                self.cache.compare_arguments(name, scope, call, entry.keys[-1])
+                entry.append(scope, _keys.issue(scope.digest, salt + call.hash), names=call.names)
         self.cache.count(len(calls), 0)
         if problem:
             self.cache.note_not_kept(name, str(problem))
         return entry
 
-    def _scope(self, name: str, call: Digest, identity: Hashable, version: Hashable) -> Scope | Exception:
+    def _scope(
+        self, name: str, call: Digest, identity: Hashable, version: Hashable, manifest: str
+    ) -> Scope | Exception:
         try:
             with no_fork():
                 code = self.cache.fingerprint(call.definitions, version)
                 key = identity, code.code.key
-                if key in self._scopes:
-                    return self._scopes[key]
-                scope = scope_of(call, code, self._initializer, self.requests, self.cache.statements)
-                if self._processes:
-                    scope = scope._replace(main_globals=checksums_of(scope.variables))
+                scope = self._scopes.get(key)
+                scope = scope or scope_of(call, code, self._initializer, self.requests, self.cache.statements)
         except Exception as error:
             return error
-        if len(self._scopes) >= _MAX_SCOPES:
-            self._scopes.clear()
-        self._scopes[key] = scope
-        self.cache.begin(name, scope)
+        if scope.manifest != manifest:
+            if len(self._scopes) >= _MAX_SCOPES:
+                self._scopes.clear()
+            scope = self._scopes[key] = scope._replace(manifest=manifest)
+            self.cache.begin(name, scope)
         return scope
 
     def condition(self, name: str, scope: Scope, shared: SharedFiles | None = None) -> str:
@@ -142,12 +130,8 @@ class Lookup:
             value = [batch_options.finder.identity(batch_options.options.packages, it.needs) for it in scope.codes]
         elif name == PATHS:
             value = files.sharing.is_used and [files.cwd, self._shared_and_output_paths()]
-        elif name == SHARED_FILES:
-            shared = shared or files.state(()).snapshot
-            value = shared.digest, scope.reads_times and shared.manifest.hash
-            self.cache.listings.remember(f"{name}={digest_of(value)}", shared)
         else:
-            value = scope.local_packages
+            value = (shared or files.state(()).snapshot).digest
         return f"{name}={digest_of(value)}"
 
     def _shared_and_output_paths(self) -> list[str]:
@@ -156,9 +140,9 @@ class Lookup:
 
     def rejection(self, name: str, scope: Scope, conditions: Sequence[str]) -> str | None:
         """Returns the reason why this run must not reuse a result with these conditions, if there is one."""
-        reason = self._changed_condition(scope, conditions)
+        reason = self.cache.rejection(_manifest_in(conditions), scope)
         if reason is None and LOCAL not in conditions:
-            return self._distrust(name, scope, conditions)
+            return self._changed_condition(scope, conditions) or self._distrust(name, scope, conditions)
         return reason
 
     def _distrust(self, name: str, scope: Scope, conditions: Sequence[str]) -> str | None:
@@ -174,25 +158,24 @@ class Lookup:
             name = _conditions.name_of(condition)
             try:
                 if self._is_checked(name, conditions) and self.condition(name, scope) != condition:
-                    return self._describe_change(name, condition)
+                    return f"{_conditions.DESCRIPTIONS[name]} has changed"
             except (ClusterError, OSError, OutOfTime):
                 return f"{_conditions.DESCRIPTIONS[name]} could not be checked"
         return None
 
-    def _describe_change(self, name: str, condition: str) -> str:
-        reason = f"{_conditions.DESCRIPTIONS[name]} has changed"
-        if name == SHARED_FILES:
-            paths = self.cache.listings.changed_paths(condition, self.requests.files.state(()).snapshot)
-            if paths:
-                return f"{reason} ({listed_paths(paths)})"
-        return reason
-
     def _is_checked(self, name: str, conditions: Sequence[str]) -> bool:
-        if name == LOCAL_PACKAGES:
-            return LOCAL in conditions or self.cache.policy.must_match_this_machine
         if name == PACKAGES:
             return self.cache.policy.can_ask_server()
-        return name in (SHARED_FILES, PATHS)
+        if name == SHARED_FILES:
+            # The manifest covers these, but for the outputs of other devices, and for a change that a kill has hidden.
+            manifest = _manifest_in(conditions)
+            if self.cache.run.differences(manifest):  # The user has chosen to ignore them.
+                return False
+            sharing = self.requests.files.sharing
+            pairs = ((it.real, output.real) for it in sharing.roots for output in sharing.outputs.roots)
+            shares_outputs = any(one.is_relative_to(other) or other.is_relative_to(one) for one, other in pairs)
+            return shares_outputs or self.cache.run.comparison(manifest).has_rewritten_files
+        return name == PATHS
 
     def read(self, name: str, scope: Scope, row: int, wanted: set[int]) -> dict[int, Reused]:
         """Returns the reusable results at the positions `wanted` of a stored row, after replaying their effects."""
@@ -219,7 +202,11 @@ class Lookup:
         label, message = stored
         if LOCAL in label.conditions:
             with no_fork():
-                return Record.unpickled(message)
+                record = Record.unpickled(message)
+            comparison = self.cache.run.comparison(_manifest_in(label.conditions))
+            if comparison.has_rewritten_files and record.ended > comparison.manifest.verified_at:
+                raise ClusterError("a file was written again, and may have been different when the run was killed")
+            return record
         calls = len(label.key_list())
         reader = self.requests.reader(name, scope.codes[0], [Part("")] * (1 + calls))
         names = json.loads(_conditions.value_in(label.conditions, CLASSES))
@@ -228,8 +215,8 @@ class Lookup:
         return reader.read_again(message, calls, wanted, is_batch=BATCH in label.conditions, is_strict=is_strict)
 
     def _replay(self, record: Record, wanted: set[int]) -> dict[int, Reused]:
-        check_record(record, self._environment, self._inherited)
-        self.cache.note_reused_record(record, self._shared_and_output_paths())
+        with paused:
+            check_record(record, self._inherited)
         with no_fork():
             _captured_output.replay([piece for position in sorted(wanted) for piece in record.results[position][1]])
         return {position: Reused(record.results[position][0], record.generators) for position in wanted}
@@ -243,31 +230,23 @@ class Lookup:
         for reason in (reason for code in scope.codes for reason in code.withheld.values()):
             self.cache.note_not_kept(name, f"{reason}, so a change to it would go unnoticed")
             return None
-        prefix = self.cache.inbox()
-        if not (prefix and self.cache.journal):
+        prefix = self.cache.store.inbox
+        if not prefix:
             return None
         if scope.copies_deeply:
             note_slow_copies()
-        names = [LOCAL_PACKAGES]
-        if self.requests.pool.sharing.roots:
-            names.append(SHARED_FILES)
-        try:
-            conditions = [LOCAL, *(self.condition(it, scope) for it in names)]
-        except (ClusterError, OSError, Warning):  # The shared files cannot be listed.
-            return None
         return Instructions(
             prefix=prefix,
-            run_began=self.cache.journal.began,
+            journal=(str(self.cache.store.directory), self.cache.run.directory_of(scope.manifest)),
             function=name,
             scope=scope.digest,
-            conditions=conditions,
-            environment=self._pickled_environment,
+            conditions=[LOCAL, f"{MANIFEST}={scope.manifest}"],
             inherited=self._inherited,
-            sources=scope.sources,
-            definitions=scope.definitions,
-            main_globals=scope.main_globals,
-            reads_times=scope.reads_times,
         )
+
+
+def _manifest_in(conditions: Sequence[str]) -> str:
+    return _conditions.value_in(conditions, MANIFEST)
 
 
 @dataclass(slots=True)
@@ -277,32 +256,42 @@ class Entry:
     lookup: Lookup
     name: str
     #: The scope of each call, or None if its result cannot be kept.
-    scopes: list[Scope | None]
-    keys: list[bytes]
-    continuations: list[Continuation | None]
+    scopes: list[Scope | None] = field(default_factory=list)
+    keys: list[bytes] = field(default_factory=list)
+    continuations: list[Continuation | None] = field(default_factory=list)
+    #: See `Digest.names`.
+    names: list[frozenset[str]] = field(default_factory=list)
     #: Whether a device gets the calls as one, and returns the list of their values.
     is_batch: bool = False
     #: Whether results may be reused only if all calls have one, because they share a stream of random numbers.
     is_whole: bool = False
 
-    def append(self, scope: Scope | None, key: bytes, continuation: Continuation | None = None) -> None:
+    def append(
+        self,
+        scope: Scope | None,
+        key: bytes,
+        continuation: Continuation | None = None,
+        names: frozenset[str] = frozenset(),
+    ) -> None:
         self.scopes.append(scope)
         self.keys.append(key)
         self.continuations.append(continuation)
+        self.names.append(names)
 
     def select(self, positions: Sequence[int]) -> Entry:
-        selected = Entry(self.lookup, self.name, [], [], [], self.is_batch, self.is_whole)
+        selected = Entry(self.lookup, self.name, is_batch=self.is_batch, is_whole=self.is_whole)
         for n in positions:
-            selected.append(self.scopes[n], self.keys[n], self.continuations[n])
+            selected.append(self.scopes[n], self.keys[n], self.continuations[n], self.names[n])
         return selected
 
     @staticmethod
     def joined(entries: Sequence[Any]) -> Entry:
-        joined = Entry(entries[0].lookup, entries[0].name, [], [], [])
+        joined = Entry(entries[0].lookup, entries[0].name)
         for entry in entries:
             joined.scopes += entry.scopes
             joined.keys += entry.keys
             joined.continuations += entry.continuations
+            joined.names += entry.names
         return joined
 
     def release(self) -> None:
@@ -332,30 +321,48 @@ class Entry:
         missing = self.select([n for n in range(len(self.keys)) if n not in found])
         if not missing.keys or missing.scopes[0] is None:
             return None
-        rejection = functools.partial(self.lookup.rejection, self.name, missing.scopes[0])
-        return cache.left_jobs.claim(missing.keys, lambda conditions: rejection(conditions) is None)
+        scope = missing.scopes[0]
+        names = scope.names.union(*missing.names)
+
+        def accepts(conditions: Sequence[str]) -> bool:
+            manifest = _manifest_in(conditions)
+            if self.lookup.rejection(self.name, scope, conditions) is not None or cache.changed_argument(
+                manifest, names
+            ):
+                return False
+            cache.accept(manifest)
+            return True
+
+        return cache.left_jobs.claim(missing.keys, accepts)
 
     def _places(self) -> Places:
-        index = self.lookup.cache.index
+        cache = self.lookup.cache
         places: Places = defaultdict(dict)
-        if not index:
+        if not cache.index:
             return places
         rejections: dict[Hashable, str | None] = {}
+        accepted = set()
         for position, scope in enumerate(self.scopes):
             if scope is None:
                 continue
             first_reason = None
-            for row, position_in_row, conditions in index.pop(self.keys[position], ()):
+            for row, position_in_row, conditions in cache.index.pop(self.keys[position], ()):
                 kind = scope.digest, conditions
                 if kind not in rejections:
                     rejections[kind] = self.lookup.rejection(self.name, scope, conditions)
-                if rejections[kind] is None:
+                reason = rejections[kind]
+                if reason is None and cache.ignores_changes:
+                    reason = cache.changed_argument(_manifest_in(conditions), scope.names | self.names[position])
+                if reason is None:
                     places[row][position_in_row] = position
+                    if conditions not in accepted:
+                        accepted.add(conditions)
+                        cache.accept(_manifest_in(conditions))
                     break
-                first_reason = first_reason or rejections[kind]
+                first_reason = first_reason or reason
             else:
                 if first_reason:
-                    self.lookup.cache.explain(first_reason)
+                    cache.explain(first_reason)
         return places
 
     def _read(self, places: Places) -> dict[int, Reused]:
@@ -407,12 +414,12 @@ class Entry:
             keys = (key if self.scopes[n] is scope and n not in failed else NO_KEY for n, key in enumerate(self.keys))
             with contextlib.suppress(ClusterError, OSError, OutOfTime):
                 met = [lookup.condition(name, scope, reader.files.snapshot) for name in self._device_conditions(scope)]
-                labels.append(Label(scope.digest, common + met, b"".join(keys)))
+                labels.append(Label(scope.digest, [*common, *met, f"{MANIFEST}={scope.manifest}"], b"".join(keys)))
         return labels
 
     def _device_conditions(self, scope: Scope) -> list[str]:
         requests = self.lookup.requests
-        names = [LOCAL_PACKAGES, PATHS]
+        names = [PATHS]
         if requests.batch_options.options.packages or any(it.needs.modules or it.needs.optional for it in scope.codes):
             names.append(PACKAGES)
         if requests.pool.sharing.roots:

@@ -13,7 +13,7 @@ from .._device._batches import is_batch
 from .._pickling._program import Packed
 from .._support._task import Part
 from ._entry import Entry, Lookup
-from ._identifying._fingerprint import Digest, Hasher
+from ._identifying._fingerprint import Digest
 
 
 class _Tag(NamedTuple):
@@ -33,7 +33,7 @@ class HashingPacker:
         self.callee = packer.callee
         self._packer = packer
         self._function = function
-        self._hasher = Hasher(lambda buffer: lookup.requests.batch_options.uploads.of_bytes(buffer).hash)
+        self._hasher = lookup.cache.hasher(lambda buffer: lookup.requests.batch_options.uploads.of_bytes(buffer).hash)
         self._callee_digest: Digest | None = None
 
     def definitions(self) -> Packed:

@@ -9,8 +9,8 @@ from typing import NamedTuple
 class ReusePolicy(NamedTuple):
     #: Whether calls wait for the jobs that a killed run has left on the server.
     waits_for_left_jobs: bool
-    #: Whether a device's result must be what this machine would compute. It is then not reused after a local package
-    #: has changed, or if the device reported a difference.
+    #: Whether a device's result must be what this machine would compute. It is then not reused if the device has
+    #: reported a difference.
     must_match_this_machine: bool
     #: Tells whether the server may be asked for its packages.
     can_ask_server: Callable[[], bool]

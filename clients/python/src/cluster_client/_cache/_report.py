@@ -1,15 +1,14 @@
-"""The messages of a resumed run: the note on changed files, and the last line."""
+"""The messages of a resumed run: the differences from an earlier one, and the last line."""
 
 from __future__ import annotations
 
-from collections.abc import Collection
 from dataclasses import dataclass, field
 
 from .._support._display import counted, listed_paths
-from ._observing._accesses import PROGRAM
-from ._observing._versions import Access
+from ._manifest._comparison import Differences
 
 _MAX_REASONS = 3
+_MAX_NAMES = 10
 _NOT_KEPT = "they are new, had not succeeded, or were too short to keep"
 
 
@@ -21,34 +20,41 @@ class Report:
     reused_calls: int = 0
     #: Why calls were computed instead of reused, and whether a note has said so.
     reasons: dict[str, bool] = field(default_factory=dict)
-    #: The inputs of reused local results that could not be observed.
-    unchecked: set[Access] = field(default_factory=set)
-    has_named_changed_files: bool = False
+    #: The differences in spite of which results were reused.
+    ignored: set[str] = field(default_factory=set)
+    has_offered_to_ignore: bool = False
 
     @property
     def takes_reasons(self) -> bool:
         return sum(self.reasons.values()) < _MAX_REASONS
 
     def last_line(self) -> str:
-        sentences = [f"Reused {self.reused_calls:,} of {counted(self.calls, 'call')}"]
+        line = f"Reused {self.reused_calls:,} of {counted(self.calls, 'call')}"
         if self.reused_calls < self.calls:
-            reasons = "; ".join([*self.reasons][:_MAX_REASONS]) or _NOT_KEPT
-            sentences.append(f"The others were computed, because {reasons}")
-        if self.unchecked:
-            inputs = sorted(map(_described, self.unchecked))
-            sentences.append(f"Not checked: {', '.join(inputs[:_MAX_REASONS])}")
-        return ". ".join(sentences)
+            line += f". The others were computed, because {'; '.join([*self.reasons][:_MAX_REASONS]) or _NOT_KEPT}"
+        return line
 
 
-def note_on_changed_files(paths: Collection[str]) -> str:
-    return (
-        f"note: results are reused, although these have changed since they were kept: {listed_paths(paths)}. "
-        "If calls read one of them through compiled code or another program, run again without resuming"
-    )
+def described(differences: Differences) -> str:
+    """Returns a clause that can follow "because"."""
+    clauses = [f"not all inputs could be compared ({it})" for it in sorted(differences.problems)]
+    others = sorted(differences.others)
+    names = [listed_paths(differences.paths)] if differences.paths else []
+    names += others[:_MAX_NAMES]
+    if len(others) > _MAX_NAMES:
+        names.append(counted(len(others) - _MAX_NAMES, "further input"))
+    if names:
+        verb = "has" if len(differences.paths) + len(others) == 1 else "have"
+        clauses.append(f"{', '.join(names)} {verb} changed")
+    restored = differences.restored - differences.paths
+    if restored:
+        clauses.append(f"{listed_paths(restored)} changed during the earlier run")
+    return ", and ".join(clauses)
 
 
-def _described(unchecked: Access) -> str:
-    kind, name = unchecked
-    if kind == PROGRAM:
-        return f"what `{name}` read"
-    return "the network"
+def offer_to_ignore(command: str | None) -> str:
+    """`command` is None for a program that passes `resume=` itself."""
+    offer = "The earlier results are still kept. If this affects no call, or only those whose arguments name the file,"
+    if command is None:
+        return f"{offer} reuse the others with ignore_changes=True"
+    return f"{offer} reuse the others with:\n  {command}"

@@ -59,8 +59,6 @@ class Watch:
         self.uncomparable: dict[str, str] = {}
         #: The random generators, each with its variable and a function that reads its state.
         self.generators: list[tuple[str, Callable[[], object]]] = []
-        #: The caches of `functools`, which are no state.
-        self.caches: list[Any] = []
         #: The names that the code uses, and the strings among its constants and globals.
         self.names: set[str] = set()
         self.strings: list[str] = []
@@ -174,8 +172,6 @@ class Watch:
 
     def _visit_library_object(self, name: str, value: Any) -> None:
         kind = type(value)
-        if kind is type(_names_in):
-            self.caches.append(value)
         wrapped = _wrapped(value)
         if wrapped:
             self._follow(name, wrapped)

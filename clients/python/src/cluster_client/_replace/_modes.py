@@ -108,15 +108,14 @@ class Share:
         return attach_to_executor(executor, self._block.share(given, pickler, sends_globals=pickler is None))
 
     def _wrapped_initializer(self, pickler: Any, function: Any, args: Any) -> tuple[Any, Any]:
-        """Lets the cache observe an initializer, and a process survive one that it cannot unpickle."""
-        if function is None:
+        """Lets the cache observe a process from its start, and lets that survive an initializer it cannot unpickle."""
+        cache = self._block.context.cache
+        if function is None and cache is None:
             return None, args
         call: object = function, args
         if pickler:
             call = Sealed(call, pickler)
-        observer = None
-        if self._block.context.cache:
-            observer = _recorder.run_initializer
+        observer = cache and functools.partial(_recorder.run_initializer, cache.journal)
         return initialize, (observer, call)
 
 

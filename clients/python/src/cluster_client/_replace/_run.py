@@ -44,7 +44,8 @@ _OPTIONS: dict[str, tuple[str, dict[str, Any]]] = {
     "compare": ("first compares devices with this machine (default: yes)", _YES_OR_NO),
     "local_workers": ("the size of a pool that the script gives none (default: all cores)", _NUMBER),
     "device_versions": ("uses the devices' versions of the scientific packages and --packages in this run", _SWITCH),
-    "resume": ("reuses the results of earlier runs whose inputs are unchanged", _SWITCH),
+    "resume": ("reuses the results of earlier runs with the same files, variables and packages", _SWITCH),
+    "ignore_changes": ("resumes after an edit: reuses each call with the same code, globals and arguments", _SWITCH),
     "keep": ("keeps results on this machine for --resume (default: yes)", _YES_OR_NO),
     "share": ("a file or directory that calls read", {**_MANY, "metavar": "PATH"}),
     "outputs": ("a directory that calls write to", {**_MANY, "metavar": "DIRECTORY"}),
@@ -152,6 +153,8 @@ def run(given: argparse.Namespace) -> int:
         raise ClusterError(_as_flags(str(error))) from None
     replacement.advisor = Advisor(replacement.options, functools.partial(_command, given))
     _remedy.command_with_device_versions = replacement.advisor.command_with_device_versions
+    if replacement.context.cache:
+        replacement.context.cache.command_to_ignore = _command(given, {"resume": True, "ignore_changes": True})
     if replacement.context.hybrid_run:
         replacement.context.hybrid_run.count_start(start_seconds)
     atexit.register(_note_unused, replacement, name, os.getpid())
@@ -230,7 +233,11 @@ def _note_kept_results(replacement: Replacement, given: argparse.Namespace) -> N
     if count:
         results = "1 result is" if count == 1 else f"{count:,} results are"
         advice = f"Run the script again with `run {flags}` to compute only what is missing"
-        write_line(f"note: {results} kept. {advice}:\n  {_command(given, {'resume': True})}")
+        command = _command(given, {"resume": True})
+        lines = [f"note: {results} kept. {advice}:", f"  {command}"]
+        if not given.ignore_changes:
+            lines.append("If you repair the script first, and that affects no call, add --ignore-changes")
+        write_line("\n".join(lines))
 
 
 def _note_unused(replacement: Replacement, name: str, process: int) -> None:
@@ -263,6 +270,8 @@ def _options(given: argparse.Namespace) -> dict[str, Any]:
     }
     options = {name: it for name, it in vars(given).items() if name in _OPTIONS and it is not None}
     options.pop("device_versions", None)
+    if options.get("ignore_changes"):
+        options["resume"] = True
     if options.pop("keep", True):
         options.setdefault("resume", Keeping.ONLY)
     elif "resume" in options:

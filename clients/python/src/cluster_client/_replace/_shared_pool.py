@@ -15,7 +15,7 @@ from typing import Any
 
 from .._api._context import ExecutorContext
 from .._cache._entry import Entry, Lookup, OwnProcesses
-from .._cache._identifying._fingerprint import Digest, Hasher
+from .._cache._identifying._fingerprint import Digest
 from .._cache._identifying._inputs import initializer_of
 from .._cache._observing._generators import seeded_origins
 from .._calls._batch_options import BatchOptions
@@ -140,7 +140,7 @@ class SharedPool:
         with no_fork():
             lookup = self._context.copy().run(lambda: self._lookup)
             try:
-                digests = Hasher().of_calls(readable_calls(chunk))
+                digests = self._cache.hasher().of_calls(readable_calls(chunk))
             except Exception as error:
                 digests = [error] * len(chunk.items)
         lookup.requests.files.renew()

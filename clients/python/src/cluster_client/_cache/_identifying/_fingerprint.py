@@ -8,10 +8,11 @@ import functools
 import gc
 import hashlib
 import marshal
+import os
 import pickle
 import sys
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from types import CodeType, FunctionType, MethodType, ModuleType
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from types import FunctionType, ModuleType
 from typing import Any, NamedTuple
 
 from ..._calls._joblib import portable
@@ -40,10 +41,8 @@ class Digest(NamedTuple):
     hash: bytes
     definitions: tuple[object, ...] = ()
     imports: frozenset[str] = frozenset()
-    #: For a call or its function: the hash of each argument so far, by the name or number that messages give it.
-    arguments: Mapping[str, bytes] = {}
-    #: For a function: the names of its remaining positional parameters.
-    parameters: Sequence[str] = ()
+    #: The strings and paths in the value, if a `NamingHasher` has hashed it.
+    names: frozenset[str] = frozenset()
 
 
 class Hasher(pickle.Pickler):
@@ -70,12 +69,7 @@ class Hasher(pickle.Pickler):
     def of_callee(self, function: Any) -> Digest:
         if type(function) is functools.partial:
             return self.of_calls([(function.func, function.args, function.keywords)])[0]
-        digest = self.of(portable(function))
-        code = getattr(getattr(function, "__wrapped__", function), "__code__", None)
-        names = code.co_varnames[: code.co_argcount] if isinstance(code, CodeType) else ()
-        if isinstance(function, MethodType):
-            names = names[1:]
-        return digest._replace(arguments={"`self`": digest.hash}, parameters=names)
+        return self.of(portable(function))
 
     def of(self, value: object) -> Digest:
         self._hash = hashlib.sha256()
@@ -121,22 +115,34 @@ class Hasher(pickle.Pickler):
             return NotImplemented
 
 
+class NamingHasher(Hasher):
+    """Also collects the strings that may name files, which takes longer."""
+
+    def of(self, value: object) -> Digest:
+        self._names = set[str]()
+        digest = super().of(value)
+        return digest._replace(names=frozenset(self._names))
+
+    def persistent_id(self, value: Any) -> object:
+        if isinstance(value, str | os.PathLike):
+            self._names.add(os.fsdecode(value))
+        elif type(value) in (tuple, list, set, frozenset):  # The base class does not visit all of their members.
+            self._names.update(it for it in value if type(it) is str)
+        return super().persistent_id(value)
+
+
 def _applied(callee: Digest, args: Sequence[Any], kwargs: Mapping[str, Any], of: Callable[[Any], Digest]) -> Digest:
-    content, definitions, imports, bound, parameters = callee
-    arguments = dict(bound)
-    names = [f"`{name}`" for name in parameters[: len(args)]]
-    names += [str(len(bound) + position) for position in range(len(names), len(args))]
-    names += [f"`{name}`" for name in kwargs]
-    for name, value in zip(names, (*args, *kwargs.values())):
+    content, definitions, imports, names = callee
+    for value in (*args, *kwargs.values()):
         if type(value) in (int, float):
-            arguments[name] = marshal.dumps(value, 2)
+            content += marshal.dumps(value, 2)
         else:
             part = of(value)
-            arguments[name] = part.hash
+            content += part.hash
             definitions += part.definitions
             imports |= part.imports
-        content += arguments[name]
-    return Digest(content + " ".join(kwargs).encode() + b";", definitions, imports, arguments, parameters[len(args) :])
+            names |= part.names
+    return Digest(content + " ".join(kwargs).encode() + b";", definitions, imports, names)
 
 
 def _without_volatile(value: Any) -> Any:
@@ -164,8 +170,6 @@ class Fingerprint(NamedTuple):
     parts: Mapping[str, str]
     #: Tells whether the fingerprint is still right, if that is possible without computing it again.
     stamp: Stamp | None
-    #: The globals of each module, with the names that the code uses.
-    variables: Sequence[tuple[Mapping[str, Any], Collection[str]]]
 
 
 def fingerprint_of(definitions: Sequence[object]) -> Fingerprint:
@@ -184,7 +188,7 @@ def fingerprint_of(definitions: Sequence[object]) -> Fingerprint:
     code = Packed(b"", whole, pickler.needs, pickler.source_paths, pickler.classes, payload.code, pickler.namespaces)
     reasons = {f"{owner} {name}": f"`{name}` cannot be pickled" for owner, name in withheld.variables}
     code = code._replace(withheld=reasons, references=payload.references)
-    return Fingerprint(code, pickler.parts, payload.complete_stamp(), [*pickler.variables.values()])
+    return Fingerprint(code, pickler.parts, payload.complete_stamp())
 
 
 class _StablePickler(Pickler):
@@ -206,7 +210,7 @@ class _StablePickler(Pickler):
         if isinstance(value, type | FunctionType) and is_definition(value) and not self.is_code_only:
             self._add_parts_of_state(value, reduced)
         if hasattr(type(value), "cache_info") and is_definition(value) and value.cache_info().currsize:
-            # A process inherits the content of a cache, and is then not seen to read the files that it came from.
+            # A process inherits the content of a cache, which calls return in place of computing it.
             content = [it for it in gc.get_referents(value) if not callable(it) and it is not vars(value)]
             with contextlib.suppress(*FAILURES):
                 return reduced[0], (*reduced[1], Hasher().of(content).hash), *reduced[2:]

@@ -3,27 +3,22 @@
 from __future__ import annotations
 
 import codecs
-import contextlib
 import functools
 import hashlib
-import importlib.util
 import json
-import os
 import pickle
 import re
 import sys
 from collections.abc import Collection, Mapping, Sequence
-from pathlib import Path
 from typing import Any, NamedTuple
 
 from ..._calls._batch_options import BatchOptions
-from ..._calls._exact import ExactRequests, working_directory
+from ..._calls._exact import ExactRequests
 from ..._pickling import _modules
 from ..._pickling._program import Packed, sources
 from ..._pickling._statements import Statements, dependencies
-from .._observing._globals import NO_GLOBALS, MainGlobals
 from .._observing._record import RECORD_FORMAT
-from ._fingerprint import Digest, Fingerprint, Hasher, fingerprint_of
+from ._fingerprint import Digest, Fingerprint, NamingHasher, fingerprint_of
 
 #: The job options that affect where and when a call runs, but not what it returns.
 _PLACEMENT_FIELDS = frozenset(
@@ -36,20 +31,21 @@ _FACTS_OF_MACHINE = {"cores": "cpu_count", "has_default_locale": "setlocale"}
 #: The modules whose settings affect code that does not import them.
 _AMBIENT = {"os", "builtins", "sys", "time", "warnings"}
 
-#: The keys of `Scope.parts`, which are stored and must keep their spelling. The last four are followed by a name.
+#: The keys of `Scope.parts`, which are stored and must keep their spelling. The last three are followed by a name.
 _CLIENT = "client"
 _CONFIGURATION = "configuration"
 _ARGUMENTS = "arguments"
 _OPTIONS = "options"
+_INITIALIZER = "initializer"
 _CODE = "code"
 _SETTING = "setting"
 _VARIABLE = "variable"
-_INITIALIZER = "initializer"
 _PART_DESCRIPTIONS = {
     _CLIENT: "the version of cluster-client",
     _CONFIGURATION: "the configuration of a library",
     _ARGUMENTS: "the command line",
     _OPTIONS: "an option such as seed or files",
+    _INITIALIZER: "an argument of the initializer",
 }
 _SETTING_DESCRIPTIONS = {
     "builtins": "the version or locale of Python",
@@ -67,25 +63,22 @@ class Scope(NamedTuple):
     parts: Mapping[str, str]
     #: The code of the calls, and that of their initializer.
     codes: Sequence[Packed]
-    local_packages: str
     #: Whether the code names `copy.deepcopy`, which observation slows by over a half.
     copies_deeply: bool
     #: Whether the program has configured a library that the code uses, in a way that does not reach devices.
     is_configured: bool
     reads_times: bool
-    #: The source files of which the scope covers the used parts, and its classes and functions by module and name.
-    sources: Collection[str]
-    definitions: Collection[tuple[str, str]]
-    #: See `Fingerprint.variables`. A program's own pool also needs their checksums.
-    variables: Sequence[tuple[Mapping[str, Any], Collection[str]]]
-    main_globals: MainGlobals = NO_GLOBALS
+    #: The strings among the arguments of the initializer.
+    names: frozenset[str]
+    #: The run's manifest when the calls were submitted. It is a condition of their results, and no part of `digest`.
+    manifest: str = ""
 
 
 def initializer_of(function: object, arguments: Sequence[Any]) -> Initializer:
     if function is None:
         return None
     try:
-        [digest] = Hasher().of_calls([(function, arguments, {})])
+        [digest] = NamingHasher().of_calls([(function, arguments, {})])
         return digest, fingerprint_of(digest.definitions)
     except Exception as error:
         return error
@@ -113,21 +106,18 @@ def scope_of(
         _OPTIONS: _options_digest(requests.batch_options),
     }
     if initializer:
-        settings |= {f"{_INITIALIZER}:{name}": digest_of(it) for name, it in initializer[0].arguments.items()}
+        settings[_INITIALIZER] = digest_of(initializer[0].hash)
     code_parts = {f"{_CODE}:{name}": it for fingerprint in fingerprints for name, it in fingerprint.parts.items()}
     keys = [it.key for it in codes]
-    whole = [_client_digest(), settings, keys, initializer and initializer[0].hash, _process_identity()]
+    whole = [_client_digest(), settings, keys, _process_identity()]
     return Scope(
         digest=digest_of(whole),
         parts={_CLIENT: _client_digest(), **code_parts, **settings},
         codes=codes,
-        local_packages=_installation(packages),
         copies_deeply="deepcopy" in text,
         is_configured=bool(configuration),
         reads_times=bool(re.search("[mc]time", text)),
-        sources=_files_of(codes),
-        definitions={_name_of(it) for packed in codes for it in (*packed.classes, *packed.references)},
-        variables=[it for fingerprint in fingerprints for it in fingerprint.variables],
+        names=initializer[0].names if initializer else frozenset(),
     )
 
 
@@ -138,8 +128,6 @@ def describe_part(name: str) -> str:
         return f"`{subject.removeprefix('__main__.')}`"
     if kind == _VARIABLE:
         return f"the variable {subject}"
-    if kind == _INITIALIZER:
-        return f"argument {subject} of the initializer"
     if kind == _SETTING:
         return _SETTING_DESCRIPTIONS.get(subject, f"a setting of {subject}")
     return _PART_DESCRIPTIONS[kind]
@@ -167,21 +155,6 @@ def _process_identity() -> object:
     return sys.modules["multiprocessing"].current_process()._identity
 
 
-def _files_of(codes: Sequence[Packed]) -> set[str]:
-    files = (namespace.get("__file__") for it in codes for namespace, _ in it.namespaces)
-    return {os.path.abspath(it) for it in files if isinstance(it, str)}  # noqa: PTH100
-
-
-def _name_of(definition: object) -> tuple[str, str]:
-    return str(getattr(definition, "__module__", "")), str(getattr(definition, "__qualname__", ""))
-
-
-def environment() -> dict[str, bytes]:
-    """Hashes each environment variable, since its value may be a secret, and the working directory as "."."""
-    values = {**os.environ, ".": working_directory()}
-    return {name: hashlib.blake2s(os.fsencode(value), digest_size=8).digest() for name, value in values.items()}
-
-
 def digest_of(value: object) -> str:
     return hashlib.sha256(json.dumps(value, sort_keys=True, default=repr).encode()).hexdigest()[:32]
 
@@ -198,35 +171,6 @@ def _with_dependencies(modules: frozenset[str]) -> frozenset[str]:
     for package in (it for it in packages if it not in sys.stdlib_module_names):
         packages += dependencies(re.sub("^sk(learn|image)$", r"scikit-\1", package)).difference(packages)
     return frozenset(packages)
-
-
-@functools.lru_cache(maxsize=64)
-def _installation(packages: frozenset[str]) -> str:
-    """Identifies packages by their files, which also covers those without a version, such as a compiled module."""
-    found = {}
-    for name in packages - sys.stdlib_module_names - {_modules.PACKAGE}:
-        with contextlib.suppress(AttributeError, ImportError, OSError, TypeError, ValueError):
-            origin = Path(importlib.util.find_spec(name).origin)  # type: ignore[arg-type, union-attr]
-            found[name] = _modules.is_own(name) or _releases(name, origin) or _size_and_time(origin)
-    return digest_of(found)
-
-
-def _releases(package: str, origin: Path) -> list[str]:
-    """Names the distributions that have installed a package. Unlike its times, they are equal in a new container."""
-    root = origin.parents[1] if origin.stem == "__init__" else origin.parent
-    releases = [*root.glob(f"{package}-*.dist-info")]
-    if not releases:  # The distribution has another name, as that of `sklearn` has.
-        entry = os.fsencode(f"\n{origin.relative_to(root).as_posix()},")
-        releases = [it.parent for it in root.glob("*.dist-info/RECORD") if entry in b"\n" + it.read_bytes()]
-    return sorted(it.name for it in releases)
-
-
-def _size_and_time(path: Path) -> tuple[int, int] | None:
-    try:
-        status = path.stat()
-    except OSError:
-        return None
-    return status.st_size, status.st_mtime_ns
 
 
 @functools.lru_cache(maxsize=16)

@@ -13,6 +13,9 @@ _lock = threading.RLock()
 _issued: set[bytes] = set()
 #: For the first key of each repeated call, a number up to which all of its keys are in use.
 _repeats = Counter[bytes]()
+#: In a notebook, the keys that the latest execution of each cell has got, and those of the running cell.
+_of_cells: dict[str, list[bytes]] = {}
+_of_running_cell: list[bytes] | None = None
 
 is_issued = _issued.__contains__
 
@@ -25,7 +28,18 @@ def issue(scope: str, call: bytes) -> bytes:
             _repeats[first] += 1
             key = hashlib.blake2s(b"%b%d" % (first, _repeats[first]), digest_size=KEY_BYTES).digest()
         _issued.add(key)
+        if _of_running_cell is not None:
+            _of_running_cell.append(key)
     return key
+
+
+def begin_cell(cell: str) -> None:
+    """A cell that runs again gets its keys again. Equal calls of other cells remain replicates."""
+    global _of_running_cell
+    with _lock:
+        earlier = set(_of_cells.pop(cell, ()))
+        release(earlier.difference(*_of_cells.values()) if earlier else ())
+        _of_running_cell = _of_cells[cell] = []
 
 
 def release(keys: Iterable[bytes]) -> None:

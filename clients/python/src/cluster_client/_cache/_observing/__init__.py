@@ -1,6 +1,5 @@
-"""Observes local calls, which can read anything, whereas a device has only the inputs that were sent.
+"""Observes the processes of a run, and records the results of its local calls.
 
-`_observer` fills an ordered log (`_accesses`), from which a pure function derives inputs and outputs (`_usage`).
-`_dependencies` adds what the process may hold from earlier calls, and `_recorder` writes the `Record` that a later run
-compares. For inputs that nothing shows, that run reports the project's changed files (`_project`, `_journal`).
+`_observer` reports accesses to `_accesses`, which writes the new ones to the run's `_journal`. `_recorder` stores what
+calls have returned, printed and written as a `Record`. Each local process imports this package, so keep it light.
 """

@@ -1,101 +1,120 @@
-"""The times at which a script has run, so that a later run does not take the files that it wrote for changed inputs.
+"""The files in which each process writes its part of a run's manifest, at once, so that a kill loses nothing.
 
-Each run has one file in the store, whose name tells when the run began. Its modification time shows when the run was
-last alive, which survives a kill. It is empty until the run exits regularly.
+A run has a directory in the store. There, each process appends pickled events to two files of its own. Outputs are
+apart from inputs, because comparing one manifest needs the outputs of many runs.
 """
 
 from __future__ import annotations
 
-import atexit
 import contextlib
 import os
+import pickle
 import sys
 import time
-import zlib
-from typing import NamedTuple
+from collections.abc import Hashable, Iterator
+from pathlib import Path
+from typing import Any
 
-DIRECTORY = "written"
-_MAX_AGE_SECONDS = 30 * 24 * 3600
-#: A run may still write for this long after its journal's last change: if it was killed, and if it has exited.
-_AFTER_KILL_NANOSECONDS = 1_000_000_000
-_AFTER_EXIT_NANOSECONDS = 10_000_000
+#: The name of the main process's files, and the suffixes of all.
+MAIN = "main"
+INPUTS = ".inputs"
+OUTPUTS = ".outputs"
+
+# An event has a kind, a name and a value. The kinds are stored, so they must keep their spelling.
+#: A path with its version. It was opened or examined, or only tested for, as code often does before it writes there.
+READ = "read"
+CHECKED = "checked"
+#: A directory with its `listing_of`.
+LISTED = "listed"
+#: A path that has changed during the run, with its new stamp.
+CHANGED = "changed"
+#: A variable that was read by name.
+VARIABLE = "variable"
+#: A use of all variables. If a library has only looked for its own, the value has the words that may begin their names.
+ENVIRONMENT = "environment"
+#: A word in the calls' code or arguments that may name a session variable.
+WORD = "word"
+#: The directory of an earlier run, on whose results or processes this one builds.
+CONTINUES = "continues"
+#: A `Scan` of the project, the changes to the main process's `State`, and the time of a further scan.
+SCAN = "scan"
+STEP = "step"
+VERIFIED = "verified"
+#: The outputs: the command that has made them; a path that was written, with True unless it was only appended to; a
+#: path at or below which the run may write unobserved; and a file that no result depends on.
+COMMAND = "command"
+WRITTEN = "written"
+TREE = "tree"
+LOG = "log"
+
+#: The directory of the run that this process works for, by the directory of its store.
+runs: dict[str, str] = {}
+is_main = False
+_name = f"{os.getpid()}-{time.time_ns()}"
+#: Identifies the events whose repetition would tell nothing new.
+_seen: set[Hashable] = set()
 
 
-class Journal(NamedTuple):
-    """Identifies one run's journal."""
-
-    store: str
-    #: Hashes of the script's path and of its arguments.
-    program: int
-    arguments: int
-    #: When the run began, in nanoseconds since the epoch.
-    began: int
-
-    @property
-    def path(self) -> str:
-        return os.path.join(self.store, DIRECTORY, f"{self.program}-{self.arguments}-{self.began}")
+def _after_fork() -> None:
+    global is_main, _name
+    is_main = False
+    _name = f"{os.getpid()}-{time.time_ns()}"
+    _seen.clear()
 
 
-#: This run's journals, each with the process that has begun it, and ends it.
-_owners: dict[Journal, int] = {}
+if sys.platform != "win32":
+    os.register_at_fork(after_in_child=_after_fork)
 
 
-def begin(store: str, program: str) -> Journal:
-    """Returns this run's journal in a store, and starts it at the first call."""
-    for journal in _owners:
-        if journal.store == store:
-            return journal
-    arguments = zlib.crc32(ascii(sys.argv[1:]).encode())
-    journal = Journal(store, zlib.crc32(os.fsencode(program)), arguments, time.time_ns())
-    with contextlib.suppress(OSError):  # The store reports a directory that cannot be used.
-        os.makedirs(store, 0o700, exist_ok=True)
-        os.makedirs(os.path.join(store, DIRECTORY), 0o700, exist_ok=True)
-        open(journal.path, "wb").close()
-        _delete_expired(os.path.join(store, DIRECTORY))
-    _owners[journal] = os.getpid()
-    return journal
+def join(store: str, run: str, *, as_main: bool = False) -> None:
+    """Makes this process write to a run's journal. One that has worked for another run may still hold its inputs."""
+    global is_main
+    is_main = as_main
+    earlier = runs.get(store)
+    if earlier != run:
+        runs[store] = run
+        _seen.clear()
+        if earlier and not as_main:
+            write(run, CONTINUES, earlier)
 
 
-def mark_alive() -> None:
-    for journal in _owners.copy():
+def is_new(*key: Hashable) -> bool:
+    if key in _seen:
+        return False
+    _seen.add(key)
+    return True
+
+
+def has(kind: str, name: str) -> bool:
+    return (kind, name, None) in _seen
+
+
+def add(kind: str, name: str, value: object = None) -> None:
+    for run in [*runs.values()]:
+        write(run, kind, name, value)
+
+
+def add_once(kind: str, name: str, value: Hashable = None) -> None:
+    if is_new(kind, name, value):
+        add(kind, name, value)
+
+
+def write(run: str, kind: str, name: str, value: object = None) -> None:
+    """Must not be observed itself."""
+    suffix = OUTPUTS if kind in (COMMAND, WRITTEN, TREE, LOG) else INPUTS
+    try:
+        with open(os.path.join(run, (MAIN if is_main else _name) + suffix), "ab") as file:
+            file.write(pickle.dumps((kind, name, value), 5))
+    except OSError:  # Without its scan, the incomplete manifest equals no other.
         with contextlib.suppress(OSError):
-            os.utime(journal.path)
+            os.unlink(os.path.join(run, MAIN + INPUTS))
 
 
-def related_runs(current: Journal, began: int) -> list[range]:
-    """Returns the lifetimes of the run that began at `began`, and of the later runs with `current`'s command line."""
-    runs = [range(current.began, time.time_ns())]
-    with contextlib.suppress(OSError):
-        for entry in [*os.scandir(os.path.dirname(current.path))]:
-            with contextlib.suppress(OSError, ValueError):
-                other = Journal(current.store, *map(int, entry.name.split("-", 2)))
-                is_repetition = (other.program, other.arguments) == (current.program, current.arguments)
-                if other.began == began or (is_repetition and other.began > began):
-                    runs.append(range(other.began, _end_of(other)))
-    return runs
-
-
-def _end_of(journal: Journal) -> int:
-    status = os.stat(journal.path)
-    if status.st_size:
-        return status.st_mtime_ns + _AFTER_EXIT_NANOSECONDS
-    return status.st_mtime_ns + _AFTER_KILL_NANOSECONDS
-
-
-# Exit hooks run in reverse order, so this one follows those of the client that print a last line.
-@atexit.register
-def _end_journals() -> None:
-    for journal, process in _owners.items():
-        if process != os.getpid():
-            continue
-        for stream in sys.stdout, sys.stderr:  # The shell may have redirected them to files of the project.
-            with contextlib.suppress(AttributeError, OSError, ValueError):
-                stream.flush()
-        with contextlib.suppress(OSError), open(journal.path, "r+b") as file:
-            file.write(b"exited")
-
-
-def _delete_expired(directory: str) -> None:
-    for entry in [*os.scandir(directory)]:
-        if entry.stat().st_mtime < time.time() - _MAX_AGE_SECONDS:
-            os.unlink(entry.path)
+def events(run: str, suffix: str) -> Iterator[tuple[bool, str, str, Any]]:
+    """Yields a run's events, each after whether it is the main process's. A damaged file raises any exception."""
+    for path in Path(run).glob(f"*{suffix}"):
+        is_of_main = path.stem == MAIN
+        with path.open("rb") as file:
+            while file.peek(1):
+                kind, name, value = pickle.load(file)
+                yield is_of_main, kind, name, value

@@ -1,4 +1,4 @@
-"""Observes what a process that makes calls reads and writes, for the rest of its life.
+"""Observes what a process reads and writes, for the rest of its life.
 
 Python raises an audit event for each file that it opens, whichever reference to `open` the code has. Only functions
 without a sufficient event are wrapped, such as `os.stat`.
@@ -11,56 +11,53 @@ import functools
 import importlib.util
 import os
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from importlib.machinery import EXTENSION_SUFFIXES
+from types import CodeType
 from typing import Any
 
 from ..._device._import_hooks import when_imported
 from ..._origins import is_own_namespace
-from . import _accesses, _loaded_code
-from ._accesses import NETWORK, PROGRAM, SHARED_MEMORY, note_entry, note_file, note_read, note_write
-from ._paths import database_file, in_directory, path_of_descriptor
-from ._usage import Mention, Unobservable
-from ._versions import CONTENT, ENTRIES, EXAMINED, LINK, LOG_SUFFIX, NAMES
+from . import _accesses, _journal, _named
+from ._accesses import callers, note_read, note_write, package_of
+from ._paths import database_file, forget_links, in_directory, path_of_descriptor, paths_of
+from ._versions import LOG_SUFFIX
 from ._wrappers import Wrapper, paused, replace_in_modules, wrap
 
 #: That includes the search for packages' metadata, which lists each directory of `sys.path`.
-_IMPORT_SYSTEM = (
-    "_frozen_importlib.",
-    "_frozen_importlib_external.",
-    "importlib._bootstrap.",
-    "importlib._bootstrap_external.",
-    "importlib.metadata.",
-    "importlib_metadata.",
-)
-_SHELLS = ("sh", "bash", "zsh", "dash")
+_IMPORT_SYSTEM = ("_frozen_importlib", "_frozen_importlib_external", "importlib", "importlib_metadata")
+#: The functions that tell no more than whether a path exists, and of which type it is.
+_TESTS = frozenset(("exists", "lexists", "isdir", "isfile", "islink", "is_dir", "is_file", "is_symlink", "samefile"))
+
+#: Whether this process has opened shared memory, through which its calls may change state.
+has_shared_memory = False
 #: The function that notes each audit event. It gets the event's arguments.
 _notes: dict[str, Callable[..., object]] = {}
 
 
 @functools.cache
 def observe() -> None:
-    """Starts reporting to `_accesses` and `_loaded_code`."""
+    """Starts reporting to `_accesses`."""
     _notes.update(
         {
             "open": _note_open,
             "os.listdir": functools.partial(_note_listing, has_entries=False),
             "os.scandir": functools.partial(_note_listing, has_entries=True),
-            "os.mkdir": lambda path, _, directory: note_entry(in_directory(path, directory), can_create=True),
-            "os.remove": _note_removal,
-            "os.rmdir": _note_removal,
+            "os.mkdir": _note_directory,
+            "os.remove": _note_entry,
+            "os.rmdir": _note_entry,
             "os.rename": functools.partial(_note_move, removes_source=True),
             "os.link": functools.partial(_note_move, removes_source=False),
-            "os.symlink": _note_symlink,
-            "os.truncate": lambda path, _: note_write(path, can_create=False),
-            "os.utime": lambda path, _, __, directory: note_write(in_directory(path, directory), can_create=False),
-            "os.fork": lambda: _note_program(["python"]),
+            "os.symlink": lambda _, link, directory: _note_entry(link, directory),
+            "os.truncate": lambda path, _: note_write(path),
+            "os.utime": lambda path, _, __, directory: note_write(in_directory(path, directory)),
             "os.system": _note_program,
             "os.posix_spawn": lambda _, args, __: _note_program(args),
             "subprocess.Popen": lambda _, args, directory, __: _note_program(args, directory),
-            "socket.connect": lambda *_: _accesses.add(Unobservable((NETWORK, ""))),
             "sqlite3.connect": _note_database,
-            "exec": _loaded_code.note_executed,
-            "pickle.find_class": _loaded_code.note_unpickled,
+            "exec": _note_executed,
+            "import": lambda _, extension, *__: _accesses.add_input(extension),
+            "ctypes.dlopen": note_read,
         }
     )
     with paused:
@@ -75,9 +72,6 @@ def observe() -> None:
 def _on_event(event: str, arguments: tuple[Any, ...]) -> None:
     if event not in _notes:  # Python raises events even for `id()`, so this path must be short.
         return
-    # The pool raises this event for each of its tasks, which may take only microseconds.
-    if event == "pickle.find_class" and not _loaded_code.is_in_call:
-        return
     if not paused.depth:
         with paused, contextlib.suppress(Exception):  # An exception would fail the program's operation.
             _notes[event](*arguments)
@@ -86,12 +80,10 @@ def _on_event(event: str, arguments: tuple[Any, ...]) -> None:
 def _note_open(path: Any, mode: str | None, flags: int) -> None:
     mode = mode or _mode_of(flags)
     if "r" in mode or ("a" in mode and "+" in mode):
-        is_module = str(path).endswith(".py") and _is_called_by_import_system()
-        if not is_module:  # `_loaded_code` learns of a module when it runs.
-            note_file(CONTENT, path)
+        note_read(path)
     # `tempfile` opens a file under the name of its directory.
     if ("r" not in mode or "+" in mode) and not os.path.isdir(path):
-        note_write(path, can_create="r" not in mode or bool(flags & os.O_CREAT), appends="a" in mode)
+        note_write(path, replaces=bool(flags & os.O_TRUNC), appends="a" in mode)
 
 
 def _mode_of(flags: int) -> str:
@@ -111,96 +103,118 @@ def _note_descriptor(path: object, flags: int, *_: object, dir_fd: int | None = 
 
 
 def _note_status(path: object, *, dir_fd: int | None = None, follow_symlinks: bool = True) -> None:
+    *intermediaries, caller = callers()
+    # A library examines a path before it writes there, or before its compiled code reads it.
+    is_check = any(it.f_code.co_name in _TESTS for it in intermediaries) or not is_own_namespace(caller.f_globals)
     path = in_directory(path, dir_fd)
-    is_check = _accesses.is_status_unseen()
-    note_file(EXAMINED, path, is_check=is_check)
-    if not follow_symlinks:
-        note_read(LINK, path, is_check=is_check)
+    note_read(path, is_opened=False, is_check=is_check)
+    if not follow_symlinks and os.path.islink(path):  # type: ignore[arg-type]
+        _accesses.note_link(path)
 
 
 def _note_test(path: object, *_: object, dir_fd: int | None = None, **__: object) -> None:
-    note_file(EXAMINED, in_directory(path, dir_fd), is_check=True)
+    note_read(in_directory(path, dir_fd), is_opened=False, is_check=True)
 
 
 def _note_link(path: object, *, dir_fd: int | None = None) -> None:
-    note_read(LINK, in_directory(path, dir_fd))
+    _accesses.note_link(in_directory(path, dir_fd))
 
 
 def _note_links_in(path: Any, **_: object) -> None:
     path = os.path.abspath(path)
     while os.path.dirname(path) != path:
-        note_read(LINK, path, is_check=True)
+        _accesses.note_link(path)
         path = os.path.dirname(path)
 
 
 def _note_listing(path: object, *, has_entries: bool) -> None:
-    """With `has_entries`, the caller can ask each entry for its size and time, which raises no event."""
-    caller = _accesses.direct_caller()
-    package = str(caller.f_globals.get("__name__")).partition(".")[0]
-    if (package == "cluster_client" and not _loaded_code.is_in_call) or _is_called_by_import_system():
+    package = package_of(next(callers()))
+    if package in _IMPORT_SYSTEM:
         return
     if isinstance(path, int):
         path = path_of_descriptor(path)
     elif path is None:
         path = os.curdir
     # The standard library's `glob` and `os.walk` use only the entries' names and types.
-    is_standard = package in sys.stdlib_module_names and not is_own_namespace(caller.f_globals)
-    if has_entries and not is_standard:
-        note_read(ENTRIES, path)
-    else:
-        note_read(NAMES, path, is_check=is_standard and _is_removing_tree(caller))
+    _accesses.note_listing(path, has_entries=has_entries and package not in sys.stdlib_module_names)
 
 
-def _is_removing_tree(frame: Any) -> bool:
-    """`shutil.rmtree` lists directories itself, or through `os.walk`."""
-    return any(it and it.f_code.co_name.startswith("_rmtree") for it in (frame, frame.f_back))
-
-
-def _is_called_by_import_system() -> bool:
-    return f"{_accesses.direct_caller().f_globals.get('__name__')}.".startswith(_IMPORT_SYSTEM)
-
-
-def _note_removal(path: Any, directory: int) -> None:
+def _note_directory(path: Any, _: int, directory: int) -> None:
     path = in_directory(path, directory)
-    note_entry(path, can_create=False)
-    if os.path.islink(path):
-        _accesses.note_changed_links()
+    if not os.path.lexists(path):
+        note_write(path)
+        _accesses.note_tree(path)
 
 
-def _note_move(source: object, target: object, source_in: int, target_in: int, *, removes_source: bool) -> None:
-    _accesses.note_move(in_directory(source, source_in), in_directory(target, target_in), removes_source=removes_source)
+def _note_entry(path: object, directory: int) -> None:
+    """Notes an operation on a directory's entry itself, which may be a link."""
+    note_write(in_directory(path, directory), follows_link=False)
+    forget_links()
 
 
-def _note_symlink(_: object, link: object, directory: int) -> None:
-    note_entry(in_directory(link, directory), can_create=True)
-    _accesses.note_changed_links()
+def _note_move(source: Any, target: object, source_in: int, target_in: int, *, removes_source: bool) -> None:
+    source = in_directory(source, source_in)
+    target = in_directory(target, target_in)
+    if os.path.isdir(source):  # Its files may be read under their new names.
+        for directory, _, names in os.walk(source):
+            for name in names:
+                note_read(os.path.join(directory, name), is_opened=False)
+        _accesses.note_tree(source)
+        _accesses.note_tree(target)
+    else:
+        note_read(source)
+    if removes_source:
+        note_write(source, follows_link=False)
+    note_write(target, replaces=True, follows_link=False)
+    forget_links()
 
 
 def _note_copy(source: object, target: object, *_: object) -> None:
-    note_read(CONTENT, source)
-    note_write(target, can_create=True)
+    note_read(source)
+    note_write(target, replaces=True)
 
 
 def _note_database(database: object) -> None:
+    """Nothing shows whether a connection writes. Calls are taken to read, and the main process to add rows."""
     path, is_writable = database_file(database)
-    note_read(CONTENT, path)
-    if is_writable:
-        note_write(path, can_create=True)
-    note_read(CONTENT, path + LOG_SUFFIX)
+    if path in ("", ":memory:"):
+        return
+    if is_writable and (_journal.is_main or not os.path.exists(path)):
+        for suffix in "", LOG_SUFFIX:
+            note_write(path + suffix, appends=_journal.is_main)
+    note_read(path)
+    note_read(path + LOG_SUFFIX)
+    for scratch in (*paths_of(f"{path}-journal"), *paths_of(f"{path}-shm")):
+        _journal.add_once(_journal.LOG, scratch)
 
 
 def _note_program(args: Any, directory: Any = None) -> None:
     _accesses.note_environment()
-    if isinstance(args, str | bytes | os.PathLike):
-        words = os.fsdecode(args).split()
-    else:
-        words = [os.fsdecode(it) for it in args]
-    if os.path.basename(words[0]) in _SHELLS and words[1:2] == ["-c"]:
-        words = words[2].split()
-    _accesses.add(Unobservable((PROGRAM, os.path.basename(words[0]))))
-    for word in words:
-        for name in word, word.rpartition("=")[2]:
-            _accesses.add(Mention(os.path.join(os.getcwd(), os.fsdecode(directory or ""), name.strip("\"'<>"))))
+    if _journal.is_main and package_of([*callers()][-1]) == "cluster_client":
+        return
+    texts = [*map(os.fsdecode, [args] if isinstance(args, str | bytes | os.PathLike) else args)]
+    if not _journal.is_main:
+        _named.note_words(texts)
+    words = {word for text in texts for word in (text, *text.split())}
+    names = {name.strip("\"'<>") for word in words for name in (word, word.rpartition("=")[2])}
+    _named.note_names(os.path.join(os.fsdecode(directory or ""), it) for it in names if it)
+
+
+def _note_executed(code: object) -> None:
+    """Python may load a module from its bytecode, without opening its source."""
+    if not isinstance(code, CodeType) or code.co_filename.startswith("<"):
+        return
+    if package_of(next(callers())) in _IMPORT_SYSTEM:
+        _accesses.add_input(code.co_filename)
+
+
+def _note_missing_module(module: str, directories: Iterable[object] | None) -> None:
+    """`directories` are those of the parent package, if there is one."""
+    name = module.rpartition(".")[2]
+    for directory in sys.path if directories is None else directories:
+        if isinstance(directory, str) and paths_of(directory):
+            for suffix in "", ".py", EXTENSION_SUFFIXES[0]:
+                _accesses.add_input(os.path.join(directory, name + suffix), is_check=True)
 
 
 def _wrap_file_functions() -> None:
@@ -227,7 +241,8 @@ def _wrap_environment() -> None:
     def names(self: object) -> Iterator[object]:
         listed = list(original(self))
         if not paused.depth:
-            _accesses.note_listed_variables(listed)
+            with paused:
+                _accesses.note_listed_variables(listed)
         return iter(listed)
 
     environment.__iter__ = names
@@ -237,7 +252,11 @@ def _wrap_environment() -> None:
 
 
 def _wrap_shared_memory(module: Any) -> None:
-    wrap(module.SharedMemory, "__init__", lambda *_, **__: _accesses.add(Unobservable((SHARED_MEMORY, ""))))
+    def note(*_: object, **__: object) -> None:
+        global has_shared_memory
+        has_shared_memory |= not _journal.is_main
+
+    wrap(module.SharedMemory, "__init__", note)
 
 
 def _wrap_windows_copy(winapi: Any) -> None:
@@ -246,22 +265,16 @@ def _wrap_windows_copy(winapi: Any) -> None:
 
 
 def _wrap_imports() -> None:
-    """Python raises no event if `importlib.import_module` gets a loaded module, or if a search finds nothing."""
+    """Python raises no event if a search for a module finds nothing."""
     bootstrap: Any = importlib.import_module("importlib._bootstrap")
-    bootstrap._gcd_import = _noting_result(bootstrap._gcd_import, _loaded_code.note_imported_by_name)
-    bootstrap._find_spec = _noting_result(bootstrap._find_spec, _loaded_code.note_searched)
-    vars(importlib.util)["_find_spec"] = bootstrap._find_spec
-
-
-def _noting_result(original: Callable[..., Any], note: Callable[..., object]) -> Callable[..., Any]:
-    """`note` gets the result, and then the positional arguments."""
+    original = bootstrap._find_spec
 
     @functools.wraps(original)
-    def wrapper(*args: Any, **kwargs: Any) -> Any:
-        result = original(*args, **kwargs)
-        if not paused.depth:
+    def find_spec(name: str, path: Iterable[object] | None, target: object = None) -> Any:
+        spec = original(name, path, target)
+        if spec is None and not paused.depth:
             with paused, contextlib.suppress(Exception):
-                note(result, *args)
-        return result
+                _note_missing_module(name, path)
+        return spec
 
-    return wrapper
+    bootstrap._find_spec = vars(importlib.util)["_find_spec"] = find_spec

@@ -9,14 +9,16 @@ import functools
 import os
 import re
 import sys
+from collections.abc import Collection
 from contextlib import suppress
 from typing import Any
 
 from ..._origins import is_in_library
+from . import _journal
 
 _MAX_PATH_CHARACTERS = 4096
-#: Their files describe the machine or the process, and differ in each run.
-_SYSTEM_DIRECTORIES = ("/dev/", "/proc/", "/sys/")
+#: These describe the machine or the process, and differ in each run.
+_SYSTEM_PATHS = ("/dev/", "/proc/", "/sys/", "/etc/host", "/etc/resolv.conf")
 _SHARED_MEMORY_DIRECTORY = "/dev/shm/"
 #: The directories of bytecode, and those in which joblib passes arguments to its processes.
 _DERIVED_DIRECTORY = re.compile(r"__pycache__|joblib_memmapping_folder_\d+_\w+")
@@ -37,6 +39,17 @@ def paths_of(name: object, *, follows_link: bool = True) -> tuple[str, ...]:
     return _paths_of(text, follows_link)
 
 
+def is_below(path: str, paths: Collection[str]) -> bool:
+    """Whether a path, or a directory above it, is among some normalised paths."""
+    while paths and path:
+        if path in paths:
+            return True
+        path = path.rpartition(os.sep)[0]
+        if os.sep not in path:  # Only the name of a root ends with a separator.
+            return path + os.sep in paths
+    return False
+
+
 def forget_links() -> None:
     """Must be called when a link may change."""
     _paths_of.cache_clear()
@@ -49,7 +62,7 @@ def _paths_of(path: str, follows_link: bool) -> tuple[str, ...]:
     resolved = _resolved(path, follows_link)
     if os.pardir in path and _resolved(named, follows_link) != resolved:  # `link/..` is the parent of the target.
         named = path
-    return tuple(it for it in dict.fromkeys([named, resolved]) if not _is_ignored(it))
+    return tuple(it for it in dict.fromkeys([named, resolved]) if not is_ignored(it))
 
 
 def _resolved(path: str, follows_link: bool) -> str:
@@ -64,9 +77,11 @@ def _real_directory(directory: str) -> str:
     return os.path.realpath(directory)
 
 
-def _is_ignored(path: str) -> bool:
+def is_ignored(path: str) -> bool:
     """The files of libraries are covered by the versions of their packages."""
-    if path.startswith(_SYSTEM_DIRECTORIES) and not f"{path}/".startswith(_SHARED_MEMORY_DIRECTORY):
+    if path.startswith(_SYSTEM_PATHS) and not f"{path}/".startswith(_SHARED_MEMORY_DIRECTORY):
+        return True
+    if is_below(path, _journal.runs):  # Those are the stores.
         return True
     return any(map(_DERIVED_DIRECTORY.fullmatch, path.split(os.sep))) or is_in_library(path)
 
@@ -86,6 +101,14 @@ def path_of_descriptor(descriptor: int) -> str | None:
             import fcntl
 
             return os.fsdecode(fcntl.fcntl(descriptor, fcntl.F_GETPATH, bytes(1024)).rstrip(b"\0"))
+        if sys.platform == "win32":
+            import ctypes
+            import msvcrt
+
+            path = ctypes.create_unicode_buffer(_MAX_PATH_CHARACTERS)
+            handle = ctypes.c_void_p(msvcrt.get_osfhandle(descriptor))
+            ctypes.windll.kernel32.GetFinalPathNameByHandleW(handle, path, len(path), 0)
+            return path.value.replace("\\\\?\\UNC", "\\").removeprefix("\\\\?\\") or None
         return os.readlink(f"/proc/self/fd/{descriptor}")
     return None
 

@@ -4,18 +4,20 @@ from __future__ import annotations
 
 import io
 import pickle
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from types import FunctionType
 from typing import Any, NamedTuple
 
 from ._captured_output import Output
 from ._generators import States
-from ._globals import MainGlobals
-from ._versions import Access
+from ._versions import Version
 
-#: It is part of each scope, so a record is only read by a client that writes the same format. Raise it
-#: too if a rule of `_usage` becomes stricter, so that no record with too few inputs is reused.
-RECORD_FORMAT = 4
+#: It is part of each scope, so a record and its manifest are only read by a client that writes the same format. Raise
+#: it too if further accesses are observed, so that no result is reused whose manifest lacks them.
+RECORD_FORMAT = 5
+#: Names of the state that a process inherits: the option that fixes the order of sets, and the seed that it has given.
+HASH_OPTION = "PYTHONHASHSEED"
+HASH_SEED = "the hash seed"
 
 
 class Instructions(NamedTuple):
@@ -23,34 +25,32 @@ class Instructions(NamedTuple):
 
     #: The start of each record's path.
     prefix: str
-    run_began: int
+    #: The directories of the store, and of the run's journal.
+    journal: tuple[str, str]
     function: str
     scope: str
     conditions: Sequence[str]
-    #: A pickle of the hashes of the main process's environment variables. A later run can only compare its own.
-    environment: bytes
-    #: The versions of the state that the main process passes on, by the names of the kind `INHERITED`.
+    #: The versions of the state that the main process passes on: `HASH_OPTION`, `HASH_SEED`, and seeded generators.
     inherited: Mapping[str, object]
-    #: The source files of which the scope covers the used parts, and the classes and functions that it covers.
-    sources: Collection[str]
-    definitions: Collection[tuple[str, str]]
-    main_globals: MainGlobals
-    reads_times: bool
 
 
 class Record(NamedTuple):
     """The results of consecutive calls of one process. It is stored as a pickle of a plain tuple."""
 
-    #: All that must be unchanged for the calls to be skipped.
-    versions: Sequence[tuple[Access, object]]
-    #: The inputs that could not be observed. See `_usage.Unobservable`.
-    unchecked: Collection[Access]
+    #: The files that the calls have left. They are part of the result, which is not whole without them.
+    files: Mapping[str, Version]
+    #: The start, size and hash of what the calls have appended to each file.
+    appended: Mapping[str, tuple[int, int, bytes]]
+    #: The part of `Instructions.inherited` that the calls have used.
+    inherited: Mapping[str, object]
+    #: The keys of the calls that have changed a global which these use.
+    earlier_calls: Sequence[bytes]
     #: The value and the output of each call.
     results: Sequence[tuple[Any, Output]]
     #: The default generators that the calls have used, as they have left them.
     generators: States
-    #: When the run began that made the calls. See `Journal.began`.
-    run_began: int
+    #: When the calls had ended, in nanoseconds since the epoch.
+    ended: int
 
     def pickled(self) -> bytes:
         file = io.BytesIO()

@@ -6,22 +6,20 @@ import contextlib
 import functools
 import os
 import pickle
-import sys
 import time
 import zlib
-from collections.abc import Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ..._device._import_hooks import when_imported
-from ..._device._state import SHARED, Call, Monitor, Uses, Watch
-from . import _accesses, _captured_output, _loaded_code, _observer
+from ..._device._state import SHARED, Call, Monitor
+from . import _accesses, _captured_output, _journal, _named, _observer
 from ._captured_output import Output
-from ._dependencies import MAX_REMEMBERED, Dependencies
 from ._generators import Continuation, Generators, States
 from ._large_globals import LargeGlobals
-from ._record import Instructions, Record
-from ._usage import Usage, usage_of
-from ._versions import ENTRIES, LINK, NAMES, SOURCE
+from ._paths import forget_links
+from ._record import HASH_OPTION, HASH_SEED, Instructions, Record
+from ._versions import hash_of, stamp_of, version_of
 from ._wrappers import paused
 
 #: Calls are recorded together until they have taken this long, and this many times as long as checking their state.
@@ -33,6 +31,7 @@ _MIN_SECONDS = 0.002
 _STORING_RATE = 100e6
 #: The store ignores a file with this suffix, and deletes it once the run has ended.
 _PARTIAL = ".partial"
+_MAX_CHANGERS = 200
 
 
 class PlannedCall(NamedTuple):
@@ -52,23 +51,30 @@ class _HeldRecord(NamedTuple):
 
 
 _UNPLANNED = PlannedCall(None, b"")
-_dependencies = Dependencies()
+#: For each variable, the keys of the calls that have changed it.
+_changers: dict[str, list[bytes]] = {}
 _large_globals = LargeGlobals()
 _held: list[_HeldRecord] = []
 
 
-def run_initializer(call: Call) -> None:
-    """Runs a pool's initializer under observation."""
-    _install()
-    with paused:
-        watch = Watch([call], ())
-    _loaded_code.is_in_call = True
+def run_initializer(journal: tuple[str, str], call: Call) -> None:
+    """Starts observing a process of a pool, and runs the pool's initializer if there is one."""
+    _install(journal)
+    if call[0] is not None:
+        _observed_call(call)
+
+
+def _observed_call(call: Call) -> Any:
+    names = [*_named.strings_in(call[1:])]
+    if names:
+        with paused, contextlib.suppress(Exception):
+            _named.note_words(names)
+            _named.note_names(names)
+    _accesses.is_in_call = True
     try:
-        call[0](*call[1])
+        return call[0](*call[1], **call[2])
     finally:
-        _loaded_code.is_in_call = False
-    with paused:
-        _dependencies.initialized.update(watch.changes())
+        _accesses.is_in_call = False
 
 
 class Recorder(Monitor):
@@ -81,7 +87,6 @@ class Recorder(Monitor):
         self._instructions: Instructions | None = None
         #: The calls of the current record by their keys. None is for one that has failed.
         self._results: dict[bytes, tuple[Any, Output] | None] = {}
-        self._arguments: list[Any] = []
         self._change: str | None = None
         self._record_seconds = _RECORD_SECONDS
 
@@ -89,12 +94,12 @@ class Recorder(Monitor):
         return _received, (self._planned, self._is_near_end)
 
     def begin(self, calls: Sequence[Call], shared: Sequence[object]) -> None:
-        _dependencies.changers.pop(SHARED, None)
+        _changers.pop(SHARED, None)
         _captured_output.capture_streams()
         self._watched = calls, shared
         with paused:
-            # The initializer, or calls that were not recorded, have used these.
-            _dependencies.remember(self._take_usage())
+            _named.take_written()  # The initializer, or calls that were not recorded, have written these.
+            forget_links()
             self._watch_again()
             _generators().take_advanced()
         self._restart()
@@ -107,13 +112,10 @@ class Recorder(Monitor):
             _generators().resume(planned.continuation)
         self._instructions = planned.instructions
         self._results[planned.key] = None
-        self._arguments += call[1:]
         output = _captured_output.current = Output()
-        _loaded_code.is_in_call = True
         try:
-            value = call[0](*call[1], **call[2])
+            value = _observed_call(call)
         finally:
-            _loaded_code.is_in_call = False
             _captured_output.current = None
         self._results[planned.key] = value, output
         if time.monotonic() >= self._began + self._record_seconds:
@@ -133,44 +135,15 @@ class Recorder(Monitor):
         if _held and not _large_globals.has(self.watch.sampled):
             _settle_held_records()
         _large_globals.track(self.watch.sampled)
+        _named.note_words({*self.watch.strings, *self.watch.names})
 
     def _restart(self) -> None:
         self._results.clear()
-        self._arguments.clear()
-        self._module_count = len(sys.modules)
-        self._cache_misses = self._count_cache_misses()
         self._began = time.monotonic()
 
-    def _take_usage(self) -> Usage:
-        usage = usage_of(_accesses.take_log())
-        _dependencies.learn(usage)
-        self._note_uses(usage)
-        return usage
-
-    def _note_uses(self, usage: Usage) -> None:
-        if self.uses is None:
-            self.uses = Uses(set(), set(), set(), set(), _dependencies.own_variables)
-        for (kind, path), version in usage.inputs.items():
-            if version is None or kind in (SOURCE, LINK) or path in usage.targets:
-                continue
-            if kind in (NAMES, ENTRIES):
-                _add_bounded(self.uses.listed, path)
-            else:
-                _add_bounded(self.uses.read, path)
-        for path, start in usage.outputs.items():
-            if path in usage.targets:
-                continue
-            if start is None:
-                _add_bounded(self.uses.written, path)
-            else:
-                _add_bounded(self.uses.appended, path)
-
-    def _count_cache_misses(self) -> int:
-        assert self.watch
-        return sum(cache.cache_info().misses for cache in self.watch.caches)
-
     def _end_record(self, seconds: float) -> None:
-        usage = self._take_usage()
+        written = _named.take_written()
+        self.uses = _accesses.take_uses(self.uses)
         instructions = self._instructions
         generators = _generators().take_advanced()
         _large_globals.count(seconds)
@@ -178,10 +151,7 @@ class Recorder(Monitor):
         changes = self._changes()
         if is_compared or changes:
             changes += _settle_held_records()
-        for name in changes:
-            _dependencies.note_changers(name, self._results)
-        if changes or instructions is None or self._count_cache_misses() != self._cache_misses:
-            _dependencies.remember(usage)
+        _note_changers(changes, self._results)
         if changes:
             self._change = changes[0]
             self._watch_again()
@@ -192,7 +162,7 @@ class Recorder(Monitor):
         problem = None
         try:
             self._check_can_be_skipped(changes)
-            message = self._record(usage, instructions, [*results.values()], generators).pickled()
+            message = self._record(written, instructions, [*results.values()], generators).pickled()
             if len(message) > seconds * _STORING_RATE:
                 raise ValueError("They are so large that computing them is faster than storing them")
         except Exception as error:
@@ -211,7 +181,7 @@ class Recorder(Monitor):
         began = time.thread_time()
         changes = self.watch.changes()
         self._record_seconds = max(_RECORD_SECONDS, _CHECK_FACTOR * (time.thread_time() - began))
-        if (_accesses.SHARED_MEMORY, "") in _dependencies.unobservable:
+        if _observer.has_shared_memory:
             changes.append("shared memory")
         return changes
 
@@ -223,23 +193,46 @@ class Recorder(Monitor):
             raise ValueError(f"It may change {name}, which is {reason}, so its calls cannot be skipped")
 
     def _record(
-        self, usage: Usage, instructions: Instructions, results: Sequence[tuple[Any, Output]], generators: States
+        self,
+        written: Mapping[str, int | None],
+        instructions: Instructions,
+        results: Sequence[tuple[Any, Output]],
+        generators: States,
     ) -> Record:
         assert self.watch
-        has_imported = len(sys.modules) > self._module_count
-        versions = _dependencies.of_files(usage, instructions, self.watch, self._arguments, has_imported=has_imported)
-        versions += _dependencies.of_code(instructions, self.watch, _large_globals.call_seconds).items()
-        versions += _dependencies.of_process(instructions, self.watch, generators).items()
-        distinct = list(dict.fromkeys(versions))
-        return Record(distinct, set(_dependencies.unobservable), results, generators, instructions.run_began)
+        files = {}
+        appended = {}
+        for path, start in written.items():
+            stamp = stamp_of(path)
+            if start is None or not isinstance(stamp, tuple):
+                files[path] = version_of(path, stamp)
+            else:
+                appended[path] = start, stamp[0] - start, hash_of(path, start, stamp[0] - start)
+            if stamp is not None:
+                _accesses.note_if_temporary(path)
+        # The order of sets depends on the hash seed, and the processes of a pool may have to agree on it.
+        used = [HASH_OPTION, *(module for module, origin in generators if instructions.inherited.get(module) == origin)]
+        if "hash" in self.watch.names:
+            used.append(HASH_SEED)
+        inherited = {name: instructions.inherited[name] for name in used}
+        earlier_calls = []
+        for name in _changers.keys() & {probe[0] for probe in self.watch.probes}:
+            if len(_changers[name]) == _MAX_CHANGERS:
+                raise ValueError(f"It uses {name}, which many calls have changed")
+            earlier_calls += _changers[name]
+        return Record(files, appended, inherited, earlier_calls, results, generators, time.time_ns())
+
+
+def _note_changers(variables: Sequence[str], keys: Collection[bytes]) -> None:
+    for name in variables:
+        _changers[name] = [*_changers.get(name, ()), *keys][:_MAX_CHANGERS]
 
 
 def _settle_held_records() -> list[str]:
     """Compares the large globals, and keeps or discards the held records. Returns the variables that have changed."""
     changes = _large_globals.changes()
     for record in _held:
-        for name in changes:
-            _dependencies.note_changers(name, record.keys)
+        _note_changers(changes, record.keys)
         with contextlib.suppress(OSError):
             if changes or _large_globals.uncomparable:
                 os.unlink(record.path + _PARTIAL)
@@ -258,13 +251,9 @@ def _write_partial(instructions: Instructions, keys: bytes, message: bytes, prob
     return path
 
 
-def _add_bounded(paths: set[str], path: str) -> None:
-    if len(paths) < MAX_REMEMBERED:
-        paths.add(path)
-
-
 def _received(planned: Sequence[PlannedCall], is_near_end: bool) -> Recorder:
-    _install()  # At once, because a packed task may run the initializer before its first call.
+    # At once, because a packed task may run the initializer before its first call.
+    _install(next(it.instructions.journal for it in planned if it.instructions))
     return Recorder(planned, is_near_end)
 
 
@@ -273,7 +262,13 @@ def _generators() -> Generators:
     return Generators()
 
 
+def _install(journal: tuple[str, str]) -> None:
+    with paused:
+        _journal.join(*journal)
+    _install_hooks()
+
+
 @functools.cache
-def _install() -> None:
+def _install_hooks() -> None:
     _observer.observe()
     when_imported("logging", _captured_output.capture_logs)

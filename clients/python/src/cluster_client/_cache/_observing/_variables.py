@@ -1,17 +1,15 @@
-"""Decides which environment variables count for calls that have not read them by name themselves.
+"""Tells *session variables* from the others: they differ from one terminal, batch job or container to the next.
 
-*Session variables* differ from one terminal, batch job or container to the next. Nearly all code that gets them with
-the whole environment ignores them, so they count only where the program spells out their names.
+Nearly all code that gets them with the whole environment ignores them, so they count only where calls name them.
 """
 
 from __future__ import annotations
 
 import fnmatch
+import functools
 import re
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable
 from itertools import accumulate
-
-from ._versions import SESSION
 
 
 def _any_of(patterns: str) -> re.Pattern[str]:
@@ -32,7 +30,7 @@ _TERMINAL = _any_of("""
 _PLACEMENT = _any_of("""
     HOST HOSTNAME COMPUTERNAME TMPDIR TEMP TMP NCPUS OMP_NUM_THREADS *_VISIBLE_DEVICES GPU_DEVICE_ORDINAL
     ZE_AFFINITY_MASK INVOCATION_ID JOURNAL_STREAM MANAGERPID SYSTEMD_EXEC_PID
-    ENVIRONMENT SLURM_* SLURMD_* SRUN_* PBS_* LSB_* LSF_* LS_JOBPID LS_SUBCWD SGE_* JOB_ID JOB_NAME JOB_SCRIPT NHOSTS
+    SLURM_* SLURMD_* SRUN_* PBS_* LSB_* LSF_* LS_JOBPID LS_SUBCWD SGE_* JOB_ID JOB_NAME JOB_SCRIPT NHOSTS
     NSLOTS PE_HOSTFILE QUEUE REQNAME _CONDOR_* FLUX_* OAR_* AWS_BATCH_* PMI_* PMIX_* OMPI_MCA_* HYDRA_BOOTSTRAP*
     KUBERNETES_* POD_NAME POD_IP POD_UID NODE_NAME *_SERVICE_HOST *_SERVICE_PORT* *_PORT_*_TCP* *_PORT_*_UDP*
     ECS_* AWS_CONTAINER_* APPTAINER_* SINGULARITY_* CLOUD_RUN_EXECUTION CLOUD_RUN_TASK_ATTEMPT
@@ -47,31 +45,30 @@ TEMPORARY = frozenset(("TMPDIR", "TEMP", "TMP"))
 #: A longer string is data, of which only the beginning is searched for names.
 _MAX_TEXT = 10_000
 
-#: Each variable's name with the hash of its value.
-Listing = frozenset[tuple[str, bytes]]
-
 
 def is_of_terminal(name: str) -> bool:
     return bool(_TERMINAL.match(name))
 
 
-def _is_of_session(name: str) -> bool:
+def is_of_session(name: str) -> bool:
     return is_of_terminal(name) or bool(_PLACEMENT.match(name) and not _PART_OF_WORK.match(name))
 
 
 def session_words_in(texts: Iterable[str]) -> set[str]:
     """Returns the words that are the name of a session variable, or the beginning of some."""
-    words = {word.rstrip("_") for text in texts for word in re.findall(r"\b[A-Z][A-Z0-9_]+\b", text[:_MAX_TEXT])}
-    return {word for word in words if _is_of_session(word) or _is_of_session(f"{word}_")}
+    words = set[str]()
+    for text in texts:
+        text = text[:_MAX_TEXT]
+        # Libraries for settings take a variable's name from a key or an attribute in lower case.
+        words.update([text.upper()] if text.isidentifier() else re.findall(r"\b[A-Z][A-Z0-9_]+\b", text))
+    return {word for word in (it.rstrip("_") for it in words) if word and _may_name_session(word)}
+
+
+@functools.lru_cache(maxsize=4096)
+def _may_name_session(word: str) -> bool:
+    return is_of_session(word) or is_of_session(f"{word}_")
 
 
 def is_spelled(name: str, words: Collection[str]) -> bool:
     beginnings = accumulate(name.upper().split("_"), lambda start, part: f"{start}_{part}")
     return any(it in words for it in beginnings)
-
-
-def listing_of(kind: str, words: str, environment: Mapping[str, bytes]) -> Listing:
-    """Returns the version of an input of the kind `ENVIRONMENT` or `SESSION`. Without `words`, all names count."""
-    spelled = set(words.split())
-    named = (it for it in environment.items() if not spelled or is_spelled(it[0], spelled))
-    return frozenset(it for it in named if _is_of_session(it[0]) == (kind == SESSION))

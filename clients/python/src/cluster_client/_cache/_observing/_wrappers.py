@@ -74,7 +74,11 @@ class Wrapper:
         """Pickles the function by name. Pickling the original would fail where this wrapper has taken its place."""
         import pkgutil
 
-        return pkgutil.resolve_name, (f"{self._original.__module__}:{self._original.__qualname__}",)
+        name = self._original.__qualname__
+        if self._original.__module__ in (os.name, os.path.__name__):  # A device may have another system.
+            name = name.replace("_path_", "")
+            return pkgutil.resolve_name, (f"os:{name}" if hasattr(os, name) else f"os.path:{name}",)
+        return pkgutil.resolve_name, (f"{self._original.__module__}:{name}",)
 
 
 def wrap(owner: Any, name: str, note: Callable[..., object], *, hides_event: bool = False) -> None:

@@ -16,9 +16,10 @@ COMPARED = "compared"
 #: The calls travelled as one, and the result is the list of their values.
 BATCH = "batch"
 
-#: The packages on devices, and those on this machine.
+#: The manifest of the run that has submitted the calls.
+MANIFEST = "manifest"
+#: The packages on devices.
 PACKAGES = "packages"
-LOCAL_PACKAGES = "local-packages"
 #: The content of the files in `share`, and the paths of `share` and `outputs`.
 SHARED_FILES = "shared-files"
 PATHS = "paths"
@@ -28,7 +29,6 @@ CLASSES = "classes"
 #: How messages refer to the conditions that can change.
 DESCRIPTIONS = {
     PACKAGES: "a package",
-    LOCAL_PACKAGES: "an installed package",
     SHARED_FILES: "a shared file",
     PATHS: "share or outputs",
 }

@@ -14,6 +14,7 @@ import threading
 import time
 import uuid
 import zlib
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -21,6 +22,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from ..._support._display import write_line
 from ..._support._forking import no_fork
 from ..._transport._settings import cache_directory
+from ._conditions import MANIFEST, name_of
 
 if TYPE_CHECKING:
     import sqlite3
@@ -34,6 +36,8 @@ KEY_BYTES = 16
 NO_KEY = bytes(KEY_BYTES)
 _MAX_BYTES = 4 << 30
 _MAX_AGE_SECONDS = 30 * 24 * 3600
+#: While there is space, a call keeps its results from this many runs, so that an edit can be undone.
+_KEPT_VERSIONS = 5
 #: How long a write waits for another run to release the database lock.
 _BUSY_SECONDS = 30.0
 #: SQLite's page size. Larger pages need fewer system calls, which dominate the cost of writing medium-sized results,
@@ -204,7 +208,7 @@ class Store:
                 "ON CONFLICT (scope) DO UPDATE SET parts = excluded.parts, used_at = excluded.used_at",
                 [scope, program, function, json.dumps(parts), time.time()],
             )
-            self._delete_superseded(database, [scope])
+            self._delete_superseded(database, [scope], _KEPT_VERSIONS)
 
     def parts_of(self, scope: str) -> dict[str, str] | None:
         with self._reporting_errors():
@@ -293,15 +297,16 @@ class Store:
             path.unlink(missing_ok=True)
         return problems
 
-    def _delete_superseded(self, database: sqlite3.Connection, scopes: Sequence[str]) -> None:
-        """Deletes the rows whose calls all have later results with the same conditions."""
+    def _delete_superseded(self, database: sqlite3.Connection, scopes: Sequence[str], versions: int) -> None:
+        """Deletes the rows whose calls all have `versions` later results that differ at most in their manifest."""
         superseded = []
         for scope in scopes:
-            later: dict[tuple[str, ...], set[bytes]] = {}
+            later = defaultdict[tuple[str, ...], Counter[bytes]](Counter)
             for number, conditions, keys in _labels(database, scope):
-                if later.setdefault(conditions, {NO_KEY}).issuperset(keys):
+                counts = later[tuple(it for it in conditions if name_of(it) != MANIFEST)]
+                if all(key == NO_KEY or counts[key] >= versions for key in keys):
                     superseded.append([number])
-                later[conditions].update(keys)
+                counts.update(keys)
         if superseded:
             database.executemany("DELETE FROM results WHERE id = ?", superseded)
             self._delete_unlisted_files(database)
@@ -310,7 +315,8 @@ class Store:
         """Evicts superseded results, then the least recently used that no live run has. Returns whether `size` fits."""
         oldest = "SELECT scope FROM scopes WHERE used_at < ? ORDER BY used_at LIMIT 1"
         if not self._is_full and self._used_bytes(database) + size > self._max_bytes:
-            self._delete_superseded(database, [scope for (scope,) in database.execute("SELECT scope FROM scopes")])
+            scopes = [scope for (scope,) in database.execute("SELECT scope FROM scopes")]
+            self._delete_superseded(database, scopes, 1)
         while not self._is_full and self._used_bytes(database) + size > self._max_bytes:
             began = min(self._live_runs(database).values())
             if database.execute(f"DELETE FROM scopes WHERE scope = ({oldest})", [began]).rowcount:
@@ -351,13 +357,6 @@ class Store:
                     found.setdefault(key, []).append((number, position, conditions))
         found.pop(NO_KEY, None)
         return found
-
-    def rows_of(self, program: str) -> list[int]:
-        """Returns the ids of all rows of a program, the latest first."""
-        with self._reporting_errors():
-            query = "SELECT id FROM results JOIN scopes USING (scope) WHERE program = ? ORDER BY id DESC"
-            return [number for (number,) in self._open_database.execute(query, [program])]
-        return []
 
     def message(self, number: int) -> tuple[Label, bytes] | None:
         """Reads a stored result and its label. Returns None if it was evicted, or is damaged and therefore deleted."""
