@@ -49,7 +49,7 @@ DIFFERENT = {
         "test_map_unplicklable",
         "test_error_at_task_pickle",
     ),
-    "results are not pickled, and a warning says that __new__ or __reduce__ did not run": (
+    "results are not pickled, and an error says that __new__ or __reduce__ did not run": (
         "test_release_task_refs",
         "_during_result_pickle_on_worker",
         "_during_result_unpickle_in_result_handler",
