@@ -53,7 +53,7 @@ def check(name, compute, expected, undo=lambda it: it):
     if count(TAKEN_OVER) == before:
         problems.append(f'{name}: not taken over')
     for part in result if isinstance(result, tuple) else [result]:
-        digest.update(np.nan_to_num(part).tobytes())
+        digest.update(np.nan_to_num(np.int32(part) if isinstance(part, int) else part).tobytes())
     actual = undo(result)
     tolerance = 300 * np.finfo(expected.dtype).eps * np.nanmax(abs(expected))
     if not np.allclose(actual, expected, rtol=0, atol=tolerance, equal_nan=True):
