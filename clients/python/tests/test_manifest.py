@@ -218,6 +218,13 @@ def work(): return time.sleep(0.06) or {read}
         assert subprocess.check_output(command, cwd=project, text=True).split() == [*values]
 
 
+def test_table_that_the_script_cleans_in_place_is_an_input(project):
+    body = f"table = pathlib.Path('tables/1.csv')\ntable.write_text(table.read_text().strip())\n{TOTALS}"
+    assert [resumed(project, body)[1] for _ in range(2)] == [0, 3]
+    (project / "tables/1.csv").write_text("9\n")
+    assert resumed(project, body)[:2] == (["[1, 9, 1]"], 0)
+
+
 def test_later_run_depends_on_the_inputs_of_the_results_that_it_has_reused(project):
     definitions = """
         def convert(): time.sleep(0.06), open("converted", "w").write(open("../raw").read())

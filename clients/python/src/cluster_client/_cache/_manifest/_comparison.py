@@ -212,8 +212,10 @@ class Comparison:
             if os.path.dirname(path) in manifest.listed_by_calls or is_below(path, manifest.shared):
                 return version != stamp
             return key in then and path in manifest.read_by_calls and version != stamp
-        # Compiled code may read the file too. An equal command writes the same again, except for times and the like.
+        # Compiled code may read the file too. An equal command writes the same again, except for times and the like,
+        # unless it has started from the file's earlier content.
         may_differ = key not in now or self._is_other_command or is_below(path, manifest.shared)
+        may_differ = may_differ or path in manifest.read_by_main
         is_input = path in manifest.read_by_calls or (kind == PREPARED and may_differ)
         return is_input and not is_current(path, version, stamp)
 

@@ -82,6 +82,8 @@ class Manifest:
         #: The versions in which any process has found each path, and those in which calls have.
         self.observed = defaultdict[str, set[Version]](set)
         self.read_by_calls = defaultdict[str, set[Version]](set)
+        #: The files that the main process has read, and not only tested for.
+        self.read_by_main: set[str] = set()
         self.listings = defaultdict[str, set[frozenset[tuple[str, bool]]]](set)
         self.listed_by_calls: set[str] = set()
         #: The paths that have changed during the run, each with its last known stamp.
@@ -107,6 +109,8 @@ class Manifest:
             match kind:
                 case _journal.READ | _journal.CHECKED:
                     self.observed[name].add(value)
+                    if is_main and kind == READ and value is not None:
+                        self.read_by_main.add(name)
                     # Calls look for their own outputs before they write them.
                     is_own = name in self.outputs.of_calls and (kind != READ or value is None)
                     if not (is_main or is_own):
