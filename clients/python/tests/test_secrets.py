@@ -174,6 +174,7 @@ def test_a_secret_listed_in_the_env_option_is_sent(state, monkeypatch, env):
     [
         ("AWS_SECRET_ACCESS_KEY", "wJalr/K7MDENG+bPx", "wJalr/K7MDENG+bPx", True),
         ("OPENAI_API_KEY", "sk-1234abcd", "Bearer sk-1234abcd", True),
+        ("API_TOKEN", TOKEN, f"Basic {base64.b64encode(f'me:{TOKEN}'.encode()).decode()}", True),
         ("PGPASSWORD", "hunter2", "password=hunter2", True),
         ("dbPassword", 'pä"ss\\wort', 'pä"ss\\wort', True),
         ("DB_PASSWORD", "postgres", "postgres", True),

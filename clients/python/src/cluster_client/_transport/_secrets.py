@@ -209,7 +209,8 @@ def _patterns(secret: str) -> frozenset[bytes]:
     escaped = json.dumps(secret, ensure_ascii=False)[1:-1]
     encoded = secret.encode(errors="surrogatepass")
     forms = encoded, escaped.encode(errors="surrogatepass"), quote(encoded, safe="").encode(), _wide(secret)
-    return frozenset(forms)
+    # The header of HTTP's basic authentication has the secret in base64.
+    return frozenset((*forms, *_base64_cores(encoded)))
 
 
 def _base64_with(pattern: bytes, text: bytes) -> Iterator[tuple[slice, bytes]]:
