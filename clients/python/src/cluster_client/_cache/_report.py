@@ -54,7 +54,10 @@ def described(differences: Differences) -> str:
 
 def offer_to_ignore(command: str | None) -> str:
     """`command` is None for a program that passes `resume=` itself."""
-    offer = "The earlier results are still kept. If this affects no call, or only those whose arguments name the file,"
+    offer = (
+        "The earlier results are still kept. Ignoring these changes gives outdated results if a call depends on one, "
+        "unless that is a file which its arguments name. If no call does, reuse the results with"
+    )
     if command is None:
-        return f"{offer} reuse the others with ignore_changes=True"
-    return f"{offer} reuse the others with:\n  {command}"
+        return f"{offer} ignore_changes=True"
+    return f"{offer}:\n  {command}"
