@@ -116,7 +116,9 @@ def test_remaining_limits_of_32_bits_are_named(science, real_pool):
         (lambda: np.iinfo(pd.factorize(np.ones(1))[0].dtype).max, r"astype\(int\)"),
         (lambda: pd.factorize(np.ones(1))[0] * 2**40, r"astype\(int\)"),
         (lambda: np.random.poisson(1e10), "default_rng"),
+        (lambda: np.random.geometric(1e-15), "default_rng"),
         (lambda: len(range(2**40)), "Divide"),
+        (lambda: np.ravel_multi_index((1, 1), (10**5, 10**5)), "Divide"),
     ]:
         with pytest.raises(Exception, match=remedy):
             science.submit(function).result()

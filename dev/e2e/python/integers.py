@@ -36,6 +36,7 @@ m = np.ma.array([1, 2], mask=[0, 1]); np.ma.sum([m, m]), library([1]).view(np.ma
 np.mgrid[:2, :2] << 40, np.ogrid[:2, :2], np.r_[1, 2:4], np.c_[[1], [2]], np.indices((1, 2)), np.triu_indices(2)
 (np.arange(3) > 0) * 2**40, sum(np.arange(50_000) >= 0) ** 2, np.where([True, False], 2**30, 0) * 4
 np.vectorize(lambda n: int(n) ** 9)([1, 50]), np.vectorize(abs, [int])([2**40]), np.vectorize(lambda n: n * n)([10**6])
+a = np.array([[2], [10**5]]); [np.apply_along_axis(f, 1, a) for f in (lambda r: int(r[0]) ** 3, lambda r: [r.item() ** 2], np.mean)]
 np.unique([3, 1, 3], return_counts=True), np.histogram([1, 2], 2)[0], np.argsort([2, 1]), np.ones(2).argmax()
 n = np.array([1, 2]); np.repeat([5, 6], n), np.choose(n, [7, 8, 9]), np.bincount(n), np.add.reduceat(np.arange(4), n)
 n = np.array([1, 0]); a = np.zeros(2); a.put(n, [3, 4]); a, np.searchsorted([5, 1], 3, sorter=n), np.partition(a, n)

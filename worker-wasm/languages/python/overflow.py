@@ -46,7 +46,7 @@ def fail(problem: str, frame: FrameType) -> None:
         user = frame
     error = OverflowError(
         f'{problem} at {user.f_code.co_filename}:{user.f_lineno}. On devices, the integers that libraries make have '
-        '32 bits. Convert the values with .astype(int) first, which gives 64'
+        '32 bits. For 64, convert their arrays with .astype(int) first, or draw from np.random.default_rng()'
     )
     if not _pending:
         _pending.append(error)

@@ -62,6 +62,9 @@ def own_function(function: Function) -> Function:
         # The first argument of `einsum` is its formula, and that of a ufunc's `outer` is the ufunc.
         first = int(name == 'einsum' or hasattr(function, '__objclass__'))
         return wrapper(function, widening_operands(function, first, sequence), dtype, widening)
+    if name == 'apply_along_axis':
+        adapter = Adapter(Parameter(0, 'func1d'), Kind.UNKNOWN, functools.partial(_apply_along_axis, function))
+        return wrapper(function, adapter, widening=widening)
     if name in _TYPE_FUNCTIONS:
         return wrapper(function, Adapter(Parameter(0), ~Kind(0), functools.partial(_with_own_types, function)))
     return wrapper(function, dtype=dtype, widening=widening)
@@ -115,6 +118,19 @@ def _summing(function: Function, triggers: Kind, codes: dict[str, str]) -> Adapt
         return function(*arguments, **named)
 
     return Adapter(operand, triggers, call)
+
+
+def _apply_along_axis(apply: Function, /, func1d: Function, *arguments: Any, **named: Any) -> Any:
+    """NumPy takes the type of all results from the first, which may be a small Python integer."""
+
+    def call(*given: Any, **options: Any) -> Any:
+        result = func1d(*given, **options)
+        if type(result) is int:
+            return wide_operand([result])[0]
+        has_integers = type(result) in (list, tuple) and all(type(it) is int for it in result)
+        return wide_operand(result) if has_integers else result
+
+    return apply(call, *arguments, **named)
 
 
 def _with_own_types(function: Function, *arguments: Any, **named: Any) -> Any:

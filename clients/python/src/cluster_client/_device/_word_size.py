@@ -22,7 +22,8 @@ _ERRORS = {
     "integer": r"too large to convert to C (unsigned )?long$|out of bounds for u?int32|to int32 is not supported",
     "random": r"lam value too large",
     "index": r"from dtype\('int64'\) to dtype\('int32'\) according to the rule 'safe'|intp_t' but got 'long long'",
-    "size": r"C ssize_t|index-sized integer|array is too big|Maximum allowed (dimension|size) exceeded",
+    "size": r"C ssize_t|index-sized integer|array is too big|Maximum allowed (dimension|size) exceeded"
+    r"|invalid dims: array size",
 }
 _MAXSIZE, _islice = sys.maxsize, itertools.islice
 
