@@ -295,6 +295,8 @@ def test_doubts_about_files_suggest_share_or_outputs(sharing, tmp_path):
         assert len(texts) == 1 and path in texts[0] and option in texts[0], (path, texts)
     assert "2.txt" in doubts_of(pool.submit(lambda: write({Path(tempfile.gettempdir(), "2.txt"): ""})))[0]
     assert "path of a temporary file" in doubts_of(pool.submit(lambda: tempfile.mkdtemp()))[0]
+    assert "directory 'new'" in doubts_of(pool.submit(os.makedirs, "new/run", exist_ok=True))[0]
+    assert doubts_of(pool.submit(os.makedirs, "data", exist_ok=True)) == []
     assert "shop.db" in notes(pool.submit(lambda: sqlite3.connect("shop.db").execute("select * from prices")))
     assert re.search("outputs=.*one file for each call", notes(pool.submit(append, "data/b.csv")))
     assert "a.csv" in (text := notes(pool.submit(read, tmp_path / "data/a.csv"))) and text.count("share=") == 1

@@ -220,6 +220,12 @@ class Overlay {
         events.push(['left', path]);
       }
     }
+    // The directories of a lost file need no message of their own.
+    for (const node of events.some(([kind]) => kind === 'left') ? [] : trace.written) {
+      const path = FS.getPath(node);
+      const isLost = FS.isDir(node.mode) && this.isLinked(node) && !this.isOutput(path) && !OF_RUNTIME.test(path);
+      if (isLost && !node.isOfImport) events.push(['directory', path]);
+    }
     for (const [, path] of [...events]) if (trace.appended.has(path)) events.push(['append', path]);
     for (const path of trace.removed) if (!this.existing(path)) events.push(['removed', path]);
     for (const path of trace.stale) events.push(['stale', path]);

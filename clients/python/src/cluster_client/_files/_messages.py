@@ -29,6 +29,7 @@ _TEXTS = {
     "remove": "tried to remove {}, which devices do not have. Remove it on this machine: share= only sends copies",
     "removed": "removed or renamed {} on a device, which leaves your file as it is. Do that on this machine",
     "left": "wrote {} on a device, where it is lost. " + _OUTPUTS + ". Use tempfile if it is only for this call",
+    "directory": "made the directory {} on a device, where it is lost. Make it on this machine, or name it in outputs=",
     "link": "made the link {}, which outputs= does not take. Write a copy instead",
     "discarded": "wrote {}, which is discarded: outputs= only gets the files of calls that succeed",
     "stale": "found {}, which an earlier call has left on the same device, and which other devices lack. "
@@ -88,6 +89,8 @@ class Explainer:
             if kind in _MISSES and all(self._is_absent(kind, it, by_device) for it in candidates):
                 continue
             parent = by_device.get(candidates[0].rpartition("/")[0])
+            if kind == "directory" and parent and self._has_entry(parent, candidates[0].rpartition("/")[2]):
+                continue
             findings.setdefault(kind, _Finding(parent)).paths.append(name)
         for kind, finding in findings.items():
             text = self._sentence(kind, finding, cwd)
@@ -146,6 +149,12 @@ class Explainer:
         except (FileNotFoundError, NotADirectoryError):
             return True
         except (OSError, ValueError):
+            return False
+
+    def _has_entry(self, directory: Path, name: str) -> bool:
+        try:
+            return name.lower() in self._names(directory)
+        except OSError:
             return False
 
     def _names(self, path: Path) -> set[str]:
