@@ -225,7 +225,7 @@ pub(crate) async fn reach_limits(cluster: Cluster) -> Result<()> {
     for job in &blocked {
         assert_eq!(
             waiting_reason(&api, job, "data").await?,
-            "a suitable device (1 device: 1 has reached its daily data limit); connect one, or cancel the job"
+            "a suitable device (1 device: 1 is held back by its daily data limit); connect one, or cancel the job"
         );
     }
     assert_eq!(call(&api, json!({"code": "return 1"})).await?["value"], 1);

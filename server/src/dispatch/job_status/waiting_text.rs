@@ -144,7 +144,7 @@ fn devices(count: usize) -> String {
     format!("{count} device{}", if count == 1 { "" } else { "s" })
 }
 
-/// For example "a suitable device (3 devices: 2 have reached their daily data limit, 1 has too little memory); …".
+/// For example "a suitable device (3 devices: 2 are held back by their daily data limit, 1 has too little memory); …".
 fn unfit(all: usize, language: Language, counts: [usize; 6]) -> String {
     let [unable, data_limit, gpu, features, memory, refused] = counts;
     let cannot_run = format!("cannot run {} without a newer browser", language.title());
@@ -152,8 +152,8 @@ fn unfit(all: usize, language: Language, counts: [usize; 6]) -> String {
         (unable, &*cannot_run, &*cannot_run),
         (
             data_limit,
-            "has reached its daily data limit",
-            "have reached their daily data limit",
+            "is held back by its daily data limit",
+            "are held back by their daily data limit",
         ),
         (gpu, "does not offer a GPU", "do not offer a GPU"),
         (
