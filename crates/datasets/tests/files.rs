@@ -297,6 +297,7 @@ fn malformed_input_error_names_cause_and_line() {
             "Line 3 has 1 cell, not 2 like the others: '3'",
         ),
         (b"a,b\n1,2\n3,4,5\n6,7\n", &[], "Line 3 has 3 cells, not 2"),
+        (b"1,2\n3,4,5\n6,7,8\n", &[], "Line 1 has 2 cells, not 3"),
         (
             b"a,b\n1,\"x\ny\"\n2,\"z\n3,4\n",
             &[],
@@ -1015,6 +1016,8 @@ fn first_row_with_the_shape_of_those_below_is_refused() {
         "12345678901234567890\n22345678901234567890\n",
         "0,1\n5,3\n",
         "Ann,,5\nBob,3,6\n",
+        "Ann,NA\nBob,3\n",
+        "Ann,\nBob,3\n",
         "1,,\n2,3,4\n5,6,7\n",
     ] {
         let error = read(file, CSV).unwrap_err().to_string();

@@ -136,7 +136,15 @@ pub(super) fn find(
                 }
                 // Without a header, a row with gaps is more likely data than a title.
                 if role == Role::Values && head.may_be_data(above) {
-                    return Err(above.unclear());
+                    return Err(match has_short_rows || above.cells.len() == width {
+                        true => above.unclear(),
+                        false => DatasetError::Ragged {
+                            line: above.line,
+                            cells: above.cells.len(),
+                            columns: width,
+                            near: excerpt(&above.text),
+                        },
+                    });
                 }
             }
             match role {
@@ -223,12 +231,12 @@ impl Head<'_> {
             let below = Vec::from_iter(rows.clone().map(|it| it.text(column)));
             let shared = rows.map(|it| it.readings(column)).reduce(|a, b| a & b);
             match (row.readings(column), shared) {
+                (_, Some(1..)) if is_placeholder(text) => alike += 1,
                 _ if is_placeholder(text) => {}
-                // An index has no name. In another column, a value may be missing.
+                // An index has no name.
                 (0, Some(1..)) if text.is_empty() && column == 0 => return Role::Names,
-                (0, Some(1..)) if text.is_empty() => has_gap = true,
-                // A postcode with a leading zero, or a long id, among shorter ones.
-                (0, Some(1..)) if is_digits(text) && below.iter().all(|it| is_digits(it)) => {
+                // A missing value; or a postcode with a leading zero, or a long id, among shorter ones.
+                (0, Some(1..)) if text.is_empty() || is_digits(text) && are_digits(&below) => {
                     has_gap = true;
                     alike += 1;
                 }
@@ -287,6 +295,10 @@ impl Head<'_> {
 
 fn is_digits(text: &[u8]) -> bool {
     text.iter().all(u8::is_ascii_digit)
+}
+
+fn are_digits(cells: &[&[u8]]) -> bool {
+    cells.iter().all(|text| is_digits(text))
 }
 
 fn integer(text: &[u8]) -> Option<u32> {
