@@ -57,6 +57,8 @@ if __name__ == "__main__":
   'optional.js': "console.log(require('fs').existsSync(process.argv[2] + '.idx'));",
   'listing.py': 'import glob, sys\nprint(sorted(glob.glob(sys.argv[1] + "/*")))\n',
   'variable.py': 'import os\nprint(os.environ.get("SCALE", 1))\n',
+  'prefix.py': 'import os\nprint({name: value for name, value in os.environ.items() if name.startswith("MY_")})\n',
+  'variable.js': 'console.log(process.env.SCALE ?? 1, { ...process.env }.OTHER);',
   'throw.py': 'print("before")\nraise ValueError("bad")\n',
   'bin/total.js': `#!/usr/bin/env node
 const fs = require('fs');
@@ -169,6 +171,8 @@ const SAME = [
   ['$P python3 listing.py ::: in'],
   ['$P python3 throw.py ::: 1 2', '', 'traceback'],
   ['$P $OURS node bin/total.js {} {.}.sum ::: tables/*.csv tables/*/*.csv', '--file bin/unit.txt'],
+  ['SCALE=2 $P $OURS node variable.js ::: a', '--env SCALE=2'],
+  ['MY_SCALE=2 $P $OURS python3 prefix.py ::: a', '--env MY_SCALE=2'],
   ['$P node lines.mjs ::: in/*.txt'],
   ["$P node lines.mjs '<' {} ::: in/*.txt"],
   ['$P node throw.js ::: 1 2', '', 'traceback'],
@@ -207,6 +211,9 @@ const REFUSED = [
   ['$P optional.js ::: in/a.txt', 4, /add --file in\/a.txt.idx/],
   ['$P $T list in{2} ::: a', 4, /listed the directory in,/],
   ['SCALE=2 $P variable.py ::: a', 3, /variable SCALE.* --env/],
+  ['MY_SCALE=2 $P prefix.py ::: a', 3, /variable MY_\*/],
+  ['SCALE=2 $P variable.js ::: a', 4, /variable SCALE.* --env/],
+  ['OTHER=2 $P variable.js ::: a', 4, /variable OTHER/],
   ['$P listing.py . ::: a', 4, /listed the directory \.,/],
   ['$P listing.py in ::: a', 4, /listed the directory in,/],
   ['$P --max-failures 1 $T complain 0 ::: 1 0', 3, /1 item failed/],

@@ -26,5 +26,6 @@ mod run_notes;
 pub(crate) mod selection;
 pub(crate) mod text_file;
 pub(crate) mod trial;
+mod variables;
 mod verification;
 pub(crate) mod waiting;

@@ -4,6 +4,7 @@ import ast
 import atexit
 import builtins
 import contextlib
+import contextvars
 import gc
 import json
 import os
@@ -45,7 +46,8 @@ class Command:
         finders, modules = set(sys.path_importer_cache), set(sys.modules)
         with self._process(arguments), _exit_handlers() as handlers:
             names = adapter.module_of('__main__', __file__=self.path)
-            code = _exit_code(lambda: exec(self.code, names))
+            # NumPy keeps its options in the context.
+            code = contextvars.copy_context().run(_exit_code, lambda: exec(self.code, names))
             while handlers:
                 _exit_code(handlers.pop())
             _reset_libraries()
@@ -185,6 +187,13 @@ def _reset_libraries() -> None:
     if pyplot := sys.modules.get('matplotlib.pyplot'):
         pyplot.close('all')
         pyplot.rcdefaults()
+    if pandas := sys.modules.get('pandas._config.config'):
+        # `reset_option('all')` would warn of each deprecated option, and import Matplotlib.
+        for key, option in pandas._registered_options.items():
+            options, name = pandas._get_root(key)
+            if options[name] != option.defval:
+                with warnings.catch_warnings(action='ignore'):
+                    pandas.set_option(key, option.defval)
     if fileinput := sys.modules.get('fileinput'):
         fileinput.close()
     if decimal := sys.modules.get('decimal'):

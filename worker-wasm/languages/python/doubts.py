@@ -2,10 +2,14 @@
 
 import functools
 import os
+import sys
 from collections.abc import Callable
 from typing import Any
 
+from .overflow import is_own_namespace
+
 _Environ: Any = type(os.environ)
+_MAPPING_MODULES = ('os', 'collections.abc', '_collections_abc')
 
 _variables: list[str] = []
 _directory: str | None = None
@@ -13,7 +17,7 @@ _report: Callable[[str], object]
 
 
 def watch(variables: str, has_directory: bool, report: Callable[[str], object]) -> None:
-    """Begins a job. `variables` are separated by spaces."""
+    """Begins a job. `variables` are separated by spaces, and one that ends in `*` stands for all that begin so."""
     global _variables, _directory, _report
     _variables, _report = variables.split(), report
     _directory = os.path.abspath(os.curdir) if has_directory else None  # noqa: PTH100
@@ -29,8 +33,24 @@ class _Watched(_Environ):  # type: ignore[misc]
             return super().__getitem__(name)
         except KeyError:
             if name in _variables:
-                _report(f'the program read the environment variable {name}, which devices lack. Pass it with --arg')
+                _report_variable(name)
             raise
+
+    def __iter__(self) -> Any:
+        """A copy that the program makes may stand in for any variable that it names."""
+        names = list(super().__iter__())
+        frame = sys._getframe(1)
+        while frame.f_back and frame.f_globals.get('__name__') in _MAPPING_MODULES:
+            frame = frame.f_back
+        if is_own_namespace(frame.f_globals):
+            for it in _variables:
+                if not any(name.startswith(it[:-1]) if it.endswith('*') else name == it for name in names):
+                    _report_variable(it)
+        return iter(names)
+
+
+def _report_variable(name: str) -> None:
+    _report(f'the program read the environment variable {name}, which devices lack. Pass it with --arg')
 
 
 @functools.cache

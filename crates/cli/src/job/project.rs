@@ -131,6 +131,11 @@ impl Project {
             (format!("{}.positions", project.bundle_name), origins),
             (project.bundle_name.clone(), bundle.code),
         ];
+        if directory.is_some() {
+            let named = script::named_variables(root, &bundle.origins.sources);
+            let name = format!("{GENERATED}/variables.json");
+            files.push((name, serde_json::json!(named).to_string()));
+        }
         for wasm in &bundle.wasm {
             // The sandbox looks for the positions of every generated module, and would report them as missing.
             let positions = r#"{"sources":[],"positions":[]}"#.to_owned();

@@ -2,12 +2,17 @@
 // Stand-ins for Node's built-in modules, for libraries that import one and do not need it in a browser.
 // A few helpers work, because libraries call them while loading. Every other member throws when it is called.
 
+/** What to do instead, by module. @type {Record<string, string | undefined>} */
+const ADVICE = {
+  crypto: '`npm install crypto@npm:crypto-browserify` provides it',
+  fs: "Return a file's content instead of writing it",
+  os: '`npm install os@npm:os-browserify` provides it',
+};
+
 /** @param {string} name */
 const unavailable = (name) => function () {
-  throw new Error(
-    `${name} is part of Node.js, and jobs run in browsers. Return a file's content instead of writing it; ` +
-      'for crypto or os, install a browser version under that name',
-  );
+  const advice = ADVICE[name.split(/[./]/)[0]] ?? 'Use code that supports browsers';
+  throw new Error(`${name} is part of Node.js, and jobs run in browsers. ${advice}`);
 };
 
 export const pathOfUrl = (/** @type {string | URL} */ url) => decodeURIComponent(new URL(url).pathname);

@@ -64,6 +64,32 @@ function mountFiles(polyfill, line, directories) {
   };
 }
 
+/**
+ * Returns `process.env`. It reports a variable that the script may have read, and that only its caller has.
+ * @param {Record<string, string>} given
+ * @param {string[]} named The caller's variables that the script names. One that ends in `*` stands for all that begin so.
+ * @param {(name: string) => void} report
+ */
+function watchedVariables(given, named, report) {
+  /** @type {(pattern: string, name: string) => boolean} */
+  const matches = (pattern, name) => (pattern.endsWith('*') ? name.startsWith(pattern.slice(0, -1)) : name === pattern);
+  /** @type {(trap: 'get' | 'has' | 'getOwnPropertyDescriptor') => (all: object, name: string | symbol) => any} */
+  const watched = (trap) => (all, name) => {
+    if (typeof name === 'string' && !(name in all) && named.includes(name)) report(name);
+    return Reflect[trap](all, name);
+  };
+  return new Proxy(given, {
+    get: watched('get'),
+    has: watched('has'),
+    getOwnPropertyDescriptor: watched('getOwnPropertyDescriptor'),
+    ownKeys(all) {
+      const names = Object.keys(all);
+      named.filter((pattern) => !names.some((name) => matches(pattern, name))).forEach(report);
+      return Reflect.ownKeys(all);
+    },
+  });
+}
+
 /** Counts what would keep Node's event loop alive, through replacements of the functions that start it. */
 class EventLoop {
   /** @type {Set<unknown>} */
@@ -178,7 +204,9 @@ function connectStreams({ polyfill, process, stream }, input) {
 export function startProcess(line, modules) {
   const { polyfill, process, events, path, util } = modules;
   const { Buffer } = polyfill;
-  const command = Reflect.get(globalThis, 'files')['.cluster/command.json'].json();
+  const [command, named] = ['command', 'variables'].map((name) => Reflect.get(globalThis, 'files')[`.cluster/${name}.json`].json());
+  /** @type {string | undefined} */
+  let missedVariable;
   const fileChanges = mountFiles(polyfill, line, command.directories);
   const streams = connectStreams(modules, fileOf(line.files[line.stdin ?? ''] ?? ''));
   const loop = new EventLoop();
@@ -222,7 +250,7 @@ export function startProcess(line, modules) {
   };
   Object.assign(process, {
     argv: ['node', path.resolve(command.argv0), ...line.argv],
-    env: command.env,
+    env: watchedVariables(command.env, named, (name) => (missedVariable ??= name)),
     chdir: unsupported('process.chdir'),
     exit(code = process.exitCode) {
       process.exitCode = code;
@@ -249,6 +277,8 @@ export function startProcess(line, modules) {
     removeEventListener('error', onError);
     removeEventListener('unhandledrejection', onRejection);
     loop.close();
-    return result;
+    if (missedVariable === undefined) return result;
+    const message = `the program read the environment variable ${missedVariable}, which devices lack. Pass it with --env NAME=VALUE`;
+    throw Object.assign(new Error(message), { name: 'DeviceDiffers' });
   };
 }

@@ -9,6 +9,8 @@ use std::path::Path;
 
 use serde::Serialize;
 
+use crate::job::variables;
+
 /// The list's name among the job's files.
 pub(super) const FILE: &str = ".cluster-caller.json";
 /// Longer strings are data.
@@ -31,9 +33,7 @@ impl CallerHas {
             !it.is_empty() && it.len() <= MAX_PATH_BYTES && !it.contains(char::is_control)
         });
         for string in BTreeSet::from_iter(strings.take(MAX_STRINGS)) {
-            if !string.contains([' ', '=']) && std::env::var_os(string).is_some() {
-                self.variables.insert(string.to_owned());
-            }
+            self.variables.extend(variables::named_by(string));
             self.paths.extend(path_in(string, directories));
         }
     }
