@@ -44,7 +44,9 @@ tune(config, 1000)
 with cluster_client.Cluster() as cluster:
     found.append(cluster.submit(lambda: [config.scale, config is units.config]).result())
 with cluster_client.ClusterExecutor() as pool:
-    found.append(pool.submit(lambda it: it.scale, config).result())
+    with warnings.catch_warnings():  # An argument is a copy, so the library's own object is not configured there.
+        warnings.simplefilter("ignore", cluster_client.DeviceDiffers)
+        found.append(pool.submit(lambda it: it.scale, config).result())
     for scale in 1000, 7, 1000:
         tune(config, scale)
         found.append(pool.submit(work).result())
