@@ -36,8 +36,8 @@ const OPTIONAL = [
 ];
 /** Built-ins of `sandbox/trampoline/boundary/polyfills.js`. */
 const POLYFILLED = ['at', 'findLast', 'findLastIndex', 'hasOwn', 'throwIfAborted', 'structuredClone'];
-/** Styles without which the page only looks plainer. */
-const DECORATIVE = ['css-focus-visible'];
+/** Styles without which the page only looks plainer. Only Safari on desktops, which have no touch screen, lacks `touch-action`. */
+const DECORATIVE = ['css-focus-visible', 'css-touch-action'];
 
 /** Whether all the oldest browsers have a feature of MDN's data. */
 const isSupported = (feature, versionOf = parseFloat) => oldest.every(([browser, version]) =>
