@@ -191,9 +191,9 @@ class TentativeResult:
         self.has_raised = doubt is not None and doubt.kind == RAISED
 
     def accept(self) -> list[Outcome]:
-        """Applies the result. With a `device_failure`, that happens only to calls that no local process can run."""
+        """Applies the result. One with a failure or a change gets here only if no local process can run its calls."""
         with no_fork():
-            if self.device_failure:
+            if self.device_failure or self.change:
                 self._reader.conclude(self._message)
             else:
                 # Write the files before showing the output. If a file is rejected, the calls run again locally, and

@@ -83,7 +83,8 @@ def doubts_about(
         yield Doubt(position, f"file {kind}", f"{name} {sentence}")
     for sentence in caller.library_variables(sections.get("variables")):
         yield Doubt(SETUP, "variables", f"{name} {sentence}")
-    for section, explain in caller.lists.items():
+    # A hybrid run has a stricter rule for state: the whole function stays in its own processes.
+    for section, explain in () if can_run_locally and "state" in sections else caller.lists.items():
         for sentence in filter(None, map(explain, _names_in(sections.get(section)))):
             yield Doubt(SETUP, section, f"{name} {sentence}")
     errors = [(n, it) for n, (_, it) in enumerate(started_among(message.outcomes)) if it is not None]
