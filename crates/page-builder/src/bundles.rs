@@ -5,15 +5,16 @@
 //! cached by the hash of its sources.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::Result;
 use build_pages::{Mode, NPM, python_client_modules};
 use sha2::{Digest, Sha256};
 
 use crate::compress::brotli;
-use crate::numpy_loops;
+use crate::tools::{files_in, read, run};
+use crate::{interpreter, numpy_loops};
 
 const LANGUAGES: &str = "worker-wasm/languages";
 /// The script that returns the WASI runtime, and therefore comes last.
@@ -53,12 +54,14 @@ pub(crate) fn version(bundles: &[RuntimeBundle]) -> String {
 }
 
 fn wasm(sources: &Path, mode: Mode) -> Result<Vec<u8>> {
-    let entries = fs::read_dir(sources).with_context(|| sources.display().to_string())?;
-    let paths = entries.map(|entry| Ok(entry?.path()));
-    let mut paths = paths.collect::<Result<Vec<_>>>()?;
+    let mut paths = files_in(sources)?;
     paths.retain(|path| path.extension().is_some_and(|it| it == "js"));
     paths.sort_by_key(|path| (path.ends_with(WASM_ENTRY), path.clone()));
-    let script = paths.iter().map(read).collect::<Result<Vec<_>>>()?.concat();
+    let script = paths
+        .iter()
+        .map(|it| read(it))
+        .collect::<Result<Vec<_>>>()?
+        .concat();
     let head = format!("{:08}", script.len()).into_bytes();
     brotli(&[head, script].concat(), mode)
 }
@@ -79,6 +82,7 @@ fn python(root: &Path, directory: &Path) -> Result<Vec<u8>> {
         .iter()
         .chain(&client_modules)
         .chain(&libraries)
+        .chain(&interpreter::inputs(root, &sources)?)
     {
         hash.update(Sha256::digest(read(path)?));
     }
@@ -102,6 +106,7 @@ fn python(root: &Path, directory: &Path) -> Result<Vec<u8>> {
         "--cache=npm-cache",
     ];
     run(Command::new(NPM).args(install).current_dir(directory))?;
+    interpreter::build(root, &sources, directory)?;
     let mut prepare = Command::new("node");
     prepare.arg(sources.join("prepare.mjs")).arg(directory);
     run(prepare.arg(PYTHON_QUALITY).args(client_modules))?;
@@ -110,25 +115,6 @@ fn python(root: &Path, directory: &Path) -> Result<Vec<u8>> {
     fs::write(&made, [key.as_slice(), &bundle].concat())?;
     fs::rename(&made, &cached)?;
     Ok(bundle)
-}
-
-/// The files directly in `directory`, sorted by name.
-fn files_in(directory: &Path) -> Result<Vec<PathBuf>> {
-    let entries = fs::read_dir(directory)?.map(|entry| Ok(entry?.path()));
-    let mut paths = entries.collect::<Result<Vec<_>>>()?;
-    paths.retain(|path| path.is_file());
-    paths.sort();
-    Ok(paths)
-}
-
-fn run(command: &mut Command) -> Result<()> {
-    let status = command.status()?;
-    ensure!(status.success(), "{command:?} failed ({status})");
-    Ok(())
-}
-
-fn read(path: &PathBuf) -> Result<Vec<u8>> {
-    fs::read(path).with_context(|| path.display().to_string())
 }
 
 #[cfg(test)]

@@ -17,9 +17,11 @@ mod compress;
 mod digest;
 mod dist;
 mod gallery;
+mod interpreter;
 mod licences;
 mod numpy_loops;
 mod sources;
+mod tools;
 mod trampoline;
 
 use std::path::Path;

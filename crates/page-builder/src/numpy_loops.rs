@@ -3,14 +3,14 @@
 //! rustc is called directly. The crate has no dependencies, and needs flags and optimisation that no cargo profile of
 //! the pages has.
 
-use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use build_pages::WASM_TARGET;
 use sha2::{Digest, Sha256};
+
+use crate::tools::{files_in, run, rustc};
 
 /// The file name and the target feature of each library.
 const VARIANTS: [(&str, &str); 2] = [
@@ -44,21 +44,16 @@ pub(crate) fn compile(root: &Path, directory: &Path) -> Result<[PathBuf; 2]> {
     // An interrupted build must not pass for the one before.
     fs::write(&stamp, "")?;
     for (library, (_, feature)) in libraries.iter().zip(VARIANTS) {
-        let rustc = std::env::var_os("RUSTC").unwrap_or_else(|| OsString::from("rustc"));
-        let status = Command::new(rustc)
+        let mut command = rustc();
+        command
             // The relative path keeps the build machine's directories out of the library.
             .current_dir(root)
             .args(["src/lib.rs", "--target", WASM_TARGET])
             .args(FLAGS)
             .arg(format!("-Ctarget-feature={feature}"))
             .arg("-o")
-            .arg(std::path::absolute(library)?)
-            .status()
-            .context("cannot start rustc")?;
-        ensure!(
-            status.success(),
-            "numpy-loops cannot be compiled ({status})"
-        );
+            .arg(std::path::absolute(library)?);
+        run(&mut command).context("numpy-loops cannot be compiled")?;
     }
     fs::write(stamp, inputs)?;
     Ok(libraries)
@@ -66,14 +61,8 @@ pub(crate) fn compile(root: &Path, directory: &Path) -> Result<[PathBuf; 2]> {
 
 /// A hash of the flags and of the files in `sources`.
 fn inputs(sources: &Path) -> Result<Vec<u8>> {
-    let entries = fs::read_dir(sources).with_context(|| sources.display().to_string())?;
-    let mut paths = entries
-        .map(|entry| Ok(entry?.path()))
-        .collect::<Result<Vec<_>>>()?;
-    paths.retain(|path| path.is_file());
-    paths.sort();
     let mut hash = Sha256::new_with_prefix(format!("{VARIANTS:?}{FLAGS:?}"));
-    for path in paths {
+    for path in files_in(sources)? {
         hash.update(Sha256::digest(fs::read(path)?));
     }
     Ok(hash.finalize().to_vec())

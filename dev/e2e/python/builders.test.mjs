@@ -12,6 +12,8 @@ import { brotliDecompressSync } from 'node:zlib';
 
 const root = join(import.meta.dirname, '../../..');
 const inputs = join(process.env.CARGO_TARGET_DIR ?? join(root, 'target'), 'wasm/python');
+/** `SPARE_MEMORY` of the page builder. */
+const COUNTS_ADDRESS = 512 << 20;
 const shipped = brotliDecompressSync(readFileSync(join(root, 'dist/python.pack')));
 const parts = JSON.parse(/const PARTS = (.*);/.exec(shipped.toString('utf8', 0, 10_000))[1]);
 const clientModules = parts.map(([name]) => name).filter((name) => /^_.*\.py$/.test(name));
@@ -44,9 +46,13 @@ for (const [name, node, ...flags] of builders) {
   test(`${name} builds an identical bundle`, (t) => {
     const directory = mkdtempSync(join(tmpdir(), 'python-bundle-'));
     t.after(() => rmSync(directory, { recursive: true }));
-    for (const input of ['node_modules', 'numpy-loops.wasm', 'numpy-loops-simd.wasm']) {
+    for (const input of ['node_modules', 'counting.wasm', 'interpreter.wasm', 'numpy-loops.wasm', 'numpy-loops-simd.wasm']) {
       symlinkSync(join(inputs, input), join(directory, input));
     }
+    const counts = readFileSync(join(inputs, 'counts.bin'));
+    const range = [COUNTS_ADDRESS, COUNTS_ADDRESS + counts.length].map(String);
+    execFileSync(node, [...flags, join(root, 'worker-wasm/languages/python/train.mjs'), directory, ...range]);
+    assert.ok(readFileSync(join(directory, 'counts.bin')).equals(counts), 'the training runs differ');
     const modules = clientModules.map((module) => join(root, 'clients/python/src/cluster_client', module));
     execFileSync(node, [...flags, join(root, 'worker-wasm/languages/python/prepare.mjs'), directory, '0', ...modules]);
     assert.ok(brotliDecompressSync(readFileSync(join(directory, 'python.pack'))).equals(shipped), 'the bundles differ');

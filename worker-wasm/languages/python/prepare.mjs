@@ -1,42 +1,21 @@
-// This file, which changes files of Pyodide, is under their licence: MPL 2.0, https://www.mozilla.org/MPL/2.0/
-//
 // Makes what executors start Python from: `node prepare.mjs FOLDER QUALITY MODULE…` writes FOLDER/python.pack. FOLDER
-// holds `node_modules` and the compiled `numpy-loops`. Each MODULE is a file that the Python client sends to devices. The
-// pack has its bytecode, and those of the value format also join the modules of this directory.
+// holds `node_modules`, `interpreter.wasm` and the compiled `numpy-loops`. Each MODULE is a file that the Python client
+// sends to devices. The pack has its bytecode, and those of the value format also join the modules of this
+// directory.
 //
 // A pack is compressed with Brotli. In it are eight digits, the length of a script; that script, which is the body of a
 // function; and the bytes that it is given.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
+import process from 'node:process';
 import { brotliCompressSync, constants } from 'node:zlib';
-import { FASTER_LINKING, SNAPSHOT_HOOKS } from './linking.mjs';
-import { addPauses } from './pauses.mjs';
-import { addStackGuards, EXPOSED_TRAMPOLINE } from './stack-guards.mjs';
-import { Editor } from './wasm-editor.mjs';
+import { hideNode, makeReproducible, pyodideFiles, readPyodide, startPython } from './loader.mjs';
 
 const [folder, quality, ...clientModules] = process.argv.slice(2);
-const read = (name) => readFileSync(join(resolve(folder), 'node_modules/pyodide', name));
+const read = (name) => readPyodide(folder, name);
 const here = (name) => readFileSync(new URL(name, import.meta.url));
 const belowPackage = (path) => path.replaceAll('\\', '/').split('/cluster_client/').at(-1);
 const VALUE_FORMAT = /^_(codec|adapters|errors|origins)\b/;
-
-function replaceOnce(text, from, to) {
-  if (text.split(from).length !== 2) throw new Error(`not exactly once: ${from}`);
-  return text.replace(from, () => to);
-}
-
-// `new Function` takes no module.
-function factory() {
-  const text = read('pyodide.asm.mjs').toString().replaceAll('import.meta.url', '""');
-  return [['export default', 'return'], EXPOSED_TRAMPOLINE, ...FASTER_LINKING, ...SNAPSHOT_HOOKS].reduce((all, [from, to]) => replaceOnce(all, from, to), text);
-}
-
-function interpreter() {
-  const module = new Editor(read('pyodide.asm.wasm'));
-  addStackGuards(module);
-  addPauses(module);
-  return module.encode();
-}
 
 // The server has this copy built in.
 if (!here('pyodide-lock.json').equals(read('pyodide-lock.json'))) {
@@ -45,16 +24,11 @@ if (!here('pyodide-lock.json').equals(read('pyodide-lock.json'))) {
 const { info } = JSON.parse(read('pyodide-lock.json'));
 const modules = readdirSync(new URL('.', import.meta.url)).filter((name) => name.endsWith('.py')).sort();
 const files = {
-  'pyodide.js': Buffer.from(`${read('pyodide.js')}\nreturn loadPyodide.loadPyodide;`),
-  'pyodide.asm.js': Buffer.from(factory()),
-  'pyodide.asm.wasm': interpreter(),
+  ...pyodideFiles(folder, readFileSync(join(folder, 'interpreter.wasm'))),
   ...Object.fromEntries(['numpy-loops.wasm', 'numpy-loops-simd.wasm'].map((name) => [name, readFileSync(join(folder, name))])),
-  'python_stdlib.zip': read('python_stdlib.zip'),
-  'lock.json': Buffer.from(JSON.stringify({ info, packages: {} })),
   ...Object.fromEntries(clientModules.map((path) => [belowPackage(path), readFileSync(path)]).filter(([name]) => VALUE_FORMAT.test(name))),
   ...Object.fromEntries(modules.map((name) => [name, here(name)])),
 };
-const startPython = new Function(`${here('start.js')}\nreturn startPython;`)();
 
 // Compiled, so that an import need not do it; and not compressed inside, since the whole compresses better.
 const REPACK = `
@@ -107,23 +81,7 @@ function stretchesOf(memory) {
   return stretches;
 }
 
-// The same pack comes out of the same sources, so that browsers need not load it again.
-function makeReproducible() {
-  let state = 1;
-  Math.random = () => (state = (Math.imul(state, 1664525) + 1013904223) >>> 0) / 2 ** 32;
-  // It goes on, as imports look for a folder's change in its time.
-  let seconds = 0;
-  performance.now = () => (seconds += 1) * 1000;
-  Date.now = () => 1_700_000_000_000 + performance.now();
-}
-
-// Pyodide must not see that this is Node.
-const node = globalThis.process;
-delete globalThis.process;
-// Node has one since version 21, from which Python would take the builder's language as `LANG`.
-delete globalThis.navigator;
-// Pyodide also adapts to stack switching (JSPI), which most devices lack.
-for (const name of ['Suspending', 'Suspender', 'promising']) delete WebAssembly[name];
+hideNode();
 makeReproducible();
 files['python_stdlib.zip'] = await repackedLibrary();
 makeReproducible();
@@ -133,7 +91,6 @@ const stretches = stretchesOf(memory);
 const kept = Buffer.concat(stretches.map(([from, to]) => memory.subarray(from, to)));
 makeReproducible();
 const given = { ...programs, ...(await clientBytecode()), 'lock.json': lock, snapshot: kept, 'python_stdlib.zip': library };
-globalThis.process = node;
 // They are in the snapshot, except for the checkpoint format, which is imported on demand.
 for (const name of modules) if (name !== 'checkpoints.py') delete given[name];
 

@@ -1,7 +1,6 @@
 // Starts Pyodide from bytes alone: no fetch, no import, no object URL. The same in the executor and, to make
-// the snapshot, in Node. `files` has the prepared scripts, the standard library, the module, the adapter and,
-// in executors, the snapshot.
-async function startPython(files, options, randomByte = () => Math.random() * 256, onModule = (module) => module) {
+// the snapshot, in Node. `files` has the prepared scripts, the standard library and the module.
+function loadPython(files, options, randomByte = () => Math.random() * 256, onModule = (module) => module) {
   const textOf = (name) => new TextDecoder().decode(files[name]);
 
   // Asked for "head -c16 /dev/urandom | base64 …": all that is random in Python comes from here.
@@ -22,7 +21,7 @@ async function startPython(files, options, randomByte = () => Math.random() * 25
   };
   const evaluate = (name) => new Function(...Object.keys(shell), textOf(name))(...Object.values(shell));
 
-  const pyodide = await evaluate('pyodide.js')({
+  return evaluate('pyodide.js')({
     createPyodideModule: (settings) => evaluate('pyodide.asm.js')(settings).then(onModule),
     indexURL: '/',
     lockFileContents: JSON.parse(textOf('lock.json')),
@@ -30,6 +29,11 @@ async function startPython(files, options, randomByte = () => Math.random() * 25
     env: { PYTHONHASHSEED: '0', MPLBACKEND: 'Agg' },
     ...options,
   });
+}
+
+// The same, with the adapter from `files`.
+async function startPython(files, options, ...hooks) {
+  const pyodide = await loadPython(files, options, ...hooks);
   const folder = pyodide.runPython('import site; site.getsitepackages()[0]');
   pyodide.FS.mkdir(`${folder}/_cluster`);
   pyodide.FS.mkdir(`${folder}/_cluster/_codec`);

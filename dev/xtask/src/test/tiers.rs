@@ -36,6 +36,7 @@ const ROWS: &[Row] = {
         (LONG_VARIATIONS, Extended, &[]),
         // The unit tests of development tools, whose dependencies nothing else needs.
         (&["page_builder", "xtask"], Extended, &[]),
+        (&["page_builder::interpreter"], Extended, &[Pages]),
         (&["*::postgres", "store::migration::tests", "e2e::nodes"], Extended, &[Postgres]),
         (&["*::firefox", "e2e::browser"], Extended, &[Firefox]),
         (&["*::oldest_browsers"], Extended, &[Firefox, OldestBrowsers]),
@@ -130,6 +131,7 @@ const RARE_VARIATIONS: &[&str] = &[
     "e2e::up::tunnel::a_tunnel_that_reconnects_keeps_its_address",
     "files::damaged_parquet_gives_valid_json_or_an_error",
     "joined::invariants_hold_with_rsa_signatures",
+    "page_builder::interpreter::tests::planted_faults_are_noticed",
     "server::bad_input::every_route_rejects_bad_input_under_a_base_path",
 ];
 

@@ -1,0 +1,136 @@
+//! The build of Python's interpreter: Pyodide's module with stack guards, pauses, the crate `fast-loop`, and the changes
+//! that a training run suggests.
+//!
+//! The steps are described in `worker-wasm/languages/README.md`. The modules here read and write WebAssembly through
+//! wasmparser and wasm-encoder.
+
+mod direct_calls;
+mod inlining;
+mod linker;
+mod module;
+mod pinned;
+mod profile;
+#[cfg(test)]
+mod tests;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use build_pages::WASM_TARGET;
+use sha2::{Digest, Sha256};
+
+use crate::digest::hex_sha256;
+use crate::tools::{files_in, read, run, rustc};
+use module::Module;
+
+/// The scripts in the runtime's directory on which the module depends.
+const SCRIPTS: [&str; 9] = [
+    "guard.mjs",
+    "linking.mjs",
+    "loader.mjs",
+    "pauses.mjs",
+    "stack-guards.mjs",
+    "start.js",
+    "train.mjs",
+    "training/programs.py",
+    "wasm-editor.mjs",
+];
+
+const FLAGS: [&str; 9] = [
+    "--edition=2024",
+    "--crate-name=fast_loop",
+    "--crate-type=cdylib",
+    "-Copt-level=3",
+    "-Ccodegen-units=1",
+    "-Cpanic=abort",
+    "-Clto",
+    // Its functions use Pyodide's stack.
+    "-Clink-arg=-zstack-size=16",
+    "-Clink-arg=--export=__data_end",
+];
+
+/// Returns the files from which the module is made. `sources` is the runtime's directory.
+pub(crate) fn inputs(root: &Path, sources: &Path) -> Result<Vec<PathBuf>> {
+    let own = root.join("crates/page-builder/src/interpreter");
+    let mut paths = SCRIPTS.map(|name| sources.join(name)).to_vec();
+    paths.extend(files_in(&sources.join("fast-loop/src"))?);
+    paths.extend(files_in(&own)?);
+    paths.push(own.with_extension("rs"));
+    Ok(paths)
+}
+
+/// Writes `interpreter.wasm` into `directory`, which has Pyodide in its `node_modules`, unless that is up to date.
+pub(crate) fn build(root: &Path, sources: &Path, directory: &Path) -> Result<()> {
+    let original = read(&directory.join("node_modules/pyodide/pyodide.asm.wasm"))?;
+    ensure!(
+        hex_sha256(&original) == pinned::SHA256,
+        "the crate fast-loop was written for another build of Pyodide: follow \"Upgrading Pyodide\" in \
+         clients/python/docs/DEVELOPMENT.md"
+    );
+    let mut hash = Sha256::new_with_prefix(rustc().arg("--version").output()?.stdout);
+    for path in inputs(root, sources)? {
+        hash.update(Sha256::digest(read(&path)?));
+    }
+    let (key, stamp) = (hash.finalize(), directory.join("interpreter.stamp"));
+    if fs::read(&stamp).is_ok_and(|it| it == key[..]) {
+        return Ok(());
+    }
+    // An interrupted build must not pass for the one before.
+    fs::write(&stamp, "")?;
+    let node = |script: &str| {
+        let mut node = Command::new("node");
+        node.arg(sources.join(script)).arg(directory);
+        node
+    };
+
+    run(&mut node("guard.mjs"))?;
+    let guarded = read(&directory.join("guarded.wasm"))?;
+    let mut module = Module::parse(&guarded)?;
+    let crate_root = sources.join("fast-loop");
+    let library = compile(
+        &crate_root,
+        &module,
+        pinned::UNUSED_MEMORY.start,
+        &[],
+        directory,
+    )?;
+    let linked = linker::link(&mut module, &library, pinned::UNUSED_MEMORY)?;
+    direct_calls::bypass_trampoline(&mut module)?;
+
+    let (counting, counters) = profile::with_counters(&module, &linked)?;
+    fs::write(directory.join("counting.wasm"), counting.encode()?)?;
+    run(node("train.mjs").args([counters.start, counters.end].map(|it| it.to_string())))?;
+    profile::attach(&mut module, &read(&directory.join("counts.bin"))?);
+
+    profile::add_hints(&mut module);
+    direct_calls::guess_targets(&mut module);
+    inlining::inline_frequent_calls(&mut module);
+    direct_calls::isolate_indirect_calls(&mut module, linked.interpreter)?;
+    fs::write(directory.join("interpreter.wasm"), module.encode()?)?;
+    Ok(fs::write(stamp, key)?)
+}
+
+/// Compiles the crate at `root` for `pyodide`, with its own data at the address `data`.
+fn compile(
+    root: &Path,
+    pyodide: &Module<'_>,
+    data: u32,
+    flags: &[&str],
+    directory: &Path,
+) -> Result<Vec<u8>> {
+    let library = std::path::absolute(directory.join("fast-loop.wasm"))?;
+    let symbols = (pyodide.addresses()).filter(|(name, _)| name.contains("Py"));
+    let mut command = rustc();
+    // The relative path keeps the build machine's directories out of the module.
+    command
+        .current_dir(root)
+        .args(["src/lib.rs", "--target", WASM_TARGET])
+        .args(FLAGS)
+        .args(flags)
+        .arg(format!("-Clink-arg=--global-base={data}"))
+        .envs(symbols.map(|(name, address)| (name, address.to_string())));
+    run(command.arg("-o").arg(&library)).context("fast-loop cannot be compiled")?;
+    read(&library)
+}

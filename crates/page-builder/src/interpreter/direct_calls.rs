@@ -1,0 +1,150 @@
+//! Cheaper ways to make CPython's indirect calls.
+//!
+//! The slots that the module fills keep their functions. Libraries and JavaScript only add slots.
+
+use std::collections::BTreeMap;
+
+use anyhow::Result;
+use wasm_encoder::Instruction::{self, *};
+use wasm_encoder::{BlockType, FuncType, ValType};
+
+use super::module::{Counts, Function, Module, Step, steps};
+use super::pinned::TRAMPOLINE;
+use super::profile::FREQUENT_RUNS;
+
+/// The trampoline has the C function's slot, and then this many arguments.
+const MAX_ARGUMENTS: u32 = 3;
+/// V8 inlines no function with more bytes.
+const UNINLINED_BYTES: usize = 600;
+
+fn indirect(type_index: u32) -> Instruction<'static> {
+    CallIndirect {
+        type_index,
+        table_index: 0,
+    }
+}
+
+/// Calls the module's own C functions without the trampoline, whose task is to find out how many arguments one takes.
+pub(super) fn bypass_trampoline(module: &mut Module<'_>) -> Result<()> {
+    let with_arguments = |count| FuncType::new(vec![ValType::I32; count as usize], [ValType::I32]);
+    let signatures: Vec<_> = (1..=MAX_ARGUMENTS).map(with_arguments).collect();
+    // The blocks end before the calls with one, two and three arguments, and before that of the trampoline.
+    let block_of = |slot| {
+        let signature = module.type_of(*module.slots.get(&slot)?);
+        Some(signatures.iter().position(|it| it == signature)? as u32)
+    };
+    let last_slot = module.slots.keys().last().copied().unwrap_or_default();
+    let blocks = (0..=last_slot).map(|slot| block_of(slot).unwrap_or(MAX_ARGUMENTS));
+    let mut code = vec![Block(BlockType::Empty); MAX_ARGUMENTS as usize + 1];
+    code.extend([LocalGet(0), BrTable(blocks.collect(), MAX_ARGUMENTS), End]);
+    for (count, signature) in (1..).zip(&signatures) {
+        code.extend((1..=count).map(LocalGet));
+        code.extend([
+            LocalGet(0),
+            indirect(module.type_index(signature)?),
+            Return,
+            End,
+        ]);
+    }
+    let trampoline = module.add(module.functions[TRAMPOLINE as usize].clone());
+    code.extend(
+        (0..=MAX_ARGUMENTS)
+            .map(LocalGet)
+            .chain([Call(trampoline), End]),
+    );
+    module.functions[TRAMPOLINE as usize].code = steps(code);
+    Ok(())
+}
+
+/// Makes each frequent indirect call test for its usual target, and call that directly, so that it can be inlined.
+pub(super) fn guess_targets(module: &mut Module<'_>) {
+    for index in 0..module.functions.len() {
+        let slot_variable = module.functions[index].variable_count(&module.types);
+        let (mut code, mut variables) = (Vec::new(), 0);
+        for step in std::mem::take(&mut module.functions[index].code) {
+            let Some(target) = usual_target(module, &step) else {
+                code.push(step);
+                continue;
+            };
+            let signature = module.type_of(target);
+            let arguments = slot_variable + 1..slot_variable + 1 + signature.params().len() as u32;
+            variables = variables.max(1 + arguments.len());
+            let result = signature.results().first().copied();
+            code.push(LocalSet(slot_variable).into());
+            code.extend(steps(arguments.clone().rev().map(LocalSet)));
+            code.extend(steps([
+                LocalGet(slot_variable),
+                I32Const(step.counts.target.cast_signed()),
+                I32Eq,
+                If(result.map_or(BlockType::Empty, BlockType::Result)),
+            ]));
+            code.extend(steps(arguments.clone().map(LocalGet)));
+            code.push(Step {
+                instruction: Call(target),
+                ..step
+            });
+            code.push(Else.into());
+            code.extend(steps(arguments.map(LocalGet)));
+            code.extend(steps([LocalGet(slot_variable), step.instruction, End]));
+        }
+        let function = &mut module.functions[index];
+        function.code = code;
+        function.locals.extend(vec![ValType::I32; variables]);
+    }
+}
+
+/// Returns the function that got at least three quarters of a frequent indirect call, if it takes only `i32`.
+fn usual_target(module: &Module<'_>, step: &Step<'_>) -> Option<u32> {
+    let Counts { runs, hits, target } = step.counts;
+    let CallIndirect {
+        type_index,
+        table_index: 0,
+    } = step.instruction
+    else {
+        return None;
+    };
+    let target = *module.slots.get(&target)?;
+    let signature = module.type_of(target);
+    let is_plain = takes_only_i32(signature) && *signature == module.types[type_index as usize];
+    (is_plain && runs >= FREQUENT_RUNS && hits >= runs / 2).then_some(target)
+}
+
+fn takes_only_i32(signature: &FuncType) -> bool {
+    signature.params().iter().all(|it| *it == ValType::I32) && signature.results().len() <= 1
+}
+
+/// Moves the indirect calls of a large function into stubs. V8 also guesses targets, and after a wrong guess discards
+/// the optimised code of the whole function.
+pub(super) fn isolate_indirect_calls(module: &mut Module<'_>, function: u32) -> Result<()> {
+    let mut stubs = BTreeMap::new();
+    let mut code = std::mem::take(&mut module.functions[function as usize].code);
+    for step in &mut code {
+        if let CallIndirect {
+            type_index,
+            table_index: 0,
+        } = step.instruction
+            && takes_only_i32(&module.types[type_index as usize])
+        {
+            if !stubs.contains_key(&type_index) {
+                stubs.insert(type_index, add_stub(module, type_index)?);
+            }
+            step.instruction = Call(stubs[&type_index]);
+        }
+    }
+    module.functions[function as usize].code = code;
+    Ok(())
+}
+
+/// Adds a function that takes the operands of an indirect call, and makes it.
+fn add_stub(module: &mut Module<'_>, type_index: u32) -> Result<u32> {
+    let callee = &module.types[type_index as usize];
+    let operands = vec![ValType::I32; callee.params().len() + 1];
+    let mut code = vec![Nop; UNINLINED_BYTES];
+    code.extend((0..operands.len() as u32).map(LocalGet));
+    code.extend([indirect(type_index), End]);
+    Ok(module.add(Function {
+        type_index: module.type_index(&FuncType::new(operands, callee.results().to_vec()))?,
+        locals: Vec::new(),
+        code: steps(code),
+    }))
+}

@@ -1,0 +1,296 @@
+//! A WebAssembly module whose functions can be changed and added to. Existing indices stay as they are.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context, Result, bail};
+use wasm_encoder::reencode::{Reencode, RoundtripReencoder};
+use wasm_encoder::{
+    BranchHint, BranchHints, CodeSection, ConstExpr, DataCountSection, DataSection, ExportKind,
+    ExportSection, FuncType, FunctionSection, Instruction, MemorySection, MemoryType, RawSection,
+    SectionId, ValType,
+};
+use wasmparser::{
+    DataKind, ElementItems, ElementKind, FunctionBody, Operator, Parser, Payload, TypeRef,
+};
+
+/// An instruction, and what the training run has shown about it.
+#[derive(Clone)]
+pub(super) struct Step<'a> {
+    pub(super) instruction: Instruction<'a>,
+    pub(super) counts: Counts,
+    /// Whether this branch is nearly always or nearly never taken.
+    pub(super) hint: Option<bool>,
+}
+
+/// The crate's `profile::Site`.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Counts {
+    pub(super) runs: u32,
+    pub(super) hits: u32,
+    pub(super) target: u32,
+}
+
+impl<'a> From<Instruction<'a>> for Step<'a> {
+    fn from(instruction: Instruction<'a>) -> Self {
+        Self {
+            instruction,
+            counts: Counts::default(),
+            hint: None,
+        }
+    }
+}
+
+impl Step<'_> {
+    /// Returns the function that this instruction calls directly.
+    pub(super) const fn callee(&self) -> Option<u32> {
+        let Instruction::Call(index) = self.instruction else {
+            return None;
+        };
+        Some(index)
+    }
+}
+
+pub(super) fn steps<'a>(code: impl IntoIterator<Item = Instruction<'a>>) -> Vec<Step<'a>> {
+    code.into_iter().map(Step::from).collect()
+}
+
+#[derive(Clone)]
+pub(super) struct Function<'a> {
+    pub(super) type_index: u32,
+    /// The local variables after the parameters.
+    pub(super) locals: Vec<ValType>,
+    /// Empty for an imported function.
+    pub(super) code: Vec<Step<'a>>,
+}
+
+impl Function<'_> {
+    /// Returns the number of parameters and local variables, which is the index of the next one.
+    pub(super) fn variable_count(&self, types: &[FuncType]) -> u32 {
+        (types[self.type_index as usize].params().len() + self.locals.len()) as u32
+    }
+}
+
+#[derive(Clone, Default)]
+pub(super) struct Module<'a> {
+    sections: Vec<RawSection<'a>>,
+    pub(super) types: Vec<FuncType>,
+    /// The module and name of each imported function.
+    pub(super) imports: Vec<(&'a str, &'a str)>,
+    pub(super) functions: Vec<Function<'a>>,
+    /// The value of each global that is a constant `i32`.
+    constants: Vec<Option<u32>>,
+    pub(super) exports: Vec<(&'a str, ExportKind, u32)>,
+    /// The function in each slot of the first table, as the module initialises it.
+    pub(super) slots: BTreeMap<u32, u32>,
+    pub(super) memories: Vec<MemoryType>,
+    /// The address and content of each data segment.
+    pub(super) data: Vec<(u32, &'a [u8])>,
+}
+
+impl<'a> Module<'a> {
+    pub(super) fn parse(bytes: &'a [u8]) -> Result<Self> {
+        let mut module = Self::default();
+        let mut bodies = Vec::new();
+        for payload in Parser::new(0).parse_all(bytes) {
+            let payload = payload?;
+            if let Some((id, range)) = payload.as_section() {
+                let data = &bytes[range];
+                module.sections.push(RawSection { id, data });
+            }
+            match payload {
+                Payload::CodeSectionEntry(body) => bodies.push(body),
+                payload => module.read_section(payload)?,
+            }
+        }
+        let defined = module.functions.iter_mut().skip(module.imports.len());
+        for (function, body) in defined.zip(bodies) {
+            read_body(function, &body)?;
+        }
+        Ok(module)
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "other sections are copied")]
+    fn read_section(&mut self, payload: Payload<'a>) -> Result<()> {
+        let without_code = |type_index| Function {
+            type_index,
+            locals: Vec::new(),
+            code: Vec::new(),
+        };
+        match payload {
+            Payload::TypeSection(types) => {
+                for it in types.into_iter_err_on_gc_types() {
+                    self.types.push(RoundtripReencoder.func_type(it?)?);
+                }
+            }
+            Payload::ImportSection(imports) => {
+                for import in imports.into_imports() {
+                    let import = import?;
+                    if let TypeRef::Func(type_index) = import.ty {
+                        self.imports.push((import.module, import.name));
+                        self.functions.push(without_code(type_index));
+                    } else if let TypeRef::Global(_) = import.ty {
+                        self.constants.push(None);
+                    }
+                }
+            }
+            Payload::FunctionSection(types) => {
+                for type_index in types {
+                    self.functions.push(without_code(type_index?));
+                }
+            }
+            Payload::MemorySection(memories) => {
+                for memory in memories {
+                    self.memories.push(RoundtripReencoder.memory_type(memory?)?);
+                }
+            }
+            Payload::GlobalSection(globals) => {
+                for global in globals {
+                    let global = global?;
+                    let value = constant(&global.init_expr).ok();
+                    self.constants.push(value.filter(|_| !global.ty.mutable));
+                }
+            }
+            Payload::ExportSection(exports) => {
+                for export in exports {
+                    let export = export?;
+                    let kind = RoundtripReencoder.export_kind(export.kind)?;
+                    self.exports.push((export.name, kind, export.index));
+                }
+            }
+            Payload::ElementSection(elements) => {
+                for element in elements {
+                    let element = element?;
+                    if let ElementKind::Active { offset_expr, .. } = element.kind
+                        && let ElementItems::Functions(functions) = element.items
+                    {
+                        for (slot, function) in (constant(&offset_expr)?..).zip(functions) {
+                            self.slots.insert(slot, function?);
+                        }
+                    }
+                }
+            }
+            Payload::DataSection(segments) => {
+                for segment in segments {
+                    let segment = segment?;
+                    let DataKind::Active { offset_expr, .. } = segment.kind else {
+                        bail!("a passive data segment was not expected");
+                    };
+                    self.data.push((constant(&offset_expr)?, segment.data));
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Returns the index of an exported function or global.
+    pub(super) fn exported(&self, name: &str) -> Result<u32> {
+        let export = self.exports.iter().find(|(it, ..)| *it == name);
+        Ok(export.with_context(|| format!("{name} is not exported"))?.2)
+    }
+
+    /// Returns the name and address of each exported piece of data.
+    pub(super) fn addresses(&self) -> impl Iterator<Item = (&'a str, u32)> {
+        let globals = (self.exports.iter()).filter(|(_, kind, _)| *kind == ExportKind::Global);
+        globals.filter_map(|(name, _, index)| Some((*name, self.constants[*index as usize]?)))
+    }
+
+    pub(super) fn type_index(&self, wanted: &FuncType) -> Result<u32> {
+        let index = self.types.iter().position(|it| it == wanted);
+        Ok(index.with_context(|| format!("the module lacks {wanted:?}"))? as u32)
+    }
+
+    pub(super) fn type_of(&self, function: u32) -> &FuncType {
+        &self.types[self.functions[function as usize].type_index as usize]
+    }
+
+    pub(super) fn add(&mut self, function: Function<'a>) -> u32 {
+        self.functions.push(function);
+        self.functions.len() as u32 - 1
+    }
+
+    pub(super) fn encode(&self) -> Result<Vec<u8>> {
+        let mut output = wasm_encoder::Module::new();
+        for section in &self.sections {
+            let is = |id: SectionId| section.id == id as u8;
+            if is(SectionId::Function) {
+                let mut types = FunctionSection::new();
+                for function in &self.functions[self.imports.len()..] {
+                    types.function(function.type_index);
+                }
+                output.section(&types);
+            } else if is(SectionId::Memory) {
+                let mut memories = MemorySection::new();
+                for memory in &self.memories {
+                    memories.memory(*memory);
+                }
+                output.section(&memories);
+            } else if is(SectionId::Export) {
+                let mut exports = ExportSection::new();
+                for (name, kind, index) in &self.exports {
+                    exports.export(name, *kind, *index);
+                }
+                output.section(&exports);
+            } else if is(SectionId::DataCount) {
+                let count = self.data.len().try_into()?;
+                output.section(&DataCountSection { count });
+            } else if is(SectionId::Code) {
+                let (hints, code) = self.encode_code()?;
+                output.section(&hints).section(&code);
+            } else if is(SectionId::Data) {
+                let mut data = DataSection::new();
+                for (address, bytes) in &self.data {
+                    let address = ConstExpr::i32_const(address.cast_signed());
+                    data.active(0, &address, bytes.iter().copied());
+                }
+                output.section(&data);
+            } else {
+                output.section(section);
+            }
+        }
+        Ok(output.finish())
+    }
+
+    fn encode_code(&self) -> Result<(BranchHints, CodeSection)> {
+        let (mut all_hints, mut code) = (BranchHints::new(), CodeSection::new());
+        for (index, function) in (0..).zip(&self.functions).skip(self.imports.len()) {
+            let locals = function.locals.iter().copied();
+            let mut body = wasm_encoder::Function::new_with_locals_types(locals);
+            let mut hints = Vec::new();
+            for step in &function.code {
+                if let Some(is_taken) = step.hint {
+                    hints.push(BranchHint {
+                        branch_func_offset: body.byte_len().try_into()?,
+                        branch_hint_value: is_taken.into(),
+                    });
+                }
+                body.instruction(&step.instruction);
+            }
+            if !hints.is_empty() {
+                all_hints.function_hints(index, hints);
+            }
+            code.function(&body);
+        }
+        Ok((all_hints, code))
+    }
+}
+
+fn read_body<'a>(function: &mut Function<'a>, body: &FunctionBody<'a>) -> Result<()> {
+    for group in body.get_locals_reader()? {
+        let (count, kind) = group?;
+        let kind = RoundtripReencoder.val_type(kind)?;
+        function.locals.extend((0..count).map(|_| kind));
+    }
+    for operator in body.get_operators_reader()? {
+        let instruction = RoundtripReencoder.instruction(operator?)?;
+        function.code.push(instruction.into());
+    }
+    Ok(())
+}
+
+fn constant(expression: &wasmparser::ConstExpr<'_>) -> Result<u32> {
+    let Operator::I32Const { value } = expression.get_operators_reader().read()? else {
+        bail!("a constant address was expected");
+    };
+    Ok(value.cast_unsigned())
+}

@@ -1,0 +1,31 @@
+//! Facts about the one build of Pyodide that its exports do not tell.
+
+use std::ops::Range;
+
+/// The hash of `pyodide.asm.wasm` in the npm package.
+pub(super) const SHA256: &str = "e14d49ceca9b4a0e274ea918f3a898de2d3880b6e5573a6cfe1a2267ecc70329";
+
+/// Emscripten's data starts at 1024, and the lowest words must stay zero.
+pub(super) const UNUSED_MEMORY: Range<u32> = 256..1024;
+
+/// The index of `_PyEM_TrampolineCall`, through which CPython calls a C function with three arguments, however many it
+/// takes.
+pub(super) const TRAMPOLINE: u32 = 5210;
+
+/// The interpreter's local variables at its `br_table`.
+pub(super) mod locals {
+    pub(in crate::interpreter) const THREAD: u32 = 0;
+    pub(in crate::interpreter) const FRAME: u32 = 1;
+    pub(in crate::interpreter) const NEXT_INSTRUCTION: u32 = 3;
+    pub(in crate::interpreter) const STACK_END: u32 = 4;
+    pub(in crate::interpreter) const ARGUMENT: u32 = 6;
+    /// Only its low byte counts.
+    pub(in crate::interpreter) const OPCODE: u32 = 11;
+}
+
+/// The instructions that compute that table's index from `OPCODE`.
+pub(super) const INDEX_INSTRUCTIONS: usize = 5;
+
+/// The offsets of `Thread::current_frame` and `Frame::stack_end` in the crate's `cpython.rs`.
+pub(super) const CURRENT_FRAME: u64 = 52;
+pub(super) const STACK_END: u64 = 32;

@@ -1,0 +1,183 @@
+//! Random programs on Pyodide with and without the changes. They are in `dev/e2e/python/interpreter/`.
+
+use std::collections::BTreeSet;
+
+use devenv::artifacts::{root, target_dir};
+use wasm_encoder::ExportKind;
+
+use super::*;
+
+const REACHED: &str = "reached ";
+
+/// `PYTHON_SEEDS` asks for more programs.
+fn seeds() -> String {
+    std::env::var("PYTHON_SEEDS").unwrap_or_else(|_| "120".into())
+}
+
+/// The directory in which the pages' build has made the runtime.
+fn built() -> PathBuf {
+    target_dir()
+        .unwrap()
+        .join(build_pages::TARGET)
+        .join("python")
+}
+
+fn crate_root() -> PathBuf {
+    root().join("worker-wasm/languages/python/fast-loop")
+}
+
+/// Returns the lines that a script prints on `module`, or the error with which Node has ended.
+fn output_of(script: &str, module: &Path, argument: &str) -> Result<Vec<String>> {
+    let script = root().join("dev/e2e/python/interpreter").join(script);
+    let mut node = Command::new("node");
+    let output = node
+        .arg(script)
+        .arg(built())
+        .arg(module)
+        .arg(argument)
+        .output()?;
+    ensure!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    Ok(String::from_utf8(output.stdout)?
+        .lines()
+        .map(String::from)
+        .collect())
+}
+
+fn transcript(module: &Path) -> Result<Vec<String>> {
+    output_of("transcript.mjs", module, &seeds())
+}
+
+fn unchanged_transcript() -> Vec<String> {
+    transcript(&built().join("guarded.wasm")).unwrap()
+}
+
+/// Fails with the first line that differs, and with its program's seed.
+fn compare(expected: &[String], actual: &[String]) -> Result<()> {
+    let mut seed = "";
+    for (expected, actual) in expected.iter().zip(actual) {
+        seed = expected.strip_prefix("seed ").unwrap_or(seed);
+        ensure!(
+            expected == actual,
+            "seed {seed}:\n{expected}\nbecame\n{actual}"
+        );
+    }
+    ensure!(
+        expected.len() == actual.len(),
+        "the transcripts differ in length"
+    );
+    Ok(())
+}
+
+/// Returns the transcript of Pyodide with the crate at `source`, but without the profile's changes.
+fn transcript_with(source: &Path, flags: &[&str]) -> Result<Vec<String>> {
+    let directory = tempfile::tempdir().unwrap();
+    let guarded = read(&built().join("guarded.wasm")).unwrap();
+    let mut module = Module::parse(&guarded).unwrap();
+    let memory = profile::SPARE_MEMORY..profile::SPARE_MEMORY + (1 << 20);
+    profile::extend_memory(&mut module, memory.end);
+    let library = compile(source, &module, memory.start, flags, directory.path()).unwrap();
+    let linked = linker::link(&mut module, &library, memory).unwrap();
+    if let Ok(index) = linked.function("fast_loop_cases") {
+        module
+            .exports
+            .push(("fast_loop_cases", ExportKind::Func, index));
+    }
+    let path = directory.path().join("variant.wasm");
+    fs::write(&path, module.encode().unwrap()).unwrap();
+    transcript(&path)
+}
+
+/// Returns the file and line of each call of `case` in the crate.
+fn cases() -> BTreeSet<String> {
+    let mut cases = BTreeSet::new();
+    for path in files_in(&crate_root().join("src")).unwrap() {
+        let name = path.file_name().unwrap().display();
+        for (number, line) in (1..).zip(fs::read_to_string(&path).unwrap().lines()) {
+            if line.contains("case(") {
+                cases.insert(format!("{REACHED}src/{name}:{number}"));
+            }
+        }
+    }
+    cases
+}
+
+#[test]
+fn programs_observe_no_difference_and_reach_every_case() -> Result<()> {
+    let expected = unchanged_transcript();
+    for event in [
+        "freed ",
+        "line ",
+        "call ",
+        "monitored ",
+        "ZeroDivisionError",
+        "RecursionError",
+    ] {
+        assert!(expected.iter().any(|it| it.starts_with(event)), "{event}");
+    }
+    compare(&expected, &transcript(&built().join("interpreter.wasm"))?)?;
+
+    let covered = transcript_with(&crate_root(), &["--cfg=coverage"])?;
+    let (reached, observed): (Vec<_>, _) =
+        covered.into_iter().partition(|it| it.starts_with(REACHED));
+    compare(&expected, &observed)?;
+    let mut missed = cases();
+    assert!(missed.len() > 100, "{missed:?}");
+    missed.retain(|it| !reached.contains(it));
+    assert_eq!(missed, BTreeSet::new());
+    Ok(())
+}
+
+/// A file of the crate, a text in it, and a faulty replacement.
+const FAULTS: [(&str, &str, &str); 8] = [
+    ("arithmetic.rs", "left.div_euclid(right)", "left / right"),
+    ("arithmetic.rs", " && (left < 0 || left >= right)", ""),
+    ("attributes.rs", "owner.release_shared();", ""),
+    ("builtins.rs", "right < left", "right <= left"),
+    (
+        "frames.rs",
+        "(*self.thread).handled = &raw mut (*generator).handled;",
+        "",
+    ),
+    ("frames.rs", "(*thread).recursion_remaining > 1", "true"),
+    ("machine.rs", "(*self.frame).instruction = self.next;", ""),
+    ("sequences.rs", "Type::HAS_GC == 0", "0 == 0"),
+];
+
+#[test]
+fn planted_faults_are_noticed() -> Result<()> {
+    let expected = unchanged_transcript();
+    for (name, right, faulty) in FAULTS {
+        let copy = tempfile::tempdir()?;
+        fs::create_dir(copy.path().join("src"))?;
+        for path in files_in(&crate_root().join("src"))? {
+            fs::copy(
+                &path,
+                copy.path().join("src").join(path.file_name().unwrap()),
+            )?;
+        }
+        let path = copy.path().join("src").join(name);
+        let source = fs::read_to_string(&path)?;
+        assert!(source.contains(right), "{name} lacks {right}");
+        fs::write(&path, source.replacen(right, faulty, 1))?;
+        let outcome = transcript_with(copy.path(), &["--cap-lints=allow"]);
+        let outcome = outcome.and_then(|actual| compare(&expected, &actual));
+        assert!(outcome.is_err(), "{name} passes without {right}");
+    }
+    Ok(())
+}
+
+#[test]
+#[ignore = "needs CPython's directory Lib/test in CPYTHON_TESTS"]
+fn cpythons_own_tests_have_the_same_outcomes() -> Result<()> {
+    let tests = std::env::var("CPYTHON_TESTS").context("CPYTHON_TESTS")?;
+    let outcomes = |module| output_of("cpython.mjs", &built().join(module), &tests);
+    let expected = outcomes("guarded.wasm")?;
+    let passed = expected.iter().filter(|it| it.starts_with("passed "));
+    assert!(passed.count() > expected.len() / 2);
+    assert_eq!(expected, outcomes("interpreter.wasm")?);
+    Ok(())
+}

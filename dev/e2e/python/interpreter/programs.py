@@ -1,0 +1,360 @@
+"""Random programs that exercise the fast loop, and a transcript of everything that they can observe.
+
+A program is a loop over random statements. Its variables mostly keep their kinds, so that CPython specialises the
+instructions, and get values from the edges of what the fast loop handles.
+"""
+
+import gc
+import math
+import operator
+import random
+import re
+import sys
+import tracemalloc
+
+ITERATIONS = 36
+STATEMENTS = 14
+lines = []
+
+
+class Noisy:
+    """An object that reports when it is freed, and where."""
+
+    def __init__(self, name):
+        self.name = name
+
+    def __repr__(self):
+        return f"Noisy({self.name})"
+
+    def __del__(self):
+        frame = sys._getframe(1)
+        lines.append(f"freed {self.name} in {frame.f_code.co_name} at {frame.f_lasti}")
+
+
+class Plain:
+    shared = 1000.5
+
+    def __init__(self, first, second):
+        self.second = second
+        if first:
+            self.first = first
+
+    def __repr__(self):
+        return "Plain"
+
+    def method(self, value):
+        return self.second, value
+
+
+class Slotted:
+    __slots__ = "first", "second"
+    shared = "class"
+    __init__, __repr__, method = Plain.__init__, Plain.__repr__, Plain.method
+
+
+class Int(int):
+    def __add__(self, other):
+        return "overridden"
+
+
+EDGES = [0, 1, 2, 3, 5, 6, 63, 64, 255, 256, 257, 1000, 32768, 46341, 10**9 + 7]
+EDGES += [2**bits + offset for bits in (29, 30, 31, 32, 53, 59, 60, 63) for offset in (-1, 0, 1)]
+INTS = [*EDGES, *(-it for it in EDGES), *range(-6, 9), *range(300, 340)]
+FLOATS = [0.0, -0.0, 0.5, -1.5, 2.0, 1e-310, 1e308, 2.0**30, 2.0**60, -(2.0**53), 256.9, math.inf, -math.inf, math.nan]
+STRS = ["", "a", "b", "ab", "ba", "key", "é", "aé", "€€", "x" * 33, "x" * 32 + "y", "0123456789"]
+KEYS = [
+    *range(-3, 9),
+    1000,
+    1024,
+    2048,
+    2**30,
+    2**31 - 1,
+    *STRS,
+    (0, 1),
+    (1, 0),
+    ("a", -1),
+    (1000, "key"),
+    (2.0, 1),
+    3.0,
+]
+PAIR = [1000.5, "second"]
+LARGE = [dict.fromkeys(range(size), 7.5) for size in (200, 30_000)]
+
+
+def fresh(value):
+    """Returns an equal object that nothing else refers to, and that has no hash yet."""
+    if type(value) is tuple:
+        return tuple([fresh(it) for it in value])
+    return "".join([*value, ""]) if type(value) is str else operator.neg(-value)
+
+
+def maker(pick):
+    """Returns functions that make a random value of each kind."""
+
+    def usual(values, others):
+        return lambda: fresh(pick.choice(values)) if pick.random() < 0.96 else pick.choice(others)
+
+    def several(kind):
+        return [makers[kind]() for _ in range(pick.choice([0, 1, 2, 2, 3, 3, 7]))]
+
+    def keys():
+        return pick.sample(pick.choice([KEYS, STRS]), pick.choice([4, 11]))
+
+    def owner():
+        instance = owner_class(makers["any"](), makers["any"]())
+        if pick.random() < 0.04 and owner_class is Plain:
+            vars(instance)[pick.choice(["shared", "other"])] = 5
+        return instance
+
+    owner_class = pick.choice([Plain, Plain, Slotted])
+    makers = {
+        "int": usual(INTS, [True, Int(700), 2.5]),
+        "index": usual(range(-3, 4), [70, -70, True]),
+        "float": usual(FLOATS, [7, None]),
+        "str": usual(STRS, [b"a"]),
+        "key": usual(KEYS, [None, [], True]),
+        "bytes": lambda: pick.choice([bytes, bytearray])(pick.randbytes(3)),
+        "tuple": lambda: tuple(several(pick.choice(["any", "float", "int"]))),
+        "list": lambda: several("any"),
+        "dict": lambda: pick.choice(LARGE) if pick.random() < 0.1 else {it: makers["any"]() for it in keys()},
+        "set": lambda: pick.choice([set, frozenset])(keys() + list(range(0, pick.choice([0, 600]), 32))),
+        "owner": owner,
+        "noisy": lambda: Noisy(pick.randrange(10**6)),
+        "any": lambda: pick.choice([makers[it] for it in ("int", "float", "str", "noisy")] + [type(None)])(),
+    }
+    return makers
+
+
+def alternatives(text):
+    return re.split(r"\s*(?:\n| ; )\s*", text.strip())
+
+
+#: Each `<kind>` becomes an expression of that kind, and each `[kind]` one of its variables.
+EXPRESSIONS = {
+    "int": """
+        <int> + <int> ; <int> - <int> ; <int> * <int> ; <int> // <int> ; <int> % <int> ; <int> % 1000 ; <int> // 7
+        <int> & <int> ; <int> | <int> ; <int> ^ <int> ; <int> >> <index> ; <int> << <index> ; [int] << 29 ; <int> >> 63
+        -<int> ; [int] ** 2 ; abs(<int>) ; min(<int>, <int>) ; max(<int>, <int>) ; int(<float>) ; ord(<str>) ; 300 ; 7
+        len(<list>) ; len(<str>) ; len(<dict>) ; len(<bytes>) ; len(<tuple>) ; <bytes>[<index>] ; 123456789012
+    """,
+    "index": "0 ; 1 ; 2 ; -1 ; [index] + 1",
+    "float": """
+        <float> + <float> ; <float> - <float> ; <float> * <float> ; <float> / <float> ; <int> / <int> ; -<float>
+        <float> + <int> ; <int> - <float> ; <int> * <float> ; <float> / <int> ; abs(<float>) ; float(<int>) ; 1.25
+        math.sqrt(<float>) ; math.sqrt(<int>) ; min(<float>, <float>)
+        max(<float>, <int>) ; math.pi ; [float] * [float]
+    """,
+    "str": "<str>[<index>] ; <str>[0] ; 'key' ; 'a' ; [str] + [str]",
+    "key": "<index> ; <str> ; 1024 ; -1 ; (<index>, <index>) ; (1000, <str>) ; ('a', -[index]) ; 0 ; 'key' ; (0, 1)",
+    "tuple": "(<any>, <any>) ; (<float>, <int>) ; (<int>, <str>, <float>) ; (<float>,) ; <owner>.method(<any>)",
+    "list": "[<any>, <any>] ; [it for it in <tuple>] ; [*<tuple>] ; [<int> for _ in range(6)]",
+    "owner": "make['owner']()",
+    "noisy": "Noisy(step)",
+    "bool": """
+        <int> < <int> ; <int> >= <int> ; <index> == <index> ; <float> <= <float> ; <float> != <float> ; <float> > <int>
+        <str> == <str> ; <str> != <str> ; <any> is <any> ; <any> is not None ; <any> is None ; [int] is <int>
+        <key> in <dict> ; <key> not in <dict> ; <key> in <set> ; <key> not in <set> ; not <bool> ; <bool> and <bool>
+        isinstance(<float>, float) ; isinstance(<any>, Noisy) ; not <int>
+        not <list> ; not <str> ; not <owner> ; not none
+    """,
+    "any": """
+        <int> ; <float> ; <str> ; <noisy> ; <bool> ; <list>[<index>] ; <list>[1] ; <list>[-1] ; <tuple>[0] ; <tuple>[-2]
+        <dict>[<key>] ; <dict>.get(<key>) ; <dict>.get(<key>, <any>) ; <list>.pop() ; <owner>.first ; <owner>.second
+        <owner>.shared ; Plain.shared ; first(<any>, <any>) ; unpacked(<tuple>) ; cell ; swap_cell(<any>) ; FLOATS[2]
+        (<any> if <bool> else <any>) ; (<any> or <any>) ; depth(<index>) ; [tuple] ; frame_of(<any>).f_locals['_value']
+    """,
+}
+STATEMENT_FORMS = """
+    [int] = <int> ; [float] = <float> ; [any] = <any>
+    [tuple] = <tuple> ; [int] += <int> ; [int] %= <int> ; [float] /= <int>
+    see(<int>) ; see(<int>) ; see(<float>) ; see(<bool>) ; see(<any>) ; see(<any>) ; <any> ; cell = <any> ; late = <any>
+    [any], [any] = <any>, <any> ; [any], [any] = <tuple> ; [any], [any], [any] = <tuple> ; [any], [any] = <list>
+    [list][<index>] = <any> ; [list][1] = [list] ; [list][-1] = <any> ; [list][0] += <float> ; [list].append(<any>)
+    [dict][<key>] = <any> ; [dict][0] = <tuple> ; [bytes][<index>] = <int> ; del [dict][<key>] ; [any] = [any] = <any>
+    <owner>.first = <any> ; [owner].second = [owner] ; del [owner].first ; see(late) ; del late ; see([int], <int>)
+    if <bool>: see(<any>) ; if <int>: [any] = None ; if (<any>) is None: see(1) ; if (<any>) is not None: see(2)
+    for [any] in <list>: see([any]) ; for [any] in <tuple>: pass ; for [any] in steps(<tuple>): see([any])
+    for [int] in range(2**30 - 2, 2**30 + 2): see([int]) ; for [int] in range(9 - 99 * step, 300, 97): see([int])
+    see([it for it in delegated(<list>)])
+    see(sum(it * 0.5 for it in range(3))) ; [list].sort(key=lambda it: grow([list]))
+    see([it * 1000 for it in range(<index>) if it is not cell]) ; churn()
+    [any], [any] = PAIR ; Plain.shared = <float> ; depth(10**4)
+"""
+KINDS = ["int", "index", "float", "str", "key", "bytes", "tuple", "list", "dict", "set", "owner", "noisy", "any"]
+
+
+def source_of(pick):
+    def variable(kind):
+        return f"{kind}_{pick.randrange(2)}"
+
+    def expression(kind, depth):
+        if pick.random() < 0.01:
+            kind = pick.choice(["float", "noisy", "any", "owner"])
+        if kind in KINDS and (kind not in EXPRESSIONS or pick.random() < 0.4 * depth):
+            return variable(kind)
+        return f"({expand(pick.choice(alternatives(EXPRESSIONS[kind])), depth + 1)})"
+
+    def expand(form, depth):
+        form = re.sub(rf"\[({'|'.join(KINDS)})\]", lambda it: variable(it[1]), form)
+        return re.sub(r"<([a-z]+)>", lambda it: expression(it[1], depth), form)
+
+    # Only the first 16 variables get the combined instructions.
+    names = [f"{kind}_{number}" for kind in KINDS for number in range(2)]
+    pick.shuffle(names)
+    body = [f"{name} = make['{name[:-2]}']()" for name in names]
+    for _ in range(STATEMENTS):
+        statement = expand(pick.choice(alternatives(STATEMENT_FORMS)), 0)
+        body += ["try:", f"    {statement}", "except Exception as error:", "    failed(error)"]
+    body += [f"see({', '.join(names)})", "watch(step)"]
+    start = [
+        "cell = none = None",
+        "def swap_cell(value):",
+        "    nonlocal cell",
+        "    old, cell = cell, value",
+        "    return old",
+    ]
+    start.append(f"for step in range({ITERATIONS}):")
+    return "\n    ".join(["def program(make, watch):", *start, *(f"    {it}" for it in body)])
+
+
+def first(value, other):
+    pair = PAIR[0] * 3, PAIR[0] + 0.5
+    del other
+    return value if pair else None
+
+
+def unpacked(pair):
+    left, right = pair
+    return right, left
+
+
+def depth(remaining):
+    return 0.5 if remaining <= 0 else depth(remaining - 1) + 1.0
+
+
+def frame_of(_value):
+    return sys._getframe()
+
+
+def steps(values):
+    try:
+        raise KeyError(len(values))
+    except KeyError:
+        for value in values:
+            yield value
+            see(sys.exception())
+
+
+def delegated(values):
+    yield from steps(values)
+
+
+def grow(items):
+    items.append(1.5)
+    return 0
+
+
+def churn():
+    """Frees more numbers than CPython's free lists take."""
+    numbers = [it + 0.5 for it in range(1100)]
+    for index in range(1100):
+        numbers[index] = None
+
+
+def described(value, depth=0):
+    if type(value) in (list, tuple, dict, Plain, Slotted) and depth < 2:
+        if type(value) in (Plain, Slotted):
+            parts = [getattr(value, name, "unset") for name in ("first", "second")]
+        elif len(value) < 100:
+            parts = [*value, *value.values()] if type(value) is dict else list(value)
+        else:
+            parts = []
+        text = (
+            f"{type(value).__name__}{gc.is_tracked(value):d}({', '.join([described(it, depth + 1) for it in parts])})"
+        )
+    else:
+        text = repr(value) if type(value) not in (list, tuple, dict, set, frozenset) else str(len(value))
+    return f"{text.partition(' at 0x')[0]}#{min(sys.getrefcount(value), 999)}"
+
+
+def see(*values):
+    same = [at for at, it in enumerate(values) if it is values[0]]
+    lines.append(f"{' '.join([described(it) for it in values])} {same} {sys.exception()!r}")
+
+
+def failed(error):
+    lines.append(f"{error!r} at {error.__traceback__.tb_lasti}")
+
+
+def watcher(pick):
+    """Returns a function that a program calls after each iteration. Some turn on a tracer halfway."""
+    monitoring, traced = sys.monitoring, {"program", "first", "steps", "unpacked"}
+
+    def trace(frame, event, _):
+        if frame.f_code.co_name not in traced:
+            return None
+        lines.append(f"{event} {frame.f_code.co_name} {frame.f_lineno}")
+        return trace
+
+    def monitor(code, *where):
+        # Disabling some events mixes instrumented instructions with plain ones.
+        if code.co_name not in traced or where[0] % 3:
+            return monitoring.DISABLE
+        lines.append(f"monitored {code.co_name} {where}")
+        return None
+
+    def start_tracing():
+        sys._getframe(2).f_trace = trace
+        sys.settrace(trace)
+
+    def start_monitoring():
+        events = [monitoring.events.LINE, monitoring.events.JUMP, monitoring.events.BRANCH_LEFT]
+        for event in events:
+            monitoring.register_callback(0, event, monitor)
+        monitoring.set_events(0, sum(events))
+
+    start = pick.choice([start_tracing, start_monitoring, lambda: sys.setprofile(trace), tracemalloc.start, *[int] * 8])
+
+    def watch(step):
+        if step == ITERATIONS - 8:
+            start()
+        if step == ITERATIONS - 4:
+            sys.settrace(None)
+            sys.setprofile(None)
+            monitoring.set_events(0, 0)
+            tracemalloc.stop()
+
+    return watch
+
+
+def transcript(seed):
+    pick = random.Random(seed)
+    source = source_of(pick)
+    lines[:] = [f"seed {seed}", source]
+    scope = globals().copy()
+    exec(compile(source, "<program>", "exec"), scope)
+    scope["program"](maker(pick), watcher(pick))
+    scope.clear()
+    gc.collect()
+    see(
+        *INTS,
+        *FLOATS,
+        *KEYS,
+        PAIR,
+        LARGE,
+        first,
+        first.__code__,
+        abs,
+        len,
+        math.sqrt,
+        list.append,
+        dict.get,
+        Plain.method,
+    )
+    return "\n".join(lines)
+
+
+sys.monitoring.use_tool_id(0, "transcript")
+sys.setrecursionlimit(200)
+gc.collect()
+gc.freeze()

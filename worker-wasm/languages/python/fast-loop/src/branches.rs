@@ -1,0 +1,210 @@
+//! Comparisons, truth tests and jumps. A test and the conditional jump after it run as one instruction.
+
+use crate::coverage::case;
+use crate::cpython::{POLLS_SIGNALS, STR, Sized, StackRef, Str, Thread, Type};
+use crate::hash_tables::equal_strings;
+use crate::machine::Machine;
+use crate::numbers::{compact_int, float, int, real};
+use crate::opcodes::{self, units};
+use crate::references::{exactly, free_floats, free_ints, require};
+
+/// Bits of a comparison's argument, which say for which outcomes it is true.
+const IF_UNEQUAL: usize = 0b0111;
+const IF_EQUAL: usize = 0b1000;
+
+// The linker replaces these with the module's global `pause_countdown`, which `pauses.mjs` describes.
+#[link(wasm_import_module = "linker")]
+unsafe extern "C" {
+    fn get_pause_countdown() -> u32;
+    fn set_pause_countdown(value: u32);
+}
+
+impl Machine {
+    /// Counts a loop iteration or a call. Leaves if the interpreter should pause here, or must poll for signals.
+    #[inline(always)]
+    pub(crate) unsafe fn count_towards_pause(&self) -> Option<()> {
+        require(*POLLS_SIGNALS == 0)?;
+        let countdown = get_pause_countdown();
+        require(countdown > 1)?;
+        set_pause_countdown(countdown - 1);
+        Some(())
+    }
+
+    /// Leaves if CPython would look up from its work here, as for a signal or a garbage collection.
+    #[inline(always)]
+    pub(crate) unsafe fn check_no_event(&self) -> Option<()> {
+        require((*self.thread).eval_breaker & Thread::EVENTS == 0)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn jump_backward(&mut self) -> Option<()> {
+        self.check_no_event()?;
+        self.count_towards_pause()?;
+        let distance = self.argument();
+        self.advance(units::JUMP_BACKWARD)?;
+        self.next = self.next.sub(distance);
+        Some(())
+    }
+
+    /// Ends a conditional jump whose operand has been removed.
+    #[inline(always)]
+    unsafe fn jump_if(&mut self, is_taken: bool) -> Option<()> {
+        if is_taken {
+            return self.advance(units::POP_JUMP + self.argument());
+        }
+        match (*self.next.add(units::POP_JUMP)).opcode {
+            opcodes::NOT_TAKEN => self.advance(units::POP_JUMP + 1),
+            _ => self.advance(units::POP_JUMP),
+        }
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn jump_if_boolean(&mut self, value: bool) -> Option<()> {
+        let is_taken = self.top() == StackRef::boolean(value);
+        self.discard(1);
+        self.jump_if(is_taken)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn jump_if_none(&mut self, jumps_for_none: bool) -> Option<()> {
+        let value = self.top();
+        value.check_release([])?;
+        value.release();
+        self.discard(1);
+        self.jump_if((value == StackRef::none()) == jumps_for_none)
+    }
+
+    /// Ends a test of `length` code units, which has released its `operands`.
+    #[inline(always)]
+    pub(crate) unsafe fn conclude(
+        &mut self,
+        outcome: bool,
+        operands: usize,
+        length: usize,
+    ) -> Option<()> {
+        self.discard(operands);
+        self.advance(length)?;
+        match self.opcode() {
+            opcodes::POP_JUMP_IF_FALSE => case(self.jump_if(!outcome)),
+            opcodes::POP_JUMP_IF_TRUE => case(self.jump_if(outcome)),
+            _ => {
+                self.push(case(StackRef::boolean(outcome)));
+                Some(())
+            }
+        }
+    }
+
+    #[inline(always)]
+    unsafe fn compare<T: PartialOrd>(&self, left: T, right: T) -> bool {
+        // The bits are for unordered, less, greater and equal.
+        let bit = 2 * u32::from(left >= right) + u32::from(left <= right);
+        self.argument() >> bit & 1 != 0
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn compare_floats(&mut self) -> Option<()> {
+        let [left, right] = self.operands();
+        let outcome = self.compare(float(left.object())?, float(right.object())?);
+        left.release_into(free_floats());
+        right.release_into(free_floats());
+        self.conclude(outcome, 2, units::COMPARE_OP)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn compare_compact_ints(&mut self) -> Option<()> {
+        let [left, right] = self.operands();
+        let outcome = self.compare(compact_int(left.object())?, compact_int(right.object())?);
+        left.release_into(free_ints());
+        right.release_into(free_ints());
+        self.conclude(outcome, 2, units::COMPARE_OP)
+    }
+
+    /// Compares numbers for which there is no instruction of its own.
+    #[inline(always)]
+    pub(crate) unsafe fn compare_any_numbers(&mut self) -> Option<()> {
+        let [left, right] = self.operands();
+        let outcome = match (int(left.object()), int(right.object())) {
+            (Some(left), Some(right)) => case(self.compare(left, right)),
+            _ => case(self.compare(real(left.object())?, real(right.object())?)),
+        };
+        left.release();
+        right.release();
+        self.conclude(outcome, 2, units::COMPARE_OP)
+    }
+
+    /// Tests two strings for equality, which is all that CPython specialises.
+    #[inline(always)]
+    pub(crate) unsafe fn compare_strings(&mut self) -> Option<()> {
+        let [left, right] = self.operands();
+        let string = |it: StackRef| exactly::<Str>(it.object(), STR);
+        let outcomes = match equal_strings(string(left)?, string(right)?)? {
+            true => IF_EQUAL,
+            false => IF_UNEQUAL,
+        };
+        self.conclude_for_two(self.argument() & outcomes != 0, units::COMPARE_OP)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn compare_identities(&mut self) -> Option<()> {
+        let [left, right] = self.operands();
+        self.conclude_for_two(
+            (left.object() == right.object()) != (self.argument() != 0),
+            1,
+        )
+    }
+
+    #[inline(always)]
+    unsafe fn conclude_for_two(&mut self, outcome: bool, length: usize) -> Option<()> {
+        let [left, right] = self.operands();
+        left.check_shared()?;
+        right.check_shared()?;
+        left.check_release([right])?;
+        right.release_shared();
+        left.release();
+        self.conclude(outcome, 2, length)
+    }
+
+    /// Ends a truth test of the object on top of the stack.
+    #[inline(always)]
+    pub(crate) unsafe fn conclude_truth(&mut self, outcome: bool) -> Option<()> {
+        let value = self.top();
+        value.check_release([])?;
+        value.release();
+        self.conclude(outcome, 1, units::TO_BOOL)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn test_boolean(&mut self) -> Option<()> {
+        let is_true = self.top() == StackRef::boolean(true);
+        require(is_true || self.top() == StackRef::boolean(false))?;
+        self.conclude(is_true, 1, units::TO_BOOL)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn test_none(&mut self) -> Option<()> {
+        require(self.top() == StackRef::none())?;
+        self.conclude(false, 1, units::TO_BOOL)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn test_int(&mut self) -> Option<()> {
+        self.conclude_truth(int(self.top().object())? != 0)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn test_length(&mut self, class: *const Type) -> Option<()> {
+        self.conclude_truth((*exactly::<Sized>(self.top().object(), class)?).length != 0)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn test_instance(&mut self) -> Option<()> {
+        self.known_owner()?;
+        self.conclude_truth(true)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn invert_boolean(&mut self) -> Option<()> {
+        self.replace::<1>(StackRef::boolean(self.top() == StackRef::boolean(false)));
+        self.advance(1)
+    }
+}

@@ -1,0 +1,469 @@
+//! The structures and symbols of CPython 3.14.2 in Pyodide's build for wasm32.
+//!
+//! Each type names its C structure, and ends with the last field that the loop needs. `Skipped<N>` stands for `N` bytes
+//! of other fields. The page builder rejects any other build of Pyodide.
+
+type Skipped<const BYTES: usize> = [u8; BYTES];
+
+/// A reference count from which an object is immortal, and is not counted.
+pub(crate) const IMMORTAL: i32 = 1 << 30;
+
+/// Defines pointers to Pyodide's exported data. The page builder passes each address in a variable of that name.
+macro_rules! exported {
+    ($($(#[$comment:meta])* $name:ident: $pointer:ty = $symbol:literal;)*) => {
+        $($(#[$comment])* pub(crate) const $name: $pointer = address(option_env!($symbol)) as $pointer;)*
+    };
+}
+
+const fn address(digits: Option<&str>) -> usize {
+    match digits {
+        Some(digits) if let Ok(address) = usize::from_str_radix(digits, 10) => address,
+        // Only the lints compile for another target.
+        _ if cfg!(not(target_family = "wasm")) => 8,
+        _ => panic!("Pyodide does not export this symbol"),
+    }
+}
+
+exported! {
+    RUNTIME: *mut Runtime = "_PyRuntime";
+    /// Not zero if the interpreter asks JavaScript for signals.
+    POLLS_SIGNALS: *const i32 = "Py_EMSCRIPTEN_SIGNAL_HANDLING";
+
+    NONE: *mut Object = "_Py_NoneStruct";
+    TRUE: *mut Object = "_Py_TrueStruct";
+    FALSE: *mut Object = "_Py_FalseStruct";
+
+    BUILTIN_FUNCTION: *const Type = "PyCFunction_Type";
+    BUILTIN_METHOD: *const Type = "PyMethodDescr_Type";
+    BYTES: *const Type = "PyBytes_Type";
+    BYTE_ARRAY: *const Type = "PyByteArray_Type";
+    DICT: *const Type = "PyDict_Type";
+    FLOAT: *const Type = "PyFloat_Type";
+    FROZEN_SET: *const Type = "PyFrozenSet_Type";
+    FUNCTION: *const Type = "PyFunction_Type";
+    GENERATOR: *const Type = "PyGen_Type";
+    INT: *const Type = "PyLong_Type";
+    LIST: *const Type = "PyList_Type";
+    LIST_ITERATOR: *const Type = "PyListIter_Type";
+    MODULE: *const Type = "PyModule_Type";
+    RANGE_ITERATOR: *const Type = "PyRangeIter_Type";
+    SET: *const Type = "PySet_Type";
+    STR: *const Type = "PyUnicode_Type";
+    TUPLE: *const Type = "PyTuple_Type";
+    TUPLE_ITERATOR: *const Type = "PyTupleIter_Type";
+}
+
+#[link(wasm_import_module = "pyodide")]
+unsafe extern "C" {
+    pub(crate) fn PyObject_Free(memory: *mut Object);
+}
+
+/// The addresses of the `PyMethodDef` of some built-in functions and methods. Pyodide does not export them.
+pub(crate) mod definitions {
+    pub(crate) const ABS: usize = 3_229_504;
+    pub(crate) const MAX: usize = 3_229_952;
+    pub(crate) const MIN: usize = 3_229_968;
+    pub(crate) const ORD: usize = 3_230_032;
+    pub(crate) const SQRT: usize = 3_614_640;
+    pub(crate) const DICT_GET: usize = 3_192_784;
+    pub(crate) const LIST_POP: usize = 3_190_272;
+}
+
+/// `PyObject`.
+#[repr(C)]
+pub(crate) struct Object {
+    pub(crate) count: i32,
+    pub(crate) class: *const Type,
+}
+
+/// `PyVarObject`. Strings and dictionaries have their length in the same place.
+#[repr(C)]
+pub(crate) struct Sized {
+    _head: Object,
+    pub(crate) length: usize,
+}
+
+/// `PyHeapTypeObject`. A static type has the fields up to `version`.
+#[repr(C)]
+pub(crate) struct Type {
+    _head: Skipped<16>,
+    pub(crate) instance_bytes: usize,
+    _slots: Skipped<64>,
+    pub(crate) flags: u32,
+    _more_slots: Skipped<104>,
+    pub(crate) version: u32,
+    _heap_slots: Skipped<244>,
+    pub(crate) shared_keys: *const DictKeys,
+}
+
+impl Type {
+    pub(crate) const HAS_GC: u32 = 1 << 14;
+    pub(crate) const IS_TYPE: u32 = 1 << 31;
+}
+
+/// The fields that precede an instance with a managed dictionary. Any object with a collector has the last two.
+#[repr(C)]
+pub(crate) struct Prefix {
+    pub(crate) dict: *mut Object,
+    /// Zero while the collector does not track the object.
+    pub(crate) next_tracked: usize,
+    _previous_tracked: usize,
+}
+
+/// `PyFloatObject`.
+#[repr(C)]
+pub(crate) struct Float {
+    _head: Object,
+    pub(crate) value: f64,
+}
+
+/// `PyLongObject`. `malloc` rounds the smallest one up, so each has room for two digits.
+#[repr(C)]
+pub(crate) struct Int {
+    _head: Object,
+    /// The number of digits times 8, plus 0 for a positive value, 1 for zero, or 2 for a negative one.
+    pub(crate) tag: u32,
+    /// Digits of 30 bits, lowest first.
+    pub(crate) digits: [u32; 2],
+}
+
+/// `PyASCIIObject`.
+#[repr(C)]
+pub(crate) struct Str {
+    _head: Object,
+    pub(crate) length: usize,
+    /// -1 until it is computed.
+    pub(crate) hash: i32,
+    pub(crate) state: u32,
+    /// The text, if `state` has both bits of `COMPACT_ASCII`.
+    pub(crate) ascii: [u8; 0],
+}
+
+impl Str {
+    pub(crate) const COMPACT_ASCII: u32 = 0b110_0000;
+}
+
+/// `PyBytesObject`.
+#[repr(C)]
+pub(crate) struct Bytes {
+    _head: Sized,
+    _hash: i32,
+    pub(crate) content: [u8; 0],
+}
+
+/// `PyByteArrayObject`.
+#[repr(C)]
+pub(crate) struct ByteArray {
+    _head: Sized,
+    _buffer: Skipped<8>,
+    pub(crate) content: *mut u8,
+}
+
+/// `PyTupleObject`.
+#[repr(C)]
+pub(crate) struct Tuple {
+    _head: Object,
+    pub(crate) length: usize,
+    /// -1 until it is computed.
+    pub(crate) hash: i32,
+    pub(crate) items: [*mut Object; 0],
+}
+
+/// `PyListObject`.
+#[repr(C)]
+pub(crate) struct List {
+    _head: Object,
+    pub(crate) length: usize,
+    pub(crate) items: *mut *mut Object,
+    /// -1 while the list is being sorted.
+    pub(crate) capacity: isize,
+}
+
+/// `PyDictObject`.
+#[repr(C)]
+pub(crate) struct Dict {
+    _head: Sized,
+    /// The low byte has a bit for each watcher.
+    pub(crate) watchers: u64,
+    pub(crate) keys: *mut DictKeys,
+    /// Null unless the keys are shared with other dictionaries.
+    pub(crate) split_values: *const InlineValues,
+}
+
+/// `PyDictKeysObject`. The entries follow the indices.
+#[repr(C)]
+pub(crate) struct DictKeys {
+    _count: i32,
+    pub(crate) log2_size: u8,
+    pub(crate) log2_index_bytes: u8,
+    /// `GENERAL` for entries of the type `DictEntry`. Otherwise they are of the type `StrEntry`.
+    pub(crate) kind: u8,
+    pub(crate) version: u32,
+    _usage: Skipped<8>,
+    pub(crate) indices: [u8; 0],
+}
+
+impl DictKeys {
+    pub(crate) const GENERAL: u8 = 0;
+    /// The index of a slot that was never used. That of a deleted entry is -2.
+    pub(crate) const EMPTY: i32 = -1;
+}
+
+/// `PyDictKeyEntry`.
+#[repr(C)]
+pub(crate) struct DictEntry {
+    pub(crate) hash: i32,
+    pub(crate) pair: StrEntry,
+}
+
+/// `PyDictUnicodeEntry`.
+#[repr(C)]
+pub(crate) struct StrEntry {
+    pub(crate) key: *mut Object,
+    pub(crate) value: *mut Object,
+}
+
+/// `PyDictValues`: an instance's attributes. After `capacity` values come their indices in the order of insertion.
+#[repr(C)]
+pub(crate) struct InlineValues {
+    pub(crate) capacity: u8,
+    pub(crate) size: u8,
+    _is_embedded: u8,
+    pub(crate) is_valid: u8,
+    pub(crate) values: [*mut Object; 0],
+}
+
+/// `PySetObject`.
+#[repr(C)]
+pub(crate) struct Set {
+    _head: Object,
+    _usage: Skipped<8>,
+    pub(crate) mask: usize,
+    pub(crate) table: *const SetEntry,
+}
+
+/// `setentry`. The key of an unused one is null, and the hash of a deleted one is -1.
+#[repr(C)]
+pub(crate) struct SetEntry {
+    pub(crate) key: *mut Object,
+    pub(crate) hash: i32,
+}
+
+/// `PyCellObject`.
+#[repr(C)]
+pub(crate) struct Cell {
+    _head: Object,
+    pub(crate) content: *mut Object,
+}
+
+/// `PyModuleObject`.
+#[repr(C)]
+pub(crate) struct Module {
+    _head: Object,
+    pub(crate) dict: *const Dict,
+}
+
+/// `_PyRangeIterObject`.
+#[repr(C)]
+pub(crate) struct RangeIterator {
+    _head: Object,
+    pub(crate) next: i32,
+    pub(crate) step: i32,
+    pub(crate) remaining: i32,
+}
+
+/// `_PyListIterObject` and `_PyTupleIterObject`.
+#[repr(C)]
+pub(crate) struct SequenceIterator {
+    _head: Object,
+    pub(crate) index: usize,
+    /// Null once the iterator is exhausted.
+    pub(crate) sequence: *mut Object,
+}
+
+/// `PyCFunctionObject`.
+#[repr(C)]
+pub(crate) struct BuiltinFunction {
+    _head: Object,
+    pub(crate) definition: usize,
+}
+
+/// `PyMethodDescrObject`.
+#[repr(C)]
+pub(crate) struct BuiltinMethod {
+    _head: Object,
+    _names: Skipped<12>,
+    pub(crate) definition: usize,
+}
+
+/// `PyFunctionObject`.
+#[repr(C)]
+pub(crate) struct Function {
+    _head: Object,
+    pub(crate) globals: *const Dict,
+    pub(crate) builtins: *const Dict,
+    _names: Skipped<8>,
+    pub(crate) code: *mut Code,
+    _defaults: Skipped<8>,
+    pub(crate) closure: *mut Tuple,
+    _attributes: Skipped<32>,
+    pub(crate) version: u32,
+}
+
+/// `PyCodeObject`.
+#[repr(C)]
+pub(crate) struct Code {
+    _head: Sized,
+    pub(crate) constants: *mut Tuple,
+    _names: Skipped<12>,
+    pub(crate) argument_count: usize,
+    _counts: Skipped<16>,
+    /// The local variables, including cells and free variables.
+    pub(crate) variable_count: usize,
+    pub(crate) frame_words: usize,
+    _tables: Skipped<52>,
+    pub(crate) instrumentation_version: usize,
+    _monitoring: Skipped<16>,
+    pub(crate) instructions: [CodeUnit; 0],
+}
+
+/// `_Py_CODEUNIT`: an instruction, or 16 bits of the inline cache that follows it.
+#[repr(C, align(2))]
+pub(crate) struct CodeUnit {
+    pub(crate) opcode: u8,
+    pub(crate) argument: u8,
+}
+
+/// `_PyStackRef`: an object's address. Its lowest bit is set if the reference is not counted in the object, because
+/// that is immortal or borrowed.
+#[repr(transparent)]
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct StackRef(pub(crate) usize);
+
+/// `_PyInterpreterFrame`. The evaluation stack follows the variables.
+#[repr(C)]
+pub(crate) struct Frame {
+    pub(crate) code: StackRef,
+    pub(crate) previous: *mut Frame,
+    pub(crate) function: StackRef,
+    pub(crate) globals: *const Dict,
+    pub(crate) builtins: *const Dict,
+    pub(crate) locals_mapping: *mut Object,
+    pub(crate) frame_object: *mut Object,
+    /// The instruction that has started last.
+    pub(crate) instruction: *mut CodeUnit,
+    pub(crate) stack_end: *mut StackRef,
+    /// The code units from `instruction` to where the frame continues when its callee returns.
+    pub(crate) return_offset: u16,
+    pub(crate) owner: u8,
+    pub(crate) is_visited: u8,
+    pub(crate) variables: [StackRef; 0],
+}
+
+impl Frame {
+    pub(crate) const OWNED_BY_THREAD: u8 = 0;
+}
+
+/// `_PyErr_StackItem`.
+#[repr(C)]
+pub(crate) struct HandledException {
+    _value: *mut Object,
+    pub(crate) previous: *mut HandledException,
+}
+
+/// `PyGenObject`.
+#[repr(C)]
+pub(crate) struct Generator {
+    _head: Object,
+    _names: Skipped<12>,
+    pub(crate) handled: HandledException,
+    _hooks: Skipped<7>,
+    pub(crate) state: i8,
+    pub(crate) frame: Frame,
+}
+
+impl Generator {
+    /// The state after `yield`. That after `yield from` is one more.
+    pub(crate) const SUSPENDED: i8 = -2;
+    /// A generator in a lower state can be resumed.
+    pub(crate) const EXECUTING: i8 = 0;
+}
+
+/// `_PyStackChunk`: memory for frames.
+#[repr(C)]
+pub(crate) struct FrameChunk {
+    _head: Skipped<12>,
+    pub(crate) first_frame: Frame,
+}
+
+/// `PyThreadState`.
+#[repr(C)]
+pub(crate) struct Thread {
+    _links: Skipped<12>,
+    /// The version of the instrumentation, and in the bits of `EVENTS` the requests to interrupt the interpreter.
+    pub(crate) eval_breaker: usize,
+    _status: Skipped<16>,
+    pub(crate) recursion_remaining: i32,
+    _tracing: Skipped<16>,
+    pub(crate) current_frame: *mut Frame,
+    _hooks: Skipped<20>,
+    pub(crate) handled: *mut HandledException,
+    _context: Skipped<64>,
+    pub(crate) frame_chunk: *mut FrameChunk,
+    pub(crate) frames_end: *mut StackRef,
+    pub(crate) frames_limit: *mut StackRef,
+}
+
+impl Thread {
+    pub(crate) const EVENTS: usize = 0xff;
+}
+
+/// `struct _Py_freelist`. The first word of each object links to the next.
+#[repr(C)]
+pub(crate) struct FreeList {
+    pub(crate) first: *mut Object,
+    pub(crate) length: i32,
+}
+
+impl FreeList {
+    pub(crate) const MAX_NUMBERS: i32 = 100;
+    pub(crate) const MAX_TUPLES: i32 = 2000;
+}
+
+/// `PyInterpreterState`. Pyodide has only the main interpreter.
+#[repr(C)]
+pub(crate) struct Interpreter {
+    _start: Skipped<4472>,
+    /// A replacement for the bytecode interpreter (PEP 523), or zero.
+    pub(crate) frame_evaluator: usize,
+    _middle: Skipped<1324>,
+    pub(crate) free_floats: FreeList,
+    pub(crate) free_ints: FreeList,
+    /// One list for each length from 1.
+    pub(crate) free_tuples: [FreeList; 20],
+    _end: Skipped<107_828>,
+    pub(crate) isinstance: *mut Object,
+    pub(crate) len: *mut Object,
+    pub(crate) list_append: *mut Object,
+}
+
+/// `_PyRuntimeState`.
+#[repr(C)]
+pub(crate) struct Runtime {
+    _start: Skipped<5664>,
+    /// A function that is told of each new and freed object, as under `tracemalloc`, or zero.
+    pub(crate) reference_tracer: usize,
+    _before_objects: Skipped<3480>,
+    /// The integers from -5 to 256.
+    pub(crate) small_ints: [[u32; 4]; 262],
+    _before_strings: Skipped<30_576>,
+    /// The strings of one ASCII character.
+    pub(crate) characters: [[u32; 6]; 128],
+    _before_interpreter: Skipped<4164>,
+    pub(crate) interpreter: Interpreter,
+}
+
+#[inline(always)]
+pub(crate) unsafe fn interpreter() -> *mut Interpreter {
+    &raw mut (*RUNTIME).interpreter
+}

@@ -1,0 +1,128 @@
+//! The loop's entry point, and its table of instructions.
+
+use crate::coverage::case;
+use crate::cpython::{CodeUnit, Frame, LIST, RUNTIME, STR, StackRef, Thread};
+use crate::machine::Machine;
+use crate::opcodes::*;
+use crate::references::bound_free_lists;
+use crate::sequences::Sequence;
+
+/// Runs instructions from `next`, and returns the first that is left to CPython. That belongs to the thread's current
+/// frame, in which the end of the stack is stored.
+#[unsafe(no_mangle)]
+unsafe extern "C" fn fast_loop(
+    thread: *mut Thread,
+    frame: *mut Frame,
+    next: *mut CodeUnit,
+    stack_end: *mut StackRef,
+) -> *mut CodeUnit {
+    let mut machine = Machine::new(thread, frame, next, stack_end);
+    if (*RUNTIME).reference_tracer == 0 {
+        while step(&mut machine).is_some() {}
+    }
+    (*machine.frame).stack_end = machine.stack_end();
+    bound_free_lists();
+    machine.next
+}
+
+#[inline(always)]
+#[rustfmt::skip]
+unsafe fn step(it: &mut Machine) -> Option<()> {
+    match it.opcode() {
+        NOP | NOT_TAKEN => case(it.advance(1)?),
+        PUSH_NULL => case(it.load(StackRef::NULL)?),
+        POP_TOP => case(it.pop_top()?),
+        COPY => case(it.copy()?),
+        SWAP => case(it.swap()?),
+        LOAD_SMALL_INT => case(it.load_small_int()?),
+        LOAD_CONST_IMMORTAL => case(it.load_immortal_constant()?),
+        LOAD_CONST_MORTAL => case(it.load_mortal_constant()?),
+        LOAD_FAST => case(it.load_fast()?),
+        LOAD_FAST_CHECK => case(it.load_fast_if_bound()?),
+        LOAD_FAST_AND_CLEAR => case(it.load_fast_and_clear()?),
+        LOAD_FAST_BORROW => case(it.borrow_fast()?),
+        LOAD_FAST_LOAD_FAST => case(it.load_two_fast()?),
+        LOAD_FAST_BORROW_LOAD_FAST_BORROW => case(it.borrow_two_fast()?),
+        STORE_FAST => case(it.store_fast()?),
+        STORE_FAST_LOAD_FAST => case(it.store_and_load_fast()?),
+        STORE_FAST_STORE_FAST => case(it.store_two_fast()?),
+        LOAD_DEREF => case(it.load_from_cell()?),
+        STORE_DEREF => case(it.store_in_cell()?),
+        LOAD_GLOBAL_MODULE => case(it.load_global(false)?),
+        LOAD_GLOBAL_BUILTIN => case(it.load_global(true)?),
+
+        LOAD_ATTR_INSTANCE_VALUE => case(it.load_instance_value()?),
+        LOAD_ATTR_SLOT => case(it.load_slot()?),
+        LOAD_ATTR_MODULE => case(it.load_from_module()?),
+        LOAD_ATTR_CLASS => case(it.load_from_class()?),
+        LOAD_ATTR_NONDESCRIPTOR_WITH_VALUES => case(it.load_from_class_of_instance()?),
+        LOAD_ATTR_METHOD_NO_DICT => case(it.load_method_without_dict()?),
+        LOAD_ATTR_METHOD_WITH_VALUES => case(it.load_method_with_values()?),
+        STORE_ATTR_INSTANCE_VALUE => case(it.store_instance_value()?),
+        STORE_ATTR_SLOT => case(it.store_slot()?),
+
+        BINARY_OP_ADD_FLOAT => case(it.on_floats(|left, right| left + right)?),
+        BINARY_OP_SUBTRACT_FLOAT => case(it.on_floats(|left, right| left - right)?),
+        BINARY_OP_MULTIPLY_FLOAT => case(it.on_floats(|left, right| left * right)?),
+        BINARY_OP_ADD_INT => case(it.on_ints(operator::ADD)?),
+        BINARY_OP_SUBTRACT_INT => case(it.on_ints(operator::SUBTRACT)?),
+        BINARY_OP_MULTIPLY_INT => case(it.on_ints(operator::MULTIPLY)?),
+        BINARY_OP_EXTEND => case(it.any_operator()?),
+        BINARY_OP => case(it.adaptively(#[inline(always)] |it| it.any_operator())?),
+        UNARY_NEGATIVE => case(it.negate()?),
+
+        COMPARE_OP_FLOAT => case(it.compare_floats()?),
+        COMPARE_OP_INT => case(it.compare_compact_ints()?),
+        COMPARE_OP_STR => case(it.compare_strings()?),
+        COMPARE_OP => case(it.adaptively(#[inline(always)] |it| it.compare_any_numbers())?),
+        IS_OP => case(it.compare_identities()?),
+        TO_BOOL_BOOL => case(it.test_boolean()?),
+        TO_BOOL_NONE => case(it.test_none()?),
+        TO_BOOL_INT => case(it.test_int()?),
+        TO_BOOL_LIST => case(it.test_length(LIST)?),
+        TO_BOOL_STR => case(it.test_length(STR)?),
+        TO_BOOL_ALWAYS_TRUE => case(it.test_instance()?),
+        UNARY_NOT => case(it.invert_boolean()?),
+        POP_JUMP_IF_FALSE => case(it.jump_if_boolean(false)?),
+        POP_JUMP_IF_TRUE => case(it.jump_if_boolean(true)?),
+        POP_JUMP_IF_NONE => case(it.jump_if_none(true)?),
+        POP_JUMP_IF_NOT_NONE => case(it.jump_if_none(false)?),
+        JUMP_FORWARD => case(it.advance(1 + it.argument())?),
+        JUMP_BACKWARD_NO_JIT => case(it.jump_backward()?),
+
+        BINARY_OP_SUBSCR_LIST_INT => case(it.load_from_sequence(Sequence::List)?),
+        BINARY_OP_SUBSCR_TUPLE_INT => case(it.load_from_sequence(Sequence::Tuple)?),
+        BINARY_OP_SUBSCR_STR_INT => case(it.load_character()?),
+        BINARY_OP_SUBSCR_DICT => case(it.load_from_dict()?),
+        STORE_SUBSCR_LIST_INT => case(it.store_in_list()?),
+        STORE_SUBSCR_DICT => case(it.store_in_dict()?),
+        STORE_SUBSCR => case(it.adaptively(#[inline(always)] |it| it.store_any_item())?),
+        CONTAINS_OP_DICT => case(it.test_membership(true)?),
+        CONTAINS_OP_SET => case(it.test_membership(false)?),
+        LIST_APPEND => case(it.append_to_comprehension()?),
+        BUILD_TUPLE => case(it.build_tuple()?),
+        UNPACK_SEQUENCE_TWO_TUPLE => case(it.unpack(Sequence::Tuple, 2)?),
+        UNPACK_SEQUENCE_TUPLE => case(it.unpack(Sequence::Tuple, it.argument())?),
+        UNPACK_SEQUENCE_LIST => case(it.unpack(Sequence::List, it.argument())?),
+
+        FOR_ITER_RANGE => case(it.next_of_range()?),
+        FOR_ITER_LIST => case(it.next_of_sequence(Sequence::List)?),
+        FOR_ITER_TUPLE => case(it.next_of_sequence(Sequence::Tuple)?),
+        FOR_ITER_GEN => case(it.next_of_generator()?),
+        YIELD_VALUE => case(it.yield_value()?),
+        CALL_PY_EXACT_ARGS => case(it.call_function()?),
+        COPY_FREE_VARS => case(it.copy_free_variables()?),
+        RESUME_CHECK => case(it.resume()?),
+        RETURN_VALUE => case(it.return_value()?),
+
+        CALL_LEN => case(it.call_len()?),
+        CALL_ISINSTANCE => case(it.call_isinstance()?),
+        CALL_LIST_APPEND => case(it.call_append()?),
+        CALL_BUILTIN_O => case(it.call_unary_function()?),
+        CALL_BUILTIN_CLASS => case(it.convert_number()?),
+        CALL_BUILTIN_FAST_WITH_KEYWORDS => case(it.call_min_or_max()?),
+        CALL_METHOD_DESCRIPTOR_FAST => case(it.call_method()?),
+        _ => return None,
+    }
+    Some(())
+}

@@ -1,0 +1,173 @@
+//! The state of the loop: the frame, the next instruction and the evaluation stack.
+//!
+//! Everything is inlined into one function, so that an engine can keep the fields in registers.
+
+use crate::cpython::{Code, CodeUnit, Frame, Object, StackRef, Thread};
+use crate::references::require;
+
+/// The stack's slots around its end.
+///
+/// WebAssembly has no negative offsets, so a pointer to the end itself would need a subtraction for each access.
+#[repr(C)]
+struct Window {
+    used: [StackRef; 4],
+    free: [StackRef; 2],
+}
+
+/// The adaptive counter of an instruction has its value above these bits.
+const BACKOFF_BITS: u16 = 4;
+
+pub(crate) struct Machine {
+    pub(crate) thread: *mut Thread,
+    pub(crate) frame: *mut Frame,
+    pub(crate) next: *mut CodeUnit,
+    window: *mut Window,
+}
+
+impl Machine {
+    #[inline(always)]
+    pub(crate) unsafe fn new(
+        thread: *mut Thread,
+        frame: *mut Frame,
+        next: *mut CodeUnit,
+        stack_end: *mut StackRef,
+    ) -> Self {
+        let mut machine = Self {
+            thread,
+            frame,
+            next,
+            window: core::ptr::null_mut(),
+        };
+        machine.set_stack_end(stack_end);
+        machine
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn opcode(&self) -> u8 {
+        (*self.next).opcode
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn argument(&self) -> usize {
+        (*self.next).argument.into()
+    }
+
+    /// Reads the inline cache, from so many code units after the instruction's start.
+    #[inline(always)]
+    pub(crate) unsafe fn cached<T>(&self, unit: usize) -> T {
+        self.next.add(unit).cast::<T>().read_unaligned()
+    }
+
+    /// Ends the instruction, and continues so many code units after its start.
+    #[inline(always)]
+    pub(crate) unsafe fn advance(&mut self, units: usize) -> Option<()> {
+        // A tracer compares the next instruction's line with this one's.
+        (*self.frame).instruction = self.next;
+        self.next = self.next.add(units);
+        Some(())
+    }
+
+    /// Runs an instruction that is not specialised, and counts that as CPython does. Leaves when CPython would try to
+    /// specialise it.
+    #[inline(always)]
+    pub(crate) unsafe fn adaptively(
+        &mut self,
+        run: impl FnOnce(&mut Self) -> Option<()>,
+    ) -> Option<()> {
+        let counter = self.next.add(1).cast::<u16>();
+        require(*counter >> BACKOFF_BITS != 0)?;
+        run(self)?;
+        *counter -= 1 << BACKOFF_BITS;
+        Some(())
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn code(&self) -> *mut Code {
+        (*self.frame).code.object().cast()
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn variable(&self, index: usize) -> *mut StackRef {
+        (&raw mut (*self.frame).variables)
+            .cast::<StackRef>()
+            .add(index)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn stack_end(&self) -> *mut StackRef {
+        (&raw mut (*self.window).free).cast()
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn set_stack_end(&mut self, end: *mut StackRef) {
+        self.window = end.byte_sub(core::mem::offset_of!(Window, free)).cast();
+    }
+
+    /// Returns the stack's last `N` references, the topmost last.
+    #[inline(always)]
+    pub(crate) unsafe fn operands<const N: usize>(&self) -> [StackRef; N] {
+        // Volatile, because one wide load of two recent stores would stall the processor.
+        let used = &(*self.window).used;
+        core::array::from_fn(|index| (&raw const used[used.len() - N + index]).read_volatile())
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn top(&self) -> StackRef {
+        (*self.window).used[3]
+    }
+
+    /// Returns the slot that is `depth` below the stack's end. The top has the depth 1.
+    #[inline(always)]
+    pub(crate) unsafe fn slot(&self, depth: usize) -> *mut StackRef {
+        self.stack_end().sub(depth)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn push(&mut self, value: StackRef) {
+        (*self.window).free[0] = value;
+        self.window = self.window.byte_add(size_of::<StackRef>());
+    }
+
+    /// Removes references that the caller has released or moved.
+    #[inline(always)]
+    pub(crate) unsafe fn discard(&mut self, count: usize) {
+        self.window = self.window.byte_sub(count * size_of::<StackRef>());
+    }
+
+    /// Replaces `N` references that the caller has released or moved.
+    #[inline(always)]
+    pub(crate) unsafe fn replace<const N: usize>(&mut self, result: StackRef) {
+        let used = &mut (*self.window).used;
+        used[used.len() - N] = result;
+        self.discard(N - 1);
+    }
+
+    /// Pushes the null that stands for a call without `self`, if the instruction's lowest bit asks for it.
+    #[inline(always)]
+    pub(crate) unsafe fn push_null_for_call(&mut self) {
+        if self.argument() & 1 != 0 {
+            self.push(StackRef::NULL);
+        }
+    }
+}
+
+/// Moves `value` into a container's `slot`, which may be empty, and releases the old value and `container`.
+/// `other` is a reference that the caller releases afterwards, or null.
+#[inline(always)]
+pub(crate) unsafe fn store(
+    slot: *mut *mut Object,
+    value: StackRef,
+    container: StackRef,
+    other: StackRef,
+) -> Option<()> {
+    let old = match (*slot).is_null() {
+        true => StackRef::NULL,
+        false => StackRef::taken(*slot),
+    };
+    container.check_shared()?;
+    old.check_release([container, other])?;
+    *slot = value.into_object();
+    container.release_shared();
+    old.release();
+    Some(())
+}

@@ -1,0 +1,99 @@
+//! Reads and creates floats, and integers of up to two digits.
+
+use crate::cpython::{FLOAT, Float, FreeList, INT, Int, Object, RUNTIME, StackRef};
+use crate::references::{exactly, free_floats, free_ints, require};
+
+pub(crate) const DIGIT_BITS: u32 = 30;
+const DIGIT_LIMIT: i32 = 1 << DIGIT_BITS;
+/// The magnitude of an integer with two digits is below this.
+pub(crate) const INT_LIMIT: i64 = 1 << (2 * DIGIT_BITS);
+const SMALL_INTS: core::ops::RangeInclusive<i32> = -5..=256;
+
+/// Parts of `Int::tag`.
+const ONE_DIGIT: u32 = 8;
+const SIGN: u32 = 3;
+const NEGATIVE: u32 = 2;
+
+#[inline(always)]
+pub(crate) unsafe fn float(object: *mut Object) -> Option<f64> {
+    Some((*exactly::<Float>(object, FLOAT)?).value)
+}
+
+/// Reads an integer of at most one digit.
+#[inline(always)]
+pub(crate) unsafe fn compact_int(object: *mut Object) -> Option<i32> {
+    let int = exactly::<Int>(object, INT)?;
+    require((*int).tag < 2 * ONE_DIGIT)?;
+    Some((*int).digits[0] as i32 * (1 - ((*int).tag & SIGN) as i32))
+}
+
+/// Reads an integer of at most one digit that is not negative.
+#[inline(always)]
+pub(crate) unsafe fn index(object: *mut Object) -> Option<usize> {
+    let int = exactly::<Int>(object, INT)?;
+    require((*int).tag & !(2 * ONE_DIGIT - 1 - NEGATIVE) == 0)?;
+    Some((*int).digits[0] as usize)
+}
+
+/// Reads an integer of at most two digits.
+#[inline(always)]
+pub(crate) unsafe fn int(object: *mut Object) -> Option<i64> {
+    if let Some(value) = compact_int(object) {
+        return Some(value.into());
+    }
+    let int = exactly::<Int>(object, INT)?;
+    require((*int).tag < 3 * ONE_DIGIT)?;
+    let [low, high] = (*int).digits.map(i64::from);
+    Some((high << DIGIT_BITS | low) * (1 - i64::from((*int).tag & SIGN)))
+}
+
+/// Reads a float, or an integer that is exactly one.
+#[inline(always)]
+pub(crate) unsafe fn real(object: *mut Object) -> Option<f64> {
+    match float(object) {
+        Some(value) => Some(value),
+        None => Some(compact_int(object)?.into()),
+    }
+}
+
+/// Returns the shared object of an integer in `SMALL_INTS`.
+#[inline(always)]
+pub(crate) unsafe fn small_int(value: i32) -> StackRef {
+    let first = (&raw mut (*RUNTIME).small_ints).cast::<[u32; 4]>();
+    StackRef::uncounted(first.add((value - SMALL_INTS.start()) as usize).cast())
+}
+
+#[inline(always)]
+pub(crate) unsafe fn new_float(value: f64) -> Option<StackRef> {
+    let object = FreeList::pop(free_floats())?;
+    (*object.cast::<Float>()).value = value;
+    Some(StackRef(object as usize))
+}
+
+/// Creates an integer of at most one digit.
+#[inline(always)]
+pub(crate) unsafe fn new_compact_int(value: i32) -> Option<StackRef> {
+    if SMALL_INTS.contains(&value) {
+        return Some(small_int(value));
+    }
+    require(-DIGIT_LIMIT < value && value < DIGIT_LIMIT)?;
+    let int = FreeList::pop(free_ints())?.cast::<Int>();
+    (*int).tag = ONE_DIGIT | (value >> 31) as u32 & NEGATIVE;
+    (*int).digits[0] = value.unsigned_abs();
+    Some(StackRef(int as usize))
+}
+
+/// Creates an integer of at most two digits.
+#[inline(always)]
+pub(crate) unsafe fn new_int(value: i64) -> Option<StackRef> {
+    let magnitude = value.unsigned_abs();
+    if magnitude < DIGIT_LIMIT as u64 {
+        return new_compact_int(value as i32);
+    }
+    require(magnitude < INT_LIMIT as u64)?;
+    let int = FreeList::pop(free_ints())?.cast::<Int>();
+    (*int).tag = (2 * ONE_DIGIT) | (value >> 63) as u32 & NEGATIVE;
+    (*int).digits[0] = magnitude as u32 % DIGIT_LIMIT as u32;
+    (*int).digits[1] = (magnitude >> DIGIT_BITS) as u32;
+    Some(StackRef(int as usize))
+}

@@ -1,0 +1,126 @@
+//! The numbers of the instructions that the loop knows, as in Python's module `opcode`, and the lengths of some.
+
+pub(crate) const NOP: u8 = 27;
+pub(crate) const NOT_TAKEN: u8 = 28;
+pub(crate) const POP_TOP: u8 = 31;
+pub(crate) const PUSH_NULL: u8 = 33;
+pub(crate) const RETURN_VALUE: u8 = 35;
+pub(crate) const STORE_SUBSCR: u8 = 38;
+pub(crate) const UNARY_NEGATIVE: u8 = 41;
+pub(crate) const UNARY_NOT: u8 = 42;
+pub(crate) const BINARY_OP: u8 = 44;
+pub(crate) const BUILD_TUPLE: u8 = 51;
+pub(crate) const COMPARE_OP: u8 = 56;
+pub(crate) const COPY: u8 = 59;
+pub(crate) const COPY_FREE_VARS: u8 = 60;
+pub(crate) const IS_OP: u8 = 74;
+pub(crate) const JUMP_FORWARD: u8 = 77;
+pub(crate) const LIST_APPEND: u8 = 78;
+pub(crate) const LOAD_DEREF: u8 = 83;
+pub(crate) const LOAD_FAST: u8 = 84;
+pub(crate) const LOAD_FAST_AND_CLEAR: u8 = 85;
+pub(crate) const LOAD_FAST_BORROW: u8 = 86;
+pub(crate) const LOAD_FAST_BORROW_LOAD_FAST_BORROW: u8 = 87;
+pub(crate) const LOAD_FAST_CHECK: u8 = 88;
+pub(crate) const LOAD_FAST_LOAD_FAST: u8 = 89;
+pub(crate) const LOAD_SMALL_INT: u8 = 94;
+pub(crate) const POP_JUMP_IF_FALSE: u8 = 100;
+pub(crate) const POP_JUMP_IF_NONE: u8 = 101;
+pub(crate) const POP_JUMP_IF_NOT_NONE: u8 = 102;
+pub(crate) const POP_JUMP_IF_TRUE: u8 = 103;
+pub(crate) const STORE_DEREF: u8 = 111;
+pub(crate) const STORE_FAST: u8 = 112;
+pub(crate) const STORE_FAST_LOAD_FAST: u8 = 113;
+pub(crate) const STORE_FAST_STORE_FAST: u8 = 114;
+pub(crate) const SWAP: u8 = 117;
+pub(crate) const YIELD_VALUE: u8 = 120;
+pub(crate) const BINARY_OP_ADD_FLOAT: u8 = 129;
+pub(crate) const BINARY_OP_ADD_INT: u8 = 130;
+pub(crate) const BINARY_OP_EXTEND: u8 = 132;
+pub(crate) const BINARY_OP_MULTIPLY_FLOAT: u8 = 133;
+pub(crate) const BINARY_OP_MULTIPLY_INT: u8 = 134;
+pub(crate) const BINARY_OP_SUBSCR_DICT: u8 = 135;
+pub(crate) const BINARY_OP_SUBSCR_LIST_INT: u8 = 137;
+pub(crate) const BINARY_OP_SUBSCR_STR_INT: u8 = 139;
+pub(crate) const BINARY_OP_SUBSCR_TUPLE_INT: u8 = 140;
+pub(crate) const BINARY_OP_SUBTRACT_FLOAT: u8 = 141;
+pub(crate) const BINARY_OP_SUBTRACT_INT: u8 = 142;
+pub(crate) const CALL_BUILTIN_CLASS: u8 = 146;
+pub(crate) const CALL_BUILTIN_FAST_WITH_KEYWORDS: u8 = 148;
+pub(crate) const CALL_BUILTIN_O: u8 = 149;
+pub(crate) const CALL_ISINSTANCE: u8 = 150;
+pub(crate) const CALL_LEN: u8 = 154;
+pub(crate) const CALL_LIST_APPEND: u8 = 155;
+pub(crate) const CALL_METHOD_DESCRIPTOR_FAST: u8 = 156;
+pub(crate) const CALL_PY_EXACT_ARGS: u8 = 161;
+pub(crate) const COMPARE_OP_FLOAT: u8 = 166;
+pub(crate) const COMPARE_OP_INT: u8 = 167;
+pub(crate) const COMPARE_OP_STR: u8 = 168;
+pub(crate) const CONTAINS_OP_DICT: u8 = 169;
+pub(crate) const CONTAINS_OP_SET: u8 = 170;
+pub(crate) const FOR_ITER_GEN: u8 = 171;
+pub(crate) const FOR_ITER_LIST: u8 = 172;
+pub(crate) const FOR_ITER_RANGE: u8 = 173;
+pub(crate) const FOR_ITER_TUPLE: u8 = 174;
+pub(crate) const JUMP_BACKWARD_NO_JIT: u8 = 176;
+pub(crate) const LOAD_ATTR_CLASS: u8 = 177;
+pub(crate) const LOAD_ATTR_INSTANCE_VALUE: u8 = 180;
+pub(crate) const LOAD_ATTR_METHOD_NO_DICT: u8 = 182;
+pub(crate) const LOAD_ATTR_METHOD_WITH_VALUES: u8 = 183;
+pub(crate) const LOAD_ATTR_MODULE: u8 = 184;
+pub(crate) const LOAD_ATTR_NONDESCRIPTOR_WITH_VALUES: u8 = 186;
+pub(crate) const LOAD_ATTR_SLOT: u8 = 188;
+pub(crate) const LOAD_CONST_IMMORTAL: u8 = 190;
+pub(crate) const LOAD_CONST_MORTAL: u8 = 191;
+pub(crate) const LOAD_GLOBAL_BUILTIN: u8 = 192;
+pub(crate) const LOAD_GLOBAL_MODULE: u8 = 193;
+pub(crate) const RESUME_CHECK: u8 = 196;
+pub(crate) const STORE_ATTR_INSTANCE_VALUE: u8 = 198;
+pub(crate) const STORE_ATTR_SLOT: u8 = 199;
+pub(crate) const STORE_SUBSCR_DICT: u8 = 201;
+pub(crate) const STORE_SUBSCR_LIST_INT: u8 = 202;
+pub(crate) const TO_BOOL_ALWAYS_TRUE: u8 = 203;
+pub(crate) const TO_BOOL_BOOL: u8 = 204;
+pub(crate) const TO_BOOL_INT: u8 = 205;
+pub(crate) const TO_BOOL_LIST: u8 = 206;
+pub(crate) const TO_BOOL_NONE: u8 = 207;
+pub(crate) const TO_BOOL_STR: u8 = 208;
+pub(crate) const UNPACK_SEQUENCE_LIST: u8 = 209;
+pub(crate) const UNPACK_SEQUENCE_TUPLE: u8 = 210;
+pub(crate) const UNPACK_SEQUENCE_TWO_TUPLE: u8 = 211;
+
+/// The code units of an instruction with its inline cache, for each family whose members have a cache.
+pub(crate) mod units {
+    pub(crate) const BINARY_OP: usize = 6;
+    pub(crate) const CALL: usize = 4;
+    pub(crate) const COMPARE_OP: usize = 2;
+    pub(crate) const CONTAINS_OP: usize = 2;
+    pub(crate) const FOR_ITER: usize = 2;
+    pub(crate) const JUMP_BACKWARD: usize = 2;
+    pub(crate) const LOAD_ATTR: usize = 10;
+    pub(crate) const LOAD_GLOBAL: usize = 5;
+    pub(crate) const POP_JUMP: usize = 2;
+    pub(crate) const STORE_ATTR: usize = 5;
+    pub(crate) const STORE_SUBSCR: usize = 2;
+    pub(crate) const TO_BOOL: usize = 4;
+    pub(crate) const UNPACK_SEQUENCE: usize = 2;
+}
+
+/// The arguments of `BINARY_OP`.
+pub(crate) mod operator {
+    pub(crate) const ADD: usize = 0;
+    pub(crate) const AND: usize = 1;
+    pub(crate) const FLOOR_DIVIDE: usize = 2;
+    pub(crate) const LEFT_SHIFT: usize = 3;
+    pub(crate) const MULTIPLY: usize = 5;
+    pub(crate) const REMAINDER: usize = 6;
+    pub(crate) const OR: usize = 7;
+    pub(crate) const POWER: usize = 8;
+    pub(crate) const RIGHT_SHIFT: usize = 9;
+    pub(crate) const SUBTRACT: usize = 10;
+    pub(crate) const TRUE_DIVIDE: usize = 11;
+    pub(crate) const XOR: usize = 12;
+    /// Added to any of the above for its augmented assignment.
+    pub(crate) const IN_PLACE: usize = 13;
+    pub(crate) const SUBSCRIPT: usize = 26;
+}

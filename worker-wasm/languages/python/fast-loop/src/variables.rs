@@ -1,0 +1,191 @@
+//! Instructions that move references between the stack, variables and constants.
+
+use crate::coverage::case;
+use crate::cpython::{Cell, DICT, Dict, DictKeys, Object, StackRef, StrEntry};
+use crate::hash_tables::entries_of;
+use crate::machine::{Machine, store};
+use crate::numbers::small_int;
+use crate::opcodes::units;
+use crate::references::{exactly, items_of, require};
+
+impl Machine {
+    #[inline(always)]
+    pub(crate) unsafe fn load(&mut self, value: StackRef) -> Option<()> {
+        self.push(value);
+        self.advance(1)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn pop_top(&mut self) -> Option<()> {
+        let value = self.top();
+        value.check_release([])?;
+        value.release();
+        self.discard(1);
+        self.advance(1)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn copy(&mut self) -> Option<()> {
+        self.load((*self.slot(self.argument())).duplicate())
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn swap(&mut self) -> Option<()> {
+        let other = self.slot(self.argument()).replace(self.top());
+        self.replace::<1>(other);
+        self.advance(1)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn load_small_int(&mut self) -> Option<()> {
+        self.load(small_int(self.argument() as i32))
+    }
+
+    #[inline(always)]
+    unsafe fn constant(&self) -> *mut Object {
+        *items_of((*self.code()).constants).add(self.argument())
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn load_immortal_constant(&mut self) -> Option<()> {
+        self.load(StackRef::uncounted(self.constant()))
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn load_mortal_constant(&mut self) -> Option<()> {
+        self.load(StackRef(self.constant() as usize).duplicate())
+    }
+
+    #[inline(always)]
+    unsafe fn named_variable(&self) -> *mut StackRef {
+        self.variable(self.argument())
+    }
+
+    /// Returns the two variables of a combined instruction.
+    #[inline(always)]
+    unsafe fn named_variables(&self) -> [*mut StackRef; 2] {
+        [self.argument() >> 4, self.argument() & 15].map(|index| self.variable(index))
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn load_fast(&mut self) -> Option<()> {
+        self.load((*self.named_variable()).duplicate())
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn load_fast_if_bound(&mut self) -> Option<()> {
+        require(*self.named_variable() != StackRef::NULL)?;
+        self.load_fast()
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn load_fast_and_clear(&mut self) -> Option<()> {
+        self.load(self.named_variable().replace(StackRef::NULL))
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn borrow_fast(&mut self) -> Option<()> {
+        self.load((*self.named_variable()).borrowed())
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn load_two_fast(&mut self) -> Option<()> {
+        let [first, second] = self.named_variables();
+        self.push((*first).duplicate());
+        self.load((*second).duplicate())
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn borrow_two_fast(&mut self) -> Option<()> {
+        let [first, second] = self.named_variables();
+        self.push((*first).borrowed());
+        self.load((*second).borrowed())
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn store_fast(&mut self) -> Option<()> {
+        let variable = self.named_variable();
+        let old = *variable;
+        old.check_release_deep([])?;
+        old.release_deep();
+        *variable = self.top();
+        self.discard(1);
+        self.advance(1)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn store_and_load_fast(&mut self) -> Option<()> {
+        let [stored, loaded] = self.named_variables();
+        let old = *stored;
+        old.check_release([])?;
+        old.release();
+        *stored = self.top();
+        self.replace::<1>((*loaded).duplicate());
+        self.advance(1)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn store_two_fast(&mut self) -> Option<()> {
+        let [first, second] = self.named_variables();
+        let (old_first, old_second) = (*first, *second);
+        require(first != second)?;
+        old_first.check_release([old_second])?;
+        old_second.check_release([old_first])?;
+        old_first.release();
+        old_second.release();
+        [*second, *first] = self.operands();
+        self.discard(2);
+        self.advance(1)
+    }
+
+    #[inline(always)]
+    unsafe fn cell_content(&self) -> *mut *mut Object {
+        &raw mut (*(*self.named_variable()).object().cast::<Cell>()).content
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn load_from_cell(&mut self) -> Option<()> {
+        let content = *self.cell_content();
+        require(!content.is_null())?;
+        self.load(StackRef::new(content))
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn store_in_cell(&mut self) -> Option<()> {
+        store(
+            self.cell_content(),
+            self.top(),
+            StackRef::NULL,
+            StackRef::NULL,
+        )?;
+        self.discard(1);
+        self.advance(1)
+    }
+
+    /// Returns the keys of `dict`, if they have the version in the cache's `unit`.
+    #[inline(always)]
+    unsafe fn unchanged_keys(&self, dict: *const Dict, unit: usize) -> Option<*mut DictKeys> {
+        let keys = (*exactly::<Dict>(dict.cast_mut().cast(), DICT)?).keys;
+        require((*keys).version == u32::from(self.cached::<u16>(unit)))?;
+        Some(keys)
+    }
+
+    /// Returns the value whose index among `keys` is in the cache.
+    #[inline(always)]
+    pub(crate) unsafe fn cached_entry(&self, keys: *mut DictKeys) -> Option<*mut Object> {
+        let value = (*entries_of::<StrEntry>(keys).add(self.cached::<u16>(4).into())).value;
+        require(!value.is_null())?;
+        Some(value)
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn load_global(&mut self, is_builtin: bool) -> Option<()> {
+        let mut keys = self.unchanged_keys((*self.frame).globals, 2)?;
+        if is_builtin {
+            keys = case(self.unchanged_keys((*self.frame).builtins, 3)?);
+        }
+        self.push(StackRef::new(self.cached_entry(keys)?));
+        self.push_null_for_call();
+        self.advance(units::LOAD_GLOBAL)
+    }
+}
