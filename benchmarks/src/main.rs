@@ -17,6 +17,7 @@ mod native;
 mod nodes;
 mod overload;
 mod physical;
+mod plain_pyodide;
 mod python_script;
 mod rates;
 mod report;
@@ -130,7 +131,7 @@ enum Part {
     Fleet,
     /// Unchanged scripts under `run --hybrid`, against plain Python and the ideal schedule.
     Hybrid,
-    /// NumPy, scikit-learn and pandas on one tab, against one native thread.
+    /// Plain Python, NumPy, scikit-learn and pandas on one tab, against one native thread and unmodified Pyodide.
     Native,
     /// The first scikit-learn job of a device, and its second.
     Cold,

@@ -1,4 +1,4 @@
-"""Times of unchanged scientific code on a device and in one native thread.
+"""Times of unchanged Python code on a device and in one native thread.
 
     python benchmarks/native.py [--brief]
 
@@ -17,6 +17,8 @@ import time
 import warnings
 from collections.abc import Callable
 from typing import Any
+
+from plain_programs import PROGRAMS
 
 from cluster_client import ClusterExecutor
 
@@ -125,15 +127,11 @@ def group_by() -> Any:
     return abs(groups.agg(["mean", "std", "median"])).to_numpy().sum()
 
 
-def plain_python() -> Any:
-    return sum(number % 7 * math.gcd(number, 360) for number in range(600_000))
-
-
 LINEAR_ALGEBRA: list[Workload] = [
     *(product_float64, product_float32, covariance, linear_system, singular_values, eigenvalues),
     *(principal_components, ridge_regression, perceptron, k_means),
 ]
-OTHERS: list[Workload] = [random_forest, elementwise, group_by, plain_python]
+OTHERS: list[Workload] = [random_forest, elementwise, group_by, *PROGRAMS]
 
 
 def timed(workload: Workload) -> tuple[float, float]:
@@ -157,13 +155,14 @@ def measure(pool: ClusterExecutor, workload: Workload, runs: int) -> dict[str, A
         native.append(native_seconds)
         device.append(device_seconds)
     name = workload.__name__.replace("_", " ")
-    return {"name": name, "isLinearAlgebra": workload in LINEAR_ALGEBRA, "native": native[1:], "device": device[1:]}
+    kinds = {"isLinearAlgebra": workload in LINEAR_ALGEBRA, "isPlain": workload in PROGRAMS}
+    return {"name": name, **kinds, "native": native[1:], "device": device[1:]}
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--brief", action="store_true", help="only check that plain Python runs")
-    workloads, runs = ([plain_python], 1) if parser.parse_args().brief else (LINEAR_ALGEBRA + OTHERS, RUNS)
+    workloads, runs = (PROGRAMS[:1], 1) if parser.parse_args().brief else (LINEAR_ALGEBRA + OTHERS, RUNS)
     os.environ.update(OMP_NUM_THREADS="1", OPENBLAS_NUM_THREADS="1", MKL_NUM_THREADS="1")
     with ClusterExecutor(progress=False) as pool:
         json.dump([measure(pool, workload, runs) for workload in workloads], sys.stdout)

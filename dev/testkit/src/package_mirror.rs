@@ -108,9 +108,16 @@ fn respond(
         (Err(_), Ok(body)) => ("200 OK".into(), body),
         (Err(_), Err(_)) => ("404 Not Found".into(), Vec::new()),
     };
+    // A browser needs the types of these to run Pyodide itself.
+    let content_type = match name.rsplit_once('.') {
+        Some((_, "mjs")) => "Content-Type: text/javascript\r\n",
+        Some((_, "wasm")) => "Content-Type: application/wasm\r\n",
+        Some((_, "json")) => "Content-Type: application/json\r\n",
+        _ => "",
+    };
     write!(
         stream,
-        "HTTP/1.1 {status}\r\nConnection: close\r\nContent-Length: {}\r\n\r\n",
+        "HTTP/1.1 {status}\r\n{content_type}Connection: close\r\nContent-Length: {}\r\n\r\n",
         body.len()
     )?;
     stream.write_all(&body)
