@@ -348,7 +348,9 @@ pub(crate) async fn download_once(cluster: Cluster) -> Result<()> {
     let job =
         json!({"code": "return files.a.bytes().length", "files": {"a": upload(&api, 2_000_000)?}});
     assert_eq!(call(&api, job.clone()).await?["value"], 2_000_000);
-    let downloads = || cluster.server.log().matches("/api/content/{hash}").count();
+    // Under a data limit, a response with only the size comes first.
+    let with_body = r#""/api/content/{hash}" status=200"#;
+    let downloads = || cluster.server.log().matches(with_body).count();
     assert_eq!(downloads(), 1);
 
     tab.page().reload().await?;
