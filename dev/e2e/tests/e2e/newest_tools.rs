@@ -9,18 +9,15 @@ use testkit::{PackageMirror, artifacts};
 use crate::cluster::Cluster;
 use crate::command_line::cluster;
 
-/// The warning shows that the crate `numpy-loops` runs, and the error that it is linked to Python's symbols.
-const PROGRAM: &str = "import warnings
-import numpy as np
+/// The sum shows that the crate `numpy-loops` runs, and the error that it is linked to Python's symbols. That loop is
+/// for the 32-bit integers of libraries, which `vars` gives.
+const PROGRAM: &str = "import numpy as np
 
 def run():
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter('always')
-        np.arange(100_000).sum()
     try:
-        np.arange(3) ** np.array([1, -1, 1])
+        vars(np)['arange'](3) ** -1
     except ValueError as error:
-        return [caught[0].category.__name__, str(error)]
+        return [int(np.arange(100_000).sum()), str(error)]
 ";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -35,7 +32,7 @@ async fn numpy_runs_on_pages_of_the_newest_rust_and_node() -> Result<()> {
     let ran = cluster(&net.server, &["run", main.to_str().context("UTF-8")?]).await?;
     let result: Value = serde_json::from_str(&ran.stdout).context(ran.stderr)?;
     let error = "Integers to negative integer powers are not allowed.";
-    assert_eq!(result, json!(["RuntimeWarning", error]));
+    assert_eq!(result, json!([4_999_950_000_u64, error]));
     tab.check_console(&[])?;
     net.close().await
 }
