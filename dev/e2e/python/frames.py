@@ -15,11 +15,11 @@ def run():
         'empty frame': (pd.DataFrame(), ''),
         'column': (frame.volts, ''),
         'array': (frame.volts.to_numpy(), ''),
-        'grouped frame': (by_room.mean(), "a frame's index"),
-        'description': (frame.describe(), "a frame's index"),
-        'grouped series': (by_room.volts.sum(), "a series' index"),
-        'row': (frame.iloc[0], "a series' index"),
-        'repeated column': (pd.concat([frame.volts, frame.volts], axis=1), 'the same name'),
+        'grouped frame': (by_room.mean(), ''),
+        'description': (frame.describe(), ''),
+        'grouped series': (by_room.volts.sum(), ''),
+        'row': (frame.iloc[0], ''),
+        'repeated column': (pd.concat([frame.volts, frame.volts], axis=1), 'a repeated column name'),
         'levels': (by_room.agg({'volts': ['min', 'max']}), 'join them first'),
     }
     problems = []
