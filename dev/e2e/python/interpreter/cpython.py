@@ -30,6 +30,10 @@ class Outcomes(unittest.TextTestResult):
 
 sys.path.insert(0, "/suite")
 for name in MODULES:
-    suite = unittest.defaultTestLoader.loadTestsFromName(f"test.test_{name}")
+    try:
+        suite = unittest.defaultTestLoader.loadTestsFromName(f"test.test_{name}")
+    except Exception as error:  # Some need sockets or threads.
+        lines.append(f"unloaded {name}: {error!r}")
+        continue
     unittest.TextTestRunner(io.StringIO(), resultclass=Outcomes).run(suite)
 "\n".join(lines)
