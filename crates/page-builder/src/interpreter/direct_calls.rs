@@ -3,6 +3,7 @@
 //! The slots that the module fills keep their functions. Libraries and JavaScript only add slots.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 use anyhow::Result;
 use wasm_encoder::Instruction::{self, *};
@@ -125,10 +126,10 @@ pub(super) fn isolate_indirect_calls(module: &mut Module<'_>, function: u32) -> 
         } = step.instruction
             && takes_only_i32(&module.types[type_index as usize])
         {
-            if !stubs.contains_key(&type_index) {
-                stubs.insert(type_index, add_stub(module, type_index)?);
-            }
-            step.instruction = Call(stubs[&type_index]);
+            step.instruction = Call(match stubs.entry(type_index) {
+                Entry::Occupied(stub) => *stub.get(),
+                Entry::Vacant(stub) => *stub.insert(add_stub(module, type_index)?),
+            });
         }
     }
     module.functions[function as usize].code = code;

@@ -97,9 +97,10 @@ impl<'a> Module<'a> {
                 let data = &bytes[range];
                 module.sections.push(RawSection { id, data });
             }
-            match payload {
-                Payload::CodeSectionEntry(body) => bodies.push(body),
-                payload => module.read_section(payload)?,
+            if let Payload::CodeSectionEntry(body) = payload {
+                bodies.push(body);
+            } else {
+                module.read_section(payload)?;
             }
         }
         let defined = module.functions.iter_mut().skip(module.imports.len());

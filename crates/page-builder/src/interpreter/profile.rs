@@ -50,11 +50,14 @@ pub(super) fn with_counters<'a>(
             if is_site(&step) {
                 let site = I32Const(next.cast_signed());
                 next += SITE_BYTES as u32;
-                function.code.extend(match step.instruction {
-                    _ if is_counter => Vec::new(),
-                    Call(_) => steps([I32Const(0), site, Call(count_branch), Drop]),
-                    CallIndirect { .. } => steps([site, Call(count_target)]),
-                    _ => steps([site, Call(count_branch)]),
+                function.code.extend(if is_counter {
+                    Vec::new()
+                } else if is_branch(&step.instruction) {
+                    steps([site, Call(count_branch)])
+                } else if step.callee().is_some() {
+                    steps([I32Const(0), site, Call(count_branch), Drop])
+                } else {
+                    steps([site, Call(count_target)])
                 });
             }
             function.code.push(step);
