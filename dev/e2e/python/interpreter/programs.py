@@ -10,6 +10,7 @@ import operator
 import random
 import re
 import sys
+import traceback
 import tracemalloc
 
 ITERATIONS = 36
@@ -283,7 +284,8 @@ def see(*values):
 
 
 def failed(error):
-    lines.append(f"{error!r} at {error.__traceback__.tb_lasti}")
+    depth = len(list(traceback.walk_tb(error.__traceback__)))
+    lines.append(f"{error!r} at {error.__traceback__.tb_lasti}, {depth} frames deep")
 
 
 def watcher(pick):
