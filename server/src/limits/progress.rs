@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// 250 bytes a second, which leaves room for many transfers on one mobile link.
+/// 250 bytes a second, so that many transfers can share one mobile link.
 const TIME_PER_BYTE: Duration = Duration::from_millis(4);
 
 /// Returns how long the slowest accepted transfer takes for `bytes`.

@@ -71,9 +71,9 @@ impl From<Vec<WorkerRow>> for WorkerList {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum WorkerActivity {
-    /// It holds no attempt.
+    /// The worker holds no attempt.
     Idle,
-    /// It holds at least one attempt.
+    /// The worker holds at least one attempt.
     Busy,
 }
 

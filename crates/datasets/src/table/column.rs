@@ -44,7 +44,7 @@ pub(super) fn is_placeholder(text: &[u8]) -> bool {
     is_clearly_missing(text) || is_infinite(text)
 }
 
-/// What the table as a whole says about its decimal mark.
+/// The whole table's evidence about its decimal mark.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Notation {
     /// Whether `1.234` has a decimal point, because a decimal comma would need quotes.

@@ -10,7 +10,7 @@ use crate::terminal::output;
 /// The results seen so far, and those of them that could not be saved.
 #[derive(Debug, Default)]
 pub(super) struct Summary {
-    /// Its errors include unreadable lines, which the server counts as results.
+    /// The summary's errors include unreadable lines, which the server counts as results.
     pub(super) results: ResultsSummary,
     /// The number of results that could not be downloaded, and the first of them with the reason.
     unavailable: Option<(u64, u64, String)>,

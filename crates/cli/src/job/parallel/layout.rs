@@ -13,7 +13,7 @@ use crate::terminal::output;
 /// A device has its own standard streams under these names, whatever they are here.
 const STREAMS: [&str; 3] = ["/dev/std", "/dev/fd/", "/proc/self/"];
 
-/// What tells a file from itself after an edit.
+/// The metadata that changes when a file is edited.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Version {
     pub(super) bytes: u64,

@@ -33,7 +33,7 @@ pub(super) struct Policy {
     pub(super) is_single_run: bool,
 }
 
-/// What a program did.
+/// The outcome of one run of a program.
 #[derive(Deserialize)]
 struct Outcome {
     exit: i64,

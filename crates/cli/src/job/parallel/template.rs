@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
-/// What a shell would act on, and devices cannot.
+/// Characters that a shell interprets. Devices have no shell.
 const SHELL_SYNTAX: &str = "|&;()$`*?\n";
 
 /// Selects a part of a path.

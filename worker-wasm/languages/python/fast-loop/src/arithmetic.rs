@@ -17,7 +17,7 @@ fn of_ints(operator: usize, left: i64, right: i64) -> Option<i64> {
         operator::AND => case(left & right),
         operator::OR => case(left | right),
         operator::XOR => case(left ^ right),
-        // Processors divide 32 bits much faster than 64.
+        // CPUs divide 32 bits much faster than 64.
         operator::REMAINDER if right > 0 && is_compact => case((left as u32 % right as u32).into()),
         // CPython may return a dividend that is its own remainder, instead of a new object.
         operator::REMAINDER if right > 0 && (left < 0 || left >= right) => {

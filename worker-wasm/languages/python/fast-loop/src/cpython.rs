@@ -117,7 +117,7 @@ pub(crate) struct Float {
     pub(crate) value: f64,
 }
 
-/// `PyLongObject`. `malloc` rounds the smallest one up, so each has room for two digits.
+/// `PyLongObject`. `malloc` rounds the smallest one up, so each can hold two digits.
 #[repr(C)]
 pub(crate) struct Int {
     _head: Object,

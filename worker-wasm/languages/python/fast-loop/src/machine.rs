@@ -106,7 +106,7 @@ impl Machine {
     /// Returns the stack's last `N` references, the topmost last.
     #[inline(always)]
     pub(crate) unsafe fn operands<const N: usize>(&self) -> [StackRef; N] {
-        // Volatile, because one wide load of two recent stores would stall the processor.
+        // Volatile, because one wide load of two recent stores would stall the CPU.
         let used = &(*self.window).used;
         core::array::from_fn(|index| (&raw const used[used.len() - N + index]).read_volatile())
     }

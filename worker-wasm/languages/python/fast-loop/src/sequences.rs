@@ -74,7 +74,7 @@ pub(crate) unsafe fn ascii(object: *mut Object) -> Option<*const u8> {
     Some((&raw const (*string).ascii).cast())
 }
 
-/// Moves `item` to the end of a list that has room for it.
+/// Moves `item` to the end of a list that has spare capacity.
 #[inline(always)]
 pub(crate) unsafe fn append(list: *mut List, item: StackRef) -> Option<()> {
     require((*list).length.cast_signed() < (*list).capacity)?;

@@ -18,7 +18,7 @@ use crate::sites::is_own_code;
 type Unary = unsafe extern "C" fn(*mut Object) -> *mut Object;
 type SetItem = unsafe extern "C" fn(*mut Object, *mut Object, *mut c_void) -> c_int;
 
-/// What NumPy has for a default integer type.
+/// NumPy's own definition of a default integer type.
 struct Original {
     class: Global<*mut Type>,
     operators: Global<Operators>,
