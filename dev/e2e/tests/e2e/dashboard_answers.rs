@@ -74,7 +74,7 @@ async fn first_sweeps_of_the_manual_and_the_gallery_have_full_charts() -> Result
     let _tab = cluster.join().await?;
     let directory = tempfile::tempdir()?;
     let output = directory.path().join("drives.csv");
-    for file in ["docs/SWEEPS.md", "examples/golf.js"] {
+    for file in ["docs/REDUCERS.md", "examples/golf.js"] {
         let source = std::fs::read_to_string(artifacts::root().join(file))?;
         let line = source.lines().find_map(|it| it.split_once("cluster map "));
         let arguments = line.context("a command")?.1.split(' ').map(|it| match it {
