@@ -13,7 +13,7 @@ const DOCUMENTS: [&str; 8] = [
     "docs/dev/DECISIONS.md",
     "docs/dev/FORMATS.md",
     "docs/dev/QUEUES.md",
-    "docs/DURABILITY.md",
+    "docs/dev/DURABILITY.md",
     "docs/SECURITY.md",
     "docs/dev/TESTING.md",
 ];
