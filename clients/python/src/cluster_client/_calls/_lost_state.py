@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import cache
 from typing import NamedTuple
 
-from .._device._generators import DEFAULT
+from .._device._protocol import DEFAULT_GENERATOR
 from .._pickling import _state_uses
 from .._pickling._program import Packed
 from .._support._notices import Explain
@@ -30,10 +30,10 @@ class LostState(NamedTuple):
         return explainers
 
     def _generator(self, name: str) -> str | None:
-        if name == DEFAULT:
+        if name == DEFAULT_GENERATOR:
             if _state_uses.reseeds(self.definitions, None):
                 return None
-            return f"drew from {DEFAULT}, whose constant seed from the initializer devices lose. {_SEED_EACH_CALL}"
+            return f"drew from {name}, whose constant seed from the initializer devices lose. {_SEED_EACH_CALL}"
         variable = name.strip("`")
         if _state_uses.reseeds(self.definitions, variable):
             return None

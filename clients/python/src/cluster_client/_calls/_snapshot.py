@@ -13,7 +13,7 @@ from typing import Any
 
 from .._codec._registry import Values
 from .._device import _floating_point, _logs
-from .._device._facts import ARGUMENTS
+from .._device._protocol import ARGUMENTS
 from .._device._settings import SETTINGS, Pickled, imported_settings, setting_of
 from .._errors import CannotTravel
 from .._pickling._program import packed_all

@@ -13,7 +13,7 @@ from typing import Any
 from .. import _current
 from ._call_hooks import CallHooks, Item
 from ._chunks import until_overrun
-from ._files import DEVICE_TEMPORARY
+from ._protocol import DEVICE_TEMPORARY
 from ._state import Call, Monitor, Watch, shared_among
 
 #: The monitor of the running item, in a hybrid run or a pool of one process.

@@ -8,12 +8,10 @@ from types import FrameType
 from typing import TYPE_CHECKING, Any
 
 from .._origins import is_own_namespace
+from ._protocol import SETUP
 
 if TYPE_CHECKING:
     from ._remote import Scope
-
-#: The position of the initializer and the definitions, which precede the calls of an item, and so concern them all.
-SETUP = -1
 
 
 class Item:

@@ -15,9 +15,8 @@ from typing import Any
 from . import _environment, _notices, _remote, _word_size
 from ._call_hooks import CallHooks, Item, is_library
 from ._import_hooks import when_imported
+from ._protocol import ARGUMENTS, is_c_locale
 
-#: The name in `env=` that sends the command line.
-ARGUMENTS = "sys.argv"
 #: The sentence for each text of a `fact` notice.
 REPORTS = {
     "arguments": f'read sys.argv, which may hold secrets and was not sent. Pass env=["{ARGUMENTS}"]',
@@ -40,10 +39,6 @@ _PROCESS_IDS = range(1000, 1 << 22)
 #: The values of `_calls/_facts.py`.
 sent: dict[str, Any] = {}
 Install = Callable[[Any, str], None]
-
-
-def is_c_locale(name: object) -> bool:
-    return str(name).partition(".")[0] in ("C", "POSIX")
 
 
 class _Callers(dict[object, bool]):

@@ -17,14 +17,13 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
-from ._call_hooks import SETUP, CallHooks, Item, is_library, module_of, stack
+from ._call_hooks import CallHooks, Item, is_library, module_of, stack
 from ._import_hooks import when_imported
+from ._protocol import DEVICE_HOME, DEVICE_TEMPORARY, SETUP
 from ._variables import Variables
 
-#: The working directory and home of a device without `share` and `outputs`.
-DEVICE_HOME = "/home/pyodide"
-# These two paths must match the constants in `_overlay.js`.
-_MODULE_DIRECTORY, DEVICE_TEMPORARY = "/home//pyodide", "/tmp/device"
+#: It must match the constant in `_overlay.js`.
+_MODULE_DIRECTORY = "/home//pyodide"
 _SOURCE_ENDINGS = (".py", ".pyc", ".pyi", ".pyw", ".so", ">")
 _MAX_EVENTS = 1_000
 #: The events in which a call has learned something about the caller's files, which a variable may then hold.

@@ -10,11 +10,9 @@ import sys
 import weakref
 from collections.abc import Callable
 
+from ._protocol import DEFAULT_GENERATOR
 from ._remote import Scope
 from ._state import Watch
-
-#: Stands for the generators behind the functions of `random` and `numpy.random`.
-DEFAULT = "the default random generator"
 
 _Reader = Callable[[], object]
 
@@ -28,7 +26,7 @@ class Draws:
     def __init__(self, scope: Scope, *, with_default: bool) -> None:
         if scope not in _found:
             _found[scope] = Watch([(it, (), {}) for it in scope.definitions], ()).generators
-        readers = [*_found[scope], (DEFAULT, _default_states)] if with_default else _found[scope]
+        readers = [*_found[scope], (DEFAULT_GENERATOR, _default_states)] if with_default else _found[scope]
         self._before = [(name, read, read()) for name, read in readers]
 
     def advanced(self) -> list[str]:

@@ -15,15 +15,10 @@ from typing import Any
 
 from . import _forks, _notices
 from ._call_hooks import CallHooks, Item, is_own, module_of
+from ._protocol import PROBING, TOOLS
 
 # Packages that import on behalf of other code.
 _IMPORT_SYSTEM = frozenset(("importlib", "_frozen_importlib", "pkgutil", "lazy_loader"))
-# Packages whose optional imports are ignored: they only affect speed, or objects that a call imports itself.
-PROBING = frozenset(("PIL", "joblib", "matplotlib", "numpy", "pandas", "scipy", "sklearn", "threadpoolctl"))
-# Optional modules that are ignored: libraries use them for terminals, debugging and the OS, which devices lack.
-TOOLS = frozenset(
-    ("Cython", "IPython", "colorama", "ipykernel", "ipywidgets", "pkg_resources", "psutil", "pytest", "setuptools")
-)
 _CATCHES_ALL = re.compile(rb"except\s*(:|\(?BaseException)")
 
 

@@ -14,9 +14,8 @@ from typing import Any
 
 from . import _notices
 from ._call_hooks import CallHooks, Item
+from ._protocol import MAX_LOG_CHARACTERS
 
-# The limit for the log records of one item, as JSON.
-MAX_CHARACTERS = 4 << 20
 #: The threshold of a logger that has only a `NullHandler`.
 _NEVER = 10**9
 #: The key of `logging.disable`. The others are the name of a logger ("" for the root) and one of `_DEFAULTS`.
@@ -83,7 +82,7 @@ class Logs(CallHooks):
 
     def __init__(self) -> None:
         self._records: list[str] = []
-        self.max_characters = MAX_CHARACTERS
+        self.max_characters = MAX_LOG_CHARACTERS
         self._remaining = 0
         self._latest: logging.LogRecord | None = None
         self._is_checked = False

@@ -9,9 +9,9 @@ from typing import Any
 
 from ._call_hooks import CallHooks, Item, module_of, stack
 from ._files import files
+from ._protocol import MAX_OUTPUT_BYTES
 from ._sandbox import ADVICE
 
-MAX_OUTPUT_BYTES = 1 << 20
 _MAX_WARNINGS = 100
 
 # A warning: the instance, its text, file and line, and the module name that filters match.

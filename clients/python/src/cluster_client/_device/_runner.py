@@ -29,7 +29,7 @@ from .. import _adapters, _current  # noqa: F401 (fills the registry)
 from .._codec._encoder import Encoder, dumps, types_to_admit
 from .._codec._format import Unsupported
 from . import _batches, _facts, _lookups, _notices, _pickled, _random
-from ._call_hooks import SETUP, CallHooks, Item
+from ._call_hooks import CallHooks, Item
 from ._chunks import ItemCalls
 from ._environment import Environment
 from ._files import files
@@ -38,6 +38,7 @@ from ._imports import Imports
 from ._logs import logs
 from ._notices import Notice
 from ._output import Output
+from ._protocol import SETUP
 from ._remote import Scope, is_own_namespace, unpickled
 from ._sandbox import Sandbox
 from ._settings import Settings

@@ -12,8 +12,7 @@ import json
 import sys
 from typing import Any
 
-#: The transitions of the years before this one are known. Later years follow the calendar of an earlier one.
-END_YEAR = 2100
+from ._protocol import END_YEAR
 
 #: The body of a function of `runtime` (Emscripten's module) and `json`.
 _SCRIPT = """

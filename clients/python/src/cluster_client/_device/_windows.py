@@ -28,7 +28,8 @@ from typing import Any
 
 from . import _files, _notices
 from ._call_hooks import is_library, module_of
-from ._files import DEVICE_HOME, DEVICE_TEMPORARY, on_windows
+from ._files import on_windows
+from ._protocol import DEVICE_HOME, DEVICE_TEMPORARY
 
 #: The paths of the device itself that the caller's code may get: those of `files=`, and those of libraries.
 _OF_DEVICE = re.compile(r"/(data|items|dev|home/+pyodide)(/|$)|/+lib/python")

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
 from .._device import _forks
-from .._device._imports import PROBING, TOOLS
+from .._device._protocol import PROBING, TOOLS
 from .._errors import CannotTravel, ClusterError, OutOfTime, Refused
 from .._pickling._modules import PACKAGE, Needs, is_own, is_own_path
 from .._transport._api import ApiClient

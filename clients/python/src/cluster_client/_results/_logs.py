@@ -9,7 +9,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from .._codec._exceptions import printable
-from .._device._logs import DISABLED, MAX_CHARACTERS
+from .._device._logs import DISABLED
+from .._device._protocol import MAX_LOG_CHARACTERS
 
 _MAX_NAME_CHARACTERS = 300
 _MAX_EXTRA_FIELDS = 100
@@ -25,7 +26,7 @@ class Logs:
 
     def handle(self, texts: object, source_paths: Mapping[str, str]) -> str | None:
         """Handles the valid records. Returns the name of a logger whose level has rejected one."""
-        remaining, rejecting = MAX_CHARACTERS, None
+        remaining, rejecting = MAX_LOG_CHARACTERS, None
         for text in texts if isinstance(texts, list) else ():
             if not isinstance(text, str) or (remaining := remaining - len(text)) < 0:
                 continue

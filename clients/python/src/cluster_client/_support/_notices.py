@@ -7,8 +7,8 @@ from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
 from .._device import _environment, _facts, _filters, _fonts
-from .._device._logs import MAX_CHARACTERS as MAX_LOG_CHARACTERS
 from .._device._notices import MAX_NOTICES
+from .._device._protocol import MAX_LOG_CHARACTERS
 from .._device._sandbox import ADVICE
 from .._errors import DeviceDiffers
 
