@@ -12,7 +12,8 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from .._codec._registry import Values
-from .._device import _floating_point, _logs
+from .._device import _error_modes, _logs
+from .._device._advice import ADVICE
 from .._device._protocol import ARGUMENTS
 from .._device._settings import SETTINGS, Pickled, imported_settings, setting_of
 from .._errors import CannotTravel
@@ -51,7 +52,7 @@ class _Reading:
             else:  # A library's settings may hold any object.
                 self.settings[name] = values if name in SETTINGS else dict(self._portable(name, values))
         if _relies_on_floating_point_errors(self.settings):
-            self.problems += [(name, _floating_point.EXPLANATION) for name in _floating_point.PACKAGES]
+            self.problems += [(name, ADVICE["errstate"]) for name in _error_modes.PACKAGES]
 
     def _portable(self, module: str, values: Values) -> Iterator[tuple[str, Any]]:
         for name, value in values.items():
@@ -95,7 +96,7 @@ def _relies_on_floating_point_errors(settings: dict[str, Values]) -> bool:
     if not (modes := settings.get("numpy")):
         return False
     is_raised = any(it[:3] == ("error", None, (("builtins", "RuntimeWarning"),)) for it in settings.get("warnings", ()))
-    return _floating_point.is_changed(modes.items()) or (is_raised and "warn" in modes.values())
+    return _error_modes.is_changed(modes.items()) or (is_raised and "warn" in modes.values())
 
 
 def _is_plain(value: Any) -> bool:

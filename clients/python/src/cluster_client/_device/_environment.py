@@ -115,15 +115,6 @@ def _note_if_late(name: str, value: str | None) -> None:
         _notices.add("late variable", f"{found[0]} {name}")
 
 
-def explain_late(text: str) -> str:
-    """The caller's message for a notice of `_note_if_late`."""
-    package, _, name = text.partition(" ")
-    return (
-        f"or its initializer changed the environment variable {name}, but devices had already imported {package}, "
-        f'which reads that variable when it is imported. Pass env={{"{name}": "VALUE"}} instead'
-    )
-
-
 def reader(proxies: frozenset[str]) -> tuple[bool, FrameType | None]:
     """Returns whether the caller's code is reading, and the reading frame: None if `os.getenv` itself was submitted."""
     for frame in stack():

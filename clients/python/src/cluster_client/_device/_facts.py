@@ -15,19 +15,8 @@ from typing import Any
 from . import _environment, _notices, _remote, _word_size
 from ._call_hooks import CallHooks, Item, is_library
 from ._import_hooks import when_imported
-from ._protocol import ARGUMENTS, is_c_locale
+from ._protocol import is_c_locale
 
-#: The sentence for each text of a `fact` notice.
-REPORTS = {
-    "arguments": f'read sys.argv, which may hold secrets and was not sent. Pass env=["{ARGUMENTS}"]',
-    "process": "read its process id or name, which is the same on all devices with redundancy. Pass an id instead",
-    "number": "read the number of its worker process, which is 1 on all devices. Use os.getpid(), or pass a number",
-    "machine": "read the name of the machine or user, which devices do not have. Pass it as an argument",
-    "program": "looked for a program, but devices have none. Look for it here, and pass the answer as an argument",
-    "locale": "used a locale, but devices have only C. Return plain values, and format or sort them here",
-    "path": "used a path that Windows treats specially, such as 'a.', 'aux' or 'D:a', but devices do not. Respell it",
-    **_word_size.REPORTS,
-}
 #: Packages that read the command line because their caller asks for it.
 _PARSERS = frozenset(("argparse", "optparse", "getopt", "fileinput", "shlex", "click", "typer", "docopt", "fire"))
 _LOCAL_TIME = re.compile(r"%[-^_EO]?[aAbBchprxX]")

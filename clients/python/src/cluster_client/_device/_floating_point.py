@@ -5,32 +5,12 @@ from __future__ import annotations
 import functools
 import sys
 import warnings
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import Any
 
 from . import _notices, _remote
 from ._call_hooks import is_own
-
-EXPLANATION = (
-    "Devices cannot detect numpy's floating-point errors, whatever np.errstate or np.seterr says: a division by zero "
-    "or an invalid operation gives inf, nan or 0, without an exception or a warning. "
-    "Check the divisors, or the results with np.isfinite()"
-)
-#: Packages whose users compute with numpy.
-PACKAGES = ("numpy", "pandas", "scipy")
-_DEFAULTS = {"divide": "warn", "over": "warn", "under": "ignore", "invalid": "warn"}
-
-
-def _reports(*modes: object, **named: object) -> bool:
-    """Whether the arguments of `numpy.errstate` or `numpy.seterr` enable the reporting of an error. The defaults do
-    not.
-    """
-    return named != _DEFAULTS and any(isinstance(it, str) and it != "ignore" for it in (*modes, *named.values()))
-
-
-def is_changed(modes: Iterable[tuple[str, object]]) -> bool:
-    """Whether one of these modes of `numpy.geterr` asks for more than numpy's default does."""
-    return any(_reports(mode) and mode != _DEFAULTS.get(error) for error, mode in modes)
+from ._error_modes import PACKAGES, enables_reports
 
 
 def _shows(action: str = "", category: Any = Warning, *_: object, **__: object) -> bool:
@@ -58,7 +38,7 @@ def _watched(function: Callable[..., Any], asks: Callable[..., bool]) -> Callabl
 
 def watch(numpy: Any) -> None:
     """Watches the error modes and warning filters that a call sets. The client warns about the caller's own."""
-    numpy.seterr = _watched(numpy.seterr, _reports)
-    numpy.errstate.__init__ = _watched(numpy.errstate.__init__, _reports)
+    numpy.seterr = _watched(numpy.seterr, enables_reports)
+    numpy.errstate.__init__ = _watched(numpy.errstate.__init__, enables_reports)
     warnings.simplefilter = _watched(warnings.simplefilter, _shows)
     warnings.filterwarnings = _watched(warnings.filterwarnings, _filter_shows)

@@ -24,7 +24,7 @@ import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
-from . import _annotations, _exports, _lookups, _subclass_lookups, _word_size
+from . import _annotations, _exports, _lookups, _subclass_lookups
 from ._filters import compile_quietly, parse_quietly
 from ._variables import Variables
 
@@ -34,6 +34,8 @@ WEAK_CONTAINERS = (weakref.WeakKeyDictionary, weakref.WeakSet, weakref.WeakValue
 #: Containers in which definitions may register themselves.
 REGISTRIES = (dict, list, set, collections.defaultdict, collections.OrderedDict, *WEAK_CONTAINERS)
 _P = typing.ParamSpec("_P")
+#: Returns a function or a class of a library as the caller's code would get it by an import from the devices' runtime.
+_own_version: Callable[[Any], Any] = getattr(sys.modules.get("_cluster.switches"), "own_version", lambda it: it)
 
 
 class Absent:
@@ -45,7 +47,7 @@ class _Unpickler(pickle.Unpickler):
         return sys.intern(text)
 
     def find_class(self, module: str, name: str, /) -> Any:
-        return _word_size.own_version(super().find_class(module, name))
+        return _own_version(super().find_class(module, name))
 
 
 def unpickled(content: bytes, buffers: Iterable[Any] = ()) -> Any:
@@ -288,7 +290,7 @@ def is_own_namespace(namespace: object) -> bool:
 def bind(owner: Any, name: str, value: Any) -> None:
     """Sets a variable of a module or class."""
     if value is not Absent and (id(owner), name) not in _active.pinned:
-        (type.__setattr__ if isinstance(owner, type) else setattr)(owner, name, _word_size.own_version(value))
+        (type.__setattr__ if isinstance(owner, type) else setattr)(owner, name, _own_version(value))
 
 
 def reserve(module: types.ModuleType, name: str, empty: object) -> None:

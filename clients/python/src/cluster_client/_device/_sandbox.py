@@ -13,24 +13,10 @@ from types import FrameType
 from typing import Any, NamedTuple, NoReturn
 
 from . import _floating_point, _fonts, _multiprocessing, _notices
+from ._advice import ADVICE
 from ._call_hooks import CallHooks, Item, is_importing, is_own, module_of
 from ._import_hooks import when_imported
 
-# The advice for each unavailable feature, by the text of its `sandbox` notice.
-ADVICE = {
-    "timer": "Devices have no timer signals. Limit each call with timeout_ms=, or check time.monotonic() in its loop",
-    "thread": "Devices have no threads. Use a plain loop, or submit the parts as calls of their own",
-    "process": (
-        "Devices cannot start processes or programs. Submit the parts as calls of their own, "
-        "run the program on this machine, or build it for WASI and use Cluster.run()"
-    ),
-    "memory": "Devices share no memory or locks with other processes. Pass the data as an argument, and return results",
-    "network": "Devices have no network. Fetch the data on this machine, and pass it as an argument or with files=",
-    "input": "Devices have no terminal to read from. Ask on this machine, and pass the answer as an argument",
-    "loop": "Devices have no asyncio event loop. Use regular functions, and submit the parts as calls of their own",
-    "zone": "Devices cannot change their time zone. Set it on this machine before submitting, or use zoneinfo",
-    "errstate": _floating_point.EXPLANATION,
-}
 #: Libraries other than `uuid` have no fallback for these, so they are reported even if a library catches the error.
 _WITHOUT_FALLBACK = ("timer", "network")
 _MAX_ERRORS = 100

@@ -17,7 +17,7 @@ from typing import Any
 
 from .._codec import _registry, _stand_ins
 from .._device import _remote, _subclasses
-from .._device._sandbox import ADVICE
+from .._device._advice import ADVICE
 from .._errors import CannotTravel
 from . import _exports, _modules, _shared
 from ._modules import Needs

@@ -6,10 +6,10 @@ import sys
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from .._device import _environment, _facts, _filters, _fonts
+from .._device import _filters, _freetype
+from .._device._advice import ADVICE
 from .._device._notices import MAX_NOTICES
-from .._device._protocol import MAX_LOG_CHARACTERS
-from .._device._sandbox import ADVICE
+from .._device._protocol import ARGUMENTS, MAX_LOG_CHARACTERS
 from .._errors import DeviceDiffers
 
 # Turns the untrusted text of a notice into a sentence that follows the function's name, or None to ignore it.
@@ -17,6 +17,22 @@ Explain = Callable[[str], str | None]
 
 #: Packages that submit calls for the program, whose line is more useful in a warning.
 _SUBMITTERS = ("cluster_client", "joblib", "multiprocessing", "tqdm")
+#: The sentence for each text of a `fact` notice.
+_FACTS = {
+    "arguments": f'read sys.argv, which may hold secrets and was not sent. Pass env=["{ARGUMENTS}"]',
+    "process": "read its process id or name, which is the same on all devices with redundancy. Pass an id instead",
+    "number": "read the number of its worker process, which is 1 on all devices. Use os.getpid(), or pass a number",
+    "machine": "read the name of the machine or user, which devices do not have. Pass it as an argument",
+    "program": "looked for a program, but devices have none. Look for it here, and pass the answer as an argument",
+    "locale": "used a locale, but devices have only C. Return plain values, and format or sort them here",
+    "path": "used a path that Windows treats specially, such as 'a.', 'aux' or 'D:a', but devices do not. Respell it",
+    "integer": "exceeded the 32 bits of a C long, the integer of libraries on devices. Convert with .astype(int) first",
+    "random": "exceeded the 32 bits of np.random on devices. Use np.random.default_rng(), which draws int64",
+    "index": "passed int64 as indices or counts, which have 32 bits on devices. Convert them with .astype(np.int32)",
+    "size": "used a length above 2**31 - 1, the limit on devices with their 32 bits. Divide the range or the data",
+    "build": "ran with an unknown build of numpy, in which an overflow of its 32-bit default integer goes unreported. "
+    "Use the server's numpy",
+}
 
 
 def _explain_version(text: str) -> str | None:
@@ -41,6 +57,25 @@ def _is_in_standard_library(name: str) -> bool:
     return isinstance(kind, type) and any(member in vars(base) for base in kind.__mro__)
 
 
+def _explain_font(text: str) -> str | None:
+    """Returns the warning for a `font` notice, or None if FreeType's version here is equal or unknown."""
+    library, _, there = text.partition(" ")
+    if library not in _freetype.LIBRARIES or (here := _freetype.version_of(library)) in (None, there):
+        return None
+    return (
+        f"drew text with FreeType {there[:20]}, and your {library} has FreeType {here}, so the pixels and sizes of "
+        "text may differ slightly. For identical pictures, draw all of them on devices or all of them here"
+    )
+
+
+def _explain_late_variable(text: str) -> str:
+    package, _, name = text.partition(" ")
+    return (
+        f"or its initializer changed the environment variable {name}, but devices had already imported {package}, "
+        f'which reads that variable when it is imported. Pass env={{"{name}": "VALUE"}} instead'
+    )
+
+
 def _explain_sandbox(kind: str) -> str | None:
     if kind not in ADVICE:
         return None
@@ -50,10 +85,10 @@ def _explain_sandbox(kind: str) -> str | None:
 #: A device reports each event that may change a call's result with a kind and a text. This maps a kind to the function
 #: that turns the text into a message for the user. `ExactRequests` adds the kinds that need details of the submission.
 KINDS: Mapping[str, Explain] = {
-    "fact": _facts.REPORTS.get,
+    "fact": _FACTS.get,
     "version": _explain_version,
-    "font": _fonts.explain,
-    "late variable": _environment.explain_late,
+    "font": _explain_font,
+    "late variable": _explain_late_variable,
     "logs": lambda _: (
         f"logged more than {MAX_LOG_CHARACTERS >> 20} MiB, and the later records were dropped. "
         "Raise the logging level, or lower chunksize"
