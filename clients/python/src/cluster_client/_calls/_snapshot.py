@@ -12,10 +12,18 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from .._codec._registry import Values
-from .._device import _error_modes, _logs
+from .._device import _error_modes
 from .._device._advice import ADVICE
 from .._device._protocol import ARGUMENTS
-from .._device._settings import SETTINGS, Pickled, imported_settings, setting_of
+from .._device._setting_readers import (
+    READERS,
+    TITLES,
+    Pickled,
+    imported_settings,
+    library_setting,
+    read_logging,
+    title_of,
+)
 from .._errors import CannotTravel
 from .._pickling._program import packed_all
 from .._results._logs import Logs
@@ -23,11 +31,11 @@ from . import _facts, _time_zone
 from ._environment import Environment, Variables
 
 _ATOMS = (str, int, float, bool, type(None))
-#: Functions that read a module's settings on the user's machine, by module name. They are needed for the modules whose
-#: settings are read differently on devices.
+#: Functions that read the standard library's settings on the user's machine, by module name.
 _READERS: dict[str, Callable[[Any], Values]] = {
+    **READERS,
     "time": _time_zone.read,
-    "logging": functools.partial(_logs.read, kind=logging.Handler),
+    "logging": lambda _: read_logging(logging.Handler),
 }
 
 
@@ -46,11 +54,11 @@ class _Reading:
             if name in self.settings:
                 continue
             try:
-                values = (_READERS.get(name) or setting_of(name).read)(sys.modules[name])
+                values = (_READERS.get(name) or library_setting(name).read)(sys.modules[name])
             except Exception as error:  # Another thread is importing the module, or its internals have changed.
-                self._report(name, f"Cannot read the {setting_of(name).title} for devices: {error!r}")
+                self._report(name, f"Cannot read the {title_of(name)} for devices: {error!r}")
             else:  # A library's settings may hold any object.
-                self.settings[name] = values if name in SETTINGS else dict(self._portable(name, values))
+                self.settings[name] = values if name in TITLES else dict(self._portable(name, values))
         if _relies_on_floating_point_errors(self.settings):
             self.problems += [(name, ADVICE["errstate"]) for name in _error_modes.PACKAGES]
 
@@ -59,7 +67,7 @@ class _Reading:
             try:
                 yield name, value if _is_plain(value) else Pickled(packed_all([value]).payload)
             except CannotTravel as error:
-                self._report(module, f"Devices do not get {name!r} of the {setting_of(module).title}: {error}")
+                self._report(module, f"Devices do not get {name!r} of the {title_of(module)}: {error}")
 
     def _report(self, module: str, text: str) -> None:
         self.problems.append((module, f"{text}. If calls depend on that, set it in initializer="))

@@ -9,17 +9,13 @@ from __future__ import annotations
 import json
 import logging
 import sys
-from collections.abc import Iterator
 from typing import Any
 
 from . import _notices
 from ._call_hooks import CallHooks, Item
 from ._protocol import MAX_LOG_CHARACTERS
+from ._setting_readers import DISABLED, read_logging
 
-#: The threshold of a logger that has only a `NullHandler`.
-_NEVER = 10**9
-#: The key of `logging.disable`. The others are the name of a logger ("" for the root) and one of `_DEFAULTS`.
-DISABLED = ("", "disable")
 _DEFAULTS = {"level": logging.NOTSET, "propagate": True, "disabled": False, "handlers": None}
 _STANDARD_FIELDS = frozenset((*vars(logging.LogRecord("", 0, "", 0, "", (), None)), "message", "asctime"))
 _formatter = logging.Formatter(logging.BASIC_FORMAT)
@@ -33,27 +29,8 @@ class _Forwarder(logging.Handler):
             self.handleError(record)
 
 
-def read(_: object, kind: type[logging.Handler] = _Forwarder) -> dict[tuple[str, str], Any]:
-    """Returns the non-default attributes of all loggers. `handlers` is the lowest level of those of this `kind`."""
-    values: dict[tuple[str, str], Any] = {DISABLED: logging.root.manager.disable}
-    for name, logger in [("", logging.root), *logging.root.manager.loggerDict.copy().items()]:
-        if not isinstance(logger, logging.Logger):
-            continue
-        if logger.level or not name:
-            values[name, "level"] = int(logger.level)
-        if not logger.propagate:
-            values[name, "propagate"] = False
-        if logger.disabled:
-            values[name, "disabled"] = True
-        if logger.handlers and (levels := list(_levels(logger, kind))):
-            values[name, "handlers"] = min(levels)
-    return values
-
-
-def _levels(logger: logging.Logger, kind: type[logging.Handler]) -> Iterator[int]:
-    for handler in logger.handlers:
-        if isinstance(handler, kind):
-            yield _NEVER if type(handler) is logging.NullHandler else int(handler.level)
+def read(_: object) -> dict[tuple[str, str], Any]:
+    return read_logging(_Forwarder)
 
 
 def write(_: object, values: dict[tuple[str, str], Any], before: dict[tuple[str, str], Any]) -> None:

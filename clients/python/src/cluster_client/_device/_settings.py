@@ -1,4 +1,4 @@
-"""The caller's settings: how each is read from its module, there and here, and how it is applied here.
+"""Applies the caller's settings, as `_setting_readers.py` has read them.
 
 As in a worker process, a change that a call makes stays, until the caller changes that setting. A change that the
 initializer makes always stays.
@@ -11,51 +11,42 @@ import functools
 import pickle
 import re
 import sys
-from collections.abc import Iterator
-from typing import Any, NamedTuple
+from collections.abc import Callable, Iterator
+from typing import Any
 
 from .._adapters import _options
-from .._codec import _registry
-from .._codec._registry import Setting, Values
-from . import _environment, _facts, _filters, _logs, _notices, _remote, _time_zone
+from .._codec._registry import Values
+from . import _environment, _facts, _logs, _notices, _remote, _time_zone
 from ._call_hooks import CallHooks, Item
 from ._import_hooks import when_imported
+from ._setting_readers import (
+    READERS,
+    Pickled,
+    described_filter,
+    imported_settings,
+    library_setting,
+    name_of_category,
+    title_of,
+)
 
 #: Imports and the runtime need this much depth, so a lower limit only holds during calls.
 _MIN_RECURSION_LIMIT = 1000
-_DECIMAL_FIELDS = ("prec", "rounding", "Emin", "Emax", "capitals", "clamp")
 _REMOVED = object()
 
 
-class Pickled(NamedTuple):
-    """A setting that is not plain data, such as a function. It is unpickled once the setting's module is imported."""
-
-    payload: bytes
-
-    def loaded(self) -> Any:
-        """Unpickles the value in a scope of its own."""
-        active, scope = _remote._active, _remote.Scope()
-        try:
-            scope.load(self.payload)
-        finally:
-            active.activate()
-        return scope.definitions[0]
-
-
-def _read_limits(module: Any) -> Values:
-    # Python before 3.10.7 has no limit on digits, which 0 stands for.
-    return {"limit": module.getrecursionlimit(), "digits": getattr(module, "get_int_max_str_digits", int)()}
+def _loaded(setting: Pickled) -> Any:
+    """Unpickles a value in a scope of its own."""
+    active, scope = _remote._active, _remote.Scope()
+    try:
+        scope.load(setting.payload)
+    finally:
+        active.activate()
+    return scope.definitions[0]
 
 
 def _write_limits(module: Any, values: Values, _: Values) -> None:
     module.setrecursionlimit(max(values["limit"], _MIN_RECURSION_LIMIT))
     module.set_int_max_str_digits(values["digits"])
-
-
-def _read_decimal(decimal: Any) -> Values:
-    context = decimal.getcontext()
-    traps = sorted(signal.__name__ for signal, is_trapped in context.traps.items() if is_trapped)
-    return {**{name: getattr(context, name) for name in _DECIMAL_FIELDS}, "traps": traps}
 
 
 def _write_decimal(decimal: Any, values: Values, _: Values) -> None:
@@ -73,19 +64,7 @@ class _ByName(type):
     """The class of stand-ins for warning categories, which match by name because their modules may not be loaded."""
 
     def __subclasscheck__(cls, category: type) -> bool:
-        return any(_name_of(it) == _name_of(cls) for it in category.__mro__)
-
-
-def _name_of(category: type) -> tuple[str, str]:
-    """Identifies a warning class by package and name, because its module varies between versions and on devices."""
-    return re.sub(r"(_\d+)?(\..*)?$", "", category.__module__, count=1), category.__name__
-
-
-@functools.lru_cache(maxsize=1024)
-def _described(entry: Any) -> tuple[Any, ...]:
-    action, message, category, module, line = entry
-    message, module = ((it.pattern, it.flags) if isinstance(it, re.Pattern) else it for it in (message, module))
-    return action, message, tuple(map(_name_of, category if isinstance(category, tuple) else [category])), module, line
+        return any(name_of_category(it) == name_of_category(cls) for it in category.__mro__)
 
 
 def _entries(described: tuple[Any, ...]) -> Iterator[tuple[Any, ...]]:
@@ -101,33 +80,31 @@ def _write_filters(module: Any, values: Values, before: Values) -> None:
     others = [
         it
         for it in module.filters
-        if (it[1] or it[2].__module__ != "builtins") and _described(it) not in values and _described(it) not in before
+        if (it[1] or it[2].__module__ != "builtins")
+        and described_filter(it) not in values
+        and described_filter(it) not in before
     ]
     module.resetwarnings()
     module.filters.extend([*(it for described in values for it in _entries(described)), *others])
 
 
-# The settings of the standard library, by the name of their module. Adapters have the others.
-SETTINGS = {
-    "os": Setting(_environment.read, _environment.write, "environment variables"),
-    "builtins": Setting(lambda _: {}, _facts.write, "process's facts"),
-    "sys": Setting(_read_limits, _write_limits, "limits on recursion and on the digits of integers"),
-    "time": Setting(lambda _: {}, _time_zone.write, "time zone"),
-    "warnings": Setting(
-        lambda _: dict.fromkeys(map(_described, _filters.current())), _write_filters, "warning filters"
-    ),
-    "logging": Setting(_logs.read, _logs.write, "logging levels"),
-    "decimal": Setting(_read_decimal, _write_decimal, "decimal context"),
+_READERS: dict[str, Callable[[Any], Values]] = {
+    **READERS,
+    "os": _environment.read,
+    "builtins": lambda _: {},
+    "time": lambda _: {},
+    "logging": _logs.read,
 }
-
-
-def setting_of(name: str) -> Any:
-    """Returns the `Setting` of an imported module, or None."""
-    return SETTINGS.get(name) or _registry.of_module(name).setting
-
-
-def imported_settings() -> list[str]:
-    return [it for it in (*SETTINGS, *_registry.MODULES) if sys.modules.get(it) and setting_of(it)]
+#: For each module in `TITLES`: a function like `Setting.write`.
+WRITERS: dict[str, Callable[[Any, Values, Values], None]] = {
+    "os": _environment.write,
+    "builtins": _facts.write,
+    "sys": _write_limits,
+    "time": _time_zone.write,
+    "warnings": _write_filters,
+    "logging": _logs.write,
+    "decimal": _write_decimal,
+}
 
 
 class Settings(CallHooks):
@@ -188,7 +165,7 @@ class Settings(CallHooks):
         found = {}
         for name in imported_settings():
             with self._reporting(name):
-                found[name] = setting_of(name).read(sys.modules[name])
+                found[name] = (_READERS.get(name) or library_setting(name).read)(sys.modules[name])
         return found
 
     def _write(self, name: str, module: Any) -> None:
@@ -198,17 +175,17 @@ class Settings(CallHooks):
         for key, value in (pinned | self._wanted.get(name, {}) | pinned).items():
             with self._reporting(name):
                 if value is not _REMOVED:
-                    values[key] = value.loaded() if isinstance(value, Pickled) else value
+                    values[key] = _loaded(value) if isinstance(value, Pickled) else value
         before, self._written[name] = self._written.get(name, {}), values
         with self._reporting(name):
-            setting_of(name).write(module, values, before)
+            (WRITERS.get(name) or library_setting(name).write)(module, values, before)
 
     @contextlib.contextmanager
     def _reporting(self, name: str) -> Iterator[None]:
         try:
             yield
         except Exception as error:
-            text = f"{setting_of(name).title}: {error}"
+            text = f"{title_of(name)}: {error}"
             if self._is_checked:  # Only the first item that uses the module gets here.
                 sys.stderr.write(f"Cannot apply the caller's {text}\n")
             else:

@@ -9,7 +9,7 @@ from types import FunctionType, MemberDescriptorType, ModuleType
 from typing import Any
 
 from .._device._exports import State
-from .._device._settings import setting_of
+from .._device._setting_readers import library_setting
 from . import _modules
 
 _ATOMS = (type(None), bool, int, float, complex, str, bytes, range)
@@ -30,7 +30,7 @@ def state_of(value: object) -> State | None:
 
 def _is_of_library(value: object) -> bool:
     package = str(type(value).__module__).partition(".")[0]
-    return package not in sys.stdlib_module_names and not setting_of(package) and not isinstance(value, type)
+    return package not in sys.stdlib_module_names and not library_setting(package) and not isinstance(value, type)
 
 
 def _state(value: object, seen: set[int]) -> tuple[State, bool]:

@@ -18,7 +18,6 @@ import sys
 from collections.abc import Mapping
 from typing import Any
 
-from .._codec._registry import Setting
 from .._device import _batches, _runner, _settings
 from .._device._call_hooks import Item
 from .._device._state import Monitor
@@ -34,7 +33,7 @@ def _prepare() -> None:
     _runner.run_natively()
     # Disable the setting with which devices imitate properties of the user's machine and process. This worker process
     # already runs on that machine.
-    _settings.SETTINGS["builtins"] = Setting(lambda _: {}, lambda *_: None, "process's facts")
+    _settings.WRITERS["builtins"] = lambda *_: None
     # Remove the log handlers that a fork has inherited. Log records are returned to the parent with the result, so they
     # would otherwise be emitted twice.
     logging.root.handlers.clear()

@@ -9,8 +9,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from .._codec._exceptions import printable
-from .._device._logs import DISABLED
 from .._device._protocol import MAX_LOG_CHARACTERS
+from .._device._setting_readers import DISABLED
 
 _MAX_NAME_CHARACTERS = 300
 _MAX_EXTRA_FIELDS = 100
