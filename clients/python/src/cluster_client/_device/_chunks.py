@@ -14,8 +14,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from time import monotonic
 from typing import Any
 
-#: A hybrid run's batch has *overrun* once it has run for this long.
-BATCH_SECONDS = 1.5
+from ._batches import until_overrun
+
 _SLOW_SECONDS = 0.2
 #: A job counts as slow once this many of its chunks in a row have each had a slow call on this interpreter.
 _SLOW_ITEMS = 3
@@ -24,15 +24,6 @@ _MAX_JOBS = 256
 #: For each job, how many of its chunks in a row have had a slow call. The key is the job's `maySplit`
 #: argument, a random id.
 _streaks: dict[str, int] = {}
-
-
-def until_overrun(calls: Sequence[Any]) -> Iterator[tuple[int, Any]]:
-    """Yields `(position, call)` for the first call, and for the others that start within `BATCH_SECONDS`."""
-    deadline = monotonic() + BATCH_SECONDS
-    for numbered in enumerate(calls):
-        yield numbered
-        if monotonic() >= deadline:
-            return
 
 
 class ItemCalls:

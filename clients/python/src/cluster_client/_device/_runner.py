@@ -35,6 +35,7 @@ from ._environment import Environment
 from ._files import files
 from ._generators import Draws
 from ._imports import Imports
+from ._leftovers import Leftovers
 from ._logs import logs
 from ._notices import Notice
 from ._output import Output
@@ -63,7 +64,7 @@ class MissingGlobals(CallHooks):
 
 _output = Output()
 _HOOKS: tuple[CallHooks, ...] = (
-    _batches.Leftovers(),
+    Leftovers(),
     _output,
     logs,
     Environment(),

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from .._calls._chunk import Chunk, Sealed
-from .._device._chunks import until_overrun
+from .._device._batches import until_overrun
 from .._device._state import SAMPLE, Call, Monitor, Uses, shared_among
 
 
