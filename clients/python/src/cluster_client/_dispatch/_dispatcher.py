@@ -54,6 +54,22 @@ class Dispatcher:
 
     Without local processes, it is the pipeline's `Runner`, and makes an attempt for each task. A hybrid run makes its
     own attempts, and passes them to `enqueue`.
+
+    The order of calls for an attempt:
+
+    1. `add` or `enqueue` puts it into `_queue`, in any thread. `_wake` starts or notifies a `cluster-calls` thread.
+    2. That thread runs `_send`: `_next_batch` takes the waiting attempts that fit into one job, and `_submit` uploads
+       their files and posts the job. Only one thread at a time is in this step.
+    3. The same thread reads the response, and passes each line to `_receive`. `_accepted` records the job, and lets
+       the next thread send. A later request may take over the job, whose lines then arrive in that request's thread.
+    4. `_result` downloads the result's files, and acknowledges it. `_fulfil` decodes it, and completes or fails the
+       attempt, unless `_run_again`, `_split` or `_run_locally` has the calls made again. If the job ends without the
+       result, `_ended` fails the attempt, or has `_repeat` queue it again.
+    5. `_settled` runs in whichever thread has ended the attempt. It calls `_retire` after a job's last attempt, and
+       gives the outcome to the task, unless the attempt is tentative.
+
+    `withdraw`, `cancel_waiting` and `abandon` may cancel an attempt at any step, which leads to step 5. `clean_up`
+    comes last. `_lock` guards the queue, the jobs and the streams.
     """
 
     def __init__(self, connection: Connection, max_in_flight: int | None, *, shows_output: bool) -> None:
