@@ -21,7 +21,7 @@ from string import Template
 from unittest import mock
 import cluster_client, settings
 
-random.seed(1)  # !
+random.seed(1)
 csv.register_dialect("pipes", delimiter="|")  # !
 old = csv.field_size_limit()
 copyreg.pickle(range, lambda it: (range, (0,)))  # !
@@ -106,9 +106,8 @@ def test_statements_of_scripts_and_modules_are_named_in_one_error(state, tmp_pat
     done = subprocess.run([sys.executable, "script.py"], cwd=tmp_path, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     [warning] = json.loads(done.stdout)
-    assert (
-        warning.startswith("DeviceDiffers") and "as its initializer" in warning and "line 9: random.seed(1)" in warning
-    )
+    assert warning.startswith("DeviceDiffers") and "as its initializer" in warning
+    assert "line 13: math.tau = 6" in warning
     lines = [(name, number, it) for name, text in files.items() for number, it in enumerate(text.split("\n"), 1)]
     expected = {(name, str(number)) for name, number, it in lines if it.endswith("# !")}
     assert set(re.findall(r"(\S+), line (\d+)", warning)) == expected, warning
@@ -133,21 +132,13 @@ def test_statements_of_earlier_cells_are_reported_where_they_matter(state):
 
 
 @pytest.mark.scientific
-def test_seeds_and_settings_are_reported_for_libraries_that_use_them_indirectly():
+def test_settings_are_reported_for_libraries_that_use_them_indirectly():
     import numpy as np
     import pandas as pd
 
-    np.random.seed(0)
     np.setbufsize(8192)
     np.set_printoptions()
-
-    def reported(function):
-        return re.findall(r"np\.[\w.]+", " ".join(it.text for it in Statements().unsent(packed(function), None)))
-
-    assert reported(lambda: pd.Series([1]).sample()) == ["np.random.seed", "np.setbufsize"]
-    assert "np.random.seed" not in reported(lambda: pd.Series([1]).sample(random_state=1))
-    assert "np.random.seed" not in reported(lambda: np.random.default_rng().random())
-    assert "np.random.seed" in reported(lambda: np.random.rand())
+    assert [it.target for it in Statements().unsent(packed(lambda: pd.Series([1])), None)] == ["numpy.setbufsize"]
 
 
 @pytest.mark.parametrize(

@@ -149,6 +149,43 @@ def test_draws_are_doubted_if_interpreters_would_repeat_them(executor, initializ
         assert cause in doubts[0] if cause else doubts == []
 
 
+def test_seed_of_the_script_matters_only_to_calls_that_draw_before_they_seed(pool):
+    def seeds_if_asked(seed):
+        if seed:
+            random.seed(seed)
+        return random.random()
+
+    def draws_first():
+        return random.random(), random.seed(1)
+
+    def restores():
+        state = random.getstate()
+        random.seed(1)
+        random.setstate(state)
+        return random.random()
+
+    random.seed(42)
+    assert pool.submit(seeds_if_asked, 3).result() == random.Random(3).random()
+    assert doubts_of(pool.submit(lambda: random.Random(1).random())) == []
+    for call in (seeds_if_asked, None), (draws_first,), (restores,):
+        assert "random.seed(42)" in doubts_of(pool.submit(*call))[0]
+
+
+def test_seed_of_numpy_matters_to_libraries_that_draw_from_it(science):
+    import numpy as np
+    from numpy.random import seed
+    from sklearn.model_selection import train_test_split
+
+    def split(state):
+        return train_test_split(range(8), random_state=state)
+
+    np.random.seed(42)
+    assert "np.random.seed(42)" in doubts_of(science.submit(split, None))[0]
+    assert science.submit(split, 1).result() == split(1)
+    for draw in (lambda: np.random.seed(1) or np.random.rand()), (lambda: seed(1) or np.random.rand()):
+        assert science.submit(draw).result() == np.random.RandomState(1).rand()
+
+
 def label(number):
     SEEN.append(number)
     return len(SEEN)
@@ -256,6 +293,28 @@ def test_local_processes_of_a_hybrid_executor_have_the_configuration(directory, 
     """
     body = "with cluster_client.ClusterExecutor(hybrid=True, local_workers=1) as pool: print(*pool.map(limit, 'ab'))"
     assert run(directory, body, definitions=definitions, guard=guard)[0] == ["30 30"]
+
+
+@pytest.mark.parametrize(
+    ("method", "seed", "is_repeated"),
+    [("spawn", None, False), ("spawn", 1, True), pytest.param("fork", None, True, marks=pytest.mark.posix)],
+)
+def test_global_generator_of_a_hybrid_executor_is_that_of_a_process_pool(directory, state, method, seed, is_repeated):  # noqa: F811
+    definitions = f"""
+        import random, cluster_client
+        holder = {{"generator": random.Random({seed})}}
+        def draw(_):
+            open(str(os.getpid()) + ".started", "w").close()
+            while sum(it.endswith(".started") for it in os.listdir()) < 2:
+                time.sleep(0.01)
+            return holder["generator"].random()
+    """
+    body = f"""
+        context = multiprocessing.get_context({method!r})
+        with cluster_client.ClusterExecutor(2, context, hybrid=True, local_workers=2) as pool:
+            print(len(set(pool.map(draw, range(8)))) < 8)
+    """
+    assert run(directory, body, definitions=definitions)[0] == [str(is_repeated)]
 
 
 MODULE = """import math

@@ -18,7 +18,7 @@ from .._packages._missing import Requests, import_kinds
 from .._pickling._modules import PACKAGE
 from .._pickling._program import Packed, packed_all
 from .._pickling._scanner import Statement
-from .._pickling._statements import Statements, message_of
+from .._pickling._statements import Statements, message_of, seeded_module
 from .._results._globals import lookups_of
 from .._results._outcomes import SentCode
 from .._results._reading import ExactReader, Listener, Reporting, TentativeReader
@@ -182,8 +182,9 @@ class ExactRequests:
 
     def request(self, name: str, definitions: Packed, parts: Sequence[Part]) -> Request:
         self._payload_bytes = len(definitions.payload)
-        self.statements(definitions)  # The program is still at the line that has submitted the calls.
-        return Request(self.batch_options, name, definitions, parts, len(parts) - 1, self, state=self.state)
+        seeded = self._seeds(definitions).keys()  # The program is still at the line that has submitted the calls.
+        calls = len(parts) - 1
+        return Request(self.batch_options, name, definitions, parts, calls, self, state=self.state, seeded=seeded)
 
     def statements(self, definitions: Packed) -> list[Statement]:
         """Returns the statements that have configured a library of the code, and that devices do not run."""
@@ -194,6 +195,9 @@ class ExactRequests:
                 self._statements = {}
             self._statements[definitions.key] = found
         return found
+
+    def _seeds(self, definitions: Packed) -> dict[str, Statement]:
+        return {module: it for it in self.statements(definitions) if (module := seeded_module(it))}
 
     def prepare(self, request: Request, listener: Listener | None) -> tuple[Request, ResultReader]:
         if not self._is_local:
@@ -267,7 +271,8 @@ class ExactRequests:
         }
         withheld = {**initializer.withheld, **definitions.withheld} if initializer else definitions.withheld
         pool = self.pool
-        lists = LostState(definitions, initializer).explainers(has_one_process=pool.has_one_process)
+        lost = LostState(definitions, initializer, self._seeds(definitions))
+        lists = lost.explainers(has_one_process=pool.has_one_process)
         reads = environment.explain_library_reads
         caller = Caller(name, kinds, withheld, lists, reads, pool.is_compared, pool.has_one_process)
         return Reporting(self._origin._replace(name=name), warned.notices, caller, self.state.logs, warned.registry)
@@ -283,7 +288,7 @@ class ExactRequests:
         """Returns a message for each library setting that cannot be sent to devices, if the code uses the library."""
         packages = {module.partition(".")[0] for module in definitions.needs.imports}
         problems = [problem for package, problem in self.state.problems if package in packages]
-        statements = self.statements(definitions)
+        statements = [it for it in self.statements(definitions) if not seeded_module(it)]  # Devices report the draws.
         return [*problems, message_of(statements)] if statements else problems
 
 

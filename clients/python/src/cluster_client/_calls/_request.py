@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from typing import Any, NamedTuple, Protocol
 
 from .._errors import ClusterError
@@ -45,6 +45,8 @@ class Request(NamedTuple):
     is_local: bool = False
     #: The random number stream for the calls, if the client has a seed.
     stream: RandomStream | None = None
+    #: The modules whose default random generator the program has seeded, outside the calls and their initializer.
+    seeded: Collection[str] = ()
 
     @property
     def item_parts(self) -> Sequence[Part]:

@@ -6,8 +6,8 @@ from __future__ import annotations
 SETUP = -1
 #: The name in `env=` that sends the command line.
 ARGUMENTS = "sys.argv"
-#: Stands for the generators behind the functions of `random` and `numpy.random`.
-DEFAULT_GENERATOR = "the default random generator"
+#: The modules that have a default random generator, with the functions that set its state.
+SEEDING = {"random": ("seed", "setstate"), "numpy.random": ("seed", "set_state")}
 #: The transitions of the years before this one are known. Later years follow the calendar of an earlier one.
 END_YEAR = 2100
 

@@ -89,6 +89,8 @@ class Scope:
         self.is_optional = False
         #: The variables before the first call.
         self.first: Variables | None = None
+        #: The copies of the caller's random generators, once `_generators.py` has looked for them.
+        self.generators: list[tuple[str, Callable[[], object]]] | None = None
         #: The notices and the missed files that may affect all later calls, because a variable may hold their effect.
         self.notices: set[tuple[str, str]] = initialized.notices if initialized else set()
         self.misses: set[tuple[str, str]] = initialized.misses if initialized else set()
@@ -138,6 +140,22 @@ class Scope:
         before = dict(self._fingerprints())
         initializer()
         self.pinned.update(key for key, after in self._fingerprints() if before.get(key) != after)
+
+    def use_own(self, variable: str) -> bool:
+        """Replaces the copy of a variable with the value that this process has, if it has run the caller's modules.
+
+        Returns whether the variable now holds such a value, or one that the initializer has made.
+        """
+        modules = [(name, it) for name, it in self.modules.items() if variable in vars(it)]
+        for name, module in modules:
+            copy, own = vars(module)[variable], getattr(_shadowed.get(name), variable, None)
+            if (id(module), variable) in self.pinned:
+                continue
+            # Definitions also refer to each other without their variables.
+            if isinstance(copy, type | types.FunctionType) or type(own).__qualname__ != type(copy).__qualname__:
+                return False
+            setattr(module, variable, own)
+        return bool(modules)
 
     def owners(self) -> list[Any]:
         """The modules and classes that hold the caller's variables."""

@@ -247,7 +247,7 @@ def _run_calls(
 ) -> tuple[Encoder, list[Any], dict[int, Any]]:
     """Returns the encoded values, and the failures by position. Fills the `notices` of each call."""
     values: list[Any] = [None] * len(calls)
-    initialized, stage = None, "initializer"
+    initialized, stage, draws = None, "initializer", Draws(item)
     try:
         if initializer := item.args.get("initializer"):
             initialized = _initialize(initializer, notices[SETUP])
@@ -263,7 +263,7 @@ def _run_calls(
     encoder = Encoder(classes, item.args.get("types", ()), references, is_result=True)
     failures: dict[int, Any] = dict.fromkeys(range(len(calls)))
     chunk = ItemCalls(calls, item.args)
-    draws = Draws(item.scope, with_default=bool(item.args.get("watchesSeed")))
+    draws.begin(item.scope)
     for position, call in chunk:
         del failures[position]
         if item.again:
@@ -288,8 +288,7 @@ def _run_calls(
                 failures[position] = ("call", error, _traceback(error))
     if chunk.is_job_slow:
         item.sections["slow"] = True
-    if advanced := draws.advanced():
-        item.sections["generators"] = advanced
+    draws.end()
     if item.is_checked and sum(map(len, notices)) > of_initializer:
         # A cache or flag among the caller's variables would hide the cause from the next item, on this device only.
         item.drops_definitions = True

@@ -257,6 +257,11 @@ class Monitor:
         return self.change() or next(iter(self.watch.uncomparable), None)
 
 
+def generators_of(definitions: Sequence[object]) -> list[tuple[str, Callable[[], object]]]:
+    """Returns the generators that code can reach, each with its variable in backquotes and a reader of its state."""
+    return Watch([(it, (), {}) for it in definitions], ()).generators
+
+
 def is_plain(call: Call) -> bool:
     """Whether a call is of a bare function with numbers and strings, and so has nothing that it could share."""
     function, args, kwargs = call

@@ -13,6 +13,7 @@ from .._calls._batch_options import BatchOptions
 from .._calls._environment import Variables
 from .._calls._facts import windows_code_pages
 from .._calls._snapshot import ProcessSettings
+from .._device._protocol import SEEDING
 from .._pickling._modules import Needs
 from .._pickling._program import SOURCES_FILE, Packed, program, sources
 from .._pickling._state_uses import seeds_with_constant
@@ -58,6 +59,7 @@ class Batch:
         self._inline_bytes = self._remaining // 4
         initializer = batch_options.options.initializer
         self._initializer = initializer and self._entry(initializer)
+        self._seeded = set(SEEDING if seeds_with_constant(initializer) else ())
         self._state: tuple[str, str | None] | None = None
         self._session: str | None = None
         self._variables: tuple[tuple[str, str], ...] = ()
@@ -96,6 +98,7 @@ class Batch:
         elif definitions is not self._latest:
             self._needs.update(definitions.needs)
         self._latest = definitions
+        self._seeded.update(request.seeded)
         self.item_blobs |= blobs
         self._uploads += len(unsent)
         self._upload_bytes += sum(it.size for it in unsent)
@@ -156,7 +159,7 @@ class Batch:
         calls |= {"maySplit": uuid.uuid4().hex} if batch_options.may_split else {}
         calls |= {"watchesState": True} if batch_options.watches_state else {}
         calls |= {"watchesGlobals": True} if batch_options.watches_globals else {}
-        calls |= {"watchesSeed": True} if seeds_with_constant(options.initializer) else {}
+        calls |= {"seeded": sorted(self._seeded)} if self._seeded else {}
         calls |= {"stopsOverruns": True} if batch_options.stops_overruns else {}
         calls |= {"maxTasks": batch_options.task_limit.max_tasks} if batch_options.task_limit else {}
         job = {

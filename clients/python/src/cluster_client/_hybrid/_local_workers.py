@@ -2,7 +2,7 @@
 
 Each call is packed once, in the format for devices, and a local process runs that same input. Only a call that
 cannot be packed in this way is passed to loky as an ordinary function with its arguments. If the program has configured
-a library that a call uses, the call gets a process that has this configuration.
+a library that a call uses, or the call uses a global random generator, it gets a process from `_configured`.
 """
 
 from __future__ import annotations
@@ -14,17 +14,18 @@ import os
 import sys
 import threading
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from concurrent.futures import Executor
 from functools import cache, partial
 from types import ModuleType
-from typing import Any
+from typing import Any, NamedTuple
 
 from .._calls._exact import ExactRequests
 from .._dispatch import _exit
 from .._errors import ClusterError, DeviceDiffers, doubt
+from .._pickling._program import Packed
 from .._pickling._scanner import Statement
-from .._pickling._statements import Statements, message_of
+from .._pickling._statements import Statements, message_of, seeded_module
 from .._processes import _configured
 from .._processes._pool import LocalPool
 from .._support._task import Outcome
@@ -42,6 +43,14 @@ def loky() -> ModuleType:
     raise ClusterError("hybrid=True needs the package loky for its local processes: pip install loky")
 
 
+class _Started(NamedTuple):
+    """Local processes, with the statements that had run before they started, and the global generators of then."""
+
+    pool: LocalPool
+    statements: set[Statement]
+    generators: Mapping[object, object]
+
+
 class LocalWorkers:
     """The runner of a `ClusterExecutor` with `hybrid=True`: a `SharedQueue`, and the processes that take from it."""
 
@@ -57,11 +66,13 @@ class LocalWorkers:
         self._run = run
         self.processes: int = min(processes or loky().cpu_count(), max_in_flight or 1 << 30)
         self._initialization = initializer, initargs
-        self._context = _configured.context_for(mp_context, is_guarded=_configured.is_under_main_guard())
+        is_guarded = _configured.is_under_main_guard()
+        self._context, self._starts_as_usual = _configured.context_for(mp_context, is_guarded=is_guarded)
         self._statements = Statements()
-        #: By whether its calls are packed, and whether they need the program's configuration: each pool, with the
-        #: statements that had run before it started.
-        self._pools: dict[tuple[bool, bool], tuple[LocalPool, set[Statement]]] = {}
+        #: By whether their calls are packed, and whether those need the program's configuration.
+        self._pools: dict[tuple[bool, bool], _Started] = {}
+        #: The key of the latest code, with its global generators.
+        self._latest: tuple[str, Mapping[Any, object]] = "", {}
         self._feed_lock = threading.RLock()
         self._has_ended = False
         self._is_unused = False
@@ -119,36 +130,51 @@ class LocalWorkers:
         factory = request and request.factory
         try:
             if request is None:  # The libraries that it uses are unknown.
-                self._pool_for(self._statements.executed(), is_packed=False).call(task, on_end)
+                self._pool_for(self._statements.executed(), {}, is_packed=False).call(task, on_end)
                 return
             assert isinstance(factory, ExactRequests)
-            pool = self._pool_for(factory.statements(request.definitions), is_packed=True)
+            code = request.definitions
+            pool = self._pool_for(factory.statements(code), self._generators_of(code), is_packed=True)
         except DeviceDiffers as error:
             on_end([], error, None)
             return
         reader = factory.reader(request.name, request.definitions, request.parts)
         pool.run(task, request, reader, factory.directory, on_end)
 
-    def _pool_for(self, statements: list[Statement], *, is_packed: bool) -> LocalPool:
-        """Returns processes in which these statements have had their effect, or raises `DeviceDiffers`."""
-        if statements and self._context is None:
-            doubt(message_of(statements))
+    def _generators_of(self, code: Packed) -> Mapping[object, object]:
+        """Returns the global generators of which each process needs its own. A single one can go on with a copy."""
+        if self.processes > 1 and self._starts_as_usual and self._latest[0] != code.key:
+            self._latest = code.key, _configured.generator_variables(code)
+        return self._latest[1]
+
+    def _pool_for(
+        self, statements: list[Statement], generators: Mapping[object, object], *, is_packed: bool
+    ) -> LocalPool:
+        """Returns processes that have these generators and the effect of the statements, or raises `DeviceDiffers`."""
+        if self._context is None:
+            # A packed call reports whether it has needed a seed.
+            if statements := [it for it in statements if not (is_packed and seeded_module(it))]:
+                doubt(message_of(statements))
             statements = []
-        key = is_packed, bool(statements)
-        if key in self._pools:
-            pool, applied = self._pools[key]
-            if applied.issuperset(statements):
-                return pool
-            pool.shutdown(wait=False)
+        is_configured = bool(statements or generators)
+        key = is_packed, is_configured
+        if started := self._pools.get(key):
+            has_generators = all(started.generators.get(name) is it for name, it in generators.items())
+            if has_generators and started.statements.issuperset(statements):
+                return started.pool
+            started.pool.shutdown(wait=False)
+            generators = {**started.generators, **generators}
         # A packed call brings its initializer along.
         initializer, initargs = (None, ()) if is_packed else self._initialization
         options: dict[str, Any] = {"initializer": initializer, "initargs": initargs}
-        if statements:
+        if is_configured:
             statements = [*statements, *self._statements.executed()]
             initargs = _configured.modules_with(statements), initializer, initargs
             options = {"context": self._context, "initializer": _configured.initialize, "initargs": initargs}
-        self._pools[key] = LocalPool(partial(self._new_executor, **options)), set(statements)
-        return self._pools[key][0]
+        new_executor = partial(self._new_executor, **options)
+        pool = LocalPool(new_executor, is_configured=is_configured, owns_generators=bool(generators))
+        self._pools[key] = _Started(pool, set(statements), generators)
+        return pool
 
     def _on_local_end(
         self, task: Task, outcomes: list[Outcome], error: BaseException | None, change: str | None
@@ -191,8 +217,8 @@ class LocalWorkers:
             self._run.close()
 
     def _stop_processes(self, *, kill_workers: bool) -> None:
-        for pool, _ in list(self._pools.values()):
-            pool.shutdown(wait=True, kill_workers=kill_workers)
+        for started in list(self._pools.values()):
+            started.pool.shutdown(wait=True, kill_workers=kill_workers)
 
     def explain_timeout(self) -> str | None:
         return None

@@ -51,10 +51,10 @@ def seeds_with_constant(initializer: Packed | None) -> bool:
     return any(is_constant and _SEEDS.search(name.rpartition(".")[2]) for name, is_constant in _seedings(initializer))
 
 
-def reseeds(code: Packed, variable: str | None) -> bool:
-    """Whether calls seed the generator in a variable themselves, or with None, a default one."""
+def reseeds(code: Packed, variable: str) -> bool:
+    """Whether calls seed the generator in a variable themselves."""
     names = (name.split(".") for name, _ in _seedings(code))
-    return any(_SEEDS.search(it[-1]) and variable in (None, it[0]) for it in names)
+    return any(_SEEDS.search(it[-1]) and it[0] == variable for it in names)
 
 
 def seeds_each_interpreter(initializer: Packed | None, variable: str) -> bool:

@@ -23,6 +23,7 @@ from pathlib import PurePath
 from types import FrameType, ModuleType
 from typing import Any
 
+from .._device._protocol import SEEDING
 from . import _definitions, _exports, _modules, _names, _source
 from ._dotted_names import Names, dotted_name_of, resolved
 from ._program import Packed
@@ -31,9 +32,6 @@ from ._source import Definition
 
 # Standard modules whose settings affect other modules: the listed ones, or all code if none is listed.
 _ACTING_ON = {"builtins": (), "codecs": (), "copyreg": ("copy", "pickle")}
-# Signs that code makes a library draw random numbers, and (below) that it passes its own generator.
-_DRAWS = re.compile(r"\b(rvs|\w*(sample|shuffle|[rR]andom)\w*)\(")
-_OWN_GENERATOR = re.compile(r"random_state|seed|rng|Random(State)?\(")
 _Branching = ast.If | ast.IfExp | ast.Match | ast.ExceptHandler
 _MAX_LISTED = 8
 _MAX_CACHED = 256
@@ -187,6 +185,16 @@ def _own_frames() -> list[FrameType]:
     return list(dict.fromkeys(own))[::-1]
 
 
+def seeded_module(statement: Statement) -> str | None:
+    """Returns the module whose default generator a statement seeds, or None for any other statement."""
+    for module, names in SEEDING.items():
+        if (name := statement.target.rpartition(".")[2]) in names:
+            function = getattr(sys.modules.get(module), name, None)
+            if function is not None and resolved(statement.target) == function:
+                return module
+    return None
+
+
 def message_of(found: Sequence[Statement]) -> str:
     libraries = ", ".join(dict.fromkeys(it.target.partition(".")[0] for it in found))
     lines = [*dict.fromkeys(f"\n  {PurePath(it.file).name}, line {it.line}: {it.text}" for it in found)]
@@ -207,9 +215,11 @@ class _Sent:
         #: The keys that the code sets whenever it runs, by their target.
         self._changed: dict[str, set[tuple[str, str]]] = {}
         self._decorated: set[tuple[str, int]] = set()
-        for part in parts:
-            for definition, namespace in part.code:
-                self._add(definition, namespace)
+        for definition, namespace in (it for part in parts[1:] for it in part.code):
+            self._add(definition, namespace)
+        self._changed_by_initializer = {target: set(keys) for target, keys in self._changed.items()}
+        for definition, namespace in parts[0].code:
+            self._add(definition, namespace)
         # An initializer such as `random.seed` has no source to look at.
         self._initialized = {it.partition(".")[0] for part in parts[1:] if not part.code for it in part.needs.imports}
         self._packages |= {it.partition(".")[0] for it in self._used if it}
@@ -217,7 +227,6 @@ class _Sent:
         self._restored = parts[0].needs.restored
         #: The packages of the initializer, whose objects keep the state that it gives them.
         self._configured = {it.partition(".")[0] for part in parts[1:] for it in part.needs.imports}
-        self._text = "".join(it.text for it, _ in parts[0].code)
 
     def _add(self, definition: Definition, namespace: Mapping[str, Any]) -> None:
         names = Names(namespace)
@@ -242,19 +251,12 @@ class _Sent:
                 self._changed.setdefault(target, set()).update(keys)
 
     def is_affected(self, statement: Statement) -> bool:
-        """Whether the code uses what the statement configures."""
-        owner, _, name = statement.target.rpartition(".")
+        """Whether the code may use what the statement configures."""
         top = statement.target.partition(".")[0]
         if top in _ACTING_ON:
             return not _ACTING_ON[top] or not self._packages.isdisjoint(_ACTING_ON[top])
-        module = resolved(owner)
-        # A seed is for the hidden generator behind a module's functions, not for the generators that code makes.
-        if name == "seed" and isinstance(module, ModuleType) and any(map(_is_bound, vars(module).values())):
-            is_indirect = (
-                self._installed - {top} and _DRAWS.search(self._text) and not _OWN_GENERATOR.search(self._text)
-            )
-            used = (it for it in self._used if it.startswith(f"{owner}."))
-            return bool(is_indirect) or any(_is_bound(resolved(it)) for it in used)
+        if module := seeded_module(statement):  # Any library may draw from it. Only running the calls shows that.
+            return module == "random" or bool(self._installed)
         return top in self._packages or any(top in dependencies(it) for it in self._installed)
 
     def repeats(self, statement: Statement) -> bool:
@@ -262,7 +264,9 @@ class _Sent:
         if (statement.file, statement.decorated) in self._decorated or self._is_restored(statement.target):
             return True
         same = (statement.target, dotted_name_of(resolved(statement.target)))
-        changed = {key for it in same if it for key in self._changed.get(it, ())}
+        # A call that seeds a generator may have drawn from it before.
+        changes = self._changed_by_initializer if seeded_module(statement) else self._changed
+        changed = {key for it in same if it for key in changes.get(it, ())}
         return statement.target.partition(".")[0] in self._initialized or all(
             not changed.isdisjoint(itertools.product((entry, ANY_KEY), (option, ANY_KEY)))
             for entry, option in statement.keys
@@ -285,7 +289,3 @@ def dependencies(package: str) -> set[str]:
     except importlib.metadata.PackageNotFoundError:
         return set()
     return {re.split(r"[^\w-]", it)[0].replace("-", "_") for it in requirements if "extra" not in it}
-
-
-def _is_bound(value: object) -> bool:
-    return callable(value) and not isinstance(getattr(value, "__self__", None), ModuleType | type(None))

@@ -1,7 +1,8 @@
 """Starts local processes that have the program's configuration of libraries, such as `mpmath.mp.dps = 30`.
 
 A hybrid executor's usual processes run none of the program's statements. These start as the processes of a
-`ProcessPoolExecutor` do instead: as a fork, or by importing the program's modules.
+`ProcessPoolExecutor` do instead: as a fork, or by importing the program's modules. So they also have the program's
+global random generators as those processes would, each with its own seed or all with the same.
 """
 
 from __future__ import annotations
@@ -16,6 +17,8 @@ import traceback
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from .._device._state import generators_of
+from .._pickling._program import Packed
 from .._pickling._scanner import MAIN_GUARDS, Statement
 from .._pickling._source import nodes_in
 
@@ -33,15 +36,22 @@ def is_under_main_guard() -> bool:
     return any(body[0].lineno <= lines[-1] <= (body[-1].end_lineno or 0) for body in guarded)
 
 
-def context_for(given: Any, *, is_guarded: bool) -> Any:
+def context_for(given: Any, *, is_guarded: bool) -> tuple[Any, bool]:
     """Returns the `multiprocessing` context for such processes, or None if this system has none for the program.
 
-    `given` is the pool's `mp_context`.
+    The second value says whether a `ProcessPoolExecutor` would use it too. `given` is the pool's `mp_context`.
     """
-    if is_guarded:
-        method = multiprocessing.get_start_method(allow_none=True) or multiprocessing.get_all_start_methods()[0]
-        return given or multiprocessing.get_context(method)
-    return multiprocessing.get_context("fork") if sys.platform == "linux" else None
+    method = multiprocessing.get_start_method(allow_none=True) or multiprocessing.get_all_start_methods()[0]
+    usual = given or multiprocessing.get_context(method)
+    if is_guarded or usual.get_start_method() == "fork":
+        return usual, True
+    return multiprocessing.get_context("fork") if sys.platform == "linux" else None, False
+
+
+def generator_variables(code: Packed) -> dict[tuple[int, str], object]:
+    """Returns the globals through which code reaches a random generator, by the `id` of their namespace and name."""
+    names = {name.strip("`") for name, _ in generators_of(code.references)}
+    return {(id(it), name): it[name] for it, _ in code.namespaces for name in names & it.keys()}
 
 
 def modules_with(statements: Sequence[Statement]) -> list[str]:

@@ -35,7 +35,11 @@ def _run_item(*args: Any, **kwargs: Any) -> Any:
 class LocalPool:
     """An executor that starts at its first use, and again after it has broken or was stopped. Thread-safe."""
 
-    def __init__(self, new_executor: Callable[[], Executor]) -> None:
+    def __init__(
+        self, new_executor: Callable[[], Executor], *, is_configured: bool = False, owns_generators: bool = False
+    ) -> None:
+        """The flags say whether its processes have the program's settings and seeds, and its global generators."""
+        self._is_configured, self._owns_generators = is_configured, owns_generators
         self._new_executor = new_executor
         self._executor: Executor | None = None
         self._lock = threading.RLock()
@@ -120,6 +124,8 @@ class LocalPool:
             "state": request.state.payload,
             "isCaptured": True,
             "pickles": True,
+            "seeded": [] if self._is_configured else sorted(request.seeded),
+            "ownsGenerators": self._owns_generators,
         }
         text = f"[{','.join(part.text for part in request.parts)}]"
         files = {blob.hash: blob.read() for part in request.parts for blob in part.blobs}

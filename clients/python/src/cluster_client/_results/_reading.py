@@ -21,7 +21,9 @@ from ._verdict import RAISED, Caller, Doubt, doubts_about, fail_doubted, notices
 
 #: The optional parts that a finished result may have. A result with any other part may be a device's request to run the
 #: task again, so it is not reused in a later run.
-_FINAL_SECTIONS = frozenset(("changed", "files", "generators", "logs", "notices", "seen", "slow", "variables"))
+_FINAL_SECTIONS = frozenset(
+    ("changed", "draws", "files", "generators", "logs", "notices", "seen", "slow", "variables")
+)
 
 
 class Reporting(NamedTuple):
@@ -116,9 +118,11 @@ class ExactReader:
     def read_native(self, content: bytes, *, has_shown_output: bool) -> list[Outcome]:
         """Decodes the result from a local worker process, which is trusted to return pickles, and shows its output."""
         message = decoded({"value": content}, self._calls, self.code._replace(unpickles=True))
-        # The process has run the devices' input, so it too lacks the globals that were not sent, and has a copy of
-        # each generator.
-        kinds = ("global", "withheld", "setting") + ("generators",) * (not self._reporting.caller.has_one_process)
+        # The process has run the devices' input, so it too lacks the globals that were not sent. It reports the seeds
+        # that it lacks, and the generators of which it has only a copy.
+        kinds = ["global", "withheld", "setting", "draws"]
+        if not self._reporting.caller.has_one_process:
+            kinds.append("generators")
         doubts = self.doubts(message, can_run_locally=False)
         fail_doubted(message.outcomes, [it for it in doubts if it.kind in kinds])
         self.show(message._replace(output=[]) if has_shown_output else message)
