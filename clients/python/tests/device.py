@@ -11,6 +11,7 @@ import tempfile
 from contextlib import closing
 from pathlib import Path
 
+from cluster_client._calls._snapshot import ProcessSettings
 from cluster_client._errors import raised
 from cluster_client._pickling._libraries import Mode
 from cluster_client._pickling._program import SOURCES_FILE, packed, program, sources
@@ -78,14 +79,19 @@ class Device:
         self._private.cleanup()
 
 
+def args_of(sent):
+    """The arguments of a job of a `Cluster`."""
+    definitions, state = ([it.key, base64.b64encode(it.payload).decode()] for it in (sent, ProcessSettings({})))
+    return {"calls": {"definitions": [definitions], "state": state, "isCaptured": True}}
+
+
 def call(directory, function, *arguments, **named):
     """One call, as `Cluster.submit` makes it."""
     sent = packed(function, Mode.CLUSTER)
-    args = {"calls": {"definitions": [[sent.key, base64.b64encode(sent.payload).decode()]]}}
     with closing(Device(directory)) as device:
-        line = device.run(program(frozenset(sent.needs.imports)), args, [0, None, [arguments, named]])
+        line = device.run(program(frozenset(sent.needs.imports)), args_of(sent), [0, None, [arguments, named]])
     assert "error" not in line, line
-    [value], errors, _ = line["value"]
+    [value], errors, *_ = line["value"]
     if errors:
         raise raised(errors["0"], sent.source_paths)
     return value

@@ -334,10 +334,10 @@ def test_unreadable_result_fails_only_its_call(state: server.State, text: str, w
 def test_file_that_a_result_repeats_is_downloaded_once(state: server.State) -> None:
     digest = hashlib.sha256(b"[1]").hexdigest()
     state.files[digest] = b"[1]"
-    state.forged = {"value": [[[{"$file": digest}] * 50], {}, []]}
+    state.forged = {"value": [[[{"$file": digest}] * 50], {}, [], {}]}
     assert Cluster().submit(square, 1).result() == [b"[1]"] * 50
     assert state.requests.count(f"GET /api/files/{digest}") == 1
-    state.forged = {"value": [[[{"$file": digest, "json": True}] * 50], {}, []]}
+    state.forged = {"value": [[[{"$file": digest, "json": True}] * 50], {}, [], {}]}
     assert "a file is repeated" in str(Cluster().submit(square, 1).exception())
 
 

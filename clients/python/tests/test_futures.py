@@ -73,7 +73,7 @@ def test_large_results_are_acknowledged_while_their_job_runs_and_the_rest_at_shu
 
 def test_result_is_not_acknowledged_before_its_file_has_arrived(state):
     digest = hashlib.sha256(b"x").hexdigest()
-    state.files[digest], state.forged = b"x", {"value": [[{"$file": digest}], {}, []]}
+    state.files[digest], state.forged = b"x", {"value": [[{"$file": digest}], {}, [], {}]}
     state.faults = [("GET /api/files", (503, {}))] * 100
     with Cluster() as cluster:
         results = cluster.map(square, [1])

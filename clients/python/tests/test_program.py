@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 import pytest
-from device import Device, call
+from device import Device, args_of, call
 from helpers import shapes
 from helpers.text import shortened
 
@@ -230,10 +230,9 @@ def test_file_not_found_error_keeps_its_filename(tmp_path: Path) -> None:
 
 def test_failing_call_spares_the_others_of_its_item(tmp_path: Path) -> None:
     with contextlib.closing(Device(tmp_path)) as device:
-        sent = packed(math.sqrt)
-        args = {"calls": {"definitions": [[sent.key, base64.b64encode(sent.payload).decode()]]}}
+        args = args_of(packed(math.sqrt))
         line = device.run(program(frozenset()), args, [0, None, [[4], {}], [[-1], {}], [[9], {}]])
-    values, errors, _ = line["value"]
+    values, errors, *_ = line["value"]
     assert values == [2, None, 3]
     assert errors["1"]["type"] == "ValueError"
 

@@ -9,7 +9,7 @@ import pytest
 
 from cluster_client import ClusterError
 from cluster_client._errors import raised, reported
-from cluster_client._results._outcomes import json_outcomes
+from cluster_client._results._outcomes import json_message
 from cluster_client._transport._results import Restorer
 
 
@@ -41,7 +41,9 @@ def test_forged_exception_arguments_print_safely(name: str, message: str, args: 
         assert "\x1b" not in "".join(traceback.format_exception(type(error), error, None))
 
 
-@pytest.mark.parametrize("value", [[[], {}, []], [[1, 2, 3], {}, []], [[1, 2], {"7": {}}, []], 5, None])
+@pytest.mark.parametrize("value", 
+    [[[], {}, [], {}], [[1, 2, 3], {}, [], {}], [[1, 2], {"7": {}}, [], {}], [[1, 2], {}, [], []], 5, None]
+)
 def test_result_with_the_wrong_length_is_malformed(value: Any) -> None:
     with pytest.raises(ClusterError, match="malformed"):
-        json_outcomes({"value": value}, 2, {}, "f()", set())
+        json_message({"value": value}, 2, {}, "f()", set())

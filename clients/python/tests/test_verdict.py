@@ -1,6 +1,7 @@
 """A doubted call is computed locally or raises, and ordinary calls keep their devices."""
 
 import functools
+import decimal
 import importlib
 import itertools
 import json
@@ -9,13 +10,14 @@ import random
 import subprocess
 import sys
 import warnings
+from pathlib import Path
 
 import pytest
 from doubts import doubts_of
 from test_hybrid import directory, run, sides, start  # noqa: F401
 from test_interactive import SHELL
 
-from cluster_client import ClusterExecutor, DeviceDiffers
+from cluster_client import Cluster, ClusterExecutor, DeviceDiffers
 from cluster_client._pickling._program import packed
 from cluster_client._pickling._state_uses import is_cache
 
@@ -241,6 +243,32 @@ def test_changed_global_is_doubted_only_in_a_pool_of_one_process_and_unless_it_i
     assert several.submit(label, 1).result() == 1
     assert [one.submit(it, 3).result() for it in (memoised, memoised_early, lazy)] == [9, 9, 3]
     assert not any(is_cache(packed(it), "TABLE") for it in (numbered, first_seen, grouped, counted))
+
+
+def test_calls_with_json_values_get_the_same_settings_and_verdict(account, monkeypatch):
+    def configured():
+        import csv
+
+        csv.excel.lineterminator = csv.excel.lineterminator
+        return cluster.submit(lambda: csv.excel.lineterminator)
+
+    with Cluster(**account) as cluster:
+        with decimal.localcontext(decimal.Context(prec=3)):
+            assert cluster.submit(lambda: str(decimal.Decimal(1) / 3)).result() == "0.333"
+        monkeypatch.setenv("SCALE", "10")
+        assert 'Pass env=["SCALE"]' in doubts_of(cluster.submit(os.getenv, "SCALE"))[0]
+        assert list(cluster.map(os.getenv, ["SCALE", "UNSET"], env=["SCALE"])) == ["10", None]
+        assert "`GENERATOR`" in doubts_of(cluster.submit(draw))[0]
+        assert "csv.excel.lineterminator" in doubts_of(configured())[0]
+
+
+def test_calls_with_json_values_are_doubted_for_files(real_pool, account, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "calibration.txt").touch()
+    with Cluster(**account, files={"given.txt": b"a"}) as cluster:
+        assert "calibration.txt" in doubts_of(cluster.submit(os.path.exists, "calibration.txt"))[0]
+        assert "where it is lost" in doubts_of(cluster.submit(lambda: Path("out.txt").write_text("a")))[0]
+        assert list(cluster.map(os.path.exists, ["absent.txt", "/data/given.txt", "/data/other"])) == [False, True, False]
 
 
 def test_print_options_of_numpy_are_sent(science):

@@ -9,10 +9,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from .._calls._batch_options import BatchOptions, Files
+from .._calls._environment import Environment, variables_of
+from .._calls._exact import PoolState
 from .._calls._json import JsonRequests
 from .._calls._packing import JsonPacker, RecentFunction
 from .._errors import ClusterError
 from .._files._directories import expanded
+from .._files._sharing import Sharing
 from .._support._options import CallOptions, JobOptions
 from .._support._task import Blob
 from .._transport._job import Job
@@ -51,8 +54,10 @@ class Cluster(BaseExecutor):
         retry_seconds: float | None = None,
         **options: Unpack[JobOptions],
     ) -> None:
-        super().__init__(url, key, packages, files or {}, progress, options)
+        variables = variables_of(options.get("env"))
+        super().__init__(url, key, packages, files or {}, progress, options, variables=variables)
         self._open(self._dispatcher)
+        self._pool = PoolState(Sharing(None, None, ()))
         self._api.limit_retries(retry_seconds)
         self._uploads, self._recent = self._connection.uploads, RecentFunction()
         #: The lossy conversions to JSON that the user has already been warned of, so that each
@@ -85,14 +90,15 @@ class Cluster(BaseExecutor):
         thousands. `buffersize` limits the chunks that are submitted ahead of the reader.
         `options` are fields of a submission, such as `priority=10` or `timeout_ms=5000`.
         """
+        env = variables_of(options["env"]) if "env" in options else None
         mapped = self._map(
-            fn, iterables, timeout, chunksize, buffersize, packages, files, progress, options, is_awaited=False
+            fn, iterables, timeout, chunksize, buffersize, packages, files, progress, options, env, is_awaited=False
         )
         mapped.start_lazily()
         return mapped.results()
 
     def _tasks(self, batch_options: BatchOptions) -> TaskFactory:
-        return TaskFactory(JsonRequests(batch_options, self._warned))
+        return TaskFactory(JsonRequests(batch_options, self._pool, self._warned))
 
     def run(
         self,
@@ -118,6 +124,9 @@ class Cluster(BaseExecutor):
         """
         self._check_open()
         fields = self._jobs.fields_with(options)
+        if "env" in fields:
+            sent = Environment(variables_of(fields["env"])).sent
+            fields["env"] = {variable: value for variable, value in sent.items() if value is not None}
         path = Path(program)
         blobs: list[Blob] = []
 

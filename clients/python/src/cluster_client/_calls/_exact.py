@@ -99,6 +99,9 @@ class ExactRequests:
     this object is created.
     """
 
+    #: Whether devices follow this machine's system in their paths and text files.
+    _imitates_system = True
+
     def __init__(
         self, batch_options: BatchOptions, pool: PoolState, *, is_strict: bool = False, may_ask_server: bool = True
     ) -> None:
@@ -111,7 +114,8 @@ class ExactRequests:
         self._payload_bytes = math.inf
         self.batch_options, self.pool, self._is_strict = batch_options, pool, is_strict or pool.can_run_locally
         self._options = options = batch_options.options
-        self.state, self._origin = ProcessSettings(options.variables, pool.generation), Origin.here()
+        self.state = ProcessSettings(options.variables, pool.generation, imitates_system=self._imitates_system)
+        self._origin = Origin.here()
         has_data, has_group = bool(options.files), group_of(options.fields) is not None
         self.files = Submission(pool.sharing, batch_options.uploads, has_data, has_group)
         self.directory = working_directory()
@@ -184,7 +188,7 @@ class ExactRequests:
         self._payload_bytes = len(definitions.payload)
         seeded = self._seeds(definitions).keys()  # The program is still at the line that has submitted the calls.
         calls = len(parts) - 1
-        return Request(self.batch_options, name, definitions, parts, calls, self, state=self.state, seeded=seeded)
+        return Request(self.batch_options, name, definitions, parts, calls, self, self.state, seeded=seeded)
 
     def statements(self, definitions: Packed) -> list[Statement]:
         """Returns the statements that have configured a library of the code, and that devices do not run."""

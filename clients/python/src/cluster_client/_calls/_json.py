@@ -2,28 +2,35 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
+from .._errors import DeviceDiffers, doubt
 from .._pickling._libraries import Mode
 from .._pickling._program import Packed, packed
-from .._results._outcomes import json_outcomes
-from .._results._reading import Listener
-from .._support._task import Outcome, Part
+from .._results._outcomes import json_message
+from .._results._reading import ExactReader, Listener
+from .._support._task import Outcome
 from .._transport._results import Line
 from ._batch_options import BatchOptions
+from ._exact import ExactRequests, PoolState
 from ._packing import JsonPacker, Packer
 from ._request import Request, ResultReader
 
+_OTHER_OPTIONS = "Cluster takes env=, files= and packages=. For the other options, use ClusterExecutor."
 
-class JsonRequests:
-    """Packs the calls of the `Cluster` client, whose arguments and results are JSON.
+
+class JsonRequests(ExactRequests):
+    """Packs calls whose arguments and results are JSON. They get the same settings and verdict as other calls.
 
     `warned` records the lossy conversions to JSON that the user was warned of, so that no warning repeats.
     """
 
-    def __init__(self, batch_options: BatchOptions, warned: set[str]) -> None:
-        self.batch_options, self._warned = batch_options, warned
+    _imitates_system = False
+
+    def __init__(self, batch_options: BatchOptions, pool: PoolState, warned: set[str]) -> None:
+        super().__init__(batch_options, pool)
+        self._warned = warned
 
     def packer(self, function: Callable[..., Any]) -> Packer:
         return JsonPacker(function, packed(function, Mode.CLUSTER), self.batch_options.uploads, self._warned)
@@ -31,22 +38,31 @@ class JsonRequests:
     def check(self, definitions: Packed) -> None:
         self.batch_options.finder.check(self.batch_options.options.packages, definitions.needs)
 
-    def request(self, name: str, definitions: Packed, parts: Sequence[Part]) -> Request:
-        return Request(self.batch_options, name, definitions, parts, len(parts) - 1, self)
-
     def prepare(self, request: Request, listener: Listener | None) -> tuple[Request, ResultReader]:  # noqa: ARG002
-        reader = _JsonReader(request.calls, request.definitions.source_paths, request.name, self._warned)
-        return request._replace(factory=None), reader
-
-    def shared_bytes(self, call: Part) -> int:  # noqa: ARG002
-        return 0
+        try:
+            for problem in self._unsent_settings(request.definitions):
+                doubt(problem)
+        except DeviceDiffers as error:
+            _mention_options(error)
+            raise
+        reader = self.reader(request.name, request.definitions, request.parts)
+        return request._replace(factory=None), _JsonReader(request.calls, reader, self._warned)
 
 
 class _JsonReader(NamedTuple):
     calls: int
-    source_paths: Mapping[str, str]
-    name: str
+    exact: ExactReader
     warned: set[str]
 
     def read(self, line: Line) -> list[Outcome]:
-        return json_outcomes(line, *self)
+        code = self.exact.code
+        message = json_message(line, self.calls, code.source_paths, code.name, self.warned)
+        self.exact.fail_doubted(message)
+        for _, error in message.outcomes:
+            if isinstance(error, DeviceDiffers):
+                _mention_options(error)
+        return message.outcomes
+
+
+def _mention_options(error: DeviceDiffers) -> None:
+    vars(error).setdefault("__notes__", []).append(_OTHER_OPTIONS)

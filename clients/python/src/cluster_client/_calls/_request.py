@@ -28,12 +28,12 @@ class Request(NamedTuple):
     calls: int
     #: None once the request is prepared, because a factory holds the latest code and a snapshot of the shared files.
     factory: RequestFactory | None
+    #: A snapshot of the submitting process's settings.
+    state: ProcessSettings
     #: Whether each part has several of the program's calls, and returns the list of their values.
     is_batch: bool = False
-    #: `state` is a snapshot of the submitting process's settings, which only a `ClusterExecutor` sends.
-    #: `session` overrides the client's session name, which selects the interpreters on devices. Tasks share a
-    #: job only if both are equal.
-    state: ProcessSettings | None = None
+    #: Overrides the client's session name, which selects the interpreters on devices. Tasks share a job only if their
+    #: sessions and their `state` are equal.
     session: str | None = None
     #: For the options `share=` and `outputs=`: the listing of the shared files, and those files that are sent along.
     attachment: Part | None = None

@@ -42,7 +42,7 @@ _READERS: dict[str, Callable[[Any], Values]] = {
 class _Reading:
     """The settings of the modules that this process has imported, as the submitting thread sees them."""
 
-    def __init__(self, variables: Variables, generation: int) -> None:
+    def __init__(self, variables: Variables, generation: int, imitates_system: bool) -> None:
         self.environment = Environment(variables)
         #: Messages about settings that will not apply, each with a module whose users it concerns.
         self.problems: list[tuple[str, str]] = []
@@ -50,6 +50,8 @@ class _Reading:
             "os": self.environment.sent,
             "builtins": _facts.read(sends_arguments=ARGUMENTS in variables, generation=generation),
         }
+        if not imitates_system:
+            self.settings["builtins"]["encoding"] = "utf-8"
         for name in imported_settings():
             if name in self.settings:
                 continue
@@ -76,9 +78,10 @@ class _Reading:
 class ProcessSettings:
     """The settings of the user's process, such as its time zone and warning filters, pickled for devices to apply."""
 
-    def __init__(self, variables: Variables, generation: int = 0) -> None:
-        self._variables, self._generation = variables, generation
-        reading = _Reading(variables, generation)
+    def __init__(self, variables: Variables, generation: int = 0, *, imitates_system: bool = True) -> None:
+        """Without `imitates_system`, calls get POSIX paths and UTF-8 on any machine."""
+        self._variables, self._generation, self.imitates_system = variables, generation, imitates_system
+        reading = _Reading(variables, generation, imitates_system)
         self.environment, self.problems = reading.environment, reading.problems
         file = io.BytesIO()
         pickler = pickle.Pickler(file, 5)
@@ -90,7 +93,7 @@ class ProcessSettings:
 
     def is_current(self) -> bool:
         """Whether the settings that the current thread sees, such as its warning filters, still equal this snapshot."""
-        now = _Reading(self._variables, self._generation)
+        now = _Reading(self._variables, self._generation, self.imitates_system)
         return (
             now.settings == self._settings
             # Compare the order of the warning filters too. Dict equality ignores it, but Python applies the

@@ -1,7 +1,8 @@
-"""The interface of the modules that act around the calls of a `ClusterExecutor`. `_runner._HOOKS` lists them."""
+"""The interface of the modules that act around the calls of an item. `_runner._HOOKS` lists them."""
 
 from __future__ import annotations
 
+import functools
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from types import FrameType
@@ -27,6 +28,8 @@ class Item:
         self.digests: Mapping[str, str] = packages.get("digests", {})
         #: Whether the result is compared byte for byte with that of another device, which has run other items before.
         self.is_checked: bool = not args["isCaptured"]
+        #: Whether output, warnings and log records go into the result. Otherwise they go to the job's log.
+        self.returns_output = not self.is_checked
         #: Extra data to return with the calls' values, such as "logs" or "files". The client's `ExactReader` reads
         #: each entry by its name.
         self.sections: dict[str, Any] = {}
@@ -34,13 +37,17 @@ class Item:
         self.again: dict[str, Any] = {}
         # The item's file attachments (see `_files`). None without `share` and `outputs`.
         self.attached: dict[str, Any] | None = None
-        #: Returns the pickles of the initializer, the definitions and the calls.
-        self.pickles: Callable[[], Sequence[bytes]] = tuple
+        #: Returns the serialized initializer, definitions and calls.
+        self.read_inputs: Callable[[], Sequence[bytes]] = tuple
         #: The running call, and the definitions once they are loaded.
         self.position = SETUP
         self.scope: Scope | None = None
         # Whether the definitions, or the initializer too, must be loaded again for the next item.
         self.drops_definitions = self.drops_initializer = False
+
+    @functools.cached_property
+    def inputs(self) -> Sequence[bytes]:
+        return self.read_inputs()
 
 
 class CallHooks:

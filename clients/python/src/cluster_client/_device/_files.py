@@ -273,7 +273,7 @@ class Files(CallHooks):
     def _is_mentioned(self, path: str) -> bool:
         """Whether the caller's code or arguments spell a path that could as well be a library's."""
         names = [it.encode("utf-8", "replace") for it in path.removeprefix(self._home).split("/")[1:]]
-        return b".cache" not in names and all(any(name in it for it in self._item.pickles()) for name in names)
+        return b".cache" not in names and all(any(name in it for it in self._item.inputs) for name in names)
 
     def end_item(self, item: Item) -> None:
         record, attached = self._record, self._attached

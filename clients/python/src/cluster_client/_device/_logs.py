@@ -62,10 +62,10 @@ class Logs(CallHooks):
         self.max_characters = MAX_LOG_CHARACTERS
         self._remaining = 0
         self._latest: logging.LogRecord | None = None
-        self._is_checked = False
+        self._is_returned = True
 
     def begin_item(self, item: Item) -> None:
-        self._records, self._remaining, self._is_checked = [], self.max_characters, item.is_checked
+        self._records, self._remaining, self._is_returned = [], self.max_characters, item.returns_output
 
     def end_item(self, item: Item) -> None:
         self._latest = None
@@ -77,7 +77,7 @@ class Logs(CallHooks):
         if record is self._latest or self._remaining < 0:
             return
         self._latest = record
-        if self._is_checked:  # Messages may differ from run to run.
+        if not self._is_returned:
             sys.stderr.write(f"{_formatter.format(record)}\n")
             return
         exception = _formatter.formatException(record.exc_info) if record.exc_info else record.exc_text

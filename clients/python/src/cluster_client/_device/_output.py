@@ -48,18 +48,18 @@ class Output(CallHooks):
         self._output: list[tuple[int, bytearray]] = []
         self._size = 0
         self.max_bytes = MAX_OUTPUT_BYTES
-        self._is_checked = False
+        self._is_returned = True
         self._before: tuple[Any, Any, Any] = (None, None, None)
         self.warnings: list[Warned] = []
 
     def begin_item(self, item: Item) -> None:
-        self._is_checked = item.is_checked
+        self._is_returned = item.returns_output
         self._before = sys.stdout, sys.stderr, warnings.showwarning
         self._output, self.warnings, self._size = [], [], 0
         with warnings.catch_warnings():  # Forgets which warnings were shown, so each item reports its own.
             pass
         warnings.showwarning = self._warn  # type: ignore[assignment]
-        if item.is_checked:
+        if not item.returns_output:
             return
         for number, tee in enumerate(self._tees):
             if self._streams[number] is None or tee.closed:
@@ -91,7 +91,7 @@ class Output(CallHooks):
         text = str(message)
         if any(it in text for it in ADVICE.values()):  # A library has handled the error, or the call gets a notice.
             return
-        if self._is_checked:
+        if not self._is_returned:
             self._before[2](message, category, file, line, *others)
         elif len(self.warnings) < _MAX_WARNINGS:
             module = next((module_of(it) for it in stack() if it.f_code.co_filename == file), None)

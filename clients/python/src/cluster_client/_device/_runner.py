@@ -17,9 +17,9 @@ from __future__ import annotations
 
 import binascii
 import contextlib
-import functools
 import json
 import math
+import pickle
 import sys
 import traceback
 from collections.abc import Callable, Collection, Sequence
@@ -83,6 +83,7 @@ def _hooks(name: str) -> list[Callable[..., None]]:
 
 
 _BEGIN_CALL, _END_CALL = _hooks("begin_call"), _hooks("end_call")[::-1]
+_NO_JOB = contextlib.nullcontext()
 
 _scopes: dict[str, tuple[Scope, int]] = {}
 #: The initializers that have run, by their key and the generation of their pool.
@@ -111,20 +112,22 @@ def run(packages: dict[str, Any], item: list[Any], args: dict[str, Any], job: An
     attached = calls.pop() if isinstance(calls[-1], dict) else None
     if len(calls) > 1:  # Several calls would read each other's checkpoints.
         job = None
-    if callee is None:
-        scope = _scope(args["definitions"][number], None)
-        with _running(job, scope.classes):
-            return _run_json(scope.definitions[0], calls, args)
-    exact, entry = Item(args, _payload(args["state"]), packages), args["definitions"][number]
+    entry = args["definitions"][number]
     entries = filter(None, (args.get("initializer"), entry))
-    exact.attached = attached
-    exact.pickles = functools.cache(lambda: [*map(_payload, entries), *(it[0] for it in (callee, *calls))])
-    return run_exact(exact, entry, callee, calls, job)
+    if callee is None:
+        running = Item(args, _payload(args["state"]), {})
+        running.returns_output = False
+        running.read_inputs = lambda: [*map(_payload, entries), repr(calls).encode()]
+        return _run_json(running, entry, calls, job)
+    running = Item(args, _payload(args["state"]), packages)
+    running.attached = attached
+    running.read_inputs = lambda: [*map(_payload, entries), *(it[0] for it in (callee, *calls))]
+    return run_exact(running, entry, callee, calls, job)
 
 
 def _running(job: Any, classes: Sequence[type]) -> contextlib.AbstractContextManager[None]:
     if job is None:
-        return contextlib.nullcontext()
+        return _NO_JOB
     job.classes += classes
     return _current.running(files.guarded(job))
 
@@ -165,9 +168,6 @@ def _traceback(error: BaseException) -> str:
     return "".join(traceback.format_exception(type(error), error, below)).rstrip()
 
 
-# ClusterExecutor
-
-
 class _Call:
     """The context in which the caller's code runs. Its notices are appended to `notices`."""
 
@@ -184,35 +184,48 @@ class _Call:
         self._notices += _notices.taken()
 
 
-def run_exact(item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[Any], job: Any) -> bytes:
-    """Runs an item of a `ClusterExecutor`. The result encodes `(values, {position: (stage, error, traceback)}, output,
-    warnings, sections)`.
-    """
-    global _tasks_started
-    notices: list[list[Notice]] = [[] for _ in range(len(calls) + 1)]  # The last list is at `SETUP`.
-    with contextlib.ExitStack() as ends:
-        for hooks in _HOOKS:
-            hooks.begin_item(item)
-            ends.callback(hooks.end_item, item)
-        # A refusal would count as a dissent in a cross-checked job.
-        if _tasks_started >= item.args.get("maxTasks", math.inf) and not item.is_checked:
-            item.again["spent"] = True
-        if not item.again:
-            _tasks_started += 1
-            encoder, values, failures = _run_calls(item, entry, callee, calls, job, notices)
-    notices[SETUP] += _notices.taken()
-    if item.scope and not item.again:
-        _spread(item, item.scope, notices, failures)
-    if item.drops_definitions:
-        _scopes.clear()
-    if item.drops_initializer:
-        _initialized.clear()
-    if item.again:
-        return dumps(([None] * len(calls), {}, [], [], item.again))
-    if any(notices):
-        item.sections["notices"] = [(n, *it) for n in range(SETUP, len(calls)) for it in notices[n]]
-    rest = encoder.members((failures, _output.pieces(), _output.warnings, item.sections))
-    return encoder.message(["tuple", ["list", *values], *rest])
+class _Hooked:
+    """The context in which an item's calls run. At its end, the item's sections have all reports about them."""
+
+    def __init__(self, item: Item, calls: int) -> None:
+        self._item = item
+        self._begun: list[CallHooks] = []
+        #: The notices of each call. The last list is at `SETUP`.
+        self.notices: list[list[Notice]] = [[] for _ in range(calls + 1)]
+        #: A description of each call that has failed, or None for one that has not started.
+        self.failures: dict[int, Any] = dict.fromkeys(range(calls))
+
+    def __enter__(self) -> _Hooked:
+        try:
+            for hooks in _HOOKS:
+                hooks.begin_item(self._item)
+                self._begun.append(hooks)
+        except BaseException:
+            self._end_hooks()
+            raise
+        return self
+
+    def _end_hooks(self) -> None:
+        """Ends each hook, even after one has raised. An `ExitStack` would take longer than a short call."""
+        try:
+            while self._begun:
+                self._begun.pop().end_item(self._item)
+        finally:
+            if self._begun:
+                self._end_hooks()
+
+    def __exit__(self, *_: object) -> None:
+        item, notices = self._item, self.notices
+        self._end_hooks()
+        notices[SETUP] += _notices.taken()
+        if item.scope and not item.again:
+            _spread(item, item.scope, notices, self.failures)
+        if item.drops_definitions:
+            _scopes.clear()
+        if item.drops_initializer:
+            _initialized.clear()
+        if any(notices):
+            item.sections["notices"] = [[n, *it] for n in range(SETUP, len(notices) - 1) for it in notices[n]]
 
 
 def _spread(item: Item, scope: Scope, notices: list[list[Notice]], failures: Collection[int]) -> None:
@@ -242,10 +255,41 @@ def _may_succeed_elsewhere(error: BaseException) -> bool:
     return isinstance(error, MemoryError)
 
 
+def _end_calls(item: Item, chunk: ItemCalls, draws: Draws, *, has_new_notices: bool) -> None:
+    if chunk.is_job_slow:
+        item.sections["slow"] = True
+    draws.end()
+    if item.is_checked and has_new_notices:
+        # A cache or flag among the caller's variables would hide the cause from the next item, on this device only.
+        item.drops_definitions = True
+
+
+# ClusterExecutor
+
+
+def run_exact(item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[Any], job: Any) -> bytes:
+    """Runs an item of a `ClusterExecutor`. The result encodes `(values, {position: (stage, error, traceback)}, output,
+    warnings, sections)`.
+    """
+    global _tasks_started
+    with _Hooked(item, len(calls)) as hooked:
+        # A refusal would count as a dissent in a cross-checked job.
+        if _tasks_started >= item.args.get("maxTasks", math.inf) and not item.is_checked:
+            item.again["spent"] = True
+        if not item.again:
+            _tasks_started += 1
+            encoder, values = _run_calls(item, entry, callee, calls, job, hooked)
+    if item.again:
+        return dumps(([None] * len(calls), {}, [], [], item.again))
+    rest = encoder.members((hooked.failures, _output.pieces(), _output.warnings, item.sections))
+    return encoder.message(["tuple", ["list", *values], *rest])
+
+
 def _run_calls(
-    item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[Any], job: Any, notices: Sequence[list[Notice]]
-) -> tuple[Encoder, list[Any], dict[int, Any]]:
-    """Returns the encoded values, and the failures by position. Fills the `notices` of each call."""
+    item: Item, entry: Sequence[Any], callee: Any, calls: Sequence[Any], job: Any, hooked: _Hooked
+) -> tuple[Encoder, list[Any]]:
+    """Returns the encoded values. Fills the notices and failures of `hooked`."""
+    notices, failures = hooked.notices, hooked.failures
     values: list[Any] = [None] * len(calls)
     initialized, stage, draws = None, "initializer", Draws(item)
     try:
@@ -259,11 +303,12 @@ def _run_calls(
     except BaseException as error:
         if _may_succeed_elsewhere(error):
             raise
-        return Encoder(is_result=True), values, dict.fromkeys(range(len(calls)), (stage, error, _traceback(error)))
+        failures.update(dict.fromkeys(failures, (stage, error, _traceback(error))))
+        return Encoder(is_result=True), values
     encoder = Encoder(classes, item.args.get("types", ()), references, is_result=True)
-    failures: dict[int, Any] = dict.fromkeys(range(len(calls)))
     chunk = ItemCalls(calls, item.args)
     draws.begin(item.scope)
+    function, first = None, next(iter(item.scope.definitions), None)
     for position, call in chunk:
         del failures[position]
         if item.again:
@@ -273,7 +318,10 @@ def _run_calls(
             with _Call(notices[position]), guard:
                 arguments, named = _unpickled(call)
                 with _running(job, classes):
-                    value = _invoke(position, (_unpickled(callee), arguments, named))
+                    # Each call gets its own copy of the callable, unless that only refers to the sent function.
+                    if function is None or function is not first:
+                        function = _unpickled(callee)
+                    value = _invoke(position, (function, arguments, named))
             stage = "result"
             if item.args.get("pickles"):
                 value = (_pickled.pickled if _runs_on_callers_machine else _pickled.packed)(value, classes, references)
@@ -286,13 +334,8 @@ def _run_calls(
                 failures[position] = (stage, None, _refusal(error, value, classes, references, encoder.admitted))
             else:
                 failures[position] = ("call", error, _traceback(error))
-    if chunk.is_job_slow:
-        item.sections["slow"] = True
-    draws.end()
-    if item.is_checked and sum(map(len, notices)) > of_initializer:
-        # A cache or flag among the caller's variables would hide the cause from the next item, on this device only.
-        item.drops_definitions = True
-    return encoder, values, failures
+    _end_calls(item, chunk, draws, has_new_notices=sum(map(len, notices)) > of_initializer)
+    return encoder, values
 
 
 def _invoke(position: int, call: Call) -> Any:
@@ -337,38 +380,44 @@ def _initialize(entry: Sequence[Any], notices: list[Notice]) -> Scope:
 
 def _unpickled(parts: Sequence[bytes]) -> Any:
     """Unpickles a callable or its arguments into writable copies. The data comes from the caller, and is trusted."""
-    return unpickled(parts[0], map(bytearray, parts[1:]))
+    content = parts[0]
+    # Plain data names no function or class, and so can do without the slower unpickler that replaces those.
+    if len(parts) == 1 and pickle.STACK_GLOBAL not in content:
+        return pickle.loads(content)
+    return unpickled(content, map(bytearray, parts[1:]))
 
 
 # Cluster
 
 
-def _run_json(function: Any, calls: Sequence[Any], args: dict[str, Any]) -> list[Any]:
-    """Runs the calls of one job item for a `Cluster`, whose arguments and results are JSON.
+def _run_json(item: Item, entry: Sequence[Any], calls: Sequence[Any], job: Any) -> list[Any]:
+    """Runs an item of a `Cluster`, whose arguments and results are JSON.
 
-    Returns `[values, {position: error}, names of the result types that JSON does not preserve]`. The string "slow" is
-    appended if the job's calls have been consistently slow.
+    Returns `[values, {position: error}, names of the result types that JSON does not preserve, sections]`.
     """
-    values: list[Any] = []
-    errors: dict[str, Any] = {}
-    chunk = ItemCalls(calls, args)
-    for position, call in chunk:
-        arguments, named = json.loads(call, object_hook=_revived) if isinstance(call, bytes) else call
-        try:
-            with guard:
-                value = function(*arguments, **named)
-        except Exception as error:
-            if _may_succeed_elsewhere(error):
-                raise
-            value = None
-            errors[str(position)] = _described(error)
-        values.append(value)
-    errors |= dict.fromkeys(map(str, range(len(values), len(calls))))
-    values += [None] * (len(calls) - len(values))
+    values: list[Any] = [None] * len(calls)
+    with _Hooked(item, len(calls)) as hooked:
+        chunk, draws = ItemCalls(calls, item.args), Draws(item)
+        with _Call(hooked.notices[SETUP]), guard:
+            scope = item.scope = _scope(entry, None)
+        draws.begin(scope)
+        for position, call in chunk:
+            del hooked.failures[position]
+            item.position = position
+            arguments, named = json.loads(call, object_hook=_revived) if isinstance(call, bytes) else call
+            try:
+                with _Call(hooked.notices[position]), guard, _running(job, scope.classes):
+                    values[position] = scope.definitions[0](*arguments, **named)
+            except Exception as error:
+                if _may_succeed_elsewhere(error):
+                    raise
+                hooked.failures[position] = _described(error)
+        _end_calls(item, chunk, draws, has_new_notices=any(hooked.notices))
     changed: set[str] = set()
     with contextlib.suppress(RecursionError):
         _find_changes(values, changed)
-    return [values, errors, sorted(changed), *(["slow"] if chunk.is_job_slow else [])]
+    errors = {str(position): it for position, it in hooked.failures.items()}
+    return [values, errors, sorted(changed), item.sections]
 
 
 def _revived(value: dict[str, Any]) -> Any:

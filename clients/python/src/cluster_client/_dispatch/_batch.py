@@ -62,6 +62,7 @@ class Batch:
         self._seeded = set(SEEDING if seeds_with_constant(initializer) else ())
         self._state: tuple[str, str | None] | None = None
         self._session: str | None = None
+        self._code_pages: tuple[int, int] | None = None
         self._variables: tuple[tuple[str, str], ...] = ()
 
     def add(self, attempt: Attempt) -> bool:
@@ -78,7 +79,7 @@ class Batch:
             attempt.batch_options is not self.batch_options
             or attempt.opens_job
             or request.session != self._session
-            or (request.state and request.state.key) != (self._state and self._state[0])
+            or request.state.key != (self._state and self._state[0])
             or len(self.attempts) == _MAX_ITEMS
             or self._bytes + size > _MAX_BYTES
             or (unsent and (self._upload_bytes >= self._max_upload_bytes or self._uploads >= self._max_uploads))
@@ -89,9 +90,9 @@ class Batch:
             return False
         if not self.attempts:
             self._session = request.session
-            if request.state:
-                self._state = self._entry(request.state)
-                self._variables = tuple((k, v) for k, v in request.state.environment.sent.items() if v is not None)
+            self._state = self._entry(request.state)
+            self._variables = tuple((k, v) for k, v in request.state.environment.sent.items() if v is not None)
+            self._code_pages = windows_code_pages() if request.state.imitates_system else None
         if is_new:
             self._numbers[definitions.key] = len(self._entries)
             self._entries.append(self._entry(definitions))
@@ -124,12 +125,9 @@ class Batch:
         return content.key, text
 
     @property
-    def env(self) -> Variables | None:
-        """The environment variables that the user chose to send with `env=`.
-
-        None for a `Cluster`, which lacks that option.
-        """
-        return self.batch_options.options.variables if self._state else None
+    def env(self) -> Variables:
+        """The environment variables that the user chose to send with `env=`."""
+        return self.batch_options.options.variables
 
     def users_of(self, digest: str) -> list[Attempt]:
         """The attempts that need a file: those that name it, or all for a file of the whole job."""
@@ -147,7 +145,7 @@ class Batch:
         variables = self._variables if self._needs.modules else ()
         self.offers_modules = bool(packages.get("offered"))
         imports, uses_job = frozenset(self._needs.imports) - _ALWAYS_IMPORTED, self._needs.uses_job
-        code = _program_blob(imports, uses_job, variables, json.dumps(packages), watches_files=bool(self._state))
+        code = _program_blob(imports, uses_job, variables, json.dumps(packages), self._code_pages)
         names = list(dict.fromkeys(attempt.name for attempt in self.attempts))
         calls: dict[str, Any] = {
             "definitions": self._entries,
@@ -166,10 +164,10 @@ class Batch:
             "language": "python",
             "name": names[0][:100] + (f" and {len(names) - 1} more" if len(names) > 1 else ""),
             "program": code.hash,
-            "args": {"calls": calls | ({"state": self._state} if self._state else {})},
+            "args": {"calls": calls | {"state": self._state}},
             "files": {name: blob.hash for name, blob in files.items()},
             **({"packages": [*found.names, *(it.hash for it in wheels)]} if found.names or wheels else {}),
-            **{name: it for name, it in options.fields.items() if name not in ("results", "resultTypes")},
+            **{name: it for name, it in options.fields.items() if name not in ("results", "resultTypes", "env")},
             **({"session": self._session} if self._session else {}),
         }
         if batch_options.needs_other_machine:
@@ -184,14 +182,11 @@ def _program_blob(
     uses_job: bool,
     variables: tuple[tuple[str, str], ...],
     packages: str,
-    *,
-    watches_files: bool,
+    pages: tuple[int, int] | None,
 ) -> Blob:
-    pages = windows_code_pages() if watches_files else None
     text = program(frozenset() if variables or pages else imports, uses_job=uses_job, packages=packages)
-    if watches_files:
-        text += "\n\nfrom cluster_client import _overlay\nfrom cluster_client._device import _files\n\n"
-        text += "_files.install(_overlay.SCRIPT)\n"
+    text += "\n\nfrom cluster_client import _overlay\nfrom cluster_client._device import _files\n\n"
+    text += "_files.install(_overlay.SCRIPT)\n"
     if pages:
         text += f"\nfrom cluster_client._device import _windows\n\n_windows.install{pages}\n"
     if variables or pages:

@@ -113,7 +113,7 @@ class LocalPool:
             else:
                 on_end(outcomes, None, result[1])
 
-        assert request.state and isinstance(reader, ExactReader)
+        assert isinstance(reader, ExactReader)
         exact = reader
         options = request.batch_options.options
         # If a notebook or a test has replaced a stream, the process cannot print there, and returns its output instead.

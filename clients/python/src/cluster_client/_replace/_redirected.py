@@ -53,7 +53,7 @@ class RedirectedExecutor(ClusterExecutor, ProcessPoolExecutor):  # type: ignore[
         super().__init__(**options)
         self._context.join(block.context, next(generations))
         self._context.set_size(max_workers, options.get("max_tasks_per_child"))
-        self._local = LocalPool(functools.partial(_LocalExecutor, max_workers, mp_context))
+        self._local = LocalPool(functools.partial(_LocalExecutor, max_workers, mp_context), is_configured=True)
         self._dispatcher.run_locally = functools.partial(_run_locally, self._local, self._context.pool.warned)
 
     def map(self, fn: Callable[..., Any], *iterables: Iterable[Any], **options: Any) -> Iterator[Any]:

@@ -38,14 +38,12 @@ def _value_of(line: Line) -> Any:
     return line.get("value")
 
 
-def json_outcomes(
-    line: Line, count: int, source_paths: Mapping[str, str], name: str, warned: set[str]
-) -> list[Outcome]:
-    """The outcomes of `count` calls of a `Cluster`. Raises the error of an item that failed as a whole."""
+def json_message(line: Line, count: int, source_paths: Mapping[str, str], name: str, warned: set[str]) -> Message:
+    """Decodes the result of `count` calls of a `Cluster`. Raises the error of an item that failed as a whole."""
     value = _value_of(line)
     try:
-        values, errors, changed, *marks = value
-        line["isSlow"] = "slow" in marks
+        values, errors, changed, sections = value
+        line["isSlow"] = bool(sections.get("slow"))
         outcomes: list[Outcome] = [(it, None) for it in values]
         for position, error in errors.items():
             outcomes[int(position)] = None, Postponed() if error is None else raised(error, source_paths)
@@ -56,7 +54,7 @@ def json_outcomes(
         raise _malformed()
     for kind in kinds if len(warned) < _MAX_KINDS_OF_CHANGE else ():
         warn_once(warned, f"result {kind}", f"the result of {name}: a value of type {kind} was converted to JSON")
-    return outcomes
+    return Message(outcomes, [], [], sections, b"")
 
 
 class SentCode(NamedTuple):
@@ -77,7 +75,7 @@ class SentCode(NamedTuple):
 
 
 class Message(NamedTuple):
-    """The decoded result that a device returned for one task of a `ClusterExecutor`.
+    """The decoded result that a device returned for one task.
 
     The fields `warnings` and `sections` are not validated yet, and must be treated as untrusted.
     """

@@ -77,9 +77,13 @@ class ExactReader:
 
     def conclude(self, message: Message, shown: Any = None) -> None:
         """Applies a result whose calls cannot run anywhere else. The doubted calls fail, and write no files."""
-        fail_doubted(message.outcomes, list(self.doubts(message, can_run_locally=False)))
+        self.fail_doubted(message)
         self.show(message, shown)
         self.write_files(message)
+
+    def fail_doubted(self, message: Message) -> None:
+        if doubts := list(self.doubts(message, can_run_locally=False)):
+            fail_doubted(message.outcomes, doubts)
 
     def read_again(
         self, content: bytes, calls: int, wanted: Set[int], *, is_batch: bool, is_strict: bool

@@ -60,8 +60,8 @@ class ExecutorOptions(_CommonOptions, total=False):
 class JobOptions(_CommonOptions, total=False):
     """The submission fields that any job accepts, in snake case."""
 
-    #: Environment variables of a WASI program.
-    env: dict[str, str]
+    #: Environment variables of a function or a WASI program: names, or names with values.
+    env: list[str] | dict[str, str]
 
 
 class MapOptions(ExecutorOptions, total=False):
