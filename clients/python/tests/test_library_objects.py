@@ -19,6 +19,9 @@ class Config:
         self.scale, self._factors, self.display = 1, [1], Part()
         self.display.width = 1
 
+    def convert(self, x):
+        return convert(x)
+
 config = Config()
 factors = config._factors
 
@@ -26,7 +29,7 @@ def convert(x):
     return x * config.scale * factors[0]
 """
 SCRIPT = """
-import json, warnings, units, cluster_client
+import json, sys, warnings, units, cluster_client
 from units import config
 warnings.simplefilter("ignore")
 
@@ -44,9 +47,7 @@ tune(config, 1000)
 with cluster_client.Cluster() as cluster:
     found.append(cluster.submit(lambda: [config.scale, config is units.config]).result())
 with cluster_client.ClusterExecutor() as pool:
-    with warnings.catch_warnings():  # An argument is a copy, so the library's own object is not configured there.
-        warnings.simplefilter("ignore", cluster_client.DeviceDiffers)
-        found.append(pool.submit(lambda it: it.scale, config).result())
+    found.append(pool.submit(lambda it: [it.scale, it is sys.modules["units"].config, it.convert(1)], config).result())
     for scale in 1000, 7, 1000:
         tune(config, scale)
         found.append(pool.submit(work).result())
@@ -73,7 +74,7 @@ def test_changed_objects_of_libraries_keep_their_state(state, tmp_path):
     (tmp_path / "script.py").write_text(f"{setup}\nimport cluster_client._pickling._program\n{prepare}\n{SCRIPT}")
     done = subprocess.run([sys.executable, tmp_path / "script.py"], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
-    assert json.loads(done.stdout) == [[1000, False], 1000, [1000, 3, 2000], [7, 3, 14], [1000, 3, 2000], 5]
+    assert json.loads(done.stdout) == [[1000, True], [1000, False, 2000], [1000, 3, 2000], [7, 3, 14], [1000, 3, 2000], 5]
 
 
 @pytest.mark.scientific

@@ -97,6 +97,21 @@ def test_variable_that_a_library_reads_is_doubted_unless_it_describes_the_machin
     assert list(pool.map(read, ["MODEL_SCALE"], env=["MODEL_SCALE"])) == ["10"]
 
 
+def test_with_redundancy_a_variable_of_a_library_is_doubted_by_its_name(executor, monkeypatch):
+    def read():
+        import click
+
+        return click.Option(["--value"], envvar="MODEL_SCALE").resolve_envvar_value(click.Context(click.Command("c")))
+
+    pytest.importorskip("click")
+    pool = executor(redundancy="quorum")
+    assert pool.submit(read).result() is None
+    for name in "MODEL_SCALE", "CLICK_MODE":
+        monkeypatch.setenv(name, "10")
+        assert f'Pass env=["{name}"]' in doubts_of(pool.submit(read))[0]
+        monkeypatch.delenv(name)
+
+
 def draw():
     return GENERATOR.random()
 

@@ -5,12 +5,14 @@ from __future__ import annotations
 import functools
 import json
 import os
+import pickle
 import re
 from collections.abc import Iterable, Iterator, Mapping
 
 from .._codec._exceptions import printable
 from .._errors import doubt
 from .._pickling._program import Packed
+from .._pickling._statements import dependencies
 from ._machine_variables import is_of_machine
 
 #: The names of variables whose values are read at each submission, or names with values.
@@ -79,6 +81,13 @@ def _unsent_reads(report: str, unsent: frozenset[str]) -> list[tuple[str, str, o
     return found
 
 
+def _is_spelled(name: str, payload: bytes) -> bool:
+    """Whether a name is a whole string in pickled source or values."""
+    text = os.fsencode(name)
+    pickled = pickle.SHORT_BINUNICODE + bytes([len(text) % 256]) + text
+    return any(it in payload for it in (pickled, b'"%s"' % text, b"'%s'" % text))
+
+
 class Environment:
     """The variables of one submission."""
 
@@ -109,6 +118,23 @@ class Environment:
                     f"uses {package}, which read the environment variable {name}. That is set here but was not sent. "
                     f'Pass env=["{name}"]'
                 )
+
+    def explain_likely_reads(self, code: Packed) -> list[str]:
+        """The messages for the variables that the code's libraries probably read, for devices that cannot report that.
+
+        Those are the variables that the code spells, and those that begin with the name of one of its packages.
+        """
+        if not code.needs.modules:
+            return []
+        packages = {it for module in code.needs.modules for it in (module, *dependencies(module))}
+        prefixes = tuple(f"{it.upper()}_" for it in packages)
+        names = sorted(it for it in self._unsent if not is_of_machine(it))
+        return [
+            f"The libraries of this call may read the environment variable {name}, which is set here but was not sent. "
+            f'With redundancy, devices cannot report that. Pass env=["{name}"]'
+            for name in names
+            if name.upper().startswith(prefixes) or _is_spelled(name, code.payload)
+        ]
 
     def explain_library_listing(self, code: Packed, package: str) -> str | None:
         """The message for a library's listing of all variables. Their names often end in a word of the calls' code."""

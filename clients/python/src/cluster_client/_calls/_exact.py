@@ -126,6 +126,7 @@ class ExactRequests:
         #: warnings. Consecutive tasks with the same code share them.
         self._latest: tuple[Packed, SentCode, Reporting] | None = None
         self._statements: dict[str, list[Statement]] = {}
+        self._latest_reads: tuple[Packed, list[str]] | None = None
 
     @property
     def is_reusable(self) -> bool:
@@ -292,8 +293,17 @@ class ExactRequests:
         """Returns a message for each library setting that cannot be sent to devices, if the code uses the library."""
         packages = {module.partition(".")[0] for module in definitions.needs.imports}
         problems = [problem for package, problem in self.state.problems if package in packages]
+        if not self._options.is_captured:
+            problems += self._likely_reads(definitions)
         statements = [it for it in self.statements(definitions) if not seeded_module(it)]  # Devices report the draws.
         return [*problems, message_of(statements)] if statements else problems
+
+    def _likely_reads(self, definitions: Packed) -> list[str]:
+        if self._latest_reads is None or self._latest_reads[0] is not definitions:
+            codes = filter(None, (definitions, self._options.initializer))
+            reads = [it for code in codes for it in self.state.environment.explain_likely_reads(code)]
+            self._latest_reads = definitions, reads
+        return self._latest_reads[1]
 
 
 def working_directory() -> str:

@@ -67,6 +67,9 @@ class ArgumentPickler:
         if self._has_library_callable and self._mode is Mode.ARGUMENT:
             for member in _library_callables_in(value):
                 self.number_of(member)
+        # A copy's methods may consult the library's own object. Among the definitions, that gets the same state.
+        while self._libraries.copied:
+            self.number_of(self._libraries.copied.pop(0))
         return [file.getvalue(), *buffers]
 
     def number_of(self, definition: object) -> int:

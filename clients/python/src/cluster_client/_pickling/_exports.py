@@ -8,6 +8,7 @@ import sys
 from types import FunctionType, MemberDescriptorType, ModuleType
 from typing import Any
 
+from .._codec._format import is_python_class
 from .._device._exports import State
 from .._device._setting_readers import library_setting
 from . import _modules
@@ -26,6 +27,11 @@ def state_of(value: object) -> State | None:
     if not (state.attributes or state.members):
         return None
     return state
+
+
+def is_all_plain(value: object) -> bool:
+    """Whether `state_of` has all of a library object's state."""
+    return _is_of_library(value) and is_python_class(type(value)) and _state(value, {id(value)})[1]
 
 
 def _is_of_library(value: object) -> bool:

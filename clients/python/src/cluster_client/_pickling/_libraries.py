@@ -46,7 +46,8 @@ class Mode(enum.Enum):
     EXECUTOR = enum.auto()
     # Arguments of a `ClusterExecutor` call. Library objects are copied, and memmaps are rejected.
     ARGUMENT = enum.auto()
-    # Globals of a `Cluster` function. Both are copied, and nothing extra is sent for computed names.
+    # Globals of a `Cluster` function. Memmaps are copied, and so are library objects with more than plain state.
+    # Nothing extra is sent for computed names.
     CLUSTER = enum.auto()
 
 
@@ -55,6 +56,8 @@ class Reducer:
 
     def __init__(self, needs: Needs, mode: Mode) -> None:
         self._needs, self._mode = needs, mode
+        #: The global objects of libraries that were copied, and whose plain state the originals on devices can get.
+        self.copied: list[object] = []
         self._globals: dict[type, dict[int, tuple[str, str, object]]] = {}
 
     def reduce(self, value: Any) -> Any:
@@ -116,8 +119,12 @@ class Reducer:
     def imported(self, value: object, module: str, name: str) -> tuple[Any, ...] | None:
         """Reduces a library's global object to a reference. Returns None if it is to be copied instead."""
         reference = getattr, (sys.modules[module], name)
-        if self._mode is not Mode.EXECUTOR:
-            return None if _has_state(value) else reference
+        if self._mode is Mode.ARGUMENT or (self._mode is Mode.CLUSTER and not _exports.is_all_plain(value)):
+            if not _has_state(value):
+                return reference
+            if self._mode is Mode.ARGUMENT and _exports.state_of(value):
+                self.copied.append(value)
+            return None
         if state := _exports.state_of(value):
             self._needs.restored.add(id(value))
             return *reference, (module.partition(".")[0], state), None, None, _remote.restore
