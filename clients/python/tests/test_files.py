@@ -402,6 +402,15 @@ def test_files_option_accepts_directories(sharing):
     assert (found, texts) == ((["a.txt", "deep"], "b"), [])
 
 
+@pytest.mark.posix
+def test_files_option_leaves_out_no_link_without_consent(sharing):
+    write({"model/a.txt": "a", "b.txt": "b"})
+    os.symlink("../b.txt", "model/b.txt")
+    pool = sharing(files={"m": "model"}, session="test-files-plain")
+    with pytest.raises(DeviceDiffers, match="cannot send"):
+        pool.submit(os.listdir, "/data/m").result()
+
+
 @pytest.mark.scientific
 def test_libraries_read_and_write_by_path(sharing):
     import numpy as np

@@ -128,6 +128,15 @@ def test_servers_package_is_used_only_if_it_is_the_installed_one(site, used, opt
     assert [notice in it for it in session.warnings] == ([True] if notice else [])
 
 
+@pytest.mark.parametrize("version", ["1", "2"])
+def test_published_package_does_not_stand_in_for_a_patched_one(site, version):
+    site.install("acme", {"acme/__init__.py": "RATE = 16", f"acme/{COMPILED}": ""})
+    site.write({"acme/__init__.py": "RATE = 19"})
+    os.utime(site.directory / "acme/__init__.py", (4e9, 4e9))
+    with pytest.raises(DeviceDiffers, match="has changed since it was installed"):
+        Session(acme=version).find("acme")
+
+
 def test_requested_version_wins_and_is_reported(site):
     site.install("acme", {"acme.py": ""}, version="2")
     session = Session(acme="1")

@@ -74,7 +74,14 @@ def test_changed_objects_of_libraries_keep_their_state(state, tmp_path):
     (tmp_path / "script.py").write_text(f"{setup}\nimport cluster_client._pickling._program\n{prepare}\n{SCRIPT}")
     done = subprocess.run([sys.executable, tmp_path / "script.py"], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
-    assert json.loads(done.stdout) == [[1000, True], [1000, False, 2000], [1000, 3, 2000], [7, 3, 14], [1000, 3, 2000], 5]
+    assert json.loads(done.stdout) == [
+        [1000, True],
+        [1000, False, 2000],
+        [1000, 3, 2000],
+        [7, 3, 14],
+        [1000, 3, 2000],
+        5,
+    ]
 
 
 @pytest.mark.scientific

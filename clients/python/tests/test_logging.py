@@ -7,7 +7,6 @@ import time
 import pytest
 
 from cluster_client import ClusterExecutor, DeviceDiffers
-from cluster_client._device import _logs
 from cluster_client._results._logs import Logs
 
 log = logging.getLogger("survey.rows")
@@ -51,15 +50,14 @@ def test_disabled_and_detached_loggers(pool, caplog, monkeypatch):
     assert [it.getMessage() for it in own] == ["detached"] and "detached" not in caplog.text
 
 
-def test_dropped_records_are_reported(state, caplog):
+def test_records_arrive_or_their_loss_is_reported(state, caplog):
     def verbose():
         log.setLevel(logging.DEBUG)
         log.debug("detail")
 
     with ClusterExecutor() as pool:
-        with pytest.warns(DeviceDiffers, match="'survey.rows' below its level"):
-            pool.submit(verbose).result()
-        assert "detail" not in caplog.text
+        pool.submit(verbose).result()
+        assert "detail" in caplog.text
         with pytest.raises(DeviceDiffers, match="more than 4 MiB"):
             pool.submit(lambda: log.error("x" * (5 << 20))).result()
         with pytest.warns(DeviceDiffers, match="job's log"):
@@ -71,7 +69,7 @@ def forged(name="survey.rows", level=40, created=0, line=1, message="m", **extra
 
 
 def test_forged_records_create_no_loggers_and_replace_no_fields(caplog):
-    logs, loggers, begin = Logs(_logs.read(None)), len(logging.root.manager.loggerDict), time.time()
+    logs, loggers, begin = Logs(), len(logging.root.manager.loggerDict), time.time()
     malformed = [1, "", "[" * 100_000, "[]", forged(level=10**400), forged(line=-1), forged(message=[])]
     fields = {
         "getMessage": 1,
@@ -84,11 +82,10 @@ def test_forged_records_create_no_loggers_and_replace_no_fields(caplog):
     }
     records = [
         *malformed,
-        forged(level=10),
         forged(created=float("nan"), message="%999999999d\x1b\ud800", **fields),
         *(forged(f"survey.{it}{'.a' * 5000}\n", created=10**400) for it in range(20)),
     ]
-    assert logs.handle(records, {}) == "survey.rows"
+    logs.handle(records, {})
     first, *others = caplog.records
     assert (first.getMessage(), first.levelno, first.exc_info, first.user) == ("%999999999d\\ud800", 40, None, "")
     assert len(others) == 20 and all(begin <= it.created <= time.time() for it in caplog.records)

@@ -41,8 +41,8 @@ def test_forged_exception_arguments_print_safely(name: str, message: str, args: 
         assert "\x1b" not in "".join(traceback.format_exception(type(error), error, None))
 
 
-@pytest.mark.parametrize("value", 
-    [[[], {}, [], {}], [[1, 2, 3], {}, [], {}], [[1, 2], {"7": {}}, [], {}], [[1, 2], {}, [], []], 5, None]
+@pytest.mark.parametrize(
+    "value", [[[], {}, [], {}], [[1, 2, 3], {}, [], {}], [[1, 2], {"7": {}}, [], {}], [[1, 2], {}, [], []], 5, None]
 )
 def test_result_with_the_wrong_length_is_malformed(value: Any) -> None:
     with pytest.raises(ClusterError, match="malformed"):

@@ -1,7 +1,7 @@
 """A doubted call is computed locally or raises, and ordinary calls keep their devices."""
 
-import functools
 import decimal
+import functools
 import importlib
 import itertools
 import json
@@ -283,7 +283,11 @@ def test_calls_with_json_values_are_doubted_for_files(real_pool, account, tmp_pa
     with Cluster(**account, files={"given.txt": b"a"}) as cluster:
         assert "calibration.txt" in doubts_of(cluster.submit(os.path.exists, "calibration.txt"))[0]
         assert "where it is lost" in doubts_of(cluster.submit(lambda: Path("out.txt").write_text("a")))[0]
-        assert list(cluster.map(os.path.exists, ["absent.txt", "/data/given.txt", "/data/other"])) == [False, True, False]
+        assert list(cluster.map(os.path.exists, ["absent.txt", "/data/given.txt", "/data/other"])) == [
+            False,
+            True,
+            False,
+        ]
 
 
 def test_print_options_of_numpy_are_sent(science):

@@ -89,7 +89,7 @@ class ProcessSettings:
         pickler.dump(reading.settings)
         #: The input of `_settings.Settings`, and its hash.
         self.payload, self.key, self._settings = _prepared(file.getvalue())
-        self.logs = Logs(self._settings["logging"])
+        self.logs = Logs()
 
     def is_current(self) -> bool:
         """Whether the settings that the current thread sees, such as its warning filters, still equal this snapshot."""

@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from .._errors import ClusterError, DeviceDiffers
+from .._errors import ClusterError, DeviceDiffers, doubt
 from .._support._values import warn
 from ._paths import is_hidden, is_link
 
@@ -46,8 +46,10 @@ def _files_in(directory: Path, root: Path, around: tuple[Path, ...]) -> Iterator
         real = around[-1] / path.name
         if is_link(status):
             real = Path(os.path.realpath(path))
-        if real in around or not _is_visible_in(root, real):
-            warn(DeviceDiffers(f"files= skips {path}: it is a link that leaves {root}. Name its target too"))
+        if real in around:
+            warn(DeviceDiffers(f"files= skips {path}: it is a link to a directory that contains it"))
+        elif not _is_visible_in(root, real):
+            doubt(f"files= cannot send {path}: it is a link that leaves {root}. Use share=, and name its target too")
         elif path.is_dir():
             yield from _files_in(path, root, around)
         elif path.is_file():

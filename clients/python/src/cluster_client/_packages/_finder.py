@@ -22,7 +22,7 @@ from .._transport._api import ApiClient
 from ._environment import Environment
 from ._index import Index, temporary_directory
 from ._installed import Installed, locations_of
-from ._messages import Messages, failed_module, missing_module, version_of
+from ._messages import Messages, doubt_replaced_code, failed_module, missing_module, version_of
 from ._resolver import Offer, Resolution, Resolver, Source
 from ._wheels import Wheel, normalized, read_wheel, without_demands
 
@@ -183,6 +183,7 @@ class Finder:
             sources = found.resolution.sources
             if not self._sends_installed:
                 sources = {name: sources[name] for name in found.used}
+            doubt_replaced_code(sources, found.used, self._environment, is_thorough=self._sends_installed)
             if self.warns_of_versions:
                 self._messages.warn_of_differences(
                     sources, found.used, self._environment, self._offer, is_thorough=self._sends_installed

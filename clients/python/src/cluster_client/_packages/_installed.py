@@ -173,6 +173,16 @@ class Installed:
         changed = next((name for name, path in self.files.items() if self._is_changed(name, path)), None)
         return changed and f"has changed since it was installed ({changed})"
 
+    def has_own_code(self, *, is_thorough: bool) -> bool:
+        """Whether it is known to be more than another build of a release. Only `is_thorough` reads its modules."""
+        if self.is_editable:
+            return True
+        if self._text("INSTALLER").strip() not in ("pip", "uv"):  # Others adjust files while they install them.
+            return False
+        if not self.is_from_index:
+            return not self.is_compiled
+        return is_thorough and bool(self.deviation)
+
     @cached_property
     def _other_origin(self) -> str | None:
         installer = self._text("INSTALLER").strip()

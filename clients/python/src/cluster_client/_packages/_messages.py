@@ -7,7 +7,7 @@ import sys
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from .._errors import DeviceDiffers
+from .._errors import DeviceDiffers, doubt
 from .._support._values import warn
 from ._environment import Environment, records_module
 from ._installed import Installed
@@ -90,6 +90,18 @@ class Messages:
             if package.deviation:
                 warn(PackageUpload(_upload_text(package)))
                 self._announced.add((package.name, package.version))
+
+
+def doubt_replaced_code(
+    sources: Mapping[str, Source], used: Mapping[str, str], environment: Environment, *, is_thorough: bool
+) -> None:
+    """Raises `DeviceDiffers` if devices would get a published package in place of the user's fork or namesake."""
+    for name, source in sources.items():
+        here = environment.packages.get(used.get(name, name))
+        if isinstance(source, Installed) or not (here and here.info and here.has_own_code(is_thorough=is_thorough)):
+            continue
+        if text := _other_build(name, source, here, is_thorough=is_thorough):
+            doubt(text)
 
 
 def _foreseeable_differences(

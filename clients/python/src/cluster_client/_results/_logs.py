@@ -6,11 +6,9 @@ import json
 import logging
 import time
 from collections.abc import Iterator, Mapping
-from typing import Any
 
 from .._codec._exceptions import printable
 from .._device._protocol import MAX_LOG_CHARACTERS
-from .._device._setting_readers import DISABLED
 
 _MAX_NAME_CHARACTERS = 300
 _MAX_EXTRA_FIELDS = 100
@@ -18,29 +16,19 @@ _MAX_NUMBER = 10**9
 
 
 class Logs:
-    """The logging configuration at one submission."""
+    """Handles the log records of the calls of one submission."""
 
-    def __init__(self, configuration: Mapping[tuple[str, str], Any]) -> None:
-        self._configuration = configuration
+    def __init__(self) -> None:
         self._submitted = time.time()
 
-    def handle(self, texts: object, source_paths: Mapping[str, str]) -> str | None:
-        """Handles the valid records. Returns the name of a logger whose level has rejected one."""
-        remaining, rejecting = MAX_LOG_CHARACTERS, None
+    def handle(self, texts: object, source_paths: Mapping[str, str]) -> None:
+        """Handles the valid records. The loggers' levels have applied on the device, where a call may lower them."""
+        remaining = MAX_LOG_CHARACTERS
         for text in texts if isinstance(texts, list) else ():
             if not isinstance(text, str) or (remaining := remaining - len(text)) < 0:
                 continue
             if record := self._record(text, source_paths):
-                if self._is_enabled(record):
-                    _nearest_logger(record.name).handle(record)
-                else:
-                    rejecting = record.name
-        return rejecting
-
-    def _is_enabled(self, record: logging.LogRecord) -> bool:
-        levels = (self._configuration.get((name, "level")) for name in _lineage(record.name))
-        level = next(filter(None, levels), logging.NOTSET)
-        return bool(record.levelno >= level and record.levelno > self._configuration[DISABLED])
+                _nearest_logger(record.name).handle(record)
 
     def _record(self, text: str, source_paths: Mapping[str, str]) -> logging.LogRecord | None:
         try:

@@ -21,9 +21,7 @@ from ._verdict import RAISED, Caller, Doubt, doubts_about, fail_doubted, notices
 
 #: The optional parts that a finished result may have. A result with any other part may be a device's request to run the
 #: task again, so it is not reused in a later run.
-_FINAL_SECTIONS = frozenset(
-    ("changed", "draws", "files", "generators", "logs", "notices", "seen", "slow", "variables")
-)
+_FINAL_SECTIONS = frozenset(("changed", "draws", "files", "generators", "logs", "notices", "seen", "slow", "variables"))
 
 
 class Reporting(NamedTuple):
@@ -149,8 +147,7 @@ class ExactReader:
         origin, notices, caller, logs, registry = self._reporting
         show(message.output, shown)
         issue_warnings(message.warnings, self.code.source_paths, registry)
-        if logger := logs.handle(message.sections.get("logs"), self.code.source_paths):
-            notices.warn(origin, "level", f"logged to {logger!r} below its level here. Lower that to see it")
+        logs.handle(message.sections.get("logs"), self.code.source_paths)
         for _, kind, text in notices_in(message):
             if kind == "font" and (sentence := caller.kinds[kind](text)):
                 notices.warn(origin, kind, sentence)
