@@ -137,7 +137,7 @@ def test_a_secret_is_refused_without_showing_its_value(state, monkeypatch, clien
         monkeypatch.setenv("GITHUB_TOKEN", TOKEN)
         [text] = {str(pool.submit(echo, {"token": TOKEN}).exception()) for _ in range(2)}
     assert "environment variable GITHUB_TOKEN" in text and TOKEN not in text and len(state.jobs) == 1
-    assert text.endswith('env=["GITHUB_TOKEN"]') == (client is ClusterExecutor)
+    assert text.endswith('env=["GITHUB_TOKEN"]')
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-32-le"])
