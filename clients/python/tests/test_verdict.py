@@ -58,6 +58,16 @@ def test_only_a_filter_that_names_the_difference_is_consent(executor, monkeypatc
             assert (doubts_of(pool.submit(os.getenv, "SCALE")) == []) == is_accepted, arguments
 
 
+def test_global_that_is_defined_after_a_submission_is_no_cause_for_doubt(state, monkeypatch):
+    state.set(permits=0, is_holding=True)
+    with ClusterExecutor() as pool:
+        future = pool.submit(lambda name: globals().get(name), "LATER".swapcase())
+        monkeypatch.setitem(globals(), "LATER".swapcase(), 1)
+        state.set(permits=None, is_holding=False)
+        assert future.result() is None
+        assert "looked up the global" in doubts_of(pool.submit(lambda name: globals().get(name), "LATER".swapcase()))[0]
+
+
 @functools.cache
 def cached_scale():
     return os.getenv("SCALE")

@@ -125,6 +125,8 @@ class ExactRequests:
         #: The most recently used serialized code, with the settings for decoding its results and reporting its
         #: warnings. Consecutive tasks with the same code share them.
         self._latest: tuple[Packed, SentCode, Reporting] | None = None
+        #: The number of globals in each of that code's modules, whose names the reporting has copied.
+        self._namespace_sizes: list[int] = []
         self._statements: dict[str, list[Statement]] = {}
         self._latest_reads: tuple[Packed, list[str]] | None = None
 
@@ -241,7 +243,9 @@ class ExactRequests:
 
     def reader(self, name: str, definitions: Packed, parts: Sequence[Part]) -> ExactReader:
         latest = self._latest
-        if latest is None or latest[0] is not definitions:
+        sizes = [len(it) for it, _ in definitions.namespaces]
+        if latest is None or latest[0] is not definitions or sizes != self._namespace_sizes:
+            self._namespace_sizes = sizes
             latest = self._latest = definitions, self._sent_code(name, definitions), self._reporting(name, definitions)
         _, code, reporting = latest
         files = ItemFiles(self.files, reporting.origin, parts, code.source_paths.values())
