@@ -27,7 +27,6 @@ from cluster_client import ClusterExecutor, Pool
 #: The tests that cannot pass, by the reason.
 DIFFERENT = {
     "reads the standard pool's private attributes, such as its processes": (
-        "test_make_pool",
         "test_pool_worker_lifetime",
         "test_idle_process_reuse_multiple",
         "test_idle_process_reuse_one",
