@@ -55,6 +55,8 @@ if __name__ == "__main__":
   'edit.py': 'import os, sys\nwith open(sys.argv[1], "r+") as file:\n    file.write("#")\nos.rename(sys.argv[2], sys.argv[3])\n',
   'optional.py': 'import os, sys\nprint(os.path.exists(sys.argv[1] + ".idx"))\n',
   'optional.js': "console.log(require('fs').existsSync(process.argv[2] + '.idx'));",
+  'modified.py': 'import os, sys\nprint(os.stat(sys.argv[1]).st_mtime, os.stat("list").st_mtime)\n',
+  'modified.js': "console.log([process.argv[2], 'list'].map((it) => require('fs').statSync(it).mtimeMs));",
   'listing.py': 'import glob, sys\nprint(sorted(glob.glob(sys.argv[1] + "/*")))\n',
   'variable.py': 'import os\nprint(os.environ.get("SCALE", 1))\n',
   'prefix.py': 'import os\nprint({name: value for name, value in os.environ.items() if name.startswith("MY_")})\n',
@@ -177,6 +179,8 @@ const SAME = [
   ["$P node lines.mjs '<' {} ::: in/*.txt"],
   ['$P node throw.js ::: 1 2', '', 'traceback'],
   ['$P $T crash ::: last words', '', 'traceback'],
+  ...['$T modified {} list', 'python3 modified.py', 'node modified.js'].map((command) =>
+    [`touch -d @1600000000.25 in/a.txt data/large.bin; touch -d @7 list; $P $OURS ${command} ::: in/a.txt data/large.bin`, '--file list']),
 ];
 
 for (const [line, ours, hasTraceback] of SAME) {

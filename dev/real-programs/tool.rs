@@ -1,6 +1,7 @@
 //! A command-line program that is built both natively and for WASI, for comparisons with GNU parallel.
 
 use std::io::{self, Read, Write};
+use std::time::UNIX_EPOCH;
 use std::{env, fs, process};
 
 fn main() {
@@ -31,6 +32,10 @@ fn run(arguments: &[&str]) -> io::Result<()> {
             names.sort();
             writeln!(stdout, "{names:?}")
         }
+        ["modified", ref paths @ ..] => paths.iter().try_for_each(|it| {
+            let time = fs::metadata(it)?.modified()?.duration_since(UNIX_EPOCH);
+            writeln!(stdout, "{time:?}")
+        }),
         ["optional", path] => {
             stdout.write_all(&fs::read(format!("{path}.idx")).unwrap_or_default())
         }

@@ -3,7 +3,7 @@
 
 /**
  * @typedef {{ size: number, bytes: () => Uint8Array }} CommandFile
- * @typedef {{ directories: string[], files: [string, CommandFile][] }} SharedPaths
+ * @typedef {{ directories: string[], modified: Record<string, number>, files: [string, CommandFile][] }} SharedPaths
  */
 
 const COMMAND_FILE = '.cluster/command.json';
@@ -22,7 +22,8 @@ function sharedPathsOf(files) {
   if (files[COMMAND_FILE] === undefined) return undefined;
   const read = (/** @type {string} */ name) => JSON.parse(new TextDecoder().decode(files[name].bytes()));
   const paths = Object.entries(read(PATHS_FILE));
-  return { directories: read(COMMAND_FILE).directories, files: paths.map(([path, name]) => [path, files[name]]) };
+  const { directories, modified } = read(COMMAND_FILE);
+  return { directories, modified, files: paths.map(([path, name]) => [path, files[name]]) };
 }
 
 /** @type {(content: string | { $bytes: string } | { $file: string }, host: Host) => CommandFile} */
@@ -132,6 +133,7 @@ function runScriptCommand(python, host, shared, item, run) {
   const given = scriptNodes(python);
   // A write sets this time, and a script cannot reset it.
   for (const node of given.values()) node.ctime = 0;
+  for (const path of files.keys()) Object.assign(given.get(path) ?? {}, { mtime: line.modified[path] ?? shared.modified[path] });
   const sizes = new Map([...given.values()].map((node) => [node, node.usedBytes]));
   const streams = connectStreams(python, own.get(line.stdin)?.bytes() ?? new Uint8Array(0));
   const { missed, listed, stop } = watchLookups(python);

@@ -158,7 +158,7 @@ class Symlink extends Inode {
  * @property {boolean} hasSlash Whether the path ends with a slash.
  * @property {Directory} [implied] `/dev` while it has no entry: it can be opened and examined, but its name is free.
  *
- * @typedef {{ size: number, bytes: () => Uint8Array }} InputFile
+ * @typedef {{ size: number, bytes: () => Uint8Array, modifiedMs?: number }} InputFile
  * @typedef {Map<string, InputFile | InputTree>} InputTree
  * @typedef {{ missed: Map<Directory, Set<string>>, listed: Set<Directory> }} Lookups
  */
@@ -349,6 +349,7 @@ class MemoryFileSystem {
         const file = this.#attach(directory, name, new RegularFile(this.nextNumber++, this.bytes));
         file.source = input.bytes;
         file.size = input.size;
+        if (input.modifiedMs !== undefined) file.modifyTime = BigInt(input.modifiedMs) * 1_000_000n;
         this.inputs.set(prefix + name, file);
       }
     }

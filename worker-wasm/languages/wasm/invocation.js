@@ -24,6 +24,7 @@
 
 const PROGRAM_NAME = 'job.wasm';
 const PATHS_FILE = '.cluster/paths.json';
+const PARALLEL_FILE = '.cluster/command.json';
 const OUT_PATH = 'tmp/out';
 // `{{name}}`, `{out}` with its extension, or `{name}`.
 const PLACEHOLDER = /\{\{([^{}]*)\}\}|\{out\}((?:\.[A-Za-z0-9]+)*)|\{([^{}]*)\}/g;
@@ -36,6 +37,9 @@ const PATH_PARTS = new Map([
   ['/.', (path) => path.replace(/^[^]*\//, '').replace(/\.[^.]*$/, '')],
 ]);
 
+/** @type {(file: InputFile, modifiedMs: number | undefined) => InputFile} */
+const modifiedAt = (file, modifiedMs) => ({ size: file.size, modifiedMs, bytes: () => file.bytes() });
+
 /**
  * @param {{ code?: string, args: string, seed: number, isSeededByItem?: boolean, files: Record<string, InputFile> }} job
  * @param {{ itemFiles: () => InputFiles, repeatsBefore?: (index: number) => number, timeZone?: string }} host
@@ -47,7 +51,8 @@ function readJob({ code = '', args, seed, isSeededByItem = false, files }, { ite
   const names = Object.keys(files).filter((name) => !name.startsWith(':') && name !== PATHS_FILE);
   /** @type {Record<string, string>} */
   const paths = files[PATHS_FILE] ? JSON.parse(decodeStrictly(files[PATHS_FILE].bytes())) : {};
-  const byPath = Object.fromEntries(Object.entries(paths).map(([path, name]) => [path.slice(1), files[name]]));
+  const modified = files[PARALLEL_FILE] ? JSON.parse(decodeStrictly(files[PARALLEL_FILE].bytes())).modified : {};
+  const byPath = Object.fromEntries(Object.entries(paths).map(([path, name]) => [path.slice(1), modifiedAt(files[name], modified[path])]));
   return {
     command,
     isCommand: command.argv !== undefined || command.stdin !== undefined,

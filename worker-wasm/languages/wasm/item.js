@@ -39,7 +39,7 @@ function fieldsOf(json) {
 function readOnce(file) {
   /** @type {Uint8Array | undefined} */
   let bytes;
-  return { size: file.size, bytes: () => (bytes ??= file.bytes()) };
+  return { size: file.size, modifiedMs: file.modifiedMs, bytes: () => (bytes ??= file.bytes()) };
 }
 
 /**

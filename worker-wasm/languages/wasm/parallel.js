@@ -3,10 +3,9 @@
 
 /**
  * @typedef {{ argv0: string, env: Record<string, string>, directories: string[] }} ParallelCommand
- * @typedef {{ argv: string[], stdin?: string, directories: string[], files: Record<string, unknown> }} CommandLine
+ * @typedef {{ argv: string[], stdin?: string, directories: string[], files: Record<string, unknown>, modified: Record<string, number> }} CommandLine
  */
 
-const PARALLEL_FILE = '.cluster/command.json';
 // What a shell reports for a program that has aborted.
 const ABORT_CODE = 134;
 const MAX_REPORTED_LOOKUPS = 1000;
@@ -70,7 +69,7 @@ function hasFileAt(fileSystem, path) {
 function runCommandLine(job, command, line, host, start) {
   const fileSystem = new MemoryFileSystem();
   const inputs = new Map(Object.entries(line.files).map(([path, content]) => [path, fileOfContent(content, job)]));
-  for (const [path, file] of inputs) fileSystem.addInput(path.slice(1), file);
+  for (const [path, file] of inputs) fileSystem.addInput(path.slice(1), modifiedAt(file, line.modified[path]));
   fileSystem.mount(job.paths);
   for (const path of ['/tmp', ...command.directories, ...line.directories]) fileSystem.ensureDirectory(path.split('/').filter(Boolean));
   const lookups = (fileSystem.lookups = { missed: new Map(), listed: new Set() });

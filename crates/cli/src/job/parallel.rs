@@ -120,6 +120,7 @@ fn run(
         "cwd": directory,
         "env": flags.env,
         "directories": shared.directories(),
+        "modified": shared.modification_times(),
     });
     program.add_command_files(&settings, &shared_files(&shared))?;
     if tasks.is_empty() {

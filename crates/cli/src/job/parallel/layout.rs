@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::SystemTime;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use crate::job::device_path;
 use crate::job::input::{files_in, name_in, normalised};
@@ -72,6 +72,15 @@ impl Layout {
     pub(super) fn existing_files(&self) -> impl Iterator<Item = (&str, &LocalFile)> {
         let files = self.files.iter().filter(|(_, it)| it.version.is_some());
         files.map(|(path, file)| (path.as_str(), file))
+    }
+
+    /// Returns the files' modification times by path, in milliseconds since 1970. WASI has no earlier time.
+    pub(super) fn modification_times(&self) -> BTreeMap<&str, u128> {
+        let times = self.files.iter().filter_map(|(path, file)| {
+            let time = file.version?.modified?.duration_since(UNIX_EPOCH);
+            Some((path.as_str(), time.unwrap_or_default().as_millis()))
+        });
+        times.collect()
     }
 
     /// Returns the directories that are or contain a path on the device, and the local path that each gives it.

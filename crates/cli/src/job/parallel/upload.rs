@@ -54,6 +54,7 @@ pub(super) fn dataset(
             "name": task.name,
             "argv": task.arguments,
             "directories": task.layout.directories(),
+            "modified": task.layout.modification_times(),
         });
         item["files"] = files.into();
         if let Some(path) = &task.stdin {

@@ -7,7 +7,8 @@ import { directoryAt, mount, mountTable, requestFile, watchMisses } from './node
 /**
  * @typedef {Record<string, any>} Module
  * @typedef {import('./node_fs.js').StoredFile} StoredFile
- * @typedef {{ argv: string[], stdin?: string, directories: string[], files: Record<string, string | Uint8Array | StoredFile> }} CommandLine
+ * @typedef {{ argv: string[], stdin?: string, files: Record<string, string | Uint8Array | StoredFile> } & Layout} CommandLine
+ * @typedef {{ directories: string[], modified: Record<string, number> }} Layout
  */
 
 const MAX_STREAM_BYTES = 256 << 20;
@@ -25,14 +26,17 @@ function fileOf(content) {
 
 /**
  * Puts the files of a command line in place. Returns a function that reports what the script did to them.
- * @type {(polyfill: Module, line: CommandLine, directories: string[]) => () => object}
+ * @type {(polyfill: Module, line: CommandLine, shared: Layout) => () => object}
  */
-function mountFiles(polyfill, line, directories) {
+function mountFiles(polyfill, line, shared) {
   const { vol } = polyfill;
-  for (const path of [...directories, ...line.directories]) directoryAt(vol, path.split('/').filter(Boolean));
+  for (const path of [...shared.directories, ...line.directories]) directoryAt(vol, path.split('/').filter(Boolean));
   const own = Object.entries(line.files).map(([path, content]) => /** @type {const} */ ([path, fileOf(content)]));
   const unchanged = new Map([...mountTable(polyfill, 'paths.json'), ...own.map(([path, file]) => /** @type {const} */ ([path, mount(polyfill, path, file)]))]);
-  for (const [path, node] of unchanged) node.on('change', () => unchanged.delete(path));
+  for (const [path, node] of unchanged) {
+    node.mtime = new Date(line.modified[path] ?? shared.modified[path]);
+    node.on('change', () => unchanged.delete(path));
+  }
   /** @type {Set<string>[]} */
   const [missed, listed] = [new Set(), new Set()];
   const isOfPackage = (/** @type {string} */ path) => path.startsWith('/node_modules/');
@@ -207,7 +211,7 @@ export function startProcess(line, modules) {
   const [command, named] = ['command', 'variables'].map((name) => Reflect.get(globalThis, 'files')[`.cluster/${name}.json`].json());
   /** @type {string | undefined} */
   let missedVariable;
-  const fileChanges = mountFiles(polyfill, line, command.directories);
+  const fileChanges = mountFiles(polyfill, line, command);
   const streams = connectStreams(modules, fileOf(line.files[line.stdin ?? ''] ?? ''));
   const loop = new EventLoop();
   const emitter = new events.EventEmitter();
