@@ -39,7 +39,7 @@ function failureReply({ name = 'Exception', message = 'the program did not catch
   const lines = [cause.filter(Boolean).join(': ')];
   if (command !== null) {
     const commandLine = shortened(command.args().map(shellQuoted).join(' '), COMMAND_LINE_CHARS);
-    lines.push(`(${[`command: ${commandLine}`, ...command.notes].join('; ')})`);
+    lines.push(`(command: ${commandLine})`);
   }
   const frames = String(stack).split('\n').filter((line) => line.includes('wasm-function'));
   // A stack that starts with `job.wasm:` would mean that no device can compile the program.

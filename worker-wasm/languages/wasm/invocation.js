@@ -19,7 +19,7 @@
  * @property {(index: number) => number} repeatsBefore
  *
  * @typedef {{ item: string | null, index: number, units: number, offset: number }} WasiShard
- * @typedef {Invocation & { outPaths: string[], notes: string[] }} ShardInvocation
+ * @typedef {Invocation & { outPaths: string[] }} ShardInvocation
  */
 
 const PROGRAM_NAME = 'job.wasm';
@@ -142,7 +142,6 @@ function jsonInvocation(job, { item, index, units, offset }) {
   let env;
   return {
     outPaths: [],
-    notes: [],
     resultIsFiles: Boolean(job.command.collect?.length),
     args: () => [job.command.argv0 ?? PROGRAM_NAME],
     env() {
@@ -221,8 +220,6 @@ function commandInvocation(job, { item, index, units, offset }) {
   const inPath = file && (cellPaths.get(fileJson) ?? addItemFile(fileSystem, name, file));
   /** @type {Set<string>} */
   const outPaths = new Set();
-  /** @type {Set<string>} */
-  const unknown = new Set();
 
   /** @type {(key: string) => string | undefined} */
   const valueOf = (key) => {
@@ -267,19 +264,14 @@ function commandInvocation(job, { item, index, units, offset }) {
     }
     // Other braces belong to the argument: JSON, or the repeat count of a regular expression.
     if (!IDENTIFIER.test(key)) return match;
-    if (!item?.startsWith('{')) {
-      unknown.add(match);
-      return match;
-    }
-    const advice = `its columns are ${Object.keys(fields).join(', ')}. For literal braces, write {${match}}`;
-    throw new ShardError('ArgumentError', `cannot fill in ${match}: the item has no such column; ${advice}`);
+    const cause = item?.startsWith('{') ? `the item has no such column; its columns are ${Object.keys(fields).join(', ')}` : 'there is no such placeholder';
+    throw new ShardError('ArgumentError', `cannot fill in ${match}: ${cause}. For literal braces, write {${match}}`);
   };
 
   const args = [job.command.argv0 ?? PROGRAM_NAME, ...(job.command.argv ?? []).map((argument) => argument.replace(PLACEHOLDER, expand))];
   const hasStdin = job.command.stdin === 'item' && item !== null;
   return {
     outPaths: [...outPaths],
-    notes: [...unknown].map((it) => `unknown placeholder ${it} was passed on literally; write {${it}} if that is meant`),
     resultIsFiles: outPaths.size > 0 || Boolean(job.command.collect?.length),
     args: () => args,
     env: () => job.env,

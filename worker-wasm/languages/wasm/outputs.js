@@ -152,6 +152,9 @@ function successReply(process, job, invocation, bytesJson, textJson) {
     if (text === null && !job.isCommand) notes.push('standard output is not UTF-8, so the result is its bytes');
     json = text === null ? bytesJson(stdout.content().slice()) : textJson(text);
   }
-  notes.push(...uncollectedNote([...outputs.keys()], invocation), ...invocation.notes);
+  const lost = uncollectedNote([...outputs.keys()], invocation);
+  // With --collect, the user has chosen which files count.
+  if (lost.length > 0 && globs.length === 0) throw new ShardError('OutputLost', `${lost[0]}. Put scratch files in /tmp`);
+  notes.push(...lost);
   return `=${notes.join('; ').replaceAll('\n', ' ')}\n${json}`;
 }

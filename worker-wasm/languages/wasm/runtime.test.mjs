@@ -369,17 +369,14 @@ test('{seed} follows the item in a job that is seeded by item', () => {
   assert.notEqual(seedOf('"a"', 0), seedOf('"b"', 0));
 });
 
-test('an unknown placeholder is passed on with a note', () => {
-  const noteOf = (argv, item) => {
-    const host = hostOf();
-    run(jobOf({ argv }), item, () => {}, host);
-    return host.note;
-  };
-  for (const item of [null, '"line"']) assert.match(noteOf(['-s{sede}', '{sede}'], item), /^unknown placeholder \{sede\}[^;]*; write \{\{sede\}\}[^;]*$/);
-  assert.equal(noteOf(['{{print}}', '{}', 'x{2}', '{"a":1}', '{seed}'], null), '');
+test('an unknown placeholder is an error, and other braces are text', () => {
+  for (const item of [null, '"line"']) {
+    assert.throws(() => invocationOf(jobOf({ argv: ['-s{sede}'] }), item), /cannot fill in \{sede\}.* write \{\{sede\}\}$/);
+  }
+  assert.deepEqual(invocationOf(jobOf({ argv: ['{{print}}', '{}', 'x{2}', '{"a":1}'] }), null).args().slice(1), ['{print}', '{}', 'x{2}', '{"a":1}']);
 });
 
-test('the note lists uncollected files, except scratch files, caches and checkpoints', () => {
+test('a lost file is an error, or with --collect a note; scratch files, caches and checkpoints are neither', () => {
   const noteOf = (command, paths) => {
     const host = hostOf();
     run(jobOf(command, { files: { 'lib/a': '' } }), fileItem('in.png'), ({ must, open, write, save }) => {
@@ -390,13 +387,13 @@ test('the note lists uncollected files, except scratch files, caches and checkpo
     return host.note;
   };
   assert.equal(noteOf({ argv: ['{in}', '{out}'] }, ['tmp/out']), '');
-  assert.equal(noteOf({}, ['b\n', 'a.png']), 'nothing collected a.png, b , which the program wrote; use --collect or {out}');
-  assert.match(noteOf({ argv: ['{in}'] }, ['in.png']), /^nothing collected in\.png,/);
-  assert.match(noteOf({ argv: ['-o/tmp/a.png'] }, ['tmp/a.png']), /^nothing collected tmp\/a\.png,/);
-  assert.match(noteOf({ argv: ['{out}.bam'] }, ['tmp/out.bam', 'tmp/out.bam.bai']), /^nothing collected tmp\/out\.bam\.bai,.*in its place$/);
+  assert.throws(() => noteOf({}, ['b', 'a.png']), /nothing collected a\.png, b, which the program wrote; use --collect or \{out\}/);
+  assert.throws(() => noteOf({ argv: ['{in}'] }, ['in.png']), /nothing collected in\.png,/);
+  assert.throws(() => noteOf({ argv: ['-o/tmp/a.png'] }, ['tmp/a.png']), /nothing collected tmp\/a\.png,/);
+  assert.throws(() => noteOf({ argv: ['{out}.bam'] }, ['tmp/out.bam', 'tmp/out.bam.bai']), /nothing collected tmp\/out\.bam\.bai,.*in its place/);
   assert.match(noteOf({ argv: [], collect: ['*.png'] }, ['a.png', 'a.log']), /^nothing collected a\.log,/);
   assert.match(noteOf({ argv: [], collect: ['*.gif'] }, ['a.png']), /no file that matches --collect; nothing collected a\.png,/);
-  assert.match(noteOf({ argv: [] }, Array.from({ length: 500 }, (_, i) => `${i}.png`)), /^.{80,90} and 49\d more,/);
+  assert.throws(() => noteOf({ argv: [] }, Array.from({ length: 500 }, (_, i) => `${i}.png`)), /: .{80,90} and 49\d more,/);
 });
 
 test('a failure shows the last lines and the command line', () => {
