@@ -80,7 +80,7 @@ for (const [problem, cast] of [
   ['another layout', 'object()'],
   ['an unexpected error', "exec('raise SystemError')"],
 ]) {
-  test(`an unknown NumPy build with ${problem} is not hooked, and causes a warning`, async () => {
+  test(`an unknown NumPy build with ${problem} is not hooked, and fails the shard unless the Python client judges it`, async () => {
     const { call, lines } = await startExecutor(cache);
     const code = `import importlib, sys
 hooks = sys.modules['_cluster.numpy_hooks']
@@ -89,10 +89,11 @@ def install(numpy, install=hooks.install):
     install(numpy)
 hooks.install = install
 [int(importlib.import_module('numpy').arange(100_000).sum()), len(hooks.applied)]`;
-    assert.deepEqual(await call(job(code, { files })), [704982704, 0]);
+    assert.deepEqual(await call(job(code, { files: { ...files, '.cluster-client.json': Buffer.from('{}') } })), [704982704, 0]);
     const warnings = lines.filter((line) => line.includes('RuntimeWarning'));
     assert.equal(warnings.length, 1);
     assert.match(warnings[0], /overflow of 32-bit integers goes unreported, because numpy 2\.\S+ is an unknown build/);
+    assert.match((await call(job('import numpy\n1', { files }))).error, /^DeviceDiffers: .* unknown build\. Use the server's numpy$/);
   });
 }
 

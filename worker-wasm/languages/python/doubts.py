@@ -1,4 +1,4 @@
-"""Tells `verdict.js` when a program misses a variable of its caller, or lists the caller's working directory."""
+"""Tells `verdict.js` when a program misses a variable of its caller, lists its directory, or has an unchecked NumPy."""
 
 import functools
 import os
@@ -6,6 +6,7 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
+from . import numpy_hooks
 from .overflow import is_own_namespace
 
 _Environ: Any = type(os.environ)
@@ -25,6 +26,12 @@ def watch(variables: str, has_directory: bool, report: Callable[[str], object]) 
         os.environ.__class__ = _Watched if _variables else _Environ
     if has_directory:
         _watch_listings()
+
+
+def check_numpy() -> None:
+    """Call this for each shard, because NumPy may have been imported by an earlier job or into a snapshot."""
+    if numpy_hooks.problem:
+        _report(numpy_hooks.problem)
 
 
 class _Watched(_Environ):  # type: ignore[misc]

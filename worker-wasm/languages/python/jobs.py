@@ -9,7 +9,7 @@ from pathlib import Path
 from types import GeneratorType, ModuleType
 from typing import Any, Protocol
 
-from . import adapter, command, imports, overflow, seeding, streams, values
+from . import adapter, command, doubts, imports, overflow, seeding, streams, values
 from .job import Job, ShardHost, load_format
 
 
@@ -136,6 +136,7 @@ class Interpreter:
             answer: str = adapter.explain(error, not adapter.lacks_module(error))
             return answer
         finally:
+            doubts.check_numpy()
             streams.finish(*self.output)
 
     def file(self, file_hash: str, name: object) -> Path | None:

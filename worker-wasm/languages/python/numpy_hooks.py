@@ -29,6 +29,8 @@ type Hook = tuple[str, *tuple[Any, ...]]
 
 #: The groups of hooks that are in place. The Python client warns its caller if NumPy is imported and this is empty.
 applied: set[Callable[[Any], list[Hook]]] = set()
+#: Why integers may be wrong, once a build has been imported that cannot be hooked.
+problem: str | None = None
 
 
 @functools.cache
@@ -43,6 +45,7 @@ def library() -> Any:
 
 def install(numpy: Any) -> None:
     """Hooks NumPy, unless its structures are not the expected ones."""
+    global problem
     # A module that is imported again has the same compiled core.
     if _overflow_hooks in applied:
         return
@@ -53,12 +56,11 @@ def install(numpy: Any) -> None:
             _apply(group, numpy)
     else:
         version = getattr(numpy, '__version__', 'without a version')
-        warnings.warn(
+        problem = (
             f'overflow of 32-bit integers goes unreported, because numpy {version} is an unknown build. '
-            "Use the server's numpy",
-            RuntimeWarning,
-            stacklevel=1,
+            "Use the server's numpy"
         )
+        warnings.warn(problem, RuntimeWarning, stacklevel=1)
 
 
 def _apply(group: Callable[[Any], list[Hook]], numpy: Any) -> bool:

@@ -42,7 +42,9 @@ class Verdict {
     }
   }
 
-  report = (/** @type {string} */ reason) => void (this.reason ??= reason);
+  report = (/** @type {string} */ reason) => {
+    if (this.isActive) this.reason ??= reason;
+  };
 
   /** @param {JobFiles} files of the job that runs next */
   select(files) {
