@@ -113,7 +113,7 @@ fn reading_options(store: Store, fields: Fields) -> Element {
             "Its key, such as data.rows.",
         ),
     ];
-    let choices: [(_, _, &[_]); 3] = [
+    let choices: [(_, _, &[_]); 4] = [
         (
             Field::Format,
             "Format",
@@ -131,6 +131,15 @@ fn reading_options(store: Store, fields: Fields) -> Element {
             Field::Ragged,
             "Ragged rows, which omit cells",
             &[("", "reject"), ("fill", "fill with empty cells")],
+        ),
+        (
+            Field::Totals,
+            "Totals in the last row",
+            &[
+                ("", "reject"),
+                ("skip", "skip"),
+                ("keep", "keep as an item"),
+            ],
         ),
         (
             Field::Quote,

@@ -93,6 +93,8 @@ pub enum Field {
     Types,
     /// `fill` to accept rows that omit their last cells.
     Ragged,
+    /// `skip` or `keep`, for a last row of totals.
+    Totals,
     /// The mark for missing values in a table.
     Missing,
     /// The key of the list in a JSON object.
@@ -159,7 +161,7 @@ pub fn item_example(language: &str, code: &str) -> Option<&'static str> {
 
 impl Field {
     /// All fields, in the order of their declaration.
-    pub const ALL: [Self; 57] = [
+    pub const ALL: [Self; 58] = [
         Self::Code,
         Self::Args,
         Self::TimeoutMs,
@@ -207,6 +209,7 @@ impl Field {
         Self::Grid,
         Self::Types,
         Self::Ragged,
+        Self::Totals,
         Self::Missing,
         Self::List,
         Self::Encoding,
@@ -220,9 +223,10 @@ impl Field {
     ];
 
     /// The options for reading a file. Their ids are their names in the API and in `cluster map`.
-    pub const READING: [Self; 11] = [
+    pub const READING: [Self; 12] = [
         Self::Types,
         Self::Ragged,
+        Self::Totals,
         Self::Missing,
         Self::List,
         Self::Encoding,
@@ -299,6 +303,7 @@ impl Field {
             Self::Grid => "grid",
             Self::Types => "types",
             Self::Ragged => "ragged",
+            Self::Totals => "totals",
             Self::Missing => "missing",
             Self::List => "list",
             Self::Encoding => "encoding",
@@ -359,6 +364,7 @@ impl Field {
             | Self::Grid
             | Self::Types
             | Self::Ragged
+            | Self::Totals
             | Self::Missing
             | Self::List
             | Self::Encoding

@@ -31,6 +31,8 @@ export interface Reading {
   readonly comment?: string;
   /** With `fill`, rows may omit their last empty cells. */
   readonly ragged?: 'reject' | 'fill';
+  /** Whether a last row of totals is left out, or is an item. By default it is an error. */
+  readonly totals?: 'reject' | 'skip' | 'keep';
   /** The table's own mark for missing values, such as `***`. */
   readonly missing?: string;
   /** The key of the list in a JSON object, such as `features`. */

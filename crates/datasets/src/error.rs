@@ -16,7 +16,7 @@ pub enum DatasetError {
     Io(#[from] io::Error),
 
     #[error(
-        "Unknown option '{0}'; the options are format, types, header, delimiter, quote, comment, ragged, missing, list, encoding and sheet."
+        "Unknown option '{0}'; the options are format, types, header, delimiter, quote, comment, ragged, totals, missing, list, encoding and sheet."
     )]
     UnknownOption(String),
     #[error("{option} cannot be '{value}'; it must be {allowed}.")]
@@ -102,6 +102,20 @@ pub enum DatasetError {
         names: usize,
         columns: usize,
     },
+    #[error(
+        "Line {line} may be a header of {names} columns, but the rows below have {columns}; set ragged=fill if rows \
+         omit their last empty cells, or else header=LINE."
+    )]
+    WideHeader {
+        line: u64,
+        names: usize,
+        columns: usize,
+    },
+    #[error(
+        "Line {line} seems to have the totals of the rows above; set totals=skip to leave it out, or totals=keep if \
+         it is an item."
+    )]
+    Totals { line: u64 },
     /// A first row that would be lost as a header or a title, although it looks like data.
     #[error(
         "Line {line} may be data rather than a header, because it looks like the rows below: '{near}'; set \
@@ -178,6 +192,10 @@ pub enum DatasetError {
     WorkbookTooLarge { limit: &'static str },
     #[error("The workbook cannot be read: {0}; open and save it again, or save it as CSV.")]
     Workbook(String),
+    #[error(
+        "The workbook has a table in each of the sheets {sheets}; set sheet=NAME to choose one."
+    )]
+    SeveralSheets { sheets: String },
     #[error("There is no sheet '{name}' with rows; there are: {sheets}.")]
     UnknownSheet { name: String, sheets: String },
 }

@@ -28,7 +28,7 @@ use shared::api::{DataFormat, DatasetSummary};
 pub use error::DatasetError;
 pub use grid::{text_note, typed_value};
 pub use items::Sink;
-pub use options::{Header, Options, Quoting};
+pub use options::{Header, Options, Quoting, Totals};
 
 use content::Content;
 use items::Items;

@@ -26,6 +26,7 @@ pub struct Options {
     pub comment: Option<u8>,
     /// Whether rows may omit trailing empty cells (`ragged=fill`). Otherwise such a row may have been cut off.
     pub has_short_rows: bool,
+    pub totals: Totals,
     /// The text that marks a missing value in a table, which becomes null.
     pub missing: Option<String>,
     /// The key of the list in a JSON object whose elements are the items, with dots between nested keys.
@@ -46,6 +47,16 @@ pub enum Quoting {
     Double,
     /// `"` is an ordinary character.
     None,
+}
+
+/// The treatment of a last row that is labelled as totals.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Totals {
+    /// An error, because as an item it would double every sum, and without it an item could be lost.
+    #[default]
+    Reject,
+    Skip,
+    Keep,
 }
 
 /// The location of a table's header row.
@@ -72,6 +83,7 @@ impl Default for Options {
             quoting: Quoting::Auto,
             comment: None,
             has_short_rows: false,
+            totals: Totals::Reject,
             missing: None,
             list: None,
             max_item_bytes: 1024 * 1024,
@@ -104,6 +116,7 @@ impl Options {
                     options.has_short_rows = value == "fill"
                 }
                 "ragged" => return Err(invalid_value("ragged", value, "fill or reject")),
+                "totals" => options.totals = totals(value)?,
                 "missing" if value.trim().is_empty() => {
                     return Err(invalid_value(
                         "missing",
@@ -133,8 +146,9 @@ impl Options {
         if requested != Auto && requested != found && (is_binary(requested) || is_binary(found)) {
             return Err(DatasetError::WrongFormat { requested, found });
         }
-        let rules: [(_, _, &[DataFormat]); 10] = [
+        let rules: [(_, _, &[DataFormat]); 11] = [
             ("ragged", self.has_short_rows, &[Csv, Xlsx]),
+            ("totals", self.totals != Totals::Reject, &[Csv, Xlsx]),
             ("missing", self.missing.is_some(), &[Csv, Xlsx]),
             ("list", self.list.is_some(), &[Json]),
             ("types", !self.types.is_empty(), &[Csv, Xlsx]),
@@ -243,6 +257,15 @@ fn quoting(value: &str) -> Result<Quoting, DatasetError> {
     }
 }
 
+fn totals(value: &str) -> Result<Totals, DatasetError> {
+    match value {
+        "reject" => Ok(Totals::Reject),
+        "skip" => Ok(Totals::Skip),
+        "keep" => Ok(Totals::Keep),
+        _ => Err(invalid_value("totals", value, "one of: reject, skip, keep")),
+    }
+}
+
 fn comment(value: &str) -> Result<u8, DatasetError> {
     match value.as_bytes() {
         [one] if one.is_ascii_punctuation() && *one != b'"' => Ok(*one),
@@ -300,7 +323,7 @@ mod tests {
             (
                 "fromat",
                 "csv",
-                "format, types, header, delimiter, quote, comment, ragged, missing, list, encoding and sheet",
+                "format, types, header, delimiter, quote, comment, ragged, totals, missing, list, encoding and sheet",
             ),
             ("format", "excel", "one of: auto, ndjson"),
             ("types", "zip:int", "one of: text, number"),

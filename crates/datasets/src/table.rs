@@ -15,6 +15,7 @@ mod record;
 mod row;
 mod shape;
 mod text;
+mod totals;
 mod workbook;
 
 use std::fs::File;
@@ -26,7 +27,7 @@ pub(crate) use dialect::Dialect;
 
 use crate::error::{DatasetError, counted, excerpt};
 use crate::items::Items;
-use crate::options::{Header, Options};
+use crate::options::{Header, Options, Totals};
 use crate::string::write_text;
 use column::{Column, Inference, Notation};
 use header::{HEAD_BYTES, HEAD_ROWS, Layout, OwnedRow};
@@ -38,19 +39,6 @@ const MAX_NOTES: usize = 20;
 
 /// Maximum number of column names in an error message.
 const MAX_NAMES: usize = 50;
-
-/// Labels that mark a table's last row as a totals row.
-const TOTALS: [&[u8]; 9] = [
-    b"total",
-    b"totals",
-    b"grand total",
-    b"sum",
-    b"summe",
-    b"gesamt",
-    b"somme",
-    b"totale",
-    b"suma",
-];
 
 /// Reads delimited text, such as CSV.
 pub(crate) fn read_text(
@@ -151,6 +139,12 @@ fn read_rows(
     let mut layout = header::find(&head, options.header, table.has_short_rows())?;
     drop(head);
     let mut notes = std::mem::take(&mut layout.notes);
+    let end = match options.totals {
+        Totals::Skip => totals::last_line(table)?,
+        Totals::Reject | Totals::Keep => None,
+    };
+    notes.extend(end.map(|line| format!("The totals in line {line} were left out")));
+    let table = &mut totals::Before { table, end };
     let columns = infer(table, &layout, options, &mut notes)?;
     let blank = write(table, &layout, &columns, &mut items)?;
     if blank > 0 && options.header != Header::None {
@@ -210,13 +204,11 @@ fn infer(
                 column.add(text, cell.kind, row.line)?;
             }
         }
-        total = is_total(row).then_some(row.line);
+        total = totals::is_in(row).then_some(row.line);
         Ok(true)
     })?;
-    if let Some(line) = total {
-        notes.push(format!(
-            "Line {line} seems to have totals, but was read as an item"
-        ));
+    if let Some(line) = total.filter(|_| options.totals == Totals::Reject) {
+        return Err(DatasetError::Totals { line });
     }
     let notation = Notation::of(table.delimiter(), &columns);
     let has_names = layout.is_unnamed.contains(&false);
@@ -235,16 +227,6 @@ fn infer(
         Ok(Some(column))
     });
     columns.collect()
-}
-
-fn is_total(row: &Row<'_>) -> bool {
-    let mut cells = row.cells.iter().map(|cell| row.text_of(cell));
-    let first = cells.find(|text| !text.is_empty()).unwrap_or_default();
-    if !first.first().is_some_and(u8::is_ascii_alphabetic) {
-        return false;
-    }
-    let first = first.strip_suffix(b":").unwrap_or(first);
-    TOTALS.iter().any(|name| first.eq_ignore_ascii_case(name))
 }
 
 /// Rejects a `types` option that names an unknown column.

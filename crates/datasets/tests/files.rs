@@ -253,11 +253,6 @@ fn ambiguous_input_gets_a_note() {
             "more than a number in cells such as '5 kg'",
         ),
         (
-            "a,b\nx,1\ny,2\nTotal,3\n",
-            &[],
-            "Line 4 seems to have totals",
-        ),
-        (
             "a,,c\n1,2,3\n",
             &[],
             "Column 2 has no name, and became 'column2'",
@@ -503,6 +498,35 @@ fn cells_of_a_workbook_keep_their_types() {
     assert!(diagnostics(&file, &[("types", "zip:number")]).contains("Line 3 has '01234'"));
     assert!(diagnostics(&file, &[("sheet", "Dat")]).contains("there are: Notes, Data"));
     assert!(diagnostics(&file, &[("format", "csv")]).contains("The file is xlsx, not csv"));
+}
+
+#[test]
+fn workbook_with_several_tables_needs_a_choice() {
+    let row = |n: u32| {
+        format!(r#"<row r="{n}"><c r="A{n}"><v>7</v></c><c r="B{n}"><v>2.5</v></c></row>"#)
+    };
+    let rows = row(1) + &row(2);
+    let file = workbook(&[("January", &rows), ("February", &rows)]);
+    let error = read(&file, &[]).unwrap_err().to_string();
+    assert!(error.contains("January, February; set sheet="), "{error}");
+    assert_eq!(read(&file, &[("sheet", "February")]).unwrap().0.len(), 2);
+}
+
+#[test]
+fn row_of_totals_needs_a_choice() {
+    let file = "id,n\n1,10\n2,20\nTotal:,30\n";
+    let error = read(file, &[]).unwrap_err().to_string();
+    assert!(
+        error.contains("Line 4 ") && error.contains("totals=skip"),
+        "{error}"
+    );
+    let skipped = |file| read(file, &[("totals", "skip")]).unwrap().0.concat();
+    let expected = r#"{"id":1,"n":10}{"id":2,"n":20}"#;
+    assert_eq!(skipped(file), expected);
+    assert_eq!(skipped("id,n\n1,10\n2,20\n"), expected);
+    assert_eq!(skipped("id,n\n1,10\n2,20\n,\nSum,30\n"), expected);
+    assert_eq!(read(file, &[("totals", "keep")]).unwrap().0.len(), 3);
+    assert_eq!(items("word,kind\nrun,verb\nsum,noun\n").len(), 2);
 }
 
 #[test]
@@ -1062,8 +1086,12 @@ fn own_mark_for_missing_values_is_read_with_the_option_that_the_messages_name() 
 
 #[test]
 fn short_rows_are_read_with_the_option_that_the_message_names() {
+    let error = read("a,b,c\nann,rome\nbo,oslo\ncy,bern\n", &[]).unwrap_err();
+    assert!(error.to_string().contains("ragged=fill"), "{error}");
+    assert_eq!(items("Sales, north, final\na,b\nx,1\ny,2\n").len(), 2);
     for file in ["a,b,c\nA,1,x\nB,2\nC,3,y\n", "a;b;c\nA;1\nB;2\nC;3\n"] {
-        assert!(diagnostics(file, &[]).contains("ragged=fill"), "{file}");
+        let error = read(file, &[]).unwrap_err();
+        assert!(error.to_string().contains("ragged=fill"), "{error}");
         let (found, _) = read(file, &[("ragged", "fill")]).unwrap();
         assert_eq!(found[1], r#"{"a":"B","b":2,"c":null}"#);
     }

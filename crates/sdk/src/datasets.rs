@@ -34,6 +34,8 @@ pub struct ReadOptions {
     pub comment: Option<String>,
     /// `fill` or `reject`.
     pub ragged: Option<String>,
+    /// `reject`, `skip` or `keep`.
+    pub totals: Option<String>,
     /// The text that marks a missing value.
     pub missing: Option<String>,
     /// The key of a list in a JSON object.
@@ -53,6 +55,7 @@ impl ReadOptions {
             ("quote", &self.quote),
             ("comment", &self.comment),
             ("ragged", &self.ragged),
+            ("totals", &self.totals),
             ("missing", &self.missing),
             ("list", &self.list),
         ];

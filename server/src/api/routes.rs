@@ -405,6 +405,11 @@ fn data() -> Vec<Route> {
                         one_of("reject, fill"),
                         "whether rows may omit their last empty cells",
                     )
+                    .query(
+                        "totals",
+                        one_of("reject, skip, keep"),
+                        "the treatment of a last row of totals",
+                    )
                     .query("missing", text(), "the mark for missing values in a table")
                     .query("list", text(), "the key of the list in a JSON object")
                     .query(

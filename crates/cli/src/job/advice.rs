@@ -67,9 +67,10 @@ fn named(text: &str, file: &str, name: &str) -> String {
 }
 
 /// Reading options, which have the same names as query parameters and as flags.
-const OPTIONS: [&str; 11] = [
+const OPTIONS: [&str; 12] = [
     "missing",
     "ragged",
+    "totals",
     "list",
     "format",
     "types",

@@ -122,11 +122,15 @@ pub(super) fn find(
             if let Some(above) = last_above {
                 let verb = if row.line == 2 { "was" } else { "were" };
                 let lines = counted(row.line - 1, "line");
-                let advice = match above.cells.len() > width {
-                    true => "; set ragged=fill if rows omit their last empty cells",
-                    false => "",
-                };
-                notes.push(format!("{lines} above the header {verb} left out{advice}"));
+                notes.push(format!("{lines} above the header {verb} left out"));
+                if above.cells.len() > width && (role == Role::Values || head.is_text_below(first))
+                {
+                    return Err(DatasetError::WideHeader {
+                        line: above.line,
+                        names: above.cells.len(),
+                        columns: width,
+                    });
+                }
                 if role == Role::Values && head.is_short_header(above) {
                     return Err(DatasetError::ShortHeader {
                         line: above.line,
@@ -276,6 +280,12 @@ impl Head<'_> {
             && (text.starts_with(b"# ")
                 || text.starts_with(b"```")
                 || self.rows.get(at + 1).is_some_and(is_apart))
+    }
+
+    /// Whether the rows below one have only text, so that nothing shows it to be their header.
+    fn is_text_below(&self, at: usize) -> bool {
+        let mut rows = self.rows[at + 1..].iter();
+        rows.all(|row| (0..self.width).all(|column| row.readings(column) == 0))
     }
 
     /// Whether a row above the table has as many cells as its rows, or starts with a value.

@@ -85,7 +85,7 @@ impl Workbook {
         })
     }
 
-    /// Selects the requested sheet, or else the first visible one with a table. In that case, also returns a note that
+    /// Selects the requested sheet, or else the only visible one with a table. In that case, also returns a note that
     /// names the other sheets.
     pub(super) fn sheet(
         &mut self,
@@ -122,13 +122,19 @@ impl Workbook {
             let names: Vec<&str> = names.filter(|name| *name != but).collect();
             names.join(", ")
         };
-        let mut sheets = filled.iter();
+        let tables = filled
+            .iter()
+            .filter(|(_, is_visible, is_table)| *is_visible && *is_table);
+        let tables = Vec::from_iter(tables);
         let found = match requested {
-            Some(requested) => sheets.find(|(name, ..)| name == requested),
-            None => {
-                let table = sheets.find(|(_, is_visible, is_table)| *is_visible && *is_table);
-                table.or(filled.first())
+            Some(requested) => filled.iter().find(|(name, ..)| name == requested),
+            None if tables.len() > 1 => {
+                let names = Vec::from_iter(tables.iter().map(|(name, ..)| name.as_str()));
+                return Err(DatasetError::SeveralSheets {
+                    sheets: names.join(", "),
+                });
             }
+            None => tables.first().copied().or(filled.first()),
         };
         let Some((name, ..)) = found else {
             return Err(match requested {

@@ -7,7 +7,7 @@
 use std::fs::File;
 use std::path::Path;
 
-use datasets::{DatasetError, Header, Options};
+use datasets::{DatasetError, Header, Options, Totals};
 use serde_json::Value;
 use shared::api::{ColumnType, DataFormat, DatasetSummary};
 
@@ -38,7 +38,7 @@ pub(super) struct NameListArgs {
     /// The column of --input that has the names, by its heading, or by its number if there are no headings. Repeat it to join a first and a last name
     #[arg(long, value_name = "HEADING", requires = "input")]
     column: Vec<String>,
-    /// Worksheet of --input [default: the first with a table]
+    /// Worksheet of --input [default: the only one with a table]
     #[arg(long, value_name = "NAME", requires = "input")]
     sheet: Option<String>,
     /// Text encoding of --input, such as windows-1252 [default: UTF-8, or what a byte order mark names]
@@ -125,6 +125,7 @@ impl NameListArgs {
         let mut table = Options {
             header: Header::None,
             has_short_rows: true,
+            totals: Totals::Keep,
             ..plain.clone()
         };
         // A student's number 007 must not become 7.

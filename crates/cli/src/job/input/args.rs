@@ -40,6 +40,9 @@ pub(crate) struct InputArgs {
     /// Rows with too few cells: fill them with null, or reject them [default: reject]
     #[arg(long, value_name = "POLICY")]
     ragged: Option<String>,
+    /// A last row of totals: skip it, or keep it as an item [default: reject]
+    #[arg(long, value_name = "POLICY")]
+    totals: Option<String>,
     /// The file's own mark for missing values, such as '***' or -999; such cells become null
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     missing: Option<String>,
@@ -49,7 +52,7 @@ pub(crate) struct InputArgs {
     /// Text encoding, such as windows-1252 or shift_jis [default: UTF-8, or what a byte order mark names]
     #[arg(long, value_name = "NAME")]
     encoding: Option<String>,
-    /// Worksheet to read from an XLSX file [default: the first with a table]
+    /// Worksheet to read from an XLSX file [default: the only one with a table]
     #[arg(long, value_name = "NAME")]
     sheet: Option<String>,
 }
@@ -77,6 +80,7 @@ impl InputArgs {
             quote: self.quote.clone(),
             comment: self.comment.clone(),
             ragged: self.ragged.clone(),
+            totals: self.totals.clone(),
             missing: self.missing.clone(),
             list: self.list.clone(),
         })

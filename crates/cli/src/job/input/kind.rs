@@ -118,10 +118,11 @@ pub(super) fn options_for(path: &Path, options: &ReadOptions) -> ReadOptions {
         delimiter,
         quote,
         ragged,
+        totals,
         missing,
         ..
     } = options;
-    let is_table = [types, header, delimiter, quote, ragged, missing]
+    let is_table = [types, header, delimiter, quote, ragged, totals, missing]
         .iter()
         .any(|it| it.is_some());
     let implied = match name.rsplit_once('.').map_or("", |(_, extension)| extension) {

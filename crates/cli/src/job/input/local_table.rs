@@ -33,6 +33,7 @@ pub(super) fn options_of(options: &ReadOptions) -> Result<Options, DatasetError>
         ("quote", &options.quote),
         ("comment", &options.comment),
         ("ragged", &options.ragged),
+        ("totals", &options.totals),
         ("missing", &options.missing),
         ("list", &options.list),
     ];
