@@ -6,7 +6,7 @@ mod values;
 
 use shared::api::{Column, DataFormat, DatasetSummary};
 
-pub use list::{text_note, typed_value};
+pub use list::{may_be_version, text_note, typed_value};
 
 use crate::error::{DatasetError, excerpt};
 use crate::items::Items;

@@ -26,7 +26,7 @@ use std::fs::File;
 use shared::api::{DataFormat, DatasetSummary};
 
 pub use error::DatasetError;
-pub use grid::{text_note, typed_value};
+pub use grid::{may_be_version, text_note, typed_value};
 pub use items::Sink;
 pub use options::{Header, Options, Quoting, Totals};
 

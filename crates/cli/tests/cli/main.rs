@@ -11,3 +11,4 @@ mod routes;
 mod safety;
 mod scripts;
 mod support;
+mod wrong_results;

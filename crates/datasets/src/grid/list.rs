@@ -26,8 +26,15 @@ pub(super) fn parse(text: &str) -> Result<Vec<Value>, &'static str> {
              one like 1e-4..0.1..x10 or 1e-4..0.1..log7, or a JSON list like [[1,2],[3,4]]",
         );
     }
-    if are_versions(text) {
-        return Ok(words().map(Value::from).collect());
+    match reading(text) {
+        Reading::Numbers => {}
+        Reading::Versions => return Ok(words().map(Value::from).collect()),
+        Reading::Unclear => {
+            return Err(
+                "has a final zero that a number would lose; write a JSON list, like [\"3.10\",\"3.11\"] for text or \
+                 [3.10,3.11] for numbers",
+            );
+        }
     }
     let mut values: Vec<Value> = words().map(cell).collect();
     let is_missing = |it: &Value| it.as_str().is_some_and(is_missing_word);
@@ -39,6 +46,38 @@ pub(super) fn parse(text: &str) -> Result<Vec<Value>, &'static str> {
     Ok(values)
 }
 
+/// The meaning of a list's decimals.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Reading {
+    Numbers,
+    Versions,
+    Unclear,
+}
+
+/// Decides only where the digits and the order agree: `0.10` suggests a number, and `3.9,3.10` versions.
+fn reading(text: &str) -> Reading {
+    let words = || text.split(',').map(str::trim);
+    if !words().any(loses_a_zero) || words().any(is_fraction) {
+        return Reading::Numbers;
+    }
+    match (words().any(may_be_version), are_versions(text)) {
+        (false, false) => Reading::Numbers,
+        (true, true) => Reading::Versions,
+        (true, false) | (false, true) => Reading::Unclear,
+    }
+}
+
+/// Whether a value such as `3.10` is as likely a version, which a number would change.
+#[must_use]
+pub fn may_be_version(word: &str) -> bool {
+    loses_a_zero(word) && !is_fraction(word) && !word.starts_with(['0', '-'])
+}
+
+/// No version is written like `0.05`.
+fn is_fraction(word: &str) -> bool {
+    word.contains(".0") && !word.ends_with(".0")
+}
+
 /// Whether a list makes sense only as version numbers: `3.9,3.10` rises as such but not as numbers, and in `3.1,3.10`
 /// two values would be the same number.
 fn are_versions(text: &str) -> bool {
@@ -47,13 +86,7 @@ fn are_versions(text: &str) -> bool {
         let version: (u32, u32) = (major.parse().ok()?, minor.parse().ok()?);
         Some((version, word.parse::<f64>().ok()?))
     };
-    let words = || text.split(',').map(str::trim);
-    // No version is written like `0.05`.
-    let is_fraction = |word: &str| word.contains(".0") && !word.ends_with(".0");
-    if !words().any(loses_a_zero) || words().any(is_fraction) {
-        return false;
-    }
-    let mut pairs = Vec::from_iter(words().filter_map(read));
+    let mut pairs = Vec::from_iter(text.split(',').map(str::trim).filter_map(read));
     let rise = pairs.is_sorted_by_key(|it| it.1);
     let fall = pairs.iter().rev().is_sorted_by_key(|it| it.1);
     // `0.10,0.5` falls as versions, but is far more likely to rise as numbers.
@@ -87,9 +120,9 @@ pub(super) fn json(text: &str, values: &[Value]) -> Vec<String> {
 
 /// Returns a note on the first of the `values` of `text` that was probably meant otherwise.
 pub(super) fn note(name: &str, text: &str, values: &[Value]) -> Option<String> {
-    if are_versions(text) {
+    if reading(text) == Reading::Versions {
         return Some(format!(
-            "The values of {name:.40} look like versions, and arrive as text; a JSON list such as [0.5,0.10] has numbers"
+            "The values of {name:.40} look like versions, and arrive as text; a JSON list such as [1.5,1.10] has numbers"
         ));
     }
     let mut pairs = text.split(',').map(str::trim).zip(values);
@@ -99,7 +132,7 @@ pub(super) fn note(name: &str, text: &str, values: &[Value]) -> Option<String> {
                 "The value {word:.40} of {name:.40} became null; a JSON list keeps it as text"
             ))
         } else if !value.is_string() {
-            text_note(name, word).filter(|_| loses_a_zero(word))
+            None
         } else if values.len() == 1 && resembles_range(word) {
             Some(format!(
                 "The parameter {name:.40} has only one value, the text {word:.40}; {RANGES}"
@@ -172,15 +205,8 @@ pub fn typed_value(text: &str) -> Value {
     }
 }
 
-/// Returns a note if `typed` looks like a number, a boolean or null, but [`typed_value`] makes it text; or if it
-/// is a number that may be meant as a version.
+/// Returns a note if `typed` looks like a number, a boolean or null, but [`typed_value`] makes it text.
 pub fn text_note(name: &str, typed: &str) -> Option<String> {
-    if loses_a_zero(typed) {
-        return Some(format!(
-            "The value {typed:.40} of {name:.40} is the number {}; to pass it as text, use JSON with \"{typed:.40}\"",
-            typed_value(typed)
-        ));
-    }
     let is_like = |words: &[&str]| words.iter().any(|it| it.eq_ignore_ascii_case(typed));
     let advice = if !typed_value(typed).is_string() {
         return None;

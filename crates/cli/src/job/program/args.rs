@@ -1,7 +1,7 @@
 //! `--arg` and `--args-json`: the program's `args` object.
 
-use datasets::{text_note, typed_value};
-use serde_json::{Map, Value};
+use datasets::{may_be_version, text_note, typed_value};
+use serde_json::{Value, json};
 use shared::api::Args;
 
 use crate::job::{json_arg, run_notes};
@@ -14,17 +14,25 @@ pub(super) fn read(json: Option<&str>, pairs: &[String]) -> Result<Option<Args>,
     if fields.peek().is_none() {
         return Ok(whole);
     }
-    let mut object: Map<String, Value> = match whole {
-        None => Map::new(),
-        Some(whole) => serde_json::from_str(whole.text()).map_err(|_| {
-            Failure::usage("--args-json must be an object when --arg is also given")
-        })?,
+    let members = match &whole {
+        None => "",
+        // It stays text, because parsing would round long integers.
+        Some(whole) => (whole
+            .text()
+            .strip_prefix('{')
+            .and_then(|it| it.strip_suffix('}')))
+        .ok_or_else(|| Failure::usage("--args-json must be an object when --arg is also given"))?,
     };
+    let mut all = Vec::from_iter((!members.trim().is_empty()).then(|| members.to_owned()));
     for field in fields {
         let (name, value) = field?;
-        object.insert(name, value);
+        all.push(format!("{}:{value}", json!(name)));
     }
-    Ok(Some(Value::Object(object).into()))
+    // The last of two members with one name counts.
+    let merged = Args::from_text(&format!("{{{}}}", all.join(",")));
+    Ok(Some(
+        merged.expect("members of JSON objects form an object"),
+    ))
 }
 
 fn field(typed: &str) -> Result<(String, Value), Failure> {
@@ -33,6 +41,13 @@ fn field(typed: &str) -> Result<(String, Value), Failure> {
             "--arg {typed} has no value; write --arg {typed}=VALUE"
         ))
     })?;
+    if may_be_version(text) {
+        return Err(Failure::usage(format!(
+            "--arg {typed} would lose its final zero; write --arg {name}={} for the number, or --args-json '{}' for text",
+            typed_value(text),
+            json!({name: text})
+        )));
+    }
     run_notes::print(text_note(name, text).as_slice());
     Ok((name.to_owned(), typed_value(text)))
 }

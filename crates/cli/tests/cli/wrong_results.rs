@@ -1,0 +1,60 @@
+//! Tests that the command fails where it could only give a wrong result.
+
+use std::fs;
+use std::process::Command;
+
+use serde_json::json;
+
+use crate::programs::{JOB, cluster, common_routes, job, stderr};
+use crate::routes::{Reply, Routes};
+
+/// Mocks a finished job with a sum, and one line in its log.
+fn summing(log: &'static str) -> Routes {
+    Routes::new(move |request| match request.line.as_str() {
+        line if line.contains("/logs?after=0") => Reply::Json(
+            200,
+            format!("{}\n", json!({"seq": 1, "shard": 0, "line": log})),
+        ),
+        line if line.contains("/logs?") => Reply::Json(200, String::new()),
+        line if line.starts_with(&format!("get /api/jobs/{JOB}")) => {
+            let reducer = json!({"type": "sum", "fields": ["n", "x"]});
+            let result = json!({
+                "reducer": reducer, "aggregate": {"n": 9_007_199_254_740_992_u64, "x": 0.3},
+                "aggregateExact": {"n": "9007199254740993", "x": "0.3000000000000000166"},
+                "completedShards": 2, "totalShards": 2,
+            });
+            job(
+                "done",
+                json!({"total": 2, "completed": 2, "failed": 0}),
+                &reducer,
+                result,
+            )
+        }
+        _ => common_routes(request),
+    })
+}
+
+#[test]
+fn argument_keeps_its_digits_or_is_refused() {
+    let (server, directory) = (summing(""), tempfile::tempdir().unwrap());
+    fs::write(directory.path().join("f.js"), "return 1").unwrap();
+    let run = |flags: &[&str]| {
+        cluster(
+            &server,
+            directory.path(),
+            &[&["run", "f.js", "--detach"], flags].concat(),
+        )
+    };
+    let refused = run(&["--arg", "v=3.10"]);
+    assert_eq!(refused.status.code(), Some(2));
+    assert!(stderr(&refused).contains(r#"v=3.1 for the number, or --args-json '{"v":"3.10"}'"#));
+    let long = r#"{"n":123456789012345678901234}"#;
+    assert!(
+        run(&["--args-json", long, "--arg", "rate=0.50"])
+            .status
+            .success()
+    );
+    let sent = server.requests("post /api/jobs/run").pop().unwrap().body;
+    let expected = r#""args":{"n":123456789012345678901234,"rate":0.5}"#;
+    assert!(String::from_utf8(sent).unwrap().contains(expected));
+}
