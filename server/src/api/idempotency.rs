@@ -171,6 +171,8 @@ impl Named {
 /// A new JSON submission. For a repeated one, the extractor replays the response.
 pub(crate) struct Submission {
     pub(super) body: Value,
+    /// The body before it was parsed.
+    pub(super) bytes: Vec<u8>,
     pub(super) origin: Origin,
 }
 
@@ -244,6 +246,7 @@ impl FromRequest<App> for Submission {
         }
         Ok(Self {
             body: body::parse(kind, &bytes)?,
+            bytes,
             origin: Origin {
                 acknowledges: false,
                 client,

@@ -9,6 +9,7 @@ mod data_limits;
 mod events;
 mod list;
 pub(crate) mod logs;
+mod long_integers;
 pub(super) mod lookup;
 mod missing_inputs;
 pub(super) mod misspelt;

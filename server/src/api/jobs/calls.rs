@@ -112,6 +112,9 @@ async fn submit(
     let mut fields: BTreeMap<String, &RawValue> =
         serde_json::from_str(job.get()).map_err(malformed)?;
     let items = read_items(fields.remove("items"), app.storage.max_item_bytes())?;
+    if let Some(args) = fields.get("args") {
+        super::long_integers::check_args(args)?;
+    }
     let fields = fields
         .into_iter()
         .map(|(name, value)| Ok((name, serde_json::from_str(value.get())?)));

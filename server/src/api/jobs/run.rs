@@ -11,7 +11,7 @@ use store::blobs::{ReadableFile, ReadableFiles, Reader};
 use store::random;
 
 use super::submit::accept;
-use super::{checking, data_limits, missing_inputs, reuse, stored_file};
+use super::{checking, data_limits, long_integers, missing_inputs, reuse, stored_file};
 use crate::api::extract::ApiClient;
 use crate::api::idempotency::{Origin, Submission};
 use crate::api::{packages, retention};
@@ -21,8 +21,13 @@ use crate::http::problem::ApiError;
 /// `POST /api/jobs/run`
 pub(crate) async fn submit_program(
     State(app): State<App>,
-    Submission { body, origin }: Submission,
+    Submission {
+        body,
+        bytes,
+        origin,
+    }: Submission,
 ) -> Result<(StatusCode, Json<JobCreated>), ApiError> {
+    long_integers::check_submission(&bytes)?;
     let request = ProgramRequest::read(&body, &app.jobs.limits())?;
     submit(&app, origin, &body, request).await
 }

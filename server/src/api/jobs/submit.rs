@@ -21,7 +21,7 @@ use crate::http::problem::ApiError;
 /// `POST /api/jobs`
 pub(crate) async fn submit_add(
     State(app): State<App>,
-    Submission { body, origin }: Submission,
+    Submission { body, origin, .. }: Submission,
 ) -> Result<(StatusCode, Json<AddCreated>), ApiError> {
     groups::check_not_ignored(&app, &body).await?;
     let created = |job_id, status| AddCreated { job_id, status };
@@ -32,7 +32,7 @@ pub(crate) async fn submit_add(
 /// `POST /api/jobs/run-js`
 pub(crate) async fn submit_run_js(
     State(app): State<App>,
-    Submission { body, origin }: Submission,
+    Submission { body, origin, .. }: Submission,
 ) -> Result<(StatusCode, Json<JobCreated>), ApiError> {
     let limits = app.jobs.limits();
     let seed = u64::from_le_bytes(random::bytes());
