@@ -277,13 +277,6 @@ fn aggregate_of(state: &JobState) -> String {
                 "Note: the result leaves out shards that failed: {count}, of which the first is shard {first}"
             ));
         }
-        for (name, exact) in &reduced.aggregate_exact.0 {
-            if long_integer(exact.as_bytes()).is_some() {
-                output::err(&output::one_line(&format!(
-                    "Note: {name} is rounded; it is exactly {exact}"
-                )));
-            }
-        }
         let advice = match &reduced.aggregate {
             AggregateView::Hit(None) => {
                 Some("nothing was found: no result was other than null or false")
@@ -293,15 +286,29 @@ fn aggregate_of(state: &JobState) -> String {
             }
             AggregateView::Best(_) | AggregateView::Hit(_) => None,
             AggregateView::Numbers(_) | AggregateView::Rows(_) => {
-                return output::plain(
-                    &serde_json::to_value(&reduced.aggregate).expect("an aggregate is JSON"),
-                );
+                return with_exact_integers(&reduced);
             }
         };
         run_notes::print(advice.map(str::to_owned).as_slice());
         return printed_rows(&reduced.aggregate);
     }
     printed(state.result.as_deref().unwrap_or(RawValue::NULL))
+}
+
+/// Formats an aggregate. An integer has all its digits, but a fraction is the nearest double, as its summands were.
+fn with_exact_integers(reduced: &ReducedResult) -> String {
+    let aggregate = serde_json::to_value(&reduced.aggregate).expect("an aggregate is JSON");
+    let mut text = output::plain(&aggregate);
+    for (name, exact) in &reduced.aggregate_exact.0 {
+        if long_integer(exact.as_bytes()).is_some() {
+            let key = output::json_text(&name.as_str().into());
+            text = text.replace(
+                &format!("{key}: {}", aggregate[name]),
+                &format!("{key}: {exact}"),
+            );
+        }
+    }
+    text
 }
 
 /// Returns all console lines that a run's result has kept. Its `output` may have only the first of them.

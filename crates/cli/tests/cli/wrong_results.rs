@@ -58,3 +58,11 @@ fn argument_keeps_its_digits_or_is_refused() {
     let expected = r#""args":{"n":123456789012345678901234,"rate":0.5}"#;
     assert!(String::from_utf8(sent).unwrap().contains(expected));
 }
+
+#[test]
+fn sum_of_integers_has_all_its_digits() {
+    let directory = tempfile::tempdir().unwrap();
+    let output = cluster(&summing(""), directory.path(), &["results", JOB]);
+    let printed = String::from_utf8(output.stdout).unwrap();
+    assert_eq!(printed, "{\n  \"n\": 9007199254740993,\n  \"x\": 0.3\n}\n");
+}
