@@ -26,6 +26,7 @@ mod run_notes;
 pub(crate) mod selection;
 pub(crate) mod text_file;
 pub(crate) mod trial;
+pub(crate) mod unsent_files;
 mod variables;
 mod verification;
 pub(crate) mod waiting;

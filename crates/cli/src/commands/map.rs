@@ -14,7 +14,7 @@ use crate::job::outcome::{self, OutputOptions};
 use crate::job::parallel::{self, ParallelArgs};
 use crate::job::program::{Program, ProgramArgs};
 use crate::job::resume::Bookmark;
-use crate::job::{late_files, limits, trial};
+use crate::job::{late_files, limits, trial, unsent_files};
 use crate::terminal::failure::{Failure, Reason};
 use crate::terminal::{interrupt, output};
 
@@ -169,6 +169,7 @@ pub(super) fn run(mut args: MapArgs) -> Result<(), Failure> {
         input.note_unsent_files(&item);
     }
     fetched?;
+    unsent_files::check(&client, &job, &program)?;
     check_inputs(uploaded.failed_files)
 }
 

@@ -9,7 +9,7 @@ use crate::job::delivery::{Destination, OutputArgs, Screening};
 use crate::job::outcome::{self, OutputOptions};
 use crate::job::program::{Program, ProgramArgs};
 use crate::job::resume::Bookmark;
-use crate::job::{discovery, limits, parallel, trial};
+use crate::job::{discovery, limits, parallel, trial, unsent_files};
 use crate::terminal::failure::Failure;
 use crate::terminal::output;
 
@@ -104,5 +104,6 @@ pub(super) fn run(mut args: RunArgs) -> Result<(), Failure> {
         with_state: args.program.json,
         shows_provisional: false,
     };
-    outcome::fetch(&client, &job, &options, &bookmark, Screening::default())
+    outcome::fetch(&client, &job, &options, &bookmark, Screening::default())?;
+    unsent_files::check(&client, &job, &program)
 }

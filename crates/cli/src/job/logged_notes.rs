@@ -9,7 +9,7 @@ use crate::terminal::output;
 
 /// How the sandbox reports a missing file: the start of a result's note, and of a line in the log.
 pub(crate) const MISSING_NOTE: &str = "The job lacks ";
-const MISSING_LINE: &str = "[warn] Missing file: ";
+pub(super) const MISSING_LINE: &str = "[warn] Missing file: ";
 
 /// Retries are limited, because the job's aggregate is already here and matters more than its notes.
 const RETRIES: PollOptions = PollOptions {

@@ -118,6 +118,8 @@ pub(crate) struct Program {
     packs: packs::Packs,
     keys: KeySearch,
     script_directory: Option<String>,
+    /// The directory of a JavaScript program that may look for files.
+    pub(crate) lookup_directory: Option<PathBuf>,
     pub(crate) project: Option<Project>,
 }
 
@@ -158,6 +160,7 @@ impl Program {
             packs: packs::Packs::default(),
             keys: KeySearch::new(server.client_token.as_deref()),
             script_directory: args.script_directory.clone(),
+            lookup_directory: None,
             project: None,
         };
         redundancy::read(
@@ -224,6 +227,9 @@ impl Program {
             Failure::message(format!("Cannot read the program '{path}': {error}"))
         })?;
         let code = self.bundled(path, code)?;
+        if !is_python && (self.project.is_some() || super::project::loads_files(&code)) {
+            self.lookup_directory = Path::new(path).parent().map(Path::to_owned);
+        }
         if code.len() > MAX_INLINE_BYTES {
             // The text is UTF-8 by now, so the server must not apply its `coding:` line again.
             let mark = if is_python { "\u{feff}" } else { "" };

@@ -177,7 +177,7 @@ impl Project {
     }
 }
 
-fn loads_files(code: &str) -> bool {
+pub(crate) fn loads_files(code: &str) -> bool {
     LOADERS.iter().any(|it| code.contains(it))
 }
 

@@ -66,3 +66,32 @@ fn sum_of_integers_has_all_its_digits() {
     let printed = String::from_utf8(output.stdout).unwrap();
     assert_eq!(printed, "{\n  \"n\": 9007199254740993,\n  \"x\": 0.3\n}\n");
 }
+
+#[test]
+fn program_that_did_without_a_file_of_the_user_fails() {
+    let directory = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: &str| fs::write(directory.path().join(name), text).unwrap();
+    fs::create_dir(directory.path().join("bin")).unwrap();
+    write(
+        "bin/f.js",
+        "return { n: Number((await fetch('rates.json')).ok) }",
+    );
+    let server = summing("[warn] Missing file: rates.json");
+    let run = || {
+        cluster(
+            &server,
+            directory.path(),
+            &["run", "bin/f.js", "--units", "2"],
+        )
+    };
+    assert!(run().status.success(), "{:?}", run());
+    for path in ["rates.json", "bin/rates.json"] {
+        write(path, "{}");
+        let output = run();
+        assert_eq!(output.status.code(), Some(4), "{output:?}");
+        assert!(
+            stderr(&output).contains(&format!("rates.json={path}")),
+            "{output:?}"
+        );
+    }
+}
