@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use sdk::{CallError, Client};
-use shared::api::{CommandFields, DatasetItems, JobState, JobStatus, Reuse};
+use shared::api::{DatasetItems, JobState, JobStatus, Reuse};
 use shared::ids::{DatasetId, Digest32};
 use shared::plan::RandomMode;
 
@@ -40,6 +40,7 @@ pub(crate) struct Incremental {
     /// All different: a repeated item's hash includes its number.
     items: Vec<ItemHash>,
     history: History,
+    uses_position: bool,
 }
 
 impl Incremental {
@@ -68,6 +69,7 @@ impl Incremental {
             output: destination.path().to_owned(),
             inputs: Inputs::of(program, client),
             items: Vec::new(),
+            uses_position: program.may_use_position(),
             history,
         })
     }
@@ -122,8 +124,7 @@ impl Incremental {
         program: &mut Program,
         library: &LibraryHashes,
     ) -> Result<(), Failure> {
-        let uses_position = uses_position(&program.request.command);
-        let mut matching = Matching::new(&self.items, uses_position);
+        let mut matching = Matching::new(&self.items, self.uses_position);
         let (mut jobs, mut reasons) = (Vec::new(), Vec::new());
         for run in &self.history.runs {
             if let Some(change) = self.change_since(run, library) {
@@ -135,8 +136,8 @@ impl Incremental {
                 Ok(job) => {
                     matching.take(&pairs, jobs.len());
                     jobs.push(job);
-                    reasons.push(match uses_position {
-                        true => "the arguments use the position of an item, and none has kept it",
+                    reasons.push(match self.uses_position {
+                        true => "the program may use the position of an item, and none has kept it",
                         false => "every item is new or has changed",
                     });
                 }
@@ -153,10 +154,6 @@ impl Incremental {
                     false => "the output does not exist yet",
                 });
             output::err(&format!("Note: Reused no results: {reason}."));
-        } else if program.request.command.argv.is_none() && ranges.has_moved() {
-            output::err(
-                "Note: some reused results belong to items that have moved. If the program uses an item's index, omit --incremental",
-            );
         }
         program.reuse(&jobs, &ranges)
     }
@@ -214,11 +211,6 @@ fn finished(
         true => Err("the job of the last run failed or was cancelled"),
         false => Ok(state),
     })
-}
-
-fn uses_position(command: &CommandFields) -> bool {
-    let mut arguments = command.argv.iter().flatten();
-    arguments.any(|it| it.contains("{index") || it.contains("{offset"))
 }
 
 /// The pairing of this run's items with equal ones of earlier jobs.

@@ -63,6 +63,8 @@ pub(crate) struct Project {
     pub(crate) library_files: Option<LibraryFiles>,
     /// Whether the bundle has Node's `fs`.
     pub(crate) uses_fs: bool,
+    /// The bundled files that belong to no package.
+    pub(crate) own_sources: Vec<PathBuf>,
 }
 
 /// Job files by name, with their text.
@@ -152,12 +154,14 @@ impl Project {
         let reads_packages = uses_fs && OWN_LOCATIONS.iter().any(|it| code.contains(it));
         let hash = Digest32::of(module.as_bytes()).to_string();
         let library_files = LibraryFiles::new(root, sources);
+        let own_sources = sources.iter().filter(|it| !it.contains("node_modules"));
         Self {
             bundle_name: format!("{GENERATED}/bundle-{}.mjs", &hash[..32]),
             unbundled: None,
             imported: Vec::new(),
             preload: None,
             uses_fs,
+            own_sources: own_sources.map(|it| root.join(it)).collect(),
             lock_path: (path != "-").then(|| format!("{path}.lock").into()),
             library_files: Some(library_files)
                 .filter(|it| (loads_files(code) || reads_packages) && it.may_serve(code)),

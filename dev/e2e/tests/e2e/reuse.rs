@@ -130,6 +130,12 @@ async fn incremental_map_reuses_results_or_says_why_not() -> Result<()> {
         project.map(items, "--incremental --output out.csv").await?;
     }
     assert_eq!(project.read("out.csv")?, "item,result\r\na,a!\r\nb,b!\r\n");
+    project.write("p.js", "return item + index")?;
+    project
+        .again("a b c", "", "the program has changed")
+        .await?;
+    let values = project.again("b a c", "", "Reused 1 of 3").await?;
+    assert_eq!(values, ["b0", "a1", "c2"]);
     let (_, stderr) = project.map("a", "--incremental").await?;
     assert!(stderr.contains("--incremental needs --output"), "{stderr}");
     net.close().await

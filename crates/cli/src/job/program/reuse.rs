@@ -1,11 +1,16 @@
 //! The part of a request that takes over results of an earlier job.
 
+use std::fs;
+
 use serde::Serialize;
-use shared::api::{JobState, Reuse, TaskView};
+use shared::api::{JobState, Language, Reuse, TaskView};
 
 use super::Program;
 use crate::job::selection;
 use crate::terminal::failure::Failure;
+
+/// The names by which JavaScript and Python get an item's position.
+const POSITIONS: [&str; 4] = ["index", "offset", "shard", "shardId"];
 
 /// The results to take over, as `[EARLIER_INDEX, INDEX, COUNT, JOB]`.
 #[derive(Debug, Default, Serialize)]
@@ -22,10 +27,6 @@ impl Ranges {
             }
             Some(_) | None => self.0.push([earlier, index, 1, job]),
         }
-    }
-
-    pub(crate) fn has_moved(&self) -> bool {
-        self.0.iter().any(|[from, to, ..]| from != to)
     }
 
     pub(crate) const fn is_empty(&self) -> bool {
@@ -52,6 +53,29 @@ impl Program {
             }),
         };
         Ok(())
+    }
+
+    /// Returns whether a result may change if its item moves. Call this before library files are added.
+    pub(crate) fn may_use_position(&self) -> bool {
+        let command = &self.request.command;
+        if self.request.language == Some(Language::Wasm) {
+            let is_json_mode = command.argv.is_none() && command.stdin.is_none();
+            let names_it = |word: &String| {
+                ["{index", "{offset", "{#}"]
+                    .iter()
+                    .any(|it| word.contains(it))
+            };
+            return is_json_mode || command.argv.iter().flatten().any(names_it);
+        }
+        let stored = self.request.program.iter().map(|hash| &self.files[hash].0);
+        let bundled = self.project.iter().flat_map(|it| &it.own_sources);
+        let sources = stored
+            .chain(bundled)
+            .filter_map(|it| fs::read_to_string(it).ok());
+        sources.chain(self.request.code.clone()).any(|code| {
+            let mut words = code.split(|it: char| !it.is_alphanumeric() && it != '_');
+            words.any(|word| POSITIONS.contains(&word))
+        })
     }
 
     /// Returns whether a job over items has a result for each, and not only an aggregate.
