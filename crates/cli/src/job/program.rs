@@ -145,7 +145,7 @@ impl Program {
                 timeout_ms: args.timeout_ms,
                 time_zone: Some(match &args.time_zone {
                     Some(text) => time_zone::read(text)?,
-                    None => time_zone::local(),
+                    None => time_zone::local()?,
                 }),
                 tolerance: args.tolerance,
                 deterministic: args.deterministic.then_some(true),

@@ -754,6 +754,7 @@ fn skipped_directory_entries_are_named_and_the_rest_is_processed() {
     }
     symlink("nowhere", input.join("dangling")).unwrap();
     symlink(".", input.join("loop")).unwrap();
+    symlink("..", input.join("elsewhere")).unwrap();
     std::os::unix::net::UnixListener::bind(input.join("socket")).unwrap();
     let server = Routes::new(|request| match request.body == b"film.bin" {
         true => Reply::Json(413, r#"{"error":"Too large."}"#.into()),
@@ -768,11 +769,12 @@ fn skipped_directory_entries_are_named_and_the_rest_is_processed() {
     for line in [
         "Cannot read in/film.bin: Too large.\n",
         "Cannot read in/dangling: ",
+        "Cannot read in/elsewhere: it links to a directory elsewhere",
         "2 earlier results in in were left out: out.ndjson, out.ndjson.job.part\n",
         "1 hidden file in in was left out: .hidden\n",
         "1 symbolic link to a directory in in was left out: loop\n",
         "1 pipe, socket or device in in was left out: socket\n",
-        "2 input files could not be read",
+        "3 input files could not be read",
     ] {
         assert!(
             stderr(&output).contains(line),

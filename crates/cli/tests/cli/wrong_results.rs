@@ -95,3 +95,32 @@ fn program_that_did_without_a_file_of_the_user_fails() {
         );
     }
 }
+
+#[test]
+fn setting_that_devices_would_misread_is_refused() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("f.wasm"), b"\0asm\x01\0\0\0").unwrap();
+    for (zone, flag, message) in [
+        ("JST-9", "--env=A=1", "time zone JST-9 has no name"),
+        ("UTC", "--env=SEED={seed}", "{seed} is not filled in"),
+    ] {
+        let server = summing("");
+        let output = Command::new(env!("CARGO_BIN_EXE_cluster"))
+            .args([
+                "run",
+                "f.wasm",
+                flag,
+                "--host",
+                &server.host,
+                "--client-token",
+                "key",
+            ])
+            .current_dir(directory.path())
+            .env_clear()
+            .env("TZ", zone)
+            .output()
+            .unwrap();
+        assert_eq!(output.status.code(), Some(2), "{output:?}");
+        assert!(stderr(&output).contains(message), "{output:?}");
+    }
+}

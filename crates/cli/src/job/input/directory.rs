@@ -43,7 +43,18 @@ pub(crate) fn files_in(
                     files.push(path);
                     continue;
                 }
-                // Links to directories are skipped, because following them could loop.
+                // Following a link could loop, repeat files, or send files that the user has not named.
+                Ok(target) if target.is_dir() && path.is_symlink() && !is_below(&path, root) => {
+                    let reason = "it links to a directory elsewhere; name the paths that you mean, or replace the link \
+                                  with a copy";
+                    report(
+                        &path,
+                        FileError {
+                            reason: reason.into(),
+                        },
+                    );
+                    continue;
+                }
                 Ok(target) if target.is_dir() && path.is_symlink() => [
                     "symbolic link to a directory",
                     "symbolic links to directories",
@@ -72,6 +83,11 @@ pub(crate) fn files_in(
     }
     files.sort();
     files
+}
+
+fn is_below(path: &Path, root: &Path) -> bool {
+    let real = resolved(path).zip(resolved(root));
+    real.is_some_and(|(path, root)| path.starts_with(root))
 }
 
 /// The absolute path without symbolic links, also of a file that does not exist yet.

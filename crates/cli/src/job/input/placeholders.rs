@@ -1,4 +1,4 @@
-//! Notes on cells that do not reach a program as its user would expect: changed, hidden, or naming a file that stays here.
+//! Notes on cells that do not reach a program as its user would expect: changed, or naming a file that stays here.
 
 use std::fs::File;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -9,9 +9,28 @@ use sdk::ReadOptions;
 use shared::api::{Column, ColumnType};
 
 use super::local_table::{self, Cells};
+use crate::terminal::failure::Failure;
 
 /// Placeholders that take precedence over a column of their name.
 const RESERVED: [&str; 3] = ["index", "out", "stem"];
+
+fn is_used(templates: &[String], name: &str) -> bool {
+    let placeholder = format!("{{{name}}}");
+    let escaped = format!("{{{placeholder}}}");
+    let mut parts = templates.iter().flat_map(|it| it.split(&escaped));
+    parts.any(|it| it.contains(&placeholder))
+}
+
+/// Fails if the `templates` use a placeholder that hides one of the `columns`.
+pub(super) fn check_hidden(templates: &[String], columns: &[Column]) -> Result<(), Failure> {
+    let mut names = columns.iter().map(|it| it.name.as_str());
+    match names.find(|name| RESERVED.contains(name) && is_used(templates, name)) {
+        Some(name) => Err(Failure::usage(format!(
+            "{{{name}}} is both a built-in placeholder and a column; rename the column {name}"
+        ))),
+        None => Ok(()),
+    }
+}
 
 /// Returns notes on the `columns` of a table that the `templates` use. Only a CSV file's cells have a typed form.
 pub(super) fn notes(
@@ -20,16 +39,8 @@ pub(super) fn notes(
     csv: Option<(&Path, &ReadOptions)>,
 ) -> Vec<String> {
     let note = |Column { name, kind }: &Column| {
-        let placeholder = format!("{{{name}}}");
-        let escaped = format!("{{{placeholder}}}");
-        let mut parts = templates.iter().flat_map(|it| it.split(&escaped));
-        parts.find(|it| it.contains(&placeholder))?;
-        if RESERVED.contains(&name.as_str()) {
-            return Some(format!(
-                "{placeholder} is a built-in placeholder, not the column {name}; rename the column to use its cells"
-            ));
-        }
-        let (path, options) = csv.filter(|_| *kind != ColumnType::Text)?;
+        let (path, options) =
+            csv.filter(|_| *kind != ColumnType::Text && is_used(templates, name))?;
         let options = local_table::options_of(options).ok()?;
         if options.types.iter().any(|(declared, _)| declared == name) {
             return None;
@@ -43,7 +54,7 @@ pub(super) fn notes(
             false => "may change its cells".to_owned(),
         };
         Some(format!(
-            "{placeholder} is filled in as a {kind}, which {change}; --types {name}:text keeps them as typed"
+            "{{{name}}} is filled in as a {kind}, which {change}; --types {name}:text keeps them as typed"
         ))
     };
     columns.iter().filter_map(note).collect()
@@ -95,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_changed_hidden_and_file_cells_get_a_note() {
+    fn changed_and_file_cells_get_a_note_and_hidden_ones_an_error() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("sheet.tsv");
         let table = "n\tlanes\tpaired\tindex\tday\n1.50\t1\ttrue\tA\t31.01.2024\n\t1e3\tFalse\tC\t28.02.2024\n";
@@ -105,12 +116,9 @@ mod tests {
         let table = local_table::read(&File::open(&path).unwrap(), &parsed, |_| Ok(())).unwrap();
         let templates = ["{n} {lanes} {paired} {index} {{day}}".to_owned()];
         let notes = notes(&templates, &table.columns, Some((&path, &options)));
-        assert_eq!(notes.len(), 3, "{notes:?}");
-        for (note, part) in notes.iter().zip([
-            "'1e3'; --types lanes:text",
-            "'False'",
-            "{index} is a built-in",
-        ]) {
+        check_hidden(&templates, &table.columns).unwrap_err();
+        assert_eq!(notes.len(), 2, "{notes:?}");
+        for (note, part) in notes.iter().zip(["'1e3'; --types lanes:text", "'False'"]) {
             assert!(note.contains(part), "{note}");
         }
 

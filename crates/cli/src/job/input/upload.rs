@@ -144,6 +144,7 @@ impl Input {
             options.format = options.format.filter(|it| *it != DataFormat::Lines);
             match sheets.add(path, path == STDIN, &options, columns) {
                 Ok(mut read) => {
+                    placeholders::check_hidden(&self.templates, &read.columns)?;
                     read.notes.extend(self.placeholder_notes(
                         (path, &options),
                         read.format,
@@ -207,7 +208,12 @@ impl Input {
         };
         let dataset = Uploader::new(client, &progress).retry(create);
         progress.clear();
-        Ok(dataset?.map(|mut dataset: DatasetView| {
+        let dataset: Result<DatasetView, _> = dataset?;
+        if let Ok(view) = &dataset {
+            placeholders::check_hidden(&self.templates, &view.columns)
+                .inspect_err(|_| discard(client, view.dataset))?;
+        }
+        Ok(dataset.map(|mut dataset| {
             let notes = self.placeholder_notes((path, &options), dataset.format, &dataset.columns);
             dataset.notes.extend(notes);
             (dataset, format!("{pieces:?}{options:?}"))

@@ -6,7 +6,6 @@ use shared::api::{CommandFields, Language, RunRequest, Stdin};
 
 use super::ProgramArgs;
 use crate::terminal::failure::Failure;
-use crate::terminal::output;
 
 /// The placeholders that need no column.
 const PLACEHOLDERS: [&str; 8] = [
@@ -122,9 +121,9 @@ impl CommandArgs {
         let literal = command.env.values().chain(&command.collect);
         let is_used = |it: &&str| literal.clone().any(|text| text.contains(it));
         if let Some(placeholder) = PLACEHOLDERS.into_iter().find(is_used) {
-            output::err(&format!(
-                "Note: {placeholder} is filled in only in the arguments after --; --env and --collect take it literally"
-            ));
+            return Err(Failure::usage(format!(
+                "{placeholder} is not filled in for --env and --collect; pass it in the arguments after --"
+            )));
         }
         request.command = command;
         Ok(())

@@ -18,20 +18,17 @@ pub(super) fn read(text: &str) -> Result<String, Failure> {
 }
 
 /// Returns the zone that `TZ` or else the system names. A system without one, such as a bare container, is in UTC.
-pub(super) fn local() -> String {
+pub(super) fn local() -> Result<String, Failure> {
     let set = std::env::var("TZ").ok();
     let set = set.filter(|it| !it.ends_with("/localtime"));
     let text = set.or_else(|| iana_time_zone::get_timezone().ok());
     let text = text.unwrap_or_default();
-    name_in(&text).map_or_else(
-        || {
-            output::err(&output::one_line(&format!(
-                "Note: the time zone {text} has no name that devices know, so the job uses UTC; pass one such as --time-zone Europe/Berlin"
-            )));
-            "UTC".to_owned()
-        },
-        str::to_owned,
-    )
+    name_in(&text).map(str::to_owned).ok_or_else(|| {
+        Failure::usage(output::one_line(&format!(
+            "Your time zone {text} has no name that devices know, so local times would be wrong; pass one such as \
+             --time-zone Europe/Berlin, or put it in TZ"
+        )))
+    })
 }
 
 fn name_in(text: &str) -> Option<&str> {
