@@ -6,6 +6,8 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use aho_corasick::{AhoCorasick, MatchKind};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::Serialize;
 use shared::{mnemonic, secrets};
 
@@ -114,7 +116,7 @@ impl<F: FnMut(&[u8]) -> bool> Read for Inspected<F> {
     }
 }
 
-/// Returns a key as given, in a JSON string, in base64url and as words, each in UTF-8, UTF-16 and UTF-32.
+/// Returns a key as given, in a JSON string, in base64url and as words, each in UTF-8, UTF-16 and UTF-32; and within base64.
 fn spellings(key: &str) -> Vec<Vec<u8>> {
     let json = serde_json::Value::from(key).to_string();
     let mut texts = vec![key.to_owned(), json[1..json.len() - 1].to_owned()];
@@ -130,7 +132,14 @@ fn spellings(key: &str) -> Vec<Vec<u8>> {
     let widened =
         |text: &String, zeros: &[u8]| Vec::from_iter(text.as_bytes().chunks(1)).join(zeros);
     let widths = |text| [0, 1, 3].map(|zeros| widened(text, &[0; 3][..zeros]));
-    texts.iter().flat_map(widths).collect()
+    let embedded = [0, 1, 2].map(|offset| within_base64(key, offset));
+    texts.iter().flat_map(widths).chain(embedded).collect()
+}
+
+/// Returns the digits of base64 that depend on the key alone, if it starts `offset` bytes into a group of three.
+fn within_base64(key: &str, offset: usize) -> Vec<u8> {
+    let bytes = [&[0; 2][..offset], key.as_bytes()].concat();
+    BASE64.encode(&bytes).as_bytes()[(offset * 4).div_ceil(3)..bytes.len() * 4 / 3].to_vec()
 }
 
 #[cfg(test)]

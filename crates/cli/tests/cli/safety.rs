@@ -4,6 +4,8 @@ use std::fs;
 use std::io::Write;
 use std::process::Command;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use flate2::write::GzEncoder;
 
 use crate::programs::{common_routes, stderr};
@@ -33,7 +35,13 @@ fn no_part_of_a_job_carries_a_known_key() {
         format!("return '{KEY}'{}", ";".repeat(20_000)).as_bytes(),
     );
     write("project/settings.txt", OTHER_KEY.as_bytes());
+    for user in ["a", "ab", "abc"] {
+        write(user, BASE64.encode(format!("{user}:{KEY}.")).as_bytes());
+    }
     for (line, subject) in [
+        ("run f.js --file a", "a contains"),
+        ("run f.js --file ab", "ab contains"),
+        ("run f.js --file abc", "abc contains"),
         ("run key.js", "The job's code"),
         ("run long.js", "The program"),
         ("run-js --file key.js", "The job's code"),
