@@ -29,7 +29,8 @@ const VARIABLES: [(&str, &str); 13] = [
     ("PGSSLNEGOTIATION", "sslnegotiation"),
     ("PGCHANNELBINDING", "channel_binding"),
 ];
-const UNSUPPORTED_VARIABLES: [&str; 4] = ["PGPASSFILE", "PGSERVICE", "PGSSLCRL", "PGSSLCRLDIR"];
+/// Ignoring these could select another database, or accept a revoked certificate.
+const UNSUPPORTED_VARIABLES: [&str; 3] = ["PGSERVICE", "PGSSLCRL", "PGSSLCRLDIR"];
 
 /// Connection settings.
 #[derive(Debug)]
@@ -60,8 +61,10 @@ impl Address {
             }
         }
         for name in UNSUPPORTED_VARIABLES {
-            if variable(name).is_some() {
-                tracing::warn!("{name} is set, but is not supported and has no effect");
+            if variable(name).is_some_and(|value| !value.is_empty()) {
+                return Err(format!(
+                    "{name} is set, but is not supported; unset it for the server"
+                ));
             }
         }
         options.into_address()

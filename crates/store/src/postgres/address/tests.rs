@@ -64,6 +64,9 @@ fn pg_variables_fill_in_omitted_options() {
     assert_eq!(summary("postgres://u@h", &variables), "u:P h [9] D");
     assert_eq!(summary("postgres://u:p@h:1/d", &variables), "u:p h [1] d");
 
+    let error = parse("postgres://h", &[("PGSSLCRL", "revoked.pem")]).unwrap_err();
+    assert!(error.contains("PGSSLCRL"), "{error}");
+
     let strict = [("PGSSLMODE", "verify-full"), ("PGSSLROOTCERT", "ca")];
     let address = parse("postgres://h", &strict).unwrap();
     assert_eq!(address.config.get_ssl_mode(), SslMode::Require);
