@@ -166,7 +166,9 @@ pub(super) fn pause(cause: PauseCause) -> &'static str {
             tr("This tab is hidden, and you allow work only while it is visible.")
         }
         PauseCause::Hours => tr("It is outside the hours that you allow."),
-        PauseCause::DataCap => tr("Your daily data limit is reached. Work resumes tomorrow."),
+        PauseCause::DataCap => {
+            tr("Your daily data limit is reached. The count restarts at midnight.")
+        }
     }
 }
 
