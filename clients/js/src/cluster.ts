@@ -53,6 +53,8 @@ export interface ClusterOptions extends Abortable, AccessOptions, Pick<JobOption
   readonly key?: string;
   /** True: sends the key over plain HTTP also to a public address, where others can read it. */
   readonly allowPlainHttp?: boolean;
+  /** The variables and command-line options, such as `HF_TOKEN`, whose values may go to devices although they look secret. */
+  readonly allowSecrets?: readonly string[];
   /** Lets several clients or processes of one key share warm executors. Random if it is left out. */
   readonly session?: string;
   /**
@@ -108,7 +110,7 @@ export class Cluster {
     const given = isAddress ? options : { ...options, ...from };
     const { key, signal, session, purpose, retryMs } = given;
     const found = account(isAddress ? String(from) : undefined, key);
-    this.#http = new Http(found.host, found.key, retryMs, given.allowPlainHttp ?? allowsPlainHttp(found.host));
+    this.#http = new Http(found.host, found.key, retryMs, given.allowPlainHttp ?? allowsPlainHttp(found.host), given.allowSecrets);
     this.#session = new Session(this.#http, session);
     this.#options = { signal, session: this.#session.id, ...(purpose !== undefined && { purpose }), ...restrictions({}, given) };
     this.#batches = new Set();

@@ -8,7 +8,7 @@ import { ClusterError, withSetting } from './errors.js';
 import { quoteLongIntegers } from './integers.js';
 import { WaitNotices } from './notices.js';
 import { checkEncryption } from './plain-http.js';
-import { SecretFilter } from './secrets.js';
+import { SecretSearch } from './secrets.js';
 import { Backoff, Semaphore, LinkedAbort, sleep, throwIfAborted } from './waiting.js';
 
 /** How long to retry a server that has never responded, whose address is probably wrong. */
@@ -65,11 +65,8 @@ export class Http {
   /** Hashes of files that were uploaded. The server may have deleted them since. */
   readonly uploaded = new Set<string>();
   readonly notices = new WaitNotices();
-  /**
-   * Masks the API key in code and data that are sent to devices, and warns of other secrets in them. `storage.ts`
-   * applies this filter to request bodies.
-   */
-  readonly secrets: SecretFilter;
+  /** Refuses code and data with a secret. `storage.ts` applies it to request bodies. */
+  readonly secrets: SecretSearch;
   readonly #base: string;
   /** The authentication headers. */
   readonly #authHeaders: Readonly<Record<string, string>>;
@@ -87,13 +84,14 @@ export class Http {
     key: string,
     readonly retryMs = Infinity,
     allowPlainHttp = false,
+    allowedSecrets: readonly string[] = [],
   ) {
     if (typeof retryMs !== 'number' || !(retryMs >= 0)) {
       throw new TypeError('retryMs must be a number of 0 or more. Leave it out to retry without a limit');
     }
     this.variables = () => ({ CLUSTER_HOST: address, CLIENT_API_KEY: key, ...(allowPlainHttp && { CLUSTER_ALLOW_PLAIN_HTTP: '1' }) });
     this.#maySendKey = allowPlainHttp;
-    this.secrets = new SecretFilter(key);
+    this.secrets = new SecretSearch(key, allowedSecrets);
     this.#base = baseOf(address);
     this.#authHeaders = authHeadersOf(address, key);
     if (!/^[\x20-\x7e]+$/.test(key)) {

@@ -1,18 +1,20 @@
 /**
- * Keeps the client's API key out of everything that devices get, and warns of other secrets in it.
+ * Refuses to send the client's API key, or another secret of this process, to devices.
  *
  * Content is searched as bytes, after it is encoded and before it is hashed or compressed. So code, arguments, files,
  * datasets and options all pass the same check.
  */
 
-import { warn } from './errors.js';
 import { commandLine, environment } from './platform.js';
 
 type Bytes = Uint8Array<ArrayBuffer>;
 
-const SECRET_NAME = /token(?!i[sz])|secret|passw|passphrase|credential|(?:api|access|private)key|(?:^|[-_])(?:key|pass)(?:$|[-_])/i;
-/** Matches the names of variables and options that hold the path of a secret, not the secret itself. */
-const LOCATION_NAME = /[-_](?:file|path|dir)$/i;
+const SECRET_NAME = /token(?!i[sz])|secret|passw|passphrase|credential|(?:api|access|private)key/i;
+/** These names can be harmless, as in `--sort-key customer`, so a plain word is no secret under them. */
+const AMBIGUOUS_NAME = /(?:^|[-_])(?:key|pass)(?:$|[-_])/i;
+const PLAIN_WORD = /^(?:[a-z_]{1,15}|\d{1,15})$/i;
+/** Matches the names of variables and options that describe a secret, but do not hold it. */
+const REFERENCE_NAME = /[-_](?:file|path|dir|url|id|name|type|user|username)$/i;
 const URL_PASSWORD = /^[\w+.-]+:\/\/[^/:@]*:([^/@]+)@/;
 /** Secrets shorter than this are not searched for, because they occur in ordinary data by chance. */
 const MIN_SECRET_LENGTH = 8;
@@ -23,59 +25,50 @@ const OVERLAP_BYTES = 16 << 10;
  * lookup table, which would cost more time than it saves.
  */
 const MAX_STRIDE = 13;
-/** An API key found in outgoing content is overwritten with this letter, which is valid in any name, string or URL. */
-const MASK = 'x';
 
-const KEY_WARNING = `Your API key is in the code or data for devices, so they get '${MASK.repeat(4)}…' in its place. Send only the values that they need`;
+const KEY_PROBLEM = 'Your API key is in the code or data for devices, so it was not sent. Send only the values that they need';
 
 const encoder = new TextEncoder();
 
 /** A byte pattern to search for: one encoding of a secret. */
 interface Needle {
   readonly bytes: Uint8Array;
-  readonly warning: string;
-  /** The bytes that overwrite a match. Only API keys are masked; other secrets just cause a warning. */
-  readonly mask?: Uint8Array;
+  readonly problem: string;
 }
 
-/** Masks API keys in one client's outgoing content, and warns of other secrets. Each warning appears once. */
-export class SecretFilter {
+/** Searches one client's outgoing content. */
+export class SecretSearch {
   readonly #key: string;
-  readonly #allowed = new Set<string>();
-  readonly #warned = new Set<string>();
+  readonly #allowedNames: readonly string[];
+  readonly #allowedValues = new Set<string>();
 
-  constructor(key: string) {
+  /** `allowedNames` are the variables and options whose values the caller sends on purpose. */
+  constructor(key: string, allowedNames: readonly string[] = []) {
     this.#key = key.trim();
+    this.#allowedNames = allowedNames;
   }
 
-  /** Suppresses the warning about values that the caller sends on purpose. API keys are masked regardless. */
+  /** Lets values pass that the caller sends on purpose. API keys never do. */
   allow(values: readonly string[]): void {
-    for (const value of values) this.#allowed.add(URL_PASSWORD.exec(value)?.[1] ?? value);
+    for (const value of values) this.#allowedValues.add(URL_PASSWORD.exec(value)?.[1] ?? value);
   }
 
-  /** Returns `content`, or a copy of the same length in which API keys are masked. */
-  bytes(content: Bytes): Bytes {
-    let filtered = content;
-    for (const [{ warning, mask }, position] of occurrences(this.#needles(), content)) {
-      if (!this.#warned.has(warning)) warn(warning);
-      this.#warned.add(warning);
-      if (mask === undefined) continue;
-      if (filtered === content) filtered = new Uint8Array(content);
-      filtered.set(mask, position);
-    }
-    return filtered;
+  /** Returns `content`, or throws a `TypeError` if it has a secret. */
+  checked(content: Bytes): Bytes {
+    const found = firstIn(this.#needles(), content);
+    if (found !== undefined) throw new TypeError(found.problem);
+    return content;
   }
 
-  /** Masks API keys and warns of other secrets, as the method `bytes` does, in content that arrives in chunks. */
+  /** Checks content that arrives in chunks. */
   async *stream(chunks: AsyncIterable<Bytes>): AsyncGenerator<Bytes> {
     let held = new Uint8Array();
     for await (const chunk of chunks) {
       const joined = new Uint8Array(held.length + chunk.length);
       joined.set(held);
       joined.set(chunk, held.length);
-      const filtered = this.bytes(joined);
-      yield filtered.subarray(0, -OVERLAP_BYTES);
-      held = filtered.subarray(-OVERLAP_BYTES);
+      yield this.checked(joined).subarray(0, -OVERLAP_BYTES);
+      held = joined.subarray(-OVERLAP_BYTES);
     }
     yield held;
   }
@@ -88,21 +81,22 @@ export class SecretFilter {
     const variables = environment();
     const keys = [this.#key, variables['CLIENT_API_KEY']?.trim() ?? ''].filter((key) => key.length >= MIN_SECRET_LENGTH);
     const others = [...namedSecrets(Object.entries(variables)), ...namedSecrets(optionsOf(commandLine()))];
-    const needles = keys.flatMap(keyNeedles);
+    for (const [name, value] of others) if (this.#allowedNames.includes(name)) this.#allowedValues.add(value);
+    const needles = keys.flatMap((key) => needlesOf(key, KEY_PROBLEM));
     for (const [name, value] of others) {
-      const warning = `The value of ${name} is in the code or data for devices, whose owners can read it. If it is a secret, leave it out`;
-      if (this.#allowed.has(value) || this.#warned.has(warning) || keys.includes(value)) continue;
-      needles.push(...[...textForms(value), ...base64Forms(value)].map((text) => ({ bytes: encoder.encode(text), warning })));
+      if (this.#allowedValues.has(value) || keys.includes(value)) continue;
+      const advice = `Leave it out, or allow it with new Cluster({ allowSecrets: ['${name}'] })`;
+      needles.push(...needlesOf(value, `The value of ${name} looks like a secret, so it was not sent to devices, whose owners could read it. ${advice}`));
     }
     return needles;
   }
 }
 
 /**
- * Yields each occurrence of the byte patterns `needles` in `content`, with its position, in one pass. For speed, it
+ * Returns the first of the byte patterns `needles` that occurs in `content`, in one pass. For speed, it
  * samples four bytes at regular intervals, which are short enough that a sample falls inside every occurrence.
  */
-function* occurrences(needles: readonly Needle[], content: Uint8Array): Generator<[Needle, number]> {
+function firstIn(needles: readonly Needle[], content: Uint8Array): Needle | undefined {
   const viewOf = ({ buffer, byteOffset, length }: Uint8Array): DataView => new DataView(buffer, byteOffset, length);
   const stride = Math.min(MAX_STRIDE, ...needles.map(({ bytes }) => bytes.length - 3));
   const candidates = new Map<number, [needle: Needle, offset: number][]>();
@@ -118,18 +112,14 @@ function* occurrences(needles: readonly Needle[], content: Uint8Array): Generato
     const found = candidates.get(view.getInt32(at));
     if (found === undefined) continue;
     for (const [needle, offset] of found) {
-      if (needle.bytes.every((byte, index) => content[at - offset + index] === byte)) yield [needle, at - offset];
+      if (needle.bytes.every((byte, index) => content[at - offset + index] === byte)) return needle;
     }
   }
+  return undefined;
 }
 
-function keyNeedles(key: string): Needle[] {
-  const base64Masks = base64Forms(MASK.repeat(encoder.encode(key).length));
-  const needle = (text: string, mask?: string): Needle => {
-    const bytes = encoder.encode(text);
-    return { bytes, warning: KEY_WARNING, mask: encoder.encode(mask ?? MASK.repeat(bytes.length)) };
-  };
-  return [...textForms(key).map((text) => needle(text)), ...base64Forms(key).map((text, index) => needle(text, base64Masks[index]))];
+function needlesOf(secret: string, problem: string): Needle[] {
+  return [...textForms(secret), ...base64Forms(secret)].map((text) => ({ bytes: encoder.encode(text), problem }));
 }
 
 /**
@@ -156,7 +146,8 @@ function base64Forms(value: string): string[] {
 /** Selects the values whose names suggest a secret, and the passwords in URLs. */
 function namedSecrets(entries: readonly (readonly [string, string | undefined])[]): [name: string, secret: string][] {
   return entries.flatMap(([name, value = '']): [string, string][] => {
-    const secret = URL_PASSWORD.exec(value)?.[1] ?? (SECRET_NAME.test(name) && !LOCATION_NAME.test(name) ? value : '');
+    const isSecret = SECRET_NAME.test(name) || (AMBIGUOUS_NAME.test(name) && !PLAIN_WORD.test(value));
+    const secret = URL_PASSWORD.exec(value)?.[1] ?? (isSecret && !REFERENCE_NAME.test(name) ? value : '');
     return secret.length >= MIN_SECRET_LENGTH && secret.length <= OVERLAP_BYTES ? [[name, secret]] : [];
   });
 }

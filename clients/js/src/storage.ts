@@ -1,6 +1,6 @@
 /**
  * Uploads files (addressed by their SHA-256) and datasets, and builds the request bodies that submit jobs. All this
- * content passes through the `SecretFilter`, which masks API keys.
+ * content passes through the `SecretSearch`.
  *
  * Large input is uploaded in parts, each a file of its own. The server keeps the parts, so a repeated upload skips
  * those that have already arrived.
@@ -66,10 +66,10 @@ const READ_LIMIT_MS = 60 * 60_000;
 
 /** Uploads a file, and returns its hash. */
 export async function storeFile(http: Http, content: Bytes, signal?: AbortSignal): Promise<string> {
-  return storeFiltered(http, http.secrets.bytes(content), signal);
+  return storeChecked(http, http.secrets.checked(content), signal);
 }
 
-async function storeFiltered(http: Http, bytes: Bytes, signal?: AbortSignal): Promise<string> {
+async function storeChecked(http: Http, bytes: Bytes, signal?: AbortSignal): Promise<string> {
   return upload(http, bytes, await hashOf(bytes), signal);
 }
 
@@ -81,7 +81,7 @@ export async function storeAll(http: Http, files: readonly Bytes[], signal?: Abo
   const store = async (content: Bytes): Promise<string> => {
     if (hasFailed) return '';
     try {
-      const bytes = http.secrets.bytes(content);
+      const bytes = http.secrets.checked(content);
       const known = await hashOf(bytes);
       if (known !== null && http.uploaded.has(known)) return known;
       const uploading = uploads.get(known) ?? upload(http, bytes, known, signal);
@@ -117,7 +117,7 @@ async function bodyOf(bytes: Bytes, type: string): Promise<Content> {
 
 /** Builds a JSON request body, compressed if that helps. */
 export async function jsonBody(http: Http, json: string): Promise<Content> {
-  return bodyOf(http.secrets.bytes(new TextEncoder().encode(json)), 'application/json');
+  return bodyOf(http.secrets.checked(new TextEncoder().encode(json)), 'application/json');
 }
 
 async function isStored(http: Http, path: string, signal?: AbortSignal): Promise<boolean> {
@@ -157,7 +157,7 @@ export async function createDataset(
   const files: string[] = [];
   for await (const piece of pieces(http.secrets.stream(content instanceof Blob ? slices(content) : content))) {
     if (files.length === 0 && piece.length <= MAX_DIRECT_BYTES) first = piece;
-    else files.push(await storeFiltered(http, piece, signal));
+    else files.push(await storeChecked(http, piece, signal));
   }
   if (files.length > 0) {
     const headers = { 'content-type': 'application/vnd.cluster.files+json' };

@@ -1,16 +1,15 @@
 /** What a server receives when code or data contains the API key or another secret. */
 
 import assert from 'node:assert/strict';
-import { createHash } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
 
-import { Cluster } from '../src/index.js';
-import { SecretFilter } from '../src/secrets.js';
+import { Cluster, type ClusterOptions } from '../src/index.js';
+import { SecretSearch } from '../src/secrets.js';
 import { type Results, broken, echo, first } from './calls-mock.js';
 import { type MockRequest, json } from './mock.js';
 
 const KEY = 'made-up-key-5f1c9a7e3b2d4c6a';
-const MASKED = 'x'.repeat(KEY.length);
+const HAS_KEY = { name: 'TypeError', message: /^Your API key is in the code or data/ };
 const same = (value: unknown): unknown => value;
 
 /** A mock response that echoes each item. Items with files give `null`, because the mock serves no files. */
@@ -18,14 +17,12 @@ const echoInline: Results = (job, response) => {
   echo({ ...job, items: job.items.map((item) => (JSON.stringify(item).includes('$file') ? null : item)) }, response);
 };
 
-async function start(t: TestContext, key = KEY): Promise<{ cluster: Cluster; asked: MockRequest[]; warnings: string[] }> {
-  const warnings: string[] = [];
-  t.mock.method(console, 'warn', (text: string) => warnings.push(text));
+async function start(t: TestContext, options: ClusterOptions = {}): Promise<{ cluster: Cluster; asked: MockRequest[] }> {
   const stored = { jobId: 'job', dataset: 'dataset', notes: [] };
   const { address, asked } = await broken(t, echoInline, ({ path }, response) => {
     if (path === '/api/jobs/run' || path === '/api/datasets') json(response, stored);
   });
-  return { cluster: new Cluster(address, { key }), asked, warnings };
+  return { cluster: new Cluster(address, { key: KEY, ...options }), asked };
 }
 
 function setVariables(t: TestContext, variables: Record<string, string>): void {
@@ -51,77 +48,61 @@ const SENDERS: Record<string, (cluster: Cluster, text: string) => Promise<unknow
 };
 
 for (const [place, send] of Object.entries(SENDERS)) {
-  void test(`the key is masked in ${place}, and the rest arrives`, async (t) => {
-    setVariables(t, {});
-    const { cluster, asked, warnings } = await start(t);
-    await send(cluster, `before ${KEY} after`);
-    const bodies = asked.map(({ body }) => body).join('');
-    assert.ok(!bodies.includes(KEY) && bodies.includes(`before ${MASKED} after`));
-    assert.match(warnings.join('\n'), /^cluster-client: Your API key is in the code or data for devices[^\n]*$/);
-    for (const { path, body } of asked.filter(({ method }) => method === 'PUT')) {
-      assert.equal(path, `/api/files/${createHash('sha256').update(body).digest('hex')}`);
-    }
+  void test(`neither the key nor another secret is sent in ${place}`, async (t) => {
+    setVariables(t, { HF_TOKEN: 'made-up-token' });
+    const { cluster, asked } = await start(t);
+    await assert.rejects(send(cluster, `before ${KEY} after`), HAS_KEY);
+    await assert.rejects(send(cluster, 'before the made-up-token'), /value of HF_TOKEN .*allowSecrets/);
+    assert.ok(asked.every(({ body }) => !body.includes('made-up')));
+    await send(cluster, 'harmless');
   });
 }
 
-void test('the key is masked in small buffers at any offset, and the original is unchanged', async (t) => {
+void test('the key is found in small buffers at any offset', async (t) => {
   const { cluster } = await start(t);
-  for (const prefix of ['', 'a', 'ab']) {
-    const buffer = Buffer.from(`${prefix}${KEY}.`);
-    const [received] = (await cluster.submit(same, buffer)) as [Uint8Array];
-    // The masked API key's first and last byte need not be `x`: their base64 digits also encode a neighbouring byte,
-    // and are therefore left unchanged.
-    assert.match(Buffer.from(received).toString('latin1'), new RegExp(`^${prefix}.x{${String(KEY.length - 2)}}.\\.$`, 's'));
+  for (const prefix of ['', 'a', 'ab']) await assert.rejects(cluster.submit(same, Buffer.from(`${prefix}${KEY}.`)), HAS_KEY);
+});
+
+void test('an API key with special characters is found in its escaped forms', async (t) => {
+  const key = 'made up "key" with \\ in it';
+  const { cluster } = await start(t, { key });
+  for (const place of ['an argument', 'a constant', 'a file', 'source text']) {
+    await assert.rejects(async () => SENDERS[place]?.(cluster, key), HAS_KEY);
   }
-  const file = new TextEncoder().encode(KEY);
-  await cluster.run(same, { files: { file: file.buffer } });
-  assert.equal(new TextDecoder().decode(file), KEY);
+  await assert.rejects(cluster.submit(same, encodeURIComponent(key)), HAS_KEY);
 });
 
-void test('an API key with special characters is masked in its escaped form too', async (t) => {
-  const { cluster, asked } = await start(t, 'made up "key" with \\ in it');
-  for (const place of ['an argument', 'a constant', 'a file', 'source text']) await SENDERS[place]?.(cluster, 'made up "key" with \\ in it');
-  await cluster.submit(same, encodeURIComponent('made up "key" with \\ in it'));
-  assert.ok(asked.every(({ body }) => !body.includes('made')));
-});
-
-void test('the key is masked at every position, also inside another secret', (t) => {
-  t.mock.method(console, 'warn', () => undefined);
+void test('the key is found at every position, also inside an allowed secret', (t) => {
   setVariables(t, { AUTH_TOKEN: `Bearer ${KEY}` });
   for (let padding = 0; padding < 32; padding += 1) {
-    const filtered = new SecretFilter(KEY).bytes(new TextEncoder().encode(`${' '.repeat(padding)}Bearer ${KEY}`));
-    assert.equal(new TextDecoder().decode(filtered.subarray(padding)), `Bearer ${MASKED}`);
+    const content = new TextEncoder().encode(`${' '.repeat(padding)}Bearer ${KEY}`);
+    assert.throws(() => new SecretSearch(KEY, ['AUTH_TOKEN']).checked(content), HAS_KEY);
   }
 });
 
-void test('a copy of the environment arrives without keys, and each other secret gets one warning', async (t) => {
-  const { cluster, warnings } = await start(t);
-  const secrets = { HF_TOKEN: 'made-up-token', PGPASSWORD: 'pässwörd "€" 1', DATABASE_URL: 'postgres://me:made-up-word@db/x' };
-  const plain = { OFFSET: '1', TOKENIZER: 'bert-base-uncased', KEYBOARD: 'international', TOKEN_FILE: '/run/token', KEY: 'id' };
+void test('secrets of the environment are refused by name, and other variables are sent', async (t) => {
+  const { cluster } = await start(t);
+  const secrets = { SIGNING_KEY: 'made-up-text', PGPASSWORD: 'pässwörd "€" 1', DATABASE_URL: 'postgres://me:made-up-word@db/x' };
+  const plain = { OFFSET: '1', TOKENIZER: 'bert-base-uncased', KEYBOARD: 'international', TOKEN_FILE: '/run/token', SORT_KEY: 'customer_name' };
   setVariables(t, { ...secrets, ...plain, CLIENT_API_KEY: 'another-made-up-key' });
-  for (let round = 0; round < 2; round += 1) {
-    assert.deepEqual(await cluster.submit(same, process.env), [{ ...secrets, ...plain, CLIENT_API_KEY: 'x'.repeat(19) }]);
-  }
-  assert.deepEqual(warnings.map((text) => /value of (\S+)/.exec(text)?.[1]), [...Object.keys(secrets), undefined]);
+  for (const [name, value] of Object.entries(secrets)) await assert.rejects(cluster.submit(same, value), new RegExp(`value of ${name} `));
+  await assert.rejects(cluster.submit(same, 'another-made-up-key'), HAS_KEY);
+  assert.deepEqual(await cluster.submit(same, plain), [plain]);
 });
 
-void test('secret options of the command line get a warning before they are sent', async (t) => {
-  const { cluster, asked } = await start(t);
-  const options = ['--token', 'made-up-token', '--api-key=made-up-api-key', '--input', 'customers.csv'];
+void test('secret options of the command line are refused, unless they are allowed', async (t) => {
+  const { cluster } = await start(t, { allowSecrets: ['--token'] });
+  const options = ['--token', 'made-up-token', '--input', 'customers.csv', '--api-key=made-up-api-key'];
   process.argv.push(...options);
   t.after(() => process.argv.splice(-options.length));
-  const warned: unknown[] = [];
-  t.mock.method(console, 'warn', (text: string) => warned.push([/value of (\S+)/.exec(text)?.[1], asked.length]));
-  await cluster.submit(same, options);
-  assert.deepEqual(warned, [['--token', 0], ['--api-key', 0]]);
+  await assert.rejects(cluster.submit(same, options), /value of --api-key /);
+  assert.deepEqual(await cluster.submit(same, options.slice(0, -1)), [options.slice(0, -1)]);
 });
 
-void test('the env option sends a secret without a warning, but never the API key', async (t) => {
-  const { cluster, asked, warnings } = await start(t);
+void test('the env option sends a secret, but never the API key', async (t) => {
+  const { cluster, asked } = await start(t);
   setVariables(t, { HF_TOKEN: 'made-up-token' });
   await cluster.run('return 1', { env: { HF_TOKEN: 'made-up-token' } });
-  assert.deepEqual(warnings, []);
-  await cluster.run('return 1', { env: { CLIENT_API_KEY: KEY } });
-  const sent = asked.map(({ body }) => (JSON.parse(body) as { env: unknown }).env);
-  assert.deepEqual(sent, [{ HF_TOKEN: 'made-up-token' }, { CLIENT_API_KEY: MASKED }]);
+  await assert.rejects(cluster.run('return 1', { env: { CLIENT_API_KEY: KEY } }), HAS_KEY);
+  assert.deepEqual(asked.map(({ body }) => (JSON.parse(body) as { env: unknown }).env), [{ HF_TOKEN: 'made-up-token' }]);
 });
