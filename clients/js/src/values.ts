@@ -1,20 +1,15 @@
 /**
  * The encoding of values for devices and back: JSON, with bytes as `{"$bytes": "<base64>"}`.
  *
- * NaN and infinities become null, dates ISO text, sets sorted lists, maps objects. Any other value is rejected with its
- * path.
+ * Dates become ISO text, sets sorted lists, maps objects. Any other value without a JSON form is rejected with its path.
  */
 
-import { warn } from './errors.js';
 import { markLargeNumbers, quoteLongIntegers } from './integers.js';
 
 /** The nesting limit of servers and devices. */
 const MAX_DEPTH = 100;
 /** A number of arguments that every engine accepts in one call. */
 const CHUNK = 32_768;
-
-/** The values whose change to null has been reported. */
-const reported = new Set<string>();
 
 /** Returns a replacement for the base64 form of `bytes`, or `undefined`. `source` is the object that holds them. */
 export type Attach = (bytes: Uint8Array, source: object) => object | undefined;
@@ -98,9 +93,9 @@ class Writer {
     if (typeof value === 'function') this.#reject(name, 'a function');
     if (typeof value === 'symbol') this.#reject(name, 'a symbol');
     if (typeof value === 'bigint') this.#reject(name, 'a BigInt: send it as text');
-    // An undefined property is left out, and so stays undefined.
-    const isLost = value === undefined ? Array.isArray(holder) || this.#names.length === 0 : typeof value === 'number' && !Number.isFinite(value);
-    if (isLost) this.#reportNull(name, typeof value === 'number' ? String(value) : 'undefined');
+    if (typeof value === 'number' && !Number.isFinite(value)) this.#reject(name, `${String(value)}: send null or text`);
+    // An undefined property is left out, and so stays undefined. An undefined item, as of `Array(9)`, is only counted.
+    if (value === undefined && Array.isArray(holder)) this.#reject(name, 'undefined: send null');
     if (typeof value !== 'object' || value === null) return value;
     if (this.#given.includes(value)) this.#reject(name, 'an object that contains itself');
     if (this.#given.length > MAX_DEPTH) this.#reject(name, `more than ${String(MAX_DEPTH)} levels deep`);
@@ -140,11 +135,6 @@ class Writer {
     const isPlain = Array.from(map.keys()).every((key) => typeof key === 'string' || typeof key === 'number');
     if (!isPlain) this.#reject(name, 'a Map with non-string keys');
     return Object.fromEntries(map as ReadonlyMap<string, unknown>);
-  }
-
-  #reportNull(name: string, what: string): void {
-    if (!reported.has(what)) warn(`${this.#pathOf(name)} is ${what}, which JSON lacks, so it arrives as null: pass a finite number or text`);
-    reported.add(what);
   }
 
   #reject(name: string, what: string): never {

@@ -5,17 +5,17 @@ import { decode, encode } from '../src/values.js';
 
 const written = async (value: unknown): Promise<unknown> => JSON.parse(await encode(value, 'it'));
 
-void test('each kind of value that becomes null gets one warning', async (t) => {
-  const warnings: string[] = [];
-  t.mock.method(console, 'warn', (text: string) => warnings.push(text.split(',')[0] ?? ''));
-  await written({ omitted: undefined, list: [-Infinity, undefined, -Infinity] });
-  assert.deepEqual(warnings, ['cluster-client: it.list[0] is -Infinity', 'cluster-client: it.list[1] is undefined']);
+void test('a value that would arrive as null is rejected with its path', async () => {
+  await assert.rejects(written({ best: -Infinity }), /^TypeError: it\.best is -Infinity/);
+  await assert.rejects(written(Float64Array.of(1, NaN)), /^TypeError: it\[1\] is NaN/);
+  await assert.rejects(written({ omitted: undefined, list: [undefined, 1] }), /^TypeError: it\.list\[0\] is undefined/);
+  assert.equal(await written(undefined), null);
 });
 
 void test('dates, sets, maps and bytes are encoded as on devices', async () => {
   const value = {
     date: new Date(0),
-    nan: [NaN, Infinity, -0],
+    zero: -0,
     set: new Set([3, 1, 2]),
     map: new Map<string | number, unknown>([['a', new Set('ba')], [7, null]]),
     floats: Float32Array.of(0.5, 1),
@@ -24,12 +24,11 @@ void test('dates, sets, maps and bytes are encoded as on devices', async () => {
     memory: Uint8Array.of(1).buffer,
     blob: new Blob(['hi']),
     nothing: undefined,
-    list: [undefined],
     url: new URL('http://a/b'),
   };
   assert.deepEqual(await written(value), {
     date: '1970-01-01T00:00:00.000Z',
-    nan: [null, null, 0],
+    zero: 0,
     set: [1, 2, 3],
     map: { a: ['a', 'b'], 7: null },
     floats: [0.5, 1],
@@ -37,7 +36,6 @@ void test('dates, sets, maps and bytes are encoded as on devices', async () => {
     bytes: { $bytes: 'AP8=' },
     memory: { $bytes: 'AQ==' },
     blob: { $bytes: 'aGk=' },
-    list: [null],
     url: 'http://a/b',
   });
   assert.equal(await written(undefined), null);
