@@ -148,6 +148,8 @@ export interface Submission {
 /** The server may evict uploaded files between two attempts, to free storage. */
 const MAX_ATTEMPTS = 3;
 const ABANDON_LIMIT_MS = 5_000;
+/** From 10²¹ on, JavaScript writes an exponent. Such a sum is one of magnitudes, and stays a number. */
+const EXACT_INTEGER = /^-?\d{1,21}$/;
 
 /** Submits a job, and returns its id. A request in flight is awaited even if `signal` is aborted. */
 export async function submit(http: Http, submission: Submission, signal?: AbortSignal): Promise<string> {
@@ -206,11 +208,14 @@ export class Job<Value = unknown> {
   async result({ signal }: Abortable = {}): Promise<Value> {
     const state = await this.#end(signal).finally(this.#explainWaits());
     if (state.status === 'failed') throw failure(this.id, state);
-    const { reducer, aggregate } = state.result ?? {};
+    const { reducer, aggregate, aggregateExact = {} } = state.result ?? {};
     for (const note of state.notes ?? []) warn(note);
     if (reducer !== undefined && reducer.type !== 'collect') {
       // Selected results may contain bytes.
       const value = decode(JSON.stringify(aggregate)) as Value;
+      for (const [name, digits] of Object.entries(aggregateExact)) {
+        if (EXACT_INTEGER.test(digits)) (value as Record<string, unknown>)[name] = digits;
+      }
       await this.#checkComplete(state, value, signal);
       return value;
     }
@@ -302,7 +307,11 @@ export class Job<Value = unknown> {
 }
 
 interface Ended extends JobStatus {
-  readonly result: { readonly reducer?: { readonly type: string }; readonly aggregate?: unknown } | null;
+  readonly result: {
+    readonly reducer?: { readonly type: string };
+    readonly aggregate?: unknown;
+    readonly aggregateExact?: Readonly<Record<string, string>>;
+  } | null;
 }
 
 interface Shards {

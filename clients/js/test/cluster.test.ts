@@ -124,6 +124,11 @@ void test('an aggregate without failed items throws, unless they are skipped', r
   assert.deepEqual(await cluster.run(tens, { ...options, onShardError: 'skip' }).result(), { n: 50 });
 });
 
+void test('a sum that a number would round arrives as a string', real, async () => {
+  const sum = new Cluster().run('return { n: item, x: 1 / 3 }', { items: [2 ** 53 - 1, 2], reducer: 'sum:n,x' });
+  assert.deepEqual(await sum.result(), { n: '9007199254740993', x: 2 / 3 });
+});
+
 void test('a quorum job reports its checks', real, async () => {
   const options = { redundancy: 'quorum', timeoutMs: 60_000 } as const;
   const job = await new Cluster().run<number[]>('return item ** 2', { ...options, items: [1, 2, 3] });
