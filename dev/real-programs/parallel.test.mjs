@@ -248,6 +248,12 @@ test('output is joined into a file, also with --input, and is exact from a singl
   assert.match(onCluster('$P $T --input tables -- complain 1 0').stderr, /item 1: \[warn\] warning 0/);
 });
 
+test('a single run of a WASI command fails if it loses a file, unless that is discarded', () => {
+  const [lost, discarded] = ['', "--collect '!*.log'"].map((flag) => onCluster(`cluster run $T ${flag} -- append a.log x`));
+  assert.match(lost.stderr, /nothing collected a\.log/);
+  assert.deepEqual([lost.status, discarded.status, discarded.stdout], [3, 0, '']);
+});
+
 test('resvg converts a directory tree', async () => {
   await pipInstall(harness, RESVG.requirement);
   const drawing = (width) => `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="30"><rect width="9" height="9"/></svg>`;

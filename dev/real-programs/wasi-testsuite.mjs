@@ -23,7 +23,7 @@ async function check(harness, program) {
   const spec = fs.existsSync(file) ? JSON.parse(fs.readFileSync(file, 'utf8')) : {};
   const root = spec.root ? path.join(path.dirname(program), spec.root) : null;
   const { stdout } = await harness.cluster(
-    'run', program, '--ok-exit', String(spec.exit_code ?? 0),
+    'run', program, '--ok-exit', String(spec.exit_code ?? 0), '--collect', '!**',
     ...(root === null ? [] : filesBelow(root).map((name) => `--file=${name}=${path.join(root, name)}`)),
     ...Object.entries(spec.env ?? {}).map(([name, value]) => `--env=${name}=${value}`),
     '--', ...(spec.args ?? []),

@@ -8,6 +8,8 @@
  * @typedef {object} WasiJob
  * @property {CommandFields} command
  * @property {boolean} isCommand False in JSON mode.
+ * @property {string[]} collected The globs of the files that are the result.
+ * @property {string[]} discarded The globs of the files that the user does not want, without their `!`.
  * @property {string} args
  * @property {number} seed
  * @property {boolean} isSeededByItem
@@ -48,6 +50,7 @@ const modifiedAt = (file, modifiedMs) => ({ size: file.size, modifiedMs, bytes: 
 function readJob({ code = '', args, seed, isSeededByItem = false, files }, { itemFiles, repeatsBefore = () => 0, timeZone = 'UTC' }) {
   /** @type {CommandFields} */
   const command = JSON.parse(code.split('\n')[1] || '{}');
+  const { collect = [] } = command;
   const names = Object.keys(files).filter((name) => !name.startsWith(':') && name !== PATHS_FILE);
   /** @type {Record<string, string>} */
   const paths = files[PATHS_FILE] ? JSON.parse(decodeStrictly(files[PATHS_FILE].bytes())) : {};
@@ -56,6 +59,8 @@ function readJob({ code = '', args, seed, isSeededByItem = false, files }, { ite
   return {
     command,
     isCommand: command.argv !== undefined || command.stdin !== undefined,
+    collected: collect.filter((glob) => !glob.startsWith('!')),
+    discarded: collect.filter((glob) => glob.startsWith('!')).map((glob) => glob.slice(1)),
     args,
     seed,
     isSeededByItem,
@@ -142,7 +147,7 @@ function jsonInvocation(job, { item, index, units, offset }) {
   let env;
   return {
     outPaths: [],
-    resultIsFiles: Boolean(job.command.collect?.length),
+    resultIsFiles: job.collected.length > 0,
     args: () => [job.command.argv0 ?? PROGRAM_NAME],
     env() {
       if (env !== undefined) return env;
@@ -272,7 +277,7 @@ function commandInvocation(job, { item, index, units, offset }) {
   const hasStdin = job.command.stdin === 'item' && item !== null;
   return {
     outPaths: [...outPaths],
-    resultIsFiles: outPaths.size > 0 || Boolean(job.command.collect?.length),
+    resultIsFiles: outPaths.size > 0 || job.collected.length > 0,
     args: () => args,
     env: () => job.env,
     stdin: () => (hasStdin ? (file?.bytes() ?? utf8Encoder.encode(textOf(item))) : NO_BYTES),

@@ -133,11 +133,12 @@ function exactText(stream) {
  */
 function successReply(process, job, invocation, bytesJson, textJson) {
   const { checkpoint, stdout } = process;
-  const globs = job.command.collect ?? [];
+  const globs = job.collected;
   // A restored checkpoint can be collected even if the program has not touched the file system.
   const outputs = globs.length > 0 ? process.fileSystem.outputs() : process.outputs();
   const wantsCheckpoint = globs.some((glob) => glob.replace(/^\.?\//, '') === CHECKPOINT_NAME);
   if (!wantsCheckpoint && outputs.get(CHECKPOINT_NAME) === checkpoint.file) outputs.delete(CHECKPOINT_NAME);
+  takeMatching(outputs, job.discarded);
   const notes = [];
   let json;
   if (invocation.outPaths.length > 0) {
@@ -153,8 +154,8 @@ function successReply(process, job, invocation, bytesJson, textJson) {
     json = text === null ? bytesJson(stdout.content().slice()) : textJson(text);
   }
   const lost = uncollectedNote([...outputs.keys()], invocation);
-  // With --collect, the user has chosen which files count.
-  if (lost.length > 0 && globs.length === 0) throw new ShardError('OutputLost', `${lost[0]}. Put scratch files in /tmp`);
+  // A user who collects files has chosen the ones that count.
+  if (lost.length > 0 && globs.length === 0) throw new ShardError('OutputLost', `${lost[0]}, or discard such files with --collect '!GLOB'`);
   notes.push(...lost);
   return `=${notes.join('; ').replaceAll('\n', ' ')}\n${json}`;
 }

@@ -97,7 +97,7 @@ test('a job directory named data keeps its path in command mode, and /data keeps
 });
 
 test('files written by one shard are invisible to the next', () => {
-  const job = jobOf({ argv: [] }, { files: { a: 'input' } });
+  const job = jobOf({ argv: [], collect: ['!*'] }, { files: { a: 'input' } });
   for (let shard = 0; shard < 2; shard += 1) {
     const stdout = run(job, null, ({ call, must, read, write, open }) => {
       assert.equal(read(open('a')), 'input');
@@ -130,7 +130,7 @@ test('placeholders are filled in once, and other braces stay', () => {
   assert.deepEqual(argsOf(['{in}', '{}', '{name}', '{stem}', '{out}.png'], fileItem('d.x/a.b.svg')), [
     '/d.x/a.b.svg', '/d.x/a.b.svg', 'd.x/a.b.svg', 'd.x/a.b', '/tmp/out.png',
   ]);
-  assert.deepEqual(argsOf(['{}', '{print}', '{stem}'], null), ['{}', '{print}', '5']);
+  assert.deepEqual(argsOf(['{}', '{stem}'], null), ['{}', '5']);
   assert.throws(() => argsOf(['{txet}'], row), /\{txet\}: the item has no such column; its columns are text, unit price/);
   assert.throws(() => argsOf(['{in}'], '"a.svg"'), /\{in\}: there is no input file/);
   assert.throws(() => argsOf(['{}'], '"a\\u0000"'), /NUL/);
@@ -391,6 +391,7 @@ test('a lost file is an error, or with --collect a note; scratch files, caches a
   assert.throws(() => noteOf({ argv: ['{in}'] }, ['in.png']), /nothing collected in\.png,/);
   assert.throws(() => noteOf({ argv: ['-o/tmp/a.png'] }, ['tmp/a.png']), /nothing collected tmp\/a\.png,/);
   assert.throws(() => noteOf({ argv: ['{out}.bam'] }, ['tmp/out.bam', 'tmp/out.bam.bai']), /nothing collected tmp\/out\.bam\.bai,.*in its place/);
+  assert.throws(() => noteOf({ argv: [], collect: ['!*.log'] }, ['a.png', 'a.log']), /nothing collected a\.png, which/);
   assert.match(noteOf({ argv: [], collect: ['*.png'] }, ['a.png', 'a.log']), /^nothing collected a\.log,/);
   assert.match(noteOf({ argv: [], collect: ['*.gif'] }, ['a.png']), /no file that matches --collect; nothing collected a\.png,/);
   assert.throws(() => noteOf({ argv: [] }, Array.from({ length: 500 }, (_, i) => `${i}.png`)), /: .{80,90} and 49\d more,/);

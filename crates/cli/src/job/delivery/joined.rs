@@ -95,7 +95,7 @@ pub(crate) fn is_stdout_the_result(command: &CommandFields) -> bool {
         .flatten()
         .flat_map(|it| it.split("{{out}}"));
     (command.argv.is_some() || command.stdin.is_some())
-        && command.collect.is_empty()
+        && command.collect.iter().all(|glob| glob.starts_with('!'))
         && !parts.any(|it| it.contains("{out}"))
 }
 
