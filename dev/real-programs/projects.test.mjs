@@ -19,6 +19,12 @@ let mirror;
 const run = async (...args) => JSON.parse((await cluster('run', ...args)).stdout);
 const rowsOf = (text) => String(text).trim().split('\n').map((line) => JSON.parse(line));
 const failureOf = (...args) => cluster(...args).then(({ stdout }) => assert.fail(`it printed ${stdout}`), ({ stderr }) => stderr);
+/** Returns the result of a program that looks for a local file which was not sent. */
+const runWithoutFile = (...args) => cluster('run', ...args).then(() => assert.fail('it succeeded'), ({ code, stdout, stderr }) => {
+  assert.match(stderr, /which you have and did not send/);
+  assert.equal(code, 4);
+  return JSON.parse(stdout);
+});
 const cached = (name) => fs.readdirSync(harness.path(`.cache/cluster/${name}`));
 
 before(async () => {
@@ -104,7 +110,7 @@ test('fetch, import() and Worker reach the files of the job', async () => {
     return [a.default(), a.b.even(4), a.quoted, a.url, a.missing, sum, typeof base, icon, (await fetch('data/.env')).status];
   };`);
   const expected = [1, true, "import('x')[/]import.meta", 'https://job.invalid/data/a.mjs', 1, 42, 'undefined', 'icon', 404];
-  assert.deepEqual(await run('web.js', '--file', 'data'), expected);
+  assert.deepEqual(await runWithoutFile('web.js', '--file', 'data'), expected);
 });
 
 test('XMLHttpRequest and fetch read ranges of a file', async () => {
@@ -262,7 +268,8 @@ test('each job of a session gets its own files', async () => {
   write('shared.js', "globalThis.jobs = (globalThis.jobs ?? 0) + 1; return [jobs, (await fetch('a.txt')).status];");
   const seen = [];
   for (const hasFile of [true, false, true, false, true, false]) {
-    const [jobs, status] = await run('shared.js', '--session', 'web', ...(hasFile ? ['--file', write('a.txt', 'a')] : []));
+    const line = ['shared.js', '--session', 'web'];
+    const [jobs, status] = await (hasFile ? run(...line, '--file', write('a.txt', 'a')) : runWithoutFile(...line));
     assert.equal(status, hasFile ? 200 : 404);
     seen.push(jobs);
   }
