@@ -38,7 +38,7 @@ const SCRIPTS: [&str; 9] = [
     "wasm-editor.mjs",
 ];
 
-const FLAGS: [&str; 9] = [
+const FLAGS: [&str; 10] = [
     "--edition=2024",
     "--crate-name=fast_loop",
     "--crate-type=cdylib",
@@ -46,6 +46,8 @@ const FLAGS: [&str; 9] = [
     "-Ccodegen-units=1",
     "-Cpanic=abort",
     "-Clto",
+    // Its loops have a few iterations, and their unrolled copies would take registers.
+    "-Cllvm-args=-unroll-runtime=false",
     // Its functions use Pyodide's stack.
     "-Clink-arg=-zstack-size=16",
     "-Clink-arg=--export=__data_end",

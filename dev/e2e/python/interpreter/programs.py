@@ -12,6 +12,7 @@ import re
 import sys
 import traceback
 import tracemalloc
+import types
 
 ITERATIONS = 36
 STATEMENTS = 14
@@ -46,11 +47,16 @@ class Plain:
     def method(self, value):
         return self.second, value
 
+    @property
+    def either(self):
+        return self.second or self.first
+
 
 class Slotted:
     __slots__ = "first", "second"
     shared = "class"
     __init__, __repr__, method = Plain.__init__, Plain.__repr__, Plain.method
+    either = Plain.either
 
 
 class Int(int):
@@ -163,6 +169,7 @@ EXPRESSIONS = {
         <dict>[<key>] ; <dict>.get(<key>) ; <dict>.get(<key>, <any>) ; <list>.pop() ; <owner>.first ; <owner>.second
         <owner>.shared ; Plain.shared ; first(<any>, <any>) ; unpacked(<tuple>) ; cell ; swap_cell(<any>) ; FLOATS[2]
         (<any> if <bool> else <any>) ; (<any> or <any>) ; depth(<index>) ; [tuple] ; frame_of(<any>).f_locals['_value']
+        <owner>.either ; optional(<any>) ; optional(<any>, <any>) ; optional() ; starred(<any>) ; awaited(<any>)
     """,
 }
 STATEMENT_FORMS = """
@@ -177,6 +184,10 @@ STATEMENT_FORMS = """
     for [any] in <list>: see([any]) ; for [any] in <tuple>: pass ; for [any] in steps(<tuple>): see([any])
     for [int] in range(2**30 - 2, 2**30 + 2): see([int]) ; for [int] in range(9 - 99 * step, 300, 97): see([int])
     see([it for it in delegated(<list>)])
+    for [int], [any] in enumerate(<list>, [int]): see([int], [any]) ; for [any] in enumerate(<tuple>): see([any])
+    for [any], [any] in zip(<list>, <tuple>): see([any]) ; for [any], [any] in zip(*[iter(<list>)] * 2): see([any])
+    for [any], [any] in enumerate([list], 255): [list].pop() ; for [any] in zip(<tuple>, <list>, <list>): see([any])
+    see([hash(it) for it in zip([1.5, 2.5, 3.5, 4.5], range(4))], [hash(it) for it in enumerate([1.5, 2.5, 3.5])])
     see(sum(it * 0.5 for it in range(3))) ; [list].sort(key=lambda it: grow([list]))
     see([it * 1000 for it in range(<index>) if it is not cell]) ; churn()
     [any], [any] = PAIR ; Plain.shared = <float> ; depth(10**4)
@@ -224,6 +235,14 @@ def first(value, other):
     return value if pair else None
 
 
+def optional(value, second=PAIR, third=1000.25):
+    return third, second, value
+
+
+def starred(value, second=PAIR, *others, named=2.5):
+    return value, second, others, named
+
+
 def unpacked(pair):
     left, right = pair
     return right, left
@@ -248,6 +267,24 @@ def steps(values):
 
 def delegated(values):
     yield from steps(values)
+
+
+@types.coroutine
+def suspend(value):
+    return (yield value)
+
+
+async def relay(value, levels):
+    return await (relay(value, levels - 1) if levels else suspend(value))
+
+
+def awaited(value):
+    coroutine = relay(value, 2)
+    see(coroutine.send(None))
+    try:
+        coroutine.send(value)
+    except StopIteration as end:
+        return end.value
 
 
 def grow(items):

@@ -10,7 +10,7 @@ use crate::references::{exactly, prefix_of, require};
 const TYPE_VERSION: usize = 2;
 const OFFSET: usize = 4;
 const KEYS_VERSION: usize = 4;
-const DESCRIPTOR: usize = 6;
+pub(crate) const DESCRIPTOR: usize = 6;
 
 /// Returns an instance's attributes, unless they have moved into a dictionary.
 #[inline(always)]

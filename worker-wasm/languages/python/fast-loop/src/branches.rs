@@ -40,8 +40,14 @@ impl Machine {
     pub(crate) unsafe fn jump_backward(&mut self) -> Option<()> {
         self.check_no_event()?;
         self.count_towards_pause()?;
+        self.jump_backward_at_once(units::JUMP_BACKWARD)
+    }
+
+    /// Jumps back from the end of an instruction of `length` code units, without looking for events.
+    #[inline(always)]
+    pub(crate) unsafe fn jump_backward_at_once(&mut self, length: usize) -> Option<()> {
         let distance = self.argument();
-        self.advance(units::JUMP_BACKWARD)?;
+        self.advance(length)?;
         self.next = self.next.sub(distance);
         Some(())
     }

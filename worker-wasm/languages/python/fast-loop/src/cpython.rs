@@ -37,7 +37,9 @@ exported! {
     BUILTIN_METHOD: *const Type = "PyMethodDescr_Type";
     BYTES: *const Type = "PyBytes_Type";
     BYTE_ARRAY: *const Type = "PyByteArray_Type";
+    COROUTINE: *const Type = "PyCoro_Type";
     DICT: *const Type = "PyDict_Type";
+    ENUMERATE: *const Type = "PyEnum_Type";
     FLOAT: *const Type = "PyFloat_Type";
     FROZEN_SET: *const Type = "PyFrozenSet_Type";
     FUNCTION: *const Type = "PyFunction_Type";
@@ -51,6 +53,7 @@ exported! {
     STR: *const Type = "PyUnicode_Type";
     TUPLE: *const Type = "PyTuple_Type";
     TUPLE_ITERATOR: *const Type = "PyTupleIter_Type";
+    ZIP: *const Type = "PyZip_Type";
 }
 
 #[link(wasm_import_module = "pyodide")]
@@ -281,6 +284,18 @@ pub(crate) struct SequenceIterator {
     pub(crate) sequence: *mut Object,
 }
 
+/// `enumobject` and `zipobject`.
+#[repr(C)]
+pub(crate) struct TupleMaker {
+    _head: Object,
+    /// The next index of `enumerate`, or the number of iterators of `zip`.
+    pub(crate) number: i32,
+    /// The iterator of `enumerate`, or a tuple with those of `zip`.
+    pub(crate) source: *mut Object,
+    /// The tuple of the previous step, which is used again if nothing else refers to it.
+    pub(crate) result: *mut Tuple,
+}
+
 /// `PyCFunctionObject`.
 #[repr(C)]
 pub(crate) struct BuiltinFunction {
@@ -304,7 +319,8 @@ pub(crate) struct Function {
     pub(crate) builtins: *const Dict,
     _names: Skipped<8>,
     pub(crate) code: *mut Code,
-    _defaults: Skipped<8>,
+    pub(crate) defaults: *mut Tuple,
+    _keyword_defaults: Skipped<4>,
     pub(crate) closure: *mut Tuple,
     _attributes: Skipped<32>,
     pub(crate) version: u32,
@@ -315,9 +331,12 @@ pub(crate) struct Function {
 pub(crate) struct Code {
     _head: Sized,
     pub(crate) constants: *mut Tuple,
-    _names: Skipped<12>,
+    _names: Skipped<8>,
+    pub(crate) flags: u32,
     pub(crate) argument_count: usize,
-    _counts: Skipped<16>,
+    _positional_only_count: usize,
+    pub(crate) keyword_only_count: usize,
+    _counts: Skipped<8>,
     /// The local variables, including cells and free variables.
     pub(crate) variable_count: usize,
     pub(crate) frame_words: usize,
@@ -325,6 +344,12 @@ pub(crate) struct Code {
     pub(crate) instrumentation_version: usize,
     _monitoring: Skipped<16>,
     pub(crate) instructions: [CodeUnit; 0],
+}
+
+impl Code {
+    pub(crate) const HAS_FAST_VARIABLES: u32 = 0b0001;
+    /// The bits for `*args` and `**kwargs`.
+    pub(crate) const HAS_STARRED_PARAMETERS: u32 = 0b1100;
 }
 
 /// `_Py_CODEUNIT`: an instruction, or 16 bits of the inline cache that follows it.
@@ -371,7 +396,7 @@ pub(crate) struct HandledException {
     pub(crate) previous: *mut HandledException,
 }
 
-/// `PyGenObject`.
+/// `PyGenObject` and `PyCoroObject`.
 #[repr(C)]
 pub(crate) struct Generator {
     _head: Object,

@@ -58,6 +58,7 @@ unsafe fn step(it: &mut Machine) -> Option<()> {
         LOAD_ATTR_NONDESCRIPTOR_WITH_VALUES => case(it.load_from_class_of_instance()?),
         LOAD_ATTR_METHOD_NO_DICT => case(it.load_method_without_dict()?),
         LOAD_ATTR_METHOD_WITH_VALUES => case(it.load_method_with_values()?),
+        LOAD_ATTR_PROPERTY => case(it.call_getter()?),
         STORE_ATTR_INSTANCE_VALUE => case(it.store_instance_value()?),
         STORE_ATTR_SLOT => case(it.store_slot()?),
 
@@ -89,6 +90,7 @@ unsafe fn step(it: &mut Machine) -> Option<()> {
         POP_JUMP_IF_NOT_NONE => case(it.jump_if_none(false)?),
         JUMP_FORWARD => case(it.advance(1 + it.argument())?),
         JUMP_BACKWARD_NO_JIT => case(it.jump_backward()?),
+        JUMP_BACKWARD_NO_INTERRUPT => case(it.jump_backward_at_once(1)?),
 
         BINARY_OP_SUBSCR_LIST_INT => case(it.load_from_sequence(Sequence::List)?),
         BINARY_OP_SUBSCR_TUPLE_INT => case(it.load_from_sequence(Sequence::Tuple)?),
@@ -108,12 +110,16 @@ unsafe fn step(it: &mut Machine) -> Option<()> {
         FOR_ITER_RANGE => case(it.next_of_range()?),
         FOR_ITER_LIST => case(it.next_of_sequence(Sequence::List)?),
         FOR_ITER_TUPLE => case(it.next_of_sequence(Sequence::Tuple)?),
+        FOR_ITER => case(it.adaptively(#[inline(always)] |it| it.next_pair())?),
         FOR_ITER_GEN => case(it.next_of_generator()?),
+        SEND_GEN => case(it.send()?),
         YIELD_VALUE => case(it.yield_value()?),
-        CALL_PY_EXACT_ARGS => case(it.call_function()?),
+        CALL_PY_EXACT_ARGS => case(it.call_function(false)?),
+        CALL_PY_GENERAL => case(it.call_function(true)?),
         COPY_FREE_VARS => case(it.copy_free_variables()?),
         RESUME_CHECK => case(it.resume()?),
         RETURN_VALUE => case(it.return_value()?),
+        EXIT_INIT_CHECK => case(it.end_initialiser()?),
 
         CALL_LEN => case(it.call_len()?),
         CALL_ISINSTANCE => case(it.call_isinstance()?),

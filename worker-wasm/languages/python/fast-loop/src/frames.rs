@@ -1,10 +1,11 @@
-//! Instructions that enter and leave the frames of Python functions and generators.
+//! Instructions that enter and leave the frames of Python functions.
 
-use core::mem::offset_of;
 use core::ptr::null_mut;
 
-use crate::cpython::{FUNCTION, Frame, Function, GENERATOR, Generator, StackRef, interpreter};
-use crate::machine::Machine;
+use crate::attributes::DESCRIPTOR;
+use crate::coverage::case;
+use crate::cpython::{Code, FUNCTION, Frame, Function, StackRef, interpreter};
+use crate::machine::{Machine, variables_of};
 use crate::opcodes::units;
 use crate::references::{exactly, items_of, require};
 
@@ -14,7 +15,7 @@ const FUNCTION_VERSION: usize = 2;
 impl Machine {
     /// Suspends the current frame at its current instruction, and continues `callee` above it.
     #[inline(always)]
-    unsafe fn enter(&mut self, callee: *mut Frame, return_offset: usize) {
+    pub(crate) unsafe fn enter(&mut self, callee: *mut Frame, return_offset: usize) {
         let caller = self.frame;
         (*caller).instruction = self.next;
         (*caller).stack_end = self.stack_end();
@@ -26,7 +27,7 @@ impl Machine {
 
     /// Continues the previous frame, `offset` code units after its instruction, with `result` on its stack.
     #[inline(always)]
-    unsafe fn go_back(&mut self, offset: usize, result: StackRef) {
+    pub(crate) unsafe fn go_back(&mut self, offset: usize, result: StackRef) {
         (*self.thread).recursion_remaining += 1;
         self.switch_to((*self.frame).previous, offset);
         self.push(result);
@@ -40,26 +41,27 @@ impl Machine {
         (*self.thread).current_frame = frame;
     }
 
-    /// Calls a Python function with one positional argument for each parameter.
+    /// Leaves unless a frame of `code` fits into the thread's memory for frames, and within its recursion limit.
     #[inline(always)]
-    pub(crate) unsafe fn call_function(&mut self) -> Option<()> {
+    unsafe fn check_room_for(&self, code: *mut Code) -> Option<()> {
         let thread = self.thread;
-        // The callable is followed by `self` or null, and by the arguments.
-        let operands = self.slot(self.argument() + 2);
-        let callable = *operands;
-        let function = exactly::<Function>(callable.object(), FUNCTION)?;
-        require((*function).version == self.cached::<u32>(FUNCTION_VERSION))?;
-        let code = (*function).code;
-        let has_self = usize::from(*operands.add(1) != StackRef::NULL);
-        let count = self.argument() + has_self;
-        require((*code).argument_count == count && (*interpreter()).frame_evaluator == 0)?;
-        let start = (*thread).frames_end;
-        let end = start.wrapping_add((*code).frame_words);
-        require(end < (*thread).frames_limit && (*thread).recursion_remaining > 1)?;
+        require((*interpreter()).frame_evaluator == 0)?;
+        require((*thread).frames_end.wrapping_add((*code).frame_words) < (*thread).frames_limit)?;
+        require((*thread).recursion_remaining > 1)
+    }
 
-        (*thread).frames_end = end;
-        let frame = start.cast::<Frame>();
-        let variables = (&raw mut (*frame).variables).cast::<StackRef>();
+    /// Adds a frame that has passed `check_room_for`, and moves `callable` and `count` references into it.
+    #[inline(always)]
+    unsafe fn push_frame(
+        &mut self,
+        callable: StackRef,
+        arguments: *const StackRef,
+        count: usize,
+    ) -> *mut Frame {
+        let function = callable.object().cast::<Function>();
+        let (code, frame) = ((*function).code, (*self.thread).frames_end.cast::<Frame>());
+        let variables = variables_of(frame);
+        (*self.thread).frames_end = frame.cast::<StackRef>().add((*code).frame_words);
         (*frame).code = StackRef::new(code.cast());
         (*frame).function = callable;
         (*frame).globals = (*function).globals;
@@ -72,16 +74,65 @@ impl Machine {
         (*frame).owner = Frame::OWNED_BY_THREAD;
         (*frame).is_visited = 0;
         // Volatile, because `memory.copy` and `memory.fill` are slow for a few words.
-        let arguments = operands.add(2 - has_self);
         for index in 0..count {
             variables.add(index).write_volatile(*arguments.add(index));
         }
         for index in count..(*code).variable_count {
             variables.add(index).write_volatile(StackRef::NULL);
         }
+        frame
+    }
+
+    /// Calls a Python function with positional arguments. If it `takes_defaults`, the last ones may be missing.
+    #[inline(always)]
+    pub(crate) unsafe fn call_function(&mut self, takes_defaults: bool) -> Option<()> {
+        // The callable is followed by `self` or null, and by the arguments.
+        let operands = self.slot(self.argument() + 2);
+        let function = exactly::<Function>((*operands).object(), FUNCTION)?;
+        require((*function).version == self.cached::<u32>(FUNCTION_VERSION))?;
+        let (code, defaults) = ((*function).code, (*function).defaults);
+        let has_self = usize::from(*operands.add(1) != StackRef::NULL);
+        let count = self.argument() + has_self;
+        if takes_defaults {
+            require(has_only_positional_parameters(code) && !defaults.is_null())?;
+            require((*code).argument_count.checked_sub(count)? <= (*defaults).length)?;
+        } else {
+            require((*code).argument_count == count)?;
+        }
+        self.check_room_for(code)?;
+
+        let frame = self.push_frame(*operands, operands.add(2 - has_self), count);
+        if takes_defaults {
+            let end = items_of(defaults).add((*defaults).length);
+            for index in count..(*code).argument_count {
+                let default = *end.sub((*code).argument_count - index);
+                *variables_of(frame).add(index) = case(StackRef::new(default));
+            }
+        }
         self.set_stack_end(operands);
         self.enter(frame, units::CALL);
         Some(())
+    }
+
+    #[inline(always)]
+    pub(crate) unsafe fn call_getter(&mut self) -> Option<()> {
+        self.known_owner()?;
+        let getter = self.cached::<*mut Function>(DESCRIPTOR);
+        let code = (*getter).code;
+        require(has_only_positional_parameters(code) && (*code).argument_count == 1)?;
+        self.check_room_for(code)?;
+        let frame = self.push_frame(StackRef::new(getter.cast()), self.slot(1), 1);
+        self.discard(1);
+        self.enter(frame, units::LOAD_ATTR);
+        Some(())
+    }
+
+    /// Removes the result of `__init__`.
+    #[inline(always)]
+    pub(crate) unsafe fn end_initialiser(&mut self) -> Option<()> {
+        require(self.top() == StackRef::none())?;
+        self.discard(1);
+        self.advance(1)
     }
 
     #[inline(always)]
@@ -135,38 +186,10 @@ impl Machine {
         self.go_back((*(*frame).previous).return_offset.into(), result);
         Some(())
     }
+}
 
-    #[inline(always)]
-    pub(crate) unsafe fn next_of_generator(&mut self) -> Option<()> {
-        let generator = exactly::<Generator>(self.top().object(), GENERATOR)?;
-        require((*generator).state < Generator::EXECUTING)?;
-        require((*interpreter()).frame_evaluator == 0)?;
-        (*generator).state = Generator::EXECUTING;
-        (*generator).handled.previous = (*self.thread).handled;
-        (*self.thread).handled = &raw mut (*generator).handled;
-        self.enter(
-            &raw mut (*generator).frame,
-            units::FOR_ITER + self.argument(),
-        );
-        self.push(StackRef::none());
-        Some(())
-    }
-
-    #[inline(always)]
-    pub(crate) unsafe fn yield_value(&mut self) -> Option<()> {
-        let frame = self.frame;
-        let generator = frame
-            .byte_sub(offset_of!(Generator, frame))
-            .cast::<Generator>();
-        let result = self.top().owned();
-        (*generator).state = Generator::SUSPENDED + self.argument() as i8;
-        (*frame).instruction = self.next.add(1);
-        (*frame).stack_end = self.slot(1);
-        (*self.thread).handled = (*generator).handled.previous;
-        (*generator).handled.previous = null_mut();
-        // `SEND` has the same length.
-        self.go_back(units::FOR_ITER, result);
-        (*frame).previous = null_mut();
-        Some(())
-    }
+#[inline(always)]
+unsafe fn has_only_positional_parameters(code: *mut Code) -> bool {
+    let kind = (*code).flags & (Code::HAS_FAST_VARIABLES | Code::HAS_STARRED_PARAMETERS);
+    kind == Code::HAS_FAST_VARIABLES && (*code).keyword_only_count == 0
 }

@@ -29,6 +29,7 @@ mod coverage;
 mod cpython;
 mod dispatch;
 mod frames;
+mod generators;
 mod hash_tables;
 mod iteration;
 mod machine;

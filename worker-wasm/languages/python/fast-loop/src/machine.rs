@@ -88,9 +88,7 @@ impl Machine {
 
     #[inline(always)]
     pub(crate) unsafe fn variable(&self, index: usize) -> *mut StackRef {
-        (&raw mut (*self.frame).variables)
-            .cast::<StackRef>()
-            .add(index)
+        variables_of(self.frame).add(index)
     }
 
     #[inline(always)]
@@ -149,6 +147,11 @@ impl Machine {
             self.push(StackRef::NULL);
         }
     }
+}
+
+#[inline(always)]
+pub(crate) unsafe fn variables_of(frame: *mut Frame) -> *mut StackRef {
+    (&raw mut (*frame).variables).cast()
 }
 
 /// Moves `value` into a container's `slot`, which may be empty, and releases the old value and `container`.
