@@ -49,13 +49,21 @@ pub(super) fn inline_frequent_calls(module: &mut Module<'_>) {
 }
 
 fn can_inline(callee: &Function<'_>, signature: &FuncType) -> bool {
-    (1..=MAX_INSTRUCTIONS).contains(&callee.code.len())
+    (1..=MAX_INSTRUCTIONS).contains(&callee.code.iter().map(weight).sum())
         && signature.results().len() <= 1
         && callee.locals.iter().all(|it| zero(*it).is_some())
         && !callee
             .code
             .iter()
             .any(|it| matches!(it.instruction, Try(_)))
+}
+
+/// Counts each target of a `br_table` as an instruction, because an engine compiles each copy of it.
+fn weight(step: &Step<'_>) -> usize {
+    let BrTable(targets, _) = &step.instruction else {
+        return 1;
+    };
+    1 + targets.len()
 }
 
 fn zero(kind: ValType) -> Option<Instruction<'static>> {
