@@ -32,6 +32,26 @@ pub fn forget_package(cargo: &mut Command) {
 /// The PgBouncer program, where Debian installs it.
 pub const PGBOUNCER: &str = "/usr/sbin/pgbouncer";
 
+/// The name of Debian's own Python, such as `python3.11`.
+pub fn debian_python() -> Option<PathBuf> {
+    std::fs::read_link("/usr/bin/python3").ok()
+}
+
+/// CPython's directory `Lib/test`: that in `CPYTHON_TESTS`, or else Debian's.
+pub fn cpython_tests() -> Option<PathBuf> {
+    let directory = match std::env::var_os("CPYTHON_TESTS") {
+        Some(directory) => directory.into(),
+        None => PathBuf::from("/usr/lib")
+            .join(debian_python()?)
+            .join("test"),
+    };
+    // Without the package of the tests, Debian has only their support code there.
+    directory
+        .join("test_grammar.py")
+        .exists()
+        .then_some(directory)
+}
+
 /// The directory of the newest PostgreSQL binaries, in Debian's layout.
 pub fn postgres_programs() -> Option<PathBuf> {
     let versions = std::fs::read_dir("/usr/lib/postgresql").ok()?;

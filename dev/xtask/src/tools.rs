@@ -275,6 +275,16 @@ pub(crate) fn ensure_parallel() -> Result<bool> {
     Ok(is_there() || (install("parallel")? && is_there()))
 }
 
+/// Installs CPython's own tests if they are missing and we can. Returns whether they are there.
+pub(crate) fn ensure_cpython_tests() -> Result<bool> {
+    if devenv::cpython_tests().is_none()
+        && let Some(python) = devenv::debian_python()
+    {
+        install(&format!("lib{}-testsuite", python.display()))?;
+    }
+    Ok(devenv::cpython_tests().is_some())
+}
+
 /// Installs Valgrind if it is missing and we can. Returns whether it is there.
 pub(crate) fn ensure_valgrind() -> Result<bool> {
     Ok(is_installed("valgrind") || (install("valgrind")? && is_installed("valgrind")))

@@ -138,7 +138,7 @@ const FAULTS: [(&str, &str, &str); 8] = [
     ("attributes.rs", "owner.release_shared();", ""),
     ("builtins.rs", "right < left", "right <= left"),
     (
-        "frames.rs",
+        "generators.rs",
         "(*self.thread).handled = &raw mut (*generator).handled;",
         "",
     ),
@@ -171,9 +171,9 @@ fn planted_faults_are_noticed() -> Result<()> {
 }
 
 #[test]
-#[ignore = "needs CPython's directory Lib/test in CPYTHON_TESTS"]
 fn cpythons_own_tests_have_the_same_outcomes() -> Result<()> {
-    let tests = std::env::var("CPYTHON_TESTS").context("CPYTHON_TESTS")?;
+    let tests = devenv::cpython_tests().context("CPython's tests are missing")?;
+    let tests = tests.to_string_lossy();
     let outcomes = |module| output_of("cpython.mjs", &built().join(module), &tests);
     let expected = outcomes("guarded.wasm")?;
     let passed = expected.iter().filter(|it| it.starts_with("passed "));

@@ -22,6 +22,8 @@ pub(super) enum Need {
     /// `jsc`, the shell of Safari's JavaScript engine.
     JavaScriptCore,
     Valgrind,
+    /// CPython's own tests.
+    CpythonTests,
     /// GNU parallel, and Rust's target for WASI.
     Parallel,
     Systemd,
@@ -97,6 +99,9 @@ impl Need {
             Self::Faketime => installed(tools::ensure_faketime()?, "faketime"),
             Self::JavaScriptCore => installed(tools::ensure_jsc()?, "jsc, of JavaScriptCore"),
             Self::Valgrind => installed(tools::ensure_valgrind()?, "valgrind"),
+            Self::CpythonTests => {
+                installed(tools::ensure_cpython_tests()?, "CPython's package `test`")
+            }
             Self::Parallel => installed(tools::ensure_parallel()?, "GNU parallel"),
             Self::Systemd => installed(tools::ensure_systemd_analyze()?, "systemd"),
             Self::DBus => installed(tools::ensure_dbus()?, "dbus, python3-dbus and python3-gi"),

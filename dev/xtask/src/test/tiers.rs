@@ -67,6 +67,7 @@ const ROWS: &[Row] = {
         (&["e2e::arm"], Full, &[Arm]),
         (&["e2e::trunk"], Full, &[Trunk]),
         (&["*::valgrind"], Full, &[Valgrind]),
+        (&["page_builder::interpreter::tests::cpythons_own_tests_have_the_same_outcomes"], Full, &[CpythonTests]),
         (&["*::interpreters"], Full, &[Interpreters]),
         (&["e2e::clients::newest_python"], Full, &[NewestPython]),
         (&["deploy", "proxy", "e2e::doctor::fronts", "e2e::nodes::upgrade"], Full, &[Root, Machines, Systemd]),
