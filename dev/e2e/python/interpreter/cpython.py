@@ -1,5 +1,6 @@
 """Runs CPython's tests from /suite. The last expression is one line for each test, with its outcome."""
 
+import builtins
 import io
 import sys
 import unittest
@@ -29,6 +30,8 @@ class Outcomes(unittest.TextTestResult):
 
 
 sys.path.insert(0, "/suite")
+# The tests of Python 3.11 use this variable, which modules no longer have.
+builtins.__annotations__ = {}
 for name in MODULES:
     try:
         suite = unittest.defaultTestLoader.loadTestsFromName(f"test.test_{name}")
