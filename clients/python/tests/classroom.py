@@ -11,7 +11,7 @@ from collections import deque
 from functools import partial
 from types import SimpleNamespace
 
-from cluster_client._device._batches import BATCH_SECONDS
+from cluster_client._common._batches import BATCH_SECONDS
 from cluster_client._hybrid._device_side import DeviceSide
 from cluster_client._hybrid._queue import SharedQueue
 from cluster_client._replace._pools import MAX_MARKERS, SHARED_MARKER_STRIDE, piece_size

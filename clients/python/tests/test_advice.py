@@ -7,8 +7,8 @@ import pytest
 
 from cluster_client import ClusterError, ClusterExecutor, RemoteError, UntrustedOutput, _errors
 from cluster_client._codec._encoder import dumps
-from cluster_client._device._advice import ADVICE
-from cluster_client._device._protocol import DEVICE_HOME
+from cluster_client._common._advice import ADVICE
+from cluster_client._common._protocol import DEVICE_HOME
 from cluster_client._files._messages import Explainer
 from cluster_client._files._outputs import Outputs
 from cluster_client._replace import _run

@@ -563,7 +563,7 @@ def run_overrunning(directory, kind, statement, *options, rounds=None):
 
         def late(number):
             if is_device():
-                sys.modules["cluster_client._device._batches"].BATCH_SECONDS = 0.005
+                sys.modules["cluster_client._common._batches"].BATCH_SECONDS = 0.005
             time.sleep(0.003 if is_device() else 0.041)
             {statement}
             return number
@@ -611,8 +611,8 @@ def test_local_process_hands_back_the_rest_of_a_joblib_batch_that_overruns_unles
         seen = []
 
         def late(number):
-            if "cluster_client._device._batches" in sys.modules:
-                sys.modules["cluster_client._device._batches"].BATCH_SECONDS = 0
+            if "cluster_client._common._batches" in sys.modules:
+                sys.modules["cluster_client._common._batches"].BATCH_SECONDS = 0
             seen.extend([number] * {has_state})
             print(f"{{number}}\\n", end="", flush=True)
             time.sleep(0.01)

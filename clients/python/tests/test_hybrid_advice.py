@@ -8,7 +8,7 @@ import pytest
 from test_hybrid import directory, run, sides, until_noted  # noqa: F401 (a fixture)
 
 from cluster_client import ClusterExecutor
-from cluster_client._device._state import Uses
+from cluster_client._common._state import Uses
 from cluster_client._replace._advice import Advisor
 
 

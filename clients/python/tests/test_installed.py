@@ -14,7 +14,7 @@ from environment import COMPILED, Site
 
 from cluster_client import CannotTravel, ClusterError, ClusterExecutor, DeviceDiffers, PackageUpload
 from cluster_client._command import main
-from cluster_client._device import _forks, _notices
+from cluster_client._common import _forks, _notices
 from cluster_client._device._call_hooks import Item
 from cluster_client._device._imports import Imports
 from cluster_client._packages import _index, _wheels

@@ -8,7 +8,7 @@ import threading
 
 import pytest
 
-from cluster_client._device._state import SHARED, Watch, shared_among
+from cluster_client._common._state import SHARED, Watch, shared_among
 
 PRELUDE = """
 import collections, dataclasses, functools, itertools, logging, pathlib, random, re, types
@@ -125,7 +125,7 @@ def test_only_an_argument_that_calls_share_is_watched():
 
 
 LAZY = """
-from cluster_client._device._state import Monitor
+from cluster_client._common._state import Monitor
 lazy import statistics
 lazy import nowhere
 lazy from fractions import Fraction

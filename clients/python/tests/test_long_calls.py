@@ -16,7 +16,7 @@ from test_futures import until
 
 import cluster_client
 from cluster_client import Cluster, ClusterExecutor, LogLine, current_job
-from cluster_client._device import _batches
+from cluster_client._common import _batches
 from cluster_client._dispatch import _output
 from cluster_client._support._display import Progress, State, _TerminalBar
 

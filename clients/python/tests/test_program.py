@@ -11,6 +11,8 @@ import math
 import os.path
 import re
 import sqlite3
+import subprocess
+import sys
 import threading
 import traceback
 from collections.abc import Callable, Iterator
@@ -213,7 +215,7 @@ def test_exceptions_come_back_with_the_lines_of_the_users_file(tmp_path: Path) -
     line = troubled.__code__.co_firstlineno + 3
     assert f'{__file__}", line {line}, in troubled' in shown
     assert '{"a": 1}[kind]' in shown
-    assert "cluster_client._device" not in shown and "job.py" not in shown
+    assert "<cluster_client." not in shown and "job.py" not in shown
     # Devices do not learn the file's directory.
     assert bytes(Path(__file__).parent) not in packed(troubled).payload
     with pytest.raises(RemoteError, match=r"Trouble: \('no luck', 3\)") as other:
@@ -286,3 +288,18 @@ def test_needed_packages_are_listed_with_their_users() -> None:
         "pytest": "test_needed_packages_are_listed_with_their_users.<locals>.own()",
         "_pytest": "test_needed_packages_are_listed_with_their_users.<locals>.own()",
     }
+
+
+def test_caller_does_not_load_the_code_of_devices(state, tmp_path):
+    script = """
+import sys
+from cluster_client import ClusterExecutor
+with ClusterExecutor() as pool:
+    print(pool.submit(lambda: "cluster_client._device" in sys.modules).result())
+print("cluster_client._device" in sys.modules)
+"""
+    (tmp_path / "script.py").write_text(script)
+    assert subprocess.check_output([sys.executable, "script.py"], cwd=tmp_path, timeout=60).split() == [
+        b"True",
+        b"False",
+    ]

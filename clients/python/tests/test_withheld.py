@@ -15,7 +15,7 @@ import xml
 import pytest
 
 from cluster_client import CannotTravel, Pool
-from cluster_client._device import _remote
+from cluster_client._common import _remote
 from cluster_client._pickling._program import packed
 
 MESSAGES = queue.Queue()

@@ -105,12 +105,13 @@ pub fn python_client_modules(root: &Path) -> io::Result<Vec<PathBuf>> {
     let package = root.join("clients/python/src/cluster_client");
     let entries = fs::read_dir(package.join("_codec"))?
         .chain(fs::read_dir(package.join("_adapters"))?)
+        .chain(fs::read_dir(package.join("_common"))?)
         .chain(fs::read_dir(package.join("_device"))?)
         .map(|entry| Ok(entry?.path()));
     let mut modules = entries.collect::<io::Result<Vec<_>>>()?;
     modules.retain(|path| path.extension().is_some_and(|it| it == "py"));
     modules.sort();
-    modules.extend(["_current.py", "_errors.py", "_origins.py"].map(|name| package.join(name)));
+    modules.extend(["_errors.py", "_origins.py"].map(|name| package.join(name)));
     Ok(modules)
 }
 
@@ -223,6 +224,7 @@ mod tests {
         let modules = python_client_modules(&root).unwrap();
         assert!(modules.iter().any(|it| it.ends_with("_codec/__init__.py")));
         assert!(modules.iter().any(|it| it.ends_with("_adapters/_numpy.py")));
+        assert!(modules.iter().any(|it| it.ends_with("_common/_remote.py")));
         assert!(modules.iter().any(|it| it.ends_with("_device/_runner.py")));
         assert!(modules.iter().all(|it| it.is_file()));
     }

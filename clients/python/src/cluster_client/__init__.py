@@ -8,8 +8,8 @@ import importlib
 from typing import TYPE_CHECKING
 
 from . import _support  # noqa: F401 (records the environment)
-from ._current import CurrentJob as CurrentJob
-from ._current import current_job as current_job
+from ._common._current import CurrentJob as CurrentJob
+from ._common._current import current_job as current_job
 
 # The processes of a hybrid run's pools need only a few modules, and must not wait for the others to load.
 if TYPE_CHECKING:

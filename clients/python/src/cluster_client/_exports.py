@@ -5,7 +5,7 @@ from ._api._device_versions import use_device_versions
 from ._api._executor import ClusterExecutor
 from ._api._local_cluster import LocalCluster
 from ._api._pool import Pool
-from ._current import CurrentJob, current_job
+from ._common._current import CurrentJob, current_job
 from ._errors import (
     CannotTravel,
     ClusterError,

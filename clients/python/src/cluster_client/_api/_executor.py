@@ -23,7 +23,7 @@ from .._calls._environment import Env, variables_of
 from .._calls._exact import ExactRequests, PoolState
 from .._calls._task_limit import TaskLimit
 from .._codec import _registry
-from .._device._batches import run_batch
+from .._common._batches import run_batch
 from .._errors import CannotTravel, mention_hybrid
 from .._files._paths import Paths
 from .._files._sharing import Sharing

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from .._calls._exact import ExactRequests
-from .._device._state import Monitor
+from .._common._state import Monitor
 from .._errors import ClusterError, OutOfTime
 from .._files._snapshot import SharedFiles
 from .._results._reading import ExactReader

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from .._calls._packing import Packer
 from .._calls._request import Request
 from .._calls._seeds import RandomStream
-from .._device._batches import is_batch
+from .._common._batches import is_batch
 from .._pickling._program import Packed
 from .._support._task import Part
 from ._entry import Entry, Lookup

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from .._device._state import Call
+from .._common._state import Call
 
 
 class Chunk(NamedTuple):

@@ -7,7 +7,7 @@ import os
 import sys
 from typing import Any
 
-from .._device._protocol import is_c_locale
+from .._common._protocol import is_c_locale
 
 _CATEGORIES = ("LC_COLLATE", "LC_MONETARY", "LC_NUMERIC", "LC_TIME")
 _CORES = os.cpu_count()

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
-from .._device._batches import run_batch
+from .._common._batches import run_batch
 from .._errors import CannotTravel
 from .._packages._remedy import versions_remedy
 from .._pickling._program import Packed, name_of

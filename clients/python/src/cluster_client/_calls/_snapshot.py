@@ -12,10 +12,10 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 from .._codec._registry import Values
-from .._device import _error_modes
-from .._device._advice import ADVICE
-from .._device._protocol import ARGUMENTS
-from .._device._setting_readers import (
+from .._common import _error_modes
+from .._common._advice import ADVICE
+from .._common._protocol import ARGUMENTS
+from .._common._setting_readers import (
     READERS,
     TITLES,
     Pickled,

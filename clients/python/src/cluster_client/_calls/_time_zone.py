@@ -8,7 +8,7 @@ import os
 import time
 from typing import Any
 
-from .._device._protocol import END_YEAR
+from .._common._protocol import END_YEAR
 
 #: No zone has a transition before this year.
 _FIRST_YEAR = 1840

@@ -8,11 +8,11 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from types import FrameType
 from typing import TYPE_CHECKING, Any
 
+from .._common._protocol import SETUP
 from .._origins import is_own_namespace
-from ._protocol import SETUP
 
 if TYPE_CHECKING:
-    from ._remote import Scope
+    from .._common._remote import Scope
 
 
 class Item:

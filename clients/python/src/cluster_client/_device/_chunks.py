@@ -14,7 +14,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from time import monotonic
 from typing import Any
 
-from ._batches import until_overrun
+from .._common._batches import until_overrun
 
 _SLOW_SECONDS = 0.2
 #: A job counts as slow once this many of its chunks in a row have each had a slow call on this interpreter.

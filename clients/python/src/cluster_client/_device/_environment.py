@@ -16,7 +16,7 @@ from collections.abc import Iterator
 from types import CodeType, FrameType
 from typing import Any
 
-from . import _notices
+from .._common import _notices
 from ._call_hooks import CallHooks, Item, is_importing, is_library, module_of, stack
 
 #: Modules that read a variable only because their caller asks for it, as `expandvars` and `Template.substitute` do.

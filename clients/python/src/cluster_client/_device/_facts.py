@@ -12,10 +12,11 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from . import _environment, _notices, _remote, _word_size
+from .._common import _notices, _remote
+from .._common._import_hooks import when_imported
+from .._common._protocol import is_c_locale
+from . import _environment, _word_size
 from ._call_hooks import CallHooks, Item, is_library
-from ._import_hooks import when_imported
-from ._protocol import is_c_locale
 
 #: Packages that read the command line because their caller asks for it.
 _PARSERS = frozenset(("argparse", "optparse", "getopt", "fileinput", "shlex", "click", "typer", "docopt", "fire"))

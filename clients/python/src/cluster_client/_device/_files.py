@@ -17,10 +17,10 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
+from .._common._import_hooks import when_imported
+from .._common._protocol import DEVICE_HOME, DEVICE_TEMPORARY, SETUP
+from .._common._variables import Variables
 from ._call_hooks import CallHooks, Item, is_library, module_of, stack
-from ._import_hooks import when_imported
-from ._protocol import DEVICE_HOME, DEVICE_TEMPORARY, SETUP
-from ._variables import Variables
 
 #: It must match the constant in `_overlay.js`.
 _MODULE_DIRECTORY = "/home//pyodide"

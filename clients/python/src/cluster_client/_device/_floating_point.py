@@ -8,9 +8,9 @@ import warnings
 from collections.abc import Callable
 from typing import Any
 
-from . import _notices, _remote
+from .._common import _notices, _remote
+from .._common._error_modes import PACKAGES, enables_reports
 from ._call_hooks import is_own
-from ._error_modes import PACKAGES, enables_reports
 
 
 def _shows(action: str = "", category: Any = Warning, *_: object, **__: object) -> bool:

@@ -6,8 +6,8 @@ import functools
 from collections.abc import Callable
 from typing import Any
 
-from . import _freetype, _notices
-from ._import_hooks import when_imported
+from .._common import _freetype, _notices
+from .._common._import_hooks import when_imported
 
 
 def watch() -> None:

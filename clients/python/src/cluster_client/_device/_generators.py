@@ -11,11 +11,11 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from .._common._import_hooks import when_imported
+from .._common._protocol import SEEDING
+from .._common._remote import Scope
+from .._common._state import generators_of
 from ._call_hooks import Item
-from ._import_hooks import when_imported
-from ._protocol import SEEDING
-from ._remote import Scope
-from ._state import generators_of
 
 
 class _Default:

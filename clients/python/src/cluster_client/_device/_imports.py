@@ -13,9 +13,9 @@ from pathlib import Path
 from types import FrameType, ModuleType
 from typing import Any
 
-from . import _forks, _notices
+from .._common import _forks, _notices
+from .._common._protocol import PROBING, TOOLS
 from ._call_hooks import CallHooks, Item, is_own, module_of
-from ._protocol import PROBING, TOOLS
 
 # Packages that import on behalf of other code.
 _IMPORT_SYSTEM = frozenset(("importlib", "_frozen_importlib", "pkgutil", "lazy_loader"))

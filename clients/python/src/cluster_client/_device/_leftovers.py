@@ -6,10 +6,10 @@ import os
 import sys
 from pathlib import Path
 
-from . import _batches
+from .._common import _batches
+from .._common._protocol import DEVICE_TEMPORARY
+from .._common._state import Monitor, Watch
 from ._call_hooks import CallHooks, Item
-from ._protocol import DEVICE_TEMPORARY
-from ._state import Monitor, Watch
 
 
 class Leftovers(CallHooks):

@@ -11,10 +11,10 @@ import logging
 import sys
 from typing import Any
 
-from . import _notices
+from .._common import _notices
+from .._common._protocol import MAX_LOG_CHARACTERS
+from .._common._setting_readers import DISABLED, read_logging
 from ._call_hooks import CallHooks, Item
-from ._protocol import MAX_LOG_CHARACTERS
-from ._setting_readers import DISABLED, read_logging
 
 _DEFAULTS = {"level": logging.NOTSET, "propagate": True, "disabled": False, "handlers": None}
 _STANDARD_FIELDS = frozenset((*vars(logging.LogRecord("", 0, "", 0, "", (), None)), "message", "asctime"))

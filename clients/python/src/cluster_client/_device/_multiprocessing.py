@@ -9,8 +9,8 @@ from collections.abc import Iterator
 from types import ModuleType
 from typing import NoReturn
 
+from .._common._import_hooks import while_importing
 from ._call_hooks import is_library, module_of
-from ._import_hooks import while_importing
 
 _MODULES = ("multiprocessing.resource_tracker", "multiprocessing.shared_memory", "multiprocessing.synchronize")
 #: For each C extension module that Pyodide lacks, the names that `multiprocessing` needs from it.

@@ -7,10 +7,10 @@ import sys
 import warnings
 from typing import Any
 
-from ._advice import ADVICE
+from .._common._advice import ADVICE
+from .._common._protocol import MAX_OUTPUT_BYTES
 from ._call_hooks import CallHooks, Item, module_of, stack
 from ._files import files
-from ._protocol import MAX_OUTPUT_BYTES
 
 _MAX_WARNINGS = 100
 

@@ -25,10 +25,16 @@ import traceback
 from collections.abc import Callable, Collection, Sequence
 from typing import Any
 
-from .. import _adapters, _current  # noqa: F401 (fills the registry)
+from .. import _adapters  # noqa: F401 (fills the registry)
 from .._codec._encoder import Encoder, dumps, types_to_admit
 from .._codec._format import Unsupported
-from . import _batches, _facts, _lookups, _notices, _pickled, _random
+from .._common import _batches, _current, _lookups, _notices
+from .._common._notices import Notice
+from .._common._protocol import SETUP
+from .._common._remote import Scope, is_own_namespace, unpickled
+from .._common._state import Call, Monitor
+from .._common._variables import Variables
+from . import _facts, _pickled, _random
 from ._call_hooks import CallHooks, Item
 from ._chunks import ItemCalls
 from ._environment import Environment
@@ -37,14 +43,9 @@ from ._generators import Draws
 from ._imports import Imports
 from ._leftovers import Leftovers
 from ._logs import logs
-from ._notices import Notice
 from ._output import Output
-from ._protocol import SETUP
-from ._remote import Scope, is_own_namespace, unpickled
 from ._sandbox import Sandbox
 from ._settings import Settings
-from ._state import Call, Monitor
-from ._variables import Variables
 from ._word_size import guard
 
 _DIRECTORY = "/data/cluster-client"

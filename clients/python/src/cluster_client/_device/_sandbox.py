@@ -12,10 +12,11 @@ from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any, NamedTuple, NoReturn
 
-from . import _floating_point, _fonts, _multiprocessing, _notices
-from ._advice import ADVICE
+from .._common import _notices
+from .._common._advice import ADVICE
+from .._common._import_hooks import when_imported
+from . import _floating_point, _fonts, _multiprocessing
 from ._call_hooks import CallHooks, Item, is_importing, is_own, module_of
-from ._import_hooks import when_imported
 
 #: Libraries other than `uuid` have no fallback for these, so they are reported even if a library catches the error.
 _WITHOUT_FALLBACK = ("timer", "network")

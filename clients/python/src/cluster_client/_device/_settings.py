@@ -16,10 +16,9 @@ from typing import Any
 
 from .._adapters import _options
 from .._codec._registry import Values
-from . import _environment, _facts, _logs, _notices, _remote, _time_zone
-from ._call_hooks import CallHooks, Item
-from ._import_hooks import when_imported
-from ._setting_readers import (
+from .._common import _notices, _remote
+from .._common._import_hooks import when_imported
+from .._common._setting_readers import (
     READERS,
     Pickled,
     described_filter,
@@ -28,6 +27,8 @@ from ._setting_readers import (
     name_of_category,
     title_of,
 )
+from . import _environment, _facts, _logs, _time_zone
+from ._call_hooks import CallHooks, Item
 
 #: Imports and the runtime need this much depth, so a lower limit only holds during calls.
 _MIN_RECURSION_LIMIT = 1000

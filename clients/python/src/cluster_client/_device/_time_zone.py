@@ -12,7 +12,7 @@ import json
 import sys
 from typing import Any
 
-from ._protocol import END_YEAR
+from .._common._protocol import END_YEAR
 
 #: The body of a function of `runtime` (Emscripten's module) and `json`.
 _SCRIPT = """

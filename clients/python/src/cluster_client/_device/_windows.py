@@ -26,10 +26,11 @@ import types
 from collections.abc import Callable
 from typing import Any
 
-from . import _files, _notices
+from .._common import _notices
+from .._common._protocol import DEVICE_HOME, DEVICE_TEMPORARY
+from . import _files
 from ._call_hooks import is_library, module_of
 from ._files import on_windows
-from ._protocol import DEVICE_HOME, DEVICE_TEMPORARY
 
 #: The paths of the device itself that the caller's code may get: those of `files=`, and those of libraries.
 _OF_DEVICE = re.compile(r"/(data|items|dev|home/+pyodide)(/|$)|/+lib/python")

@@ -13,7 +13,7 @@ from .._calls._batch_options import BatchOptions
 from .._calls._environment import Variables
 from .._calls._facts import windows_code_pages
 from .._calls._snapshot import ProcessSettings
-from .._device._protocol import SEEDING
+from .._common._protocol import SEEDING
 from .._pickling._modules import Needs
 from .._pickling._program import SOURCES_FILE, Packed, program, sources
 from .._pickling._state_uses import seeds_with_constant

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from .._device._protocol import DEVICE_HOME
+from .._common._protocol import DEVICE_HOME
 from ._outputs import Outputs, risks
 from ._paths import Root, home, names_below, on_device, shown
 from ._snapshot import Directory

@@ -6,7 +6,7 @@ import json
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from .._device._protocol import SETUP
+from .._common._protocol import SETUP
 from .._errors import ClusterError
 from ._outputs import MAX_BYTES, MAX_FILES, Output
 

@@ -15,7 +15,7 @@ from itertools import chain, islice
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from .._device._protocol import DEVICE_HOME, SETUP
+from .._common._protocol import DEVICE_HOME, SETUP
 from .._errors import ClusterError, DeviceDiffers, RemoteError, UntrustedOutput
 from .._support._notices import Notices, Origin
 from .._support._task import MISSING_FILE, Outcome, Part, RunAgain

@@ -14,8 +14,8 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, NamedTuple, Protocol
 
-from .._device import _forks
-from .._device._protocol import PROBING, TOOLS
+from .._common import _forks
+from .._common._protocol import PROBING, TOOLS
 from .._errors import CannotTravel, ClusterError, OutOfTime, Refused
 from .._pickling._modules import PACKAGE, Needs, is_own, is_own_path
 from .._transport._api import ApiClient

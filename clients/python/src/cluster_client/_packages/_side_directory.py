@@ -18,7 +18,7 @@ from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
 from typing import Any
 
-from .._device._import_hooks import when_imported
+from .._common._import_hooks import when_imported
 from .._errors import ClusterError
 from .._support._display import write_line
 from .._transport._settings import cache_directory

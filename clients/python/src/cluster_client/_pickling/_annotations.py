@@ -1,4 +1,4 @@
-"""The names that the annotations of a definition need. `_device/_annotations.py` evaluates them."""
+"""The names that the annotations of a definition need. `_common/_annotations.py` evaluates them."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from collections.abc import Iterator, Mapping
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-from .._device._annotations import of_function
-from .._device._filters import parse_quietly
+from .._common._annotations import of_function
+from .._common._filters import parse_quietly
 from . import _names, _source
 
 _Function = ast.FunctionDef | ast.AsyncFunctionDef

@@ -18,8 +18,8 @@ from functools import cached_property, lru_cache, partial
 from types import FunctionType, SimpleNamespace
 from typing import Any
 
-from .._device import _remote
-from .._device._annotations import mangled
+from .._common import _remote
+from .._common._annotations import mangled
 from .._errors import CannotTravel
 from . import _definitions, _modules, _names, _source
 

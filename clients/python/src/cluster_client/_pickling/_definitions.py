@@ -14,7 +14,7 @@ from types import FunctionType, GenericAlias, ModuleType, SimpleNamespace, Union
 from typing import Any
 
 from .._codec._format import fields_of, is_python_class
-from .._device import _remote
+from .._common import _remote
 from .._errors import CannotTravel
 from . import _libraries, _modules, _source
 from ._libraries import Mode

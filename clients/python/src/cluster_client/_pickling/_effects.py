@@ -11,7 +11,7 @@ from functools import lru_cache
 from types import FunctionType, MethodType, ModuleType
 from typing import Any
 
-from .._device._filters import parse_quietly
+from .._common._filters import parse_quietly
 from . import _names
 
 # Function names that always mean configuration.

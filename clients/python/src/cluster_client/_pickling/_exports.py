@@ -1,4 +1,4 @@
-"""The plain state of a library's global object, which `_device/_exports.py` gives to the device's own object."""
+"""The plain state of a library's global object, which `_common/_exports.py` gives to the device's own object."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from types import FunctionType, MemberDescriptorType, ModuleType
 from typing import Any
 
 from .._codec._format import is_python_class
-from .._device._exports import State
-from .._device._setting_readers import library_setting
+from .._common._exports import State
+from .._common._setting_readers import library_setting
 from . import _modules
 
 _ATOMS = (type(None), bool, int, float, complex, str, bytes, range)

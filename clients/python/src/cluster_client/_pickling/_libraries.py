@@ -16,8 +16,8 @@ import weakref
 from typing import Any
 
 from .._codec import _registry, _stand_ins
-from .._device import _remote, _subclasses
-from .._device._advice import ADVICE
+from .._common import _remote, _subclasses
+from .._common._advice import ADVICE
 from .._errors import CannotTravel
 from . import _exports, _modules, _shared
 from ._modules import Needs

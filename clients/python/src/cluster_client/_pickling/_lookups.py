@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from functools import lru_cache
 
-from .._device._filters import parse_quietly
+from .._common._filters import parse_quietly
 from . import _names
 
 #: Stands for the computed parts of a string.

@@ -24,8 +24,8 @@ _ABSENT = frozenset(
 # fmt: on
 PACKAGE = __name__.partition(".")[0]
 #: The modules and subpackages of this package that also run on devices.
-DEVICE_PARTS = ("_current", "_errors", "_origins", "_adapters", "_codec", "_device")
-_CURRENT = f"{PACKAGE}._current"
+DEVICE_PARTS = ("_errors", "_origins", "_adapters", "_codec", "_common", "_device")
+_CURRENT = f"{PACKAGE}._common._current"
 
 
 def is_of_python(name: str) -> bool:

@@ -11,7 +11,7 @@ from functools import lru_cache
 from types import CodeType
 from typing import NamedTuple
 
-from .._device._filters import compile_quietly, parse_quietly
+from .._common._filters import compile_quietly, parse_quietly
 
 _COMPREHENSIONS = ("<listcomp>", "<setcomp>", "<dictcomp>", "<genexpr>")
 _IMPORT_ERRORS = frozenset(("ImportError", "ModuleNotFoundError"))

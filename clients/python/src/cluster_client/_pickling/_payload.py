@@ -8,8 +8,8 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from types import ModuleType
 
-from .._device import _remote, _subclasses
-from .._device._exports import State
+from .._common import _remote, _subclasses
+from .._common._exports import State
 from .._errors import CannotTravel
 from . import _definitions
 from ._definitions import FAILURES, Call
@@ -139,7 +139,7 @@ class Payload:
         is_new = self._add(found, is_wanted=is_read and not self.pickler.is_code_only)
         # Calls worked without these annotations, so a package that devices cannot have is no error.
         needs.optional |= needs.modules.keys() - modules.keys()
-        needs.imports, needs.modules = imports | (needs.imports & {f"{PACKAGE}._current"}), modules
+        needs.imports, needs.modules = imports | (needs.imports & {f"{PACKAGE}._common._current"}), modules
         return is_new
 
     def _add_named(self) -> bool:

@@ -18,8 +18,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from types import CellType, FunctionType, MappingProxyType, ModuleType
 from typing import Any, NamedTuple
 
-from .._device import _own_packages, _remote, _subclasses
-from .._device._lookups import BUILTINS, WithheldAttribute
+from .._common import _own_packages, _remote, _subclasses
+from .._common._lookups import BUILTINS, WithheldAttribute
 from .._errors import CannotTravel
 from . import _annotations, _classes, _definitions, _libraries, _lookups, _modules, _names, _shared, _source
 from ._definitions import ArgumentPickler, Call

@@ -232,7 +232,7 @@ def sources() -> bytes:
 def _device_sources() -> Iterator[tuple[str, str]]:
     """Full module names with their text, in a fixed order."""
     root = resources.files(PACKAGE)
-    yield "cluster_client", "from ._current import CurrentJob, current_job"
+    yield "cluster_client", "from ._common._current import CurrentJob, current_job"
     overlay = root.joinpath("_device").joinpath("_overlay.js").read_text("utf-8")
     yield "cluster_client._overlay", f"SCRIPT = {overlay!r}"
     for package in DEVICE_PARTS:

@@ -11,7 +11,7 @@ import weakref
 from collections.abc import Iterator
 from typing import Any
 
-from .._device import _remote
+from .._common import _remote
 
 _MESSAGES = "Return the data as the call's result, and report progress with current_job().progress() or print()"
 _MEMORY = "Pass its content as an argument, and return the changes as the call's result"

@@ -21,9 +21,9 @@ from functools import cached_property, lru_cache, partial
 from types import CodeType, FunctionType
 from typing import Any, NamedTuple
 
-from .._device._annotations import mangled
-from .._device._filters import compile_quietly, parse_quietly
-from .._device._remote import REGISTRIES
+from .._common._annotations import mangled
+from .._common._filters import compile_quietly, parse_quietly
+from .._common._remote import REGISTRIES
 from .._errors import CannotTravel, has_consent
 from . import _loaded, _modules, _names
 

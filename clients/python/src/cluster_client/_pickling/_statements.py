@@ -23,7 +23,7 @@ from pathlib import PurePath
 from types import FrameType, ModuleType
 from typing import Any
 
-from .._device._protocol import SEEDING
+from .._common._protocol import SEEDING
 from . import _definitions, _exports, _modules, _names, _source
 from ._dotted_names import Names, dotted_name_of, resolved
 from ._program import Packed

@@ -17,8 +17,8 @@ from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import Any, NamedTuple, TypeGuard
 
-from .._device._remote import WEAK_CONTAINERS
-from .._device._subclass_lookups import METHOD
+from .._common._remote import WEAK_CONTAINERS
+from .._common._subclass_lookups import METHOD
 from . import _definitions, _modules, _names
 from ._source import Definition
 

@@ -17,7 +17,7 @@ import traceback
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from .._device._state import generators_of
+from .._common._state import generators_of
 from .._pickling._program import Packed
 from .._pickling._scanner import MAIN_GUARDS, Statement
 from .._pickling._source import nodes_in

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib
 import sys
 import threading
 from collections.abc import Callable
@@ -10,8 +11,8 @@ from functools import partial
 from typing import Any
 
 from .._calls._request import Request, ResultReader
-from .._device._batches import is_batch
-from .._device._state import Monitor
+from .._common._batches import is_batch
+from .._common._state import Monitor
 from .._pickling._program import Packed
 from .._results._reading import ExactReader
 from .._support._task import Outcome
@@ -27,9 +28,8 @@ OnEnd = Callable[[list[Outcome], BaseException | None, str | None], None]
 
 
 def _run_item(*args: Any, **kwargs: Any) -> Any:
-    from ._packed import run_item
-
-    return run_item(*args, **kwargs)
+    """The entry point of a worker process that stands in for a device. Only that process loads the device's code."""
+    return importlib.import_module("cluster_client._device._local_process").run_item(*args, **kwargs)
 
 
 class LocalPool:

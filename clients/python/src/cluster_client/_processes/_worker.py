@@ -7,8 +7,8 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from .._calls._chunk import Chunk, Sealed
-from .._device._batches import until_overrun
-from .._device._state import SAMPLE, Call, Monitor, Uses, shared_among
+from .._common._batches import until_overrun
+from .._common._state import SAMPLE, Call, Monitor, Uses, shared_among
 
 
 class Report(NamedTuple):

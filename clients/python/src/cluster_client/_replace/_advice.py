@@ -18,8 +18,8 @@ from typing import Any
 
 from .._calls._exact import working_directory
 from .._codec._encoder import types_to_admit
-from .._device._protocol import ARGUMENTS
-from .._device._state import SAMPLE, Uses
+from .._common._protocol import ARGUMENTS
+from .._common._state import SAMPLE, Uses
 from .._files._outputs import name_problem, risks
 from .._files._paths import Root, home
 from .._origins import is_own_namespace

@@ -11,7 +11,7 @@ import multiprocessing.pool
 from concurrent.futures import ProcessPoolExecutor
 from typing import Any
 
-from .._device._import_hooks import when_imported
+from .._common._import_hooks import when_imported
 from .._pickling._definitions import named
 from ._modes import Redirect, Share
 from ._replacement import Replacement, active, current

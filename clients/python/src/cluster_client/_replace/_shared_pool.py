@@ -24,7 +24,7 @@ from .._calls._exact import ExactRequests, PoolState
 from .._calls._joblib import check_scikit_learn
 from .._calls._packing import fitting
 from .._calls._request import Request
-from .._device._state import Call
+from .._common._state import Call
 from .._errors import CannotTravel, ClusterError
 from .._files._sharing import Sharing
 from .._pickling._program import Packed, packed_initializer

@@ -15,8 +15,8 @@ from .._cache._entry import Entry
 from .._calls._chunk import Chunk, Sealed
 from .._calls._joblib import joblib_batch
 from .._calls._request import Request
-from .._device._batches import call_each
-from .._device._state import SAMPLE, Call, Monitor, is_plain, shared_among
+from .._common._batches import call_each
+from .._common._state import SAMPLE, Call, Monitor, is_plain, shared_among
 from .._errors import CannotTravel
 from .._hybrid._queue import Advise
 from .._pickling._program import name_of

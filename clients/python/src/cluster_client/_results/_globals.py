@@ -1,4 +1,4 @@
-"""The texts for the notices of `_device/_lookups.py`."""
+"""The texts for the notices of `_common/_lookups.py`."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from functools import partial
 from typing import Any
 
-from .._device._lookups import ALL
+from .._common._lookups import ALL
 from .._pickling._definitions import name_of
 from .._pickling._payload import is_candidate
 from .._pickling._program import Packed

@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterator, Mapping
 
 from .._codec._exceptions import printable
-from .._device._protocol import MAX_LOG_CHARACTERS
+from .._common._protocol import MAX_LOG_CHARACTERS
 
 _MAX_NAME_CHARACTERS = 300
 _MAX_EXTRA_FIELDS = 100

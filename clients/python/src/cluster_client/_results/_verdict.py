@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from .._codec._exceptions import printable
-from .._device._notices import MAX_CHARACTERS, MAX_NOTICES
-from .._device._protocol import DEVICE_TEMPORARY, MAX_OUTPUT_BYTES, SETUP
+from .._common._notices import MAX_CHARACTERS, MAX_NOTICES
+from .._common._protocol import DEVICE_TEMPORARY, MAX_OUTPUT_BYTES, SETUP
 from .._errors import CannotTravel, DeviceDiffers, advice, has_consent
 from .._files._sharing import ItemFiles
 from .._support._notices import Explain

@@ -1,4 +1,4 @@
-"""The texts for the notices of calls (see `_device/_notices.py`), and warnings that name the line of a submission."""
+"""The texts for the notices of calls (see `_common/_notices.py`), and warnings that name the line of a submission."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ import sys
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from .._device import _filters, _freetype
-from .._device._advice import ADVICE
-from .._device._notices import MAX_NOTICES
-from .._device._protocol import ARGUMENTS, MAX_LOG_CHARACTERS
+from .._common import _filters, _freetype
+from .._common._advice import ADVICE
+from .._common._notices import MAX_NOTICES
+from .._common._protocol import ARGUMENTS, MAX_LOG_CHARACTERS
 from .._errors import DeviceDiffers
 
 # Turns the untrusted text of a notice into a sentence that follows the function's name, or None to ignore it.

@@ -14,7 +14,7 @@ import threading
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from .._device._import_hooks import when_imported
+from .._common._import_hooks import when_imported
 from .._errors import ClusterError
 from ._groups import group_of, merged
 

@@ -20,7 +20,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 from urllib.parse import quote
 
-from .._device._protocol import ARGUMENTS
+from .._common._protocol import ARGUMENTS
 from .._errors import SecretUpload, has_consent
 from .._support import FIRST_ENVIRONMENT
 

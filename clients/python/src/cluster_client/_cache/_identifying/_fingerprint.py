@@ -17,8 +17,8 @@ from typing import Any, NamedTuple
 
 from ..._calls._joblib import portable
 from ..._codec import _registry
-from ..._device import _remote, _state
-from ..._device._variables import ATOMS
+from ..._common import _remote, _state
+from ..._common._variables import ATOMS
 from ..._errors import CannotTravel
 from ..._pickling import _modules, _shared
 from ..._pickling._definitions import FAILURES, Call, is_definition

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Iterable, Iterator
 from types import CodeType, FrameType
 
-from ..._device._state import Uses
+from ..._common._state import Uses
 from ..._origins import is_own_namespace
 from . import _journal
 from ._journal import CHANGED, CHECKED, ENVIRONMENT, LISTED, LOG, READ, TREE, VARIABLE, WRITTEN

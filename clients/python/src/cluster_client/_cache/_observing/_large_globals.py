@@ -6,7 +6,7 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ..._device._checksum import Uncomparable, checksum
+from ..._common._checksum import Uncomparable, checksum
 
 #: The share of the calls' run time that comparisons may take.
 _TIME_SHARE = 0.04

@@ -16,7 +16,7 @@ from importlib.machinery import EXTENSION_SUFFIXES
 from types import CodeType
 from typing import Any
 
-from ..._device._import_hooks import when_imported
+from ..._common._import_hooks import when_imported
 from ..._origins import is_own_namespace
 from . import _accesses, _journal, _named
 from ._accesses import callers, note_read, note_write, package_of

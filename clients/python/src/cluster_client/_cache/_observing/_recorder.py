@@ -11,8 +11,8 @@ import zlib
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ..._device._import_hooks import when_imported
-from ..._device._state import SHARED, Call, Monitor
+from ..._common._import_hooks import when_imported
+from ..._common._state import SHARED, Call, Monitor
 from . import _accesses, _captured_output, _journal, _named, _observer
 from ._captured_output import Output
 from ._generators import Continuation, Generators, States

@@ -1,4 +1,4 @@
-"""The progress and the checkpoints of the call that is running. Also runs on devices."""
+"""The progress and the checkpoints of the call that is running."""
 
 from __future__ import annotations
 

@@ -18,9 +18,10 @@ import sys
 from collections.abc import Mapping
 from typing import Any
 
-from .._device import _batches, _runner, _settings
-from .._device._call_hooks import Item
-from .._device._state import Monitor
+from .._common import _batches
+from .._common._state import Monitor
+from . import _runner, _settings
+from ._call_hooks import Item
 
 _MAX_PAYLOADS = 4
 

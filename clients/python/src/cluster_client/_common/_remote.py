@@ -1,7 +1,7 @@
-"""The device's half of `_pickler`: rebuilds the caller's functions, classes and modules.
+"""Rebuilds the caller's functions, classes and modules on a device. `_pickler` writes calls of these functions.
 
-Modules of the caller exist here only with the names that the functions use. Jobs of a session share the interpreter, so
-each set of definitions has modules of its own, and only those of the active set are in `sys.modules`.
+Modules of the caller exist there only with the names that the functions use. Jobs of a session share the interpreter,
+so each set of definitions has modules of its own, and only those of the active set are in `sys.modules`.
 """
 
 from __future__ import annotations

@@ -9,7 +9,7 @@ from functools import partial
 from time import monotonic
 from typing import Any
 
-from .. import _current
+from . import _current
 from ._state import Call, Monitor, shared_among
 
 #: A hybrid run's batch has *overrun* once it has run for this long.

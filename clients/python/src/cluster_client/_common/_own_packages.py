@@ -1,4 +1,4 @@
-"""The directories of the caller's own packages, which exist here only with the names that functions use."""
+"""The directories of the caller's own packages, which exist on a device only with the names that functions use."""
 
 from __future__ import annotations
 

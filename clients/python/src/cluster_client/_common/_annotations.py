@@ -1,7 +1,7 @@
 """Evaluates the annotations of a definition while it runs, as Python did before 3.14.
 
 Python 3.14 would defer them, hide them from metaclasses, and fail in `inspect.signature` for a name that was not sent.
-Here such an annotation stays text, until `Annotator.retry` finds the name.
+On a device, such an annotation stays text, until `Annotator.retry` finds the name.
 """
 
 from __future__ import annotations
