@@ -12,11 +12,11 @@ from functools import partial
 from types import SimpleNamespace
 
 from cluster_client._common._batches import BATCH_SECONDS
-from cluster_client._hybrid._device_side import DeviceSide
-from cluster_client._hybrid._queue import SharedQueue
-from cluster_client._replace._pools import MAX_MARKERS, SHARED_MARKER_STRIDE, piece_size
-from cluster_client._tasks._functions import Function
-from cluster_client._tasks._task import Task
+from cluster_client._running._hybrid._device_side import DeviceSide
+from cluster_client._running._hybrid._queue import SharedQueue
+from cluster_client._running._tasks._functions import Function
+from cluster_client._running._tasks._task import Task
+from cluster_client._scripts._replace._pools import MAX_MARKERS, SHARED_MARKER_STRIDE, piece_size
 
 PROCESSES = 4
 ROUND_TRIP = 0.04

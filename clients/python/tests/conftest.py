@@ -13,7 +13,7 @@ from environment import Site
 from library import LIBRARY
 
 from cluster_client import ClusterExecutor
-from cluster_client._pickling._modules import Needs
+from cluster_client._packing._pickling._modules import Needs
 
 REAL = {"url": os.environ.get("CLUSTER_HOST"), "key": os.environ.get("CLIENT_API_KEY")}
 LOCAL_PACKAGES = {
@@ -59,7 +59,7 @@ def _forget_secrets(monkeypatch):
 @pytest.fixture(autouse=True)
 def _forget_reported_versions(monkeypatch):
     """A process warns of each difference once."""
-    monkeypatch.setattr("cluster_client._packages._messages._reported", set())
+    monkeypatch.setattr("cluster_client._packing._packages._messages._reported", set())
 
 
 @pytest.fixture

@@ -11,10 +11,10 @@ import tempfile
 from contextlib import closing
 from pathlib import Path
 
-from cluster_client._calls._snapshot import ProcessSettings
 from cluster_client._errors import raised
-from cluster_client._pickling._libraries import Mode
-from cluster_client._pickling._program import SOURCES_FILE, packed, program, sources
+from cluster_client._packing._calls._snapshot import ProcessSettings
+from cluster_client._packing._pickling._libraries import Mode
+from cluster_client._packing._pickling._program import SOURCES_FILE, packed, program, sources
 
 _LOOP = """
 import base64, json, marshal, pickle, runpy, sys

@@ -6,7 +6,7 @@ import importlib
 import importlib.metadata
 import sys
 
-from cluster_client._pickling import _modules
+from cluster_client._packing._pickling import _modules
 
 COMPILED = "_core.cpython-311-x86_64-linux-gnu.so"
 

@@ -9,9 +9,9 @@ from cluster_client import ClusterError, ClusterExecutor, RemoteError, Untrusted
 from cluster_client._codec._encoder import dumps
 from cluster_client._common._advice import ADVICE
 from cluster_client._common._protocol import DEVICE_HOME
-from cluster_client._files._messages import Explainer
-from cluster_client._files._outputs import Outputs
-from cluster_client._replace import _run
+from cluster_client._packing._files._messages import Explainer
+from cluster_client._packing._files._outputs import Outputs
+from cluster_client._scripts._replace import _run
 
 
 @pytest.fixture

@@ -15,12 +15,13 @@ import pytest
 import server
 from environment import COMPILED, Site
 
-from cluster_client import ClusterError, KeyRefused, Unreachable, _install, use_device_versions
+from cluster_client import ClusterError, KeyRefused, Unreachable, use_device_versions
 from cluster_client._api import _device_versions
-from cluster_client._command import main
-from cluster_client._packages import _installer, _pins, _remedy
-from cluster_client._replace import _run
-from cluster_client._replace._advice import Advisor
+from cluster_client._packing._packages import _installer, _pins, _remedy
+from cluster_client._scripts import _install
+from cluster_client._scripts._command import main
+from cluster_client._scripts._replace import _run
+from cluster_client._scripts._replace._advice import Advisor
 
 SCRIPT = """
 import multiprocessing, subprocess, sys
@@ -170,7 +171,7 @@ def test_devices_versions_reach_pools_but_no_other_interpreter(tmp_path):
     (tmp_path / "side/acme.py").touch()
     (tmp_path / "script.py").write_text("""
 import importlib.util, joblib, multiprocessing, os, pathlib, subprocess, sys
-from cluster_client._packages._side_directory import put_first_on_path
+from cluster_client._packing._packages._side_directory import put_first_on_path
 
 def look():
     tool = subprocess.run([sys.argv[1], "-c", "import acme"], capture_output=True)

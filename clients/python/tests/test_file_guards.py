@@ -24,9 +24,9 @@ from cluster_client import (
     UntrustedOutput,
 )
 from cluster_client._codec._encoder import dumps
-from cluster_client._files import _contents, _outputs, _report, _sharing, _snapshot
-from cluster_client._files._outputs import name_problem
-from cluster_client._files._paths import on_device
+from cluster_client._packing._files import _contents, _outputs, _report, _sharing, _snapshot
+from cluster_client._packing._files._outputs import name_problem
+from cluster_client._packing._files._paths import on_device
 from cluster_client._support._task import RunAgain
 
 
@@ -205,7 +205,7 @@ def test_outputs_are_bounded_and_well_formed(state, root, monkeypatch):
         for state.forged in *results, writing(*[path] * 10_001, content=b""):
             with pytest.raises(ClusterError, match=r"malformed|limits"):
                 pool.submit(abs, 1).result()
-        monkeypatch.setattr("cluster_client._files._outputs._RESERVED_BYTES", 1 << 62)
+        monkeypatch.setattr("cluster_client._packing._files._outputs._RESERVED_BYTES", 1 << 62)
         state.forged = writing(path)
         with pytest.raises(ClusterError, match="are free"):
             pool.submit(abs, 1).result()
@@ -394,7 +394,9 @@ def test_change_after_submission_is_never_used_silently(
             monkeypatch.setattr(_contents, "_FINE_STEP_NS", 3600 * 10**9)
             exact = _contents.changed_at
             for module in "_contents", "_snapshot":
-                monkeypatch.setattr(f"cluster_client._files.{module}.changed_at", lambda it: min(exact(it), tick))
+                monkeypatch.setattr(
+                    f"cluster_client._packing._files.{module}.changed_at", lambda it: min(exact(it), tick)
+                )
         state.set(permits=None)
         doubts = doubts_of(future)
     assert all("read the newer" in str(it.message) for it in caught) and all("perhaps also" in it for it in doubts)

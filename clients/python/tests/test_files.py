@@ -21,10 +21,10 @@ from conftest import REAL
 from doubts import doubts_of, texts_of
 
 from cluster_client import ClusterError, ClusterExecutor, DeviceDiffers
-from cluster_client._calls._batch_options import Options
-from cluster_client._dispatch._batch import Batch
-from cluster_client._dispatch._dispatcher import Dispatcher
-from cluster_client._files import _sharing
+from cluster_client._packing._calls._batch_options import Options
+from cluster_client._packing._files import _sharing
+from cluster_client._running._dispatch._batch import Batch
+from cluster_client._running._dispatch._dispatcher import Dispatcher
 
 pytestmark = [
     pytest.mark.browser,

@@ -19,9 +19,9 @@ from cluster_client import Cluster, ClusterError, ClusterExecutor, Refused
 @pytest.fixture(autouse=True)
 def without_clocks(monkeypatch):
     """Disables time thresholds. On a slow machine, jobs would count as long, and idle threads would release them."""
-    monkeypatch.setattr("cluster_client._dispatch._accepted._KEPT_SECONDS", 600)
+    monkeypatch.setattr("cluster_client._running._dispatch._accepted._KEPT_SECONDS", 600)
     monkeypatch.setattr("cluster_client._transport._releases._DELAY_SECONDS", 600)
-    monkeypatch.setattr("cluster_client._dispatch._accepted._LONG_CALL_SECONDS", 600)
+    monkeypatch.setattr("cluster_client._running._dispatch._accepted._LONG_CALL_SECONDS", 600)
 
 
 def square(number):

@@ -25,8 +25,8 @@ from cluster_client import ClusterError, ClusterExecutor
 from cluster_client._codec._decoder import loads
 from cluster_client._codec._encoder import dumps
 from cluster_client._codec._registry import Policy
-from cluster_client._results import _outcomes
-from cluster_client._results._outcomes import SentCode, issue_warnings
+from cluster_client._packing._results import _outcomes
+from cluster_client._packing._results._outcomes import SentCode, issue_warnings
 
 HAS_SCIENCE = all(map(importlib.util.find_spec, ("numpy", "pandas", "scipy")))
 needs_science = pytest.mark.skipif(not HAS_SCIENCE, reason="needs numpy, pandas and scipy")

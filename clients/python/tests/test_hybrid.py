@@ -28,7 +28,7 @@ def is_device():
     return bool(sys.flags.isolated)
 
 def hybrid_run():
-    return sys.modules["cluster_client._replace._replacement"].active[0].executor._hybrid_run
+    return sys.modules["cluster_client._scripts._replace._replacement"].active[0].executor._hybrid_run
 
 def notes():
     return hybrid_run()._shown_note_keys
@@ -497,7 +497,9 @@ def test_cancelled_script_starts_no_further_calls(state, directory):
     assert run(directory, body, "--hybrid")[0] == ["CancelledError"]
 
 
-@pytest.mark.parametrize("method", ["_hybrid._run.HybridRun._step_queues", "_replace._source.PoolSource.submit"])
+@pytest.mark.parametrize(
+    "method", ["_running._hybrid._run.HybridRun._step_queues", "_scripts._replace._source.PoolSource.submit"]
+)
 def test_calls_go_on_locally_after_an_error_in_a_thread_of_the_client(state, directory, method):
     body = f"""
         import cluster_client
@@ -537,7 +539,7 @@ def test_short_calls_reach_devices_in_batches_and_keep_their_own_arguments(state
             return sum(seen)
     """
     body = """
-        from cluster_client._tasks._attempt import Attempt
+        from cluster_client._running._tasks._attempt import Attempt
         sizes, divide = [0], Attempt.divide
         Attempt.divide = lambda attempt, outcomes: sizes.append(len(attempt.tasks)) or divide(attempt, outcomes)
         with {} as pool:
@@ -570,7 +572,7 @@ def run_overrunning(directory, kind, statement, *options, rounds=None):
     """
     pool, loop = OVERRUNNING_LOOPS[kind]
     body = f"""
-        from cluster_client._hybrid._device_side import DeviceSide
+        from cluster_client._running._hybrid._device_side import DeviceSide
         overruns, requeue = [], DeviceSide._requeue_unstarted
         DeviceSide._requeue_unstarted = lambda side, it, ended: overruns.append(it) or requeue(side, it, ended)
         with {pool} as pool:
@@ -620,7 +622,7 @@ def test_local_process_hands_back_the_rest_of_a_joblib_batch_that_overruns_unles
     """
     body = """
         import joblib
-        from cluster_client._hybrid._queue import SharedQueue
+        from cluster_client._running._hybrid._queue import SharedQueue
         splits, split = [], SharedQueue.split
         SharedQueue.split = lambda *args: splits.append(args) or split(*args)
         hybrid_run().is_reachable()
@@ -675,7 +677,7 @@ def test_pools_share_interpreters_unless_an_initializer_may_have_configured_a_li
 def test_script_with_one_call_for_each_process_learns_how_many_would_fill_the_fleet(state, directory):
     state.workers = [{"maxSlots": 6}]
     body = """
-        sys.modules["cluster_client._hybrid._device_side"]._FEW_TASKS_SECONDS = 0
+        sys.modules["cluster_client._running._hybrid._device_side"]._FEW_TASKS_SECONDS = 0
         with multiprocessing.Pool(2) as pool:
             while not notes():
                 pool.map(square, range(2))

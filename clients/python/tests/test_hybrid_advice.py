@@ -9,7 +9,7 @@ from test_hybrid import directory, run, sides, until_noted  # noqa: F401 (a fixt
 
 from cluster_client import ClusterExecutor
 from cluster_client._common._state import Uses
-from cluster_client._replace._advice import Advisor
+from cluster_client._scripts._replace._advice import Advisor
 
 
 def advised(root, monkeypatch, tasks, written=(), values=()):

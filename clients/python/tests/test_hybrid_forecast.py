@@ -6,12 +6,12 @@ from types import SimpleNamespace
 import pytest
 
 from cluster_client import ClusterError
-from cluster_client._hybrid._forecast import Forecast, Slots
-from cluster_client._results._comparison import compared
-from cluster_client._tasks._attempt import Attempt
-from cluster_client._tasks._check import Check, Sample
-from cluster_client._tasks._functions import Function
-from cluster_client._tasks._task import Task
+from cluster_client._packing._results._comparison import compared
+from cluster_client._running._hybrid._forecast import Forecast, Slots
+from cluster_client._running._tasks._attempt import Attempt
+from cluster_client._running._tasks._check import Check, Sample
+from cluster_client._running._tasks._functions import Function
+from cluster_client._running._tasks._task import Task
 
 
 @pytest.mark.parametrize("order", list(itertools.permutations("abcd")), ids="".join)

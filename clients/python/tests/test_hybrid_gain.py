@@ -7,7 +7,7 @@ import time
 import pytest
 from test_hybrid import run
 
-from cluster_client._hybrid._gain import BusyPeriod, describe_gain
+from cluster_client._running._hybrid._gain import BusyPeriod, describe_gain
 
 
 def speed_up(monkeypatch, *, local, local_cpu, devices, client_cpu, processes=1, on_slots=(1_000,)):

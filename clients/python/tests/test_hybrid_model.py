@@ -13,11 +13,11 @@ from types import SimpleNamespace
 import pytest
 
 from cluster_client import CannotTravel, Unreachable
-from cluster_client._hybrid._device_side import DeviceSide
-from cluster_client._hybrid._queue import SharedQueue
-from cluster_client._tasks._check import Check, Sample
-from cluster_client._tasks._functions import Function
-from cluster_client._tasks._task import Owner, Task
+from cluster_client._running._hybrid._device_side import DeviceSide
+from cluster_client._running._hybrid._queue import SharedQueue
+from cluster_client._running._tasks._check import Check, Sample
+from cluster_client._running._tasks._functions import Function
+from cluster_client._running._tasks._task import Owner, Task
 
 SCHEDULES = int(os.environ.get("HYBRID_SCHEDULES", 300))
 

@@ -13,14 +13,14 @@ from doubts import texts_of
 from environment import COMPILED, Site
 
 from cluster_client import CannotTravel, ClusterError, ClusterExecutor, DeviceDiffers, PackageUpload
-from cluster_client._command import main
 from cluster_client._common import _forks, _notices
 from cluster_client._device._call_hooks import Item
 from cluster_client._device._imports import Imports
-from cluster_client._packages import _index, _wheels
-from cluster_client._packages._finder import Finder
-from cluster_client._packages._missing import Requests, import_kinds
-from cluster_client._pickling._modules import Needs
+from cluster_client._packing._packages import _index, _wheels
+from cluster_client._packing._packages._finder import Finder
+from cluster_client._packing._packages._missing import Requests, import_kinds
+from cluster_client._packing._pickling._modules import Needs
+from cluster_client._scripts._command import main
 from cluster_client._support._task import RunAgain
 
 FORK = '{"url": "https://user:secret@example.org/fork.git", "vcs_info": {}}'

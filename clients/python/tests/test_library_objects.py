@@ -68,10 +68,10 @@ def test_changed_objects_of_libraries_keep_their_state(state, tmp_path):
     # The devices of the test server install nothing, so the program extends their path.
     state.packages = [{"name": "units", "version": "1", "imports": ["units"]}]
     setup = f"import sys; sys.path.append({str(site)!r})"
-    prepare = (
-        f"cluster_client._pickling._program._PROGRAM = {setup!r} + '\\n' + cluster_client._pickling._program._PROGRAM"
+    prepare = f"_program._PROGRAM = {setup!r} + '\\n' + _program._PROGRAM"
+    (tmp_path / "script.py").write_text(
+        f"{setup}\nfrom cluster_client._packing._pickling import _program\n{prepare}\n{SCRIPT}"
     )
-    (tmp_path / "script.py").write_text(f"{setup}\nimport cluster_client._pickling._program\n{prepare}\n{SCRIPT}")
     done = subprocess.run([sys.executable, tmp_path / "script.py"], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     assert json.loads(done.stdout) == [

@@ -11,8 +11,8 @@ import warnings
 import pytest
 
 from cluster_client import CannotTravel, Cluster, ClusterExecutor, DeviceDiffers
-from cluster_client._pickling import _loaded
-from cluster_client._pickling._program import packed
+from cluster_client._packing._pickling import _loaded
+from cluster_client._packing._pickling._program import packed
 
 MODULE = """
 import dataclasses, enum

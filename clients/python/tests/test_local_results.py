@@ -56,7 +56,7 @@ def load(name):
 #: Prints all differences from the previous run, of which messages name only the first.
 DIFFERENCES = """
 def print_differences():
-    blocks = getattr(sys.modules.get("cluster_client._replace._replacement"), "active", ())
+    blocks = getattr(sys.modules.get("cluster_client._scripts._replace._replacement"), "active", ())
     for run in (it.context.cache.run for it in blocks):
         found = run.latest_earlier() and run.differences(run.latest_earlier())
         print("differences:", sorted(found.paths | found.others) if found else [], file=sys.stderr)
@@ -274,10 +274,11 @@ def test_records_of_an_earlier_format_are_not_reused(directory):
 
 def test_local_process_imports_only_a_small_part_of_the_client():
     code = (
-        "import sys, cluster_client._processes._worker, cluster_client._cache._observing._recorder; print(*sys.modules)"
+        "import sys, cluster_client._running._processes._worker, cluster_client._cache._observing._recorder\n"
+        "print(*sys.modules)"
     )
     modules = subprocess.check_output([sys.executable, "-c", code], text=True).split()
-    assert not {"ssl", "sqlite3", "cluster_client._codec", "cluster_client._pickling"}.intersection(modules)
+    assert not {"ssl", "sqlite3", "cluster_client._codec", "cluster_client._packing._pickling"}.intersection(modules)
 
 
 @pytest.mark.slow

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from cluster_client import ClusterExecutor, DeviceDiffers
-from cluster_client._results._logs import Logs
+from cluster_client._packing._results._logs import Logs
 
 log = logging.getLogger("survey.rows")
 

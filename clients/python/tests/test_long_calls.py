@@ -17,7 +17,7 @@ from test_futures import until
 import cluster_client
 from cluster_client import Cluster, ClusterExecutor, LogLine, current_job
 from cluster_client._common import _batches
-from cluster_client._dispatch import _output
+from cluster_client._running._dispatch import _output
 from cluster_client._support._display import Progress, State, _TerminalBar
 
 JOB = current_job()
@@ -25,8 +25,8 @@ JOB = current_job()
 
 @pytest.fixture(autouse=True)
 def quick_clocks(monkeypatch):
-    monkeypatch.setattr("cluster_client._dispatch._watcher._WATCH_SECONDS", 0.01)
-    monkeypatch.setattr("cluster_client._dispatch._accepted._LONG_CALL_SECONDS", 0)
+    monkeypatch.setattr("cluster_client._running._dispatch._watcher._WATCH_SECONDS", 0.01)
+    monkeypatch.setattr("cluster_client._running._dispatch._accepted._LONG_CALL_SECONDS", 0)
 
 
 @dataclasses.dataclass
@@ -109,7 +109,7 @@ def test_output_after_a_gap_in_the_log_waits_for_the_result(state, capsys):
 
 @pytest.mark.parametrize(("kind", "fields"), [(Cluster, {}), (ClusterExecutor, {"redundancy": "quorum"})])
 def test_no_log_is_read_where_output_is_not_shown(state, kind, fields, caplog, monkeypatch):
-    monkeypatch.setattr("cluster_client._dispatch._accepted._REPORT_AFTER_SECONDS", 0.1)
+    monkeypatch.setattr("cluster_client._running._dispatch._accepted._REPORT_AFTER_SECONDS", 0.1)
     state.is_finishing = False
     with kind(**fields) as pool:
         until(pool.submit(abs, 1).running)
@@ -122,7 +122,7 @@ def test_no_log_is_read_where_output_is_not_shown(state, kind, fields, caplog, m
 
 
 def test_progress_bar_gets_reported_progress_and_wait_reasons(state, monkeypatch):
-    monkeypatch.setattr("cluster_client._dispatch._accepted._REPORT_AFTER_SECONDS", 600)
+    monkeypatch.setattr("cluster_client._running._dispatch._accepted._REPORT_AFTER_SECONDS", 600)
     state.permits = 1
     with ClusterExecutor() as pool:
         mapped = pool._map(abs, [range(4)], None, None, None, None, None, False, {})
@@ -130,7 +130,7 @@ def test_progress_bar_gets_reported_progress_and_wait_reasons(state, monkeypatch
         state.set(progress={"progress": 0.375, "loading": 2, "waiting": "2 devices to load the runtime"})
         try:
             until(lambda: mapped._state() == State(1, 0.5, None))
-            monkeypatch.setattr("cluster_client._dispatch._accepted._REPORT_AFTER_SECONDS", 0)
+            monkeypatch.setattr("cluster_client._running._dispatch._accepted._REPORT_AFTER_SECONDS", 0)
             assert mapped._state().waiting == "loading on 2 devices"
             state.set(progress={"condition": {"working": True, "stalled": True}})
             until(lambda: mapped._state() == State(1, 0, None, "may be in an endless loop"))

@@ -4,7 +4,7 @@ import os
 import platform
 import sys
 
-from cluster_client._packages._wheels import _MARKERS
+from cluster_client._packing._packages._wheels import _MARKERS
 
 
 def reported():

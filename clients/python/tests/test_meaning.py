@@ -28,7 +28,7 @@ from device import call
 from helpers import text as helper_text
 
 from cluster_client import CannotTravel, Cluster, ClusterExecutor, DeviceDiffers
-from cluster_client._pickling._program import packed
+from cluster_client._packing._pickling._program import packed
 
 SECRET = "-".join(["never", "sent"])
 LIMIT = 7

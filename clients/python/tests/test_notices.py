@@ -29,8 +29,8 @@ from doubts import doubts_of, texts_of
 from cluster_client import ClusterExecutor, DeviceDiffers
 from cluster_client._common import _notices
 from cluster_client._device import _facts, _fonts
-from cluster_client._results._outcomes import Message
-from cluster_client._results._verdict import notices_in
+from cluster_client._packing._results._outcomes import Message
+from cluster_client._packing._results._verdict import notices_in
 from cluster_client._support._notices import KINDS
 
 

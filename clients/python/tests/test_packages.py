@@ -7,8 +7,8 @@ import psutil
 import pytest
 
 from cluster_client import CannotTravel, Cluster, ClusterExecutor, DeviceDiffers
-from cluster_client._packages._finder import Finder
-from cluster_client._pickling._modules import Needs
+from cluster_client._packing._packages._finder import Finder
+from cluster_client._packing._pickling._modules import Needs
 
 OFFERED = [
     {"name": "numpy", "version": "2.4.3", "imports": ["numpy"]},

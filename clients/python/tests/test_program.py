@@ -25,8 +25,8 @@ from helpers import shapes
 from helpers.text import shortened
 
 from cluster_client import CannotTravel, RemoteError
-from cluster_client._pickling._libraries import Mode
-from cluster_client._pickling._program import packed, program
+from cluster_client._packing._pickling._libraries import Mode
+from cluster_client._packing._pickling._program import packed, program
 
 LIMIT = 3
 TABLE: dict[Any, Any] = {"a": 1, 2: ("b", frozenset("c")), "pattern": re.compile("x+")}

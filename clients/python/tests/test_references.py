@@ -14,7 +14,7 @@ from cluster_client import CannotTravel, ClusterError, ClusterExecutor
 from cluster_client._codec import _decoder, _registry
 from cluster_client._codec._encoder import Encoder
 from cluster_client._codec._registry import Policy
-from cluster_client._pickling._definitions import ArgumentPickler
+from cluster_client._packing._pickling._definitions import ArgumentPickler
 
 
 class Greedy:

@@ -8,7 +8,7 @@ import types
 import pytest
 
 from cluster_client import ClusterExecutor
-from cluster_client._pickling._program import packed
+from cluster_client._packing._pickling._program import packed
 
 SOURCE = """
 import collections

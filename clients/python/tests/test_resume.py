@@ -253,7 +253,7 @@ if __name__ == "__main__":
     print(json.dumps(list(MAP)))
 """
 HELPED = """
-from cluster_client._hybrid._run import HybridRun
+from cluster_client._running._hybrid._run import HybridRun
 sides, count_ended = set(), HybridRun.count_ended
 HybridRun.count_ended = lambda *args: sides.add(args[3]) or count_ended(*args)
 

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from cluster_client import CannotTravel, ClusterExecutor
-from cluster_client._pickling._program import packed
-from cluster_client._pickling._statements import Statements
+from cluster_client._packing._pickling._program import packed
+from cluster_client._packing._pickling._statements import Statements
 
 np = pytest.importorskip("numpy")
 arrays = pytest.importorskip("arrays", reason="needs pandas and scipy", exc_type=ImportError)

@@ -15,7 +15,7 @@ import pytest
 import server
 
 from cluster_client import Cluster, ClusterExecutor, DeviceDiffers, SecretUpload
-from cluster_client._packages._wheels import write_wheel
+from cluster_client._packing._packages._wheels import write_wheel
 from cluster_client._transport import _storage
 from cluster_client._transport._secrets import Secrets
 

@@ -11,8 +11,8 @@ from test_futures import until
 import cluster_client.joblib  # noqa: F401
 from cluster_client import Cluster, ClusterExecutor, Pool
 from cluster_client._device import _chunks
-from cluster_client._dispatch import _dispatcher
-from cluster_client._dispatch._dispatcher import Dispatcher
+from cluster_client._running._dispatch import _dispatcher
+from cluster_client._running._dispatch._dispatcher import Dispatcher
 
 CALLS, FIRST_CHUNK = 1_100, 64
 

@@ -8,9 +8,9 @@ import sys
 
 import pytest
 
-from cluster_client._pickling._effects import writes_state
-from cluster_client._pickling._program import packed
-from cluster_client._pickling._statements import Statements
+from cluster_client._packing._pickling._effects import writes_state
+from cluster_client._packing._pickling._program import packed
+from cluster_client._packing._pickling._statements import Statements
 
 #: Lines that end in `# !` must be reported.
 SCRIPT = """
@@ -86,7 +86,7 @@ def main():
     math.pi = 3
 
 if __name__ == "__main__":
-    import cluster_client._pickling._statements; cluster_client._pickling._statements._MAX_LISTED = 99
+    import cluster_client._packing._pickling._statements; cluster_client._packing._pickling._statements._MAX_LISTED = 99
     prepare()
     main()
     math.inf = 0

@@ -8,7 +8,7 @@ from environment import Site
 from test_hybrid import run
 
 from cluster_client import CannotTravel
-from cluster_client._pickling._program import packed
+from cluster_client._packing._pickling._program import packed
 
 PLUGINS = """
 import weakref

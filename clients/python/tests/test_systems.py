@@ -16,7 +16,7 @@ import joblib
 import pytest
 
 from cluster_client._cache._storing import _store
-from cluster_client._packages import _index
+from cluster_client._packing._packages import _index
 from cluster_client._transport import _http
 
 

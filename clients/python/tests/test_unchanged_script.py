@@ -27,7 +27,7 @@ INDIFFERENT = "platform.platform(), tempfile.TemporaryDirectory().cleanup(), __i
 PROGRAM = "subprocess.check_output(['echo'])"
 DEFINITIONS = """
 import argparse, platform, subprocess, tempfile
-from cluster_client._calls import _facts
+from cluster_client._packing._calls import _facts
 
 vars(_facts)["_CORES"] = int(os.environ["SLURM_CPUS_ON_NODE"])
 argparse.ArgumentParser().parse_args()

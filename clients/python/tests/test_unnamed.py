@@ -8,8 +8,8 @@ import typing
 
 import pytest
 
-from cluster_client._calls._packing import ExactPacker
-from cluster_client._pickling._program import packed
+from cluster_client._packing._calls._packing import ExactPacker
+from cluster_client._packing._pickling._program import packed
 
 SECRET = "-".join(["never", "sent"])
 

@@ -18,7 +18,7 @@ import pytest
 
 from cluster_client import replace_pools
 from cluster_client._codec._encoder import dumps
-from cluster_client._results._unpickling import holds_pickle, pickles_results
+from cluster_client._packing._results._unpickling import holds_pickle, pickles_results
 from cluster_client.joblib import RanLocally
 
 IMPORTING = b"cos\ngetpid\n(tR."

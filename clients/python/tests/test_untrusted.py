@@ -9,7 +9,7 @@ import pytest
 
 from cluster_client import ClusterError
 from cluster_client._errors import raised, reported
-from cluster_client._results._outcomes import json_message
+from cluster_client._packing._results._outcomes import json_message
 from cluster_client._transport._results import Restorer
 
 

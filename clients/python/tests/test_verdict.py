@@ -18,8 +18,8 @@ from test_hybrid import directory, run, sides, start  # noqa: F401
 from test_interactive import SHELL
 
 from cluster_client import Cluster, ClusterExecutor, DeviceDiffers
-from cluster_client._pickling._program import packed
-from cluster_client._pickling._state_uses import is_cache
+from cluster_client._packing._pickling._program import packed
+from cluster_client._packing._pickling._state_uses import is_cache
 
 GENERATOR = random.Random(1)
 SEEN = []

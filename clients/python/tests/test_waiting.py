@@ -13,8 +13,8 @@ from cluster_client._transport import _api
 
 @pytest.fixture(autouse=True)
 def quick_clocks(monkeypatch):
-    monkeypatch.setattr("cluster_client._dispatch._watcher._WATCH_SECONDS", 0.01)
-    monkeypatch.setattr("cluster_client._dispatch._accepted._REPORT_AFTER_SECONDS", 0.02)
+    monkeypatch.setattr("cluster_client._running._dispatch._watcher._WATCH_SECONDS", 0.01)
+    monkeypatch.setattr("cluster_client._running._dispatch._accepted._REPORT_AFTER_SECONDS", 0.02)
     monkeypatch.setattr("cluster_client._transport._reasons._POLL_SECONDS", 0.01)
     monkeypatch.setattr("cluster_client._transport._api._REPORT_AFTER_SECONDS", 0)
     monkeypatch.setattr("cluster_client._transport._api._INITIAL_BACKOFF_SECONDS", 0.01)

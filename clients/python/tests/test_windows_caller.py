@@ -28,7 +28,7 @@ from pathlib import Path, PurePath
 import pytest
 
 from cluster_client import ClusterExecutor, DeviceDiffers, _origins, replace_pools
-from cluster_client._pickling import _modules
+from cluster_client._packing._pickling import _modules
 
 pytestmark = [
     pytest.mark.platform,
@@ -271,7 +271,7 @@ def test_hybrid_executor_works_without_a_console(state):
 def test_resuming_observes_the_functions_that_are_compiled_on_windows():
     code = f"""if True:
         import _winapi, contextlib, glob, os, sys
-        sys.path.append({str(Path(_modules.__file__).parents[2])!r})
+        sys.path.append({str(Path(_modules.__file__).parents[3])!r})
         from cluster_client._cache._observing import _journal, _observer
         _journal.add = lambda _, path, value=None: print(os.path.basename(path))
         _observer.observe()

@@ -16,7 +16,7 @@ import pytest
 
 from cluster_client import CannotTravel, Pool
 from cluster_client._common import _remote
-from cluster_client._pickling._program import packed
+from cluster_client._packing._pickling._program import packed
 
 MESSAGES = queue.Queue()
 SIZES = {"sizes": ("small", "large")}

@@ -7,7 +7,8 @@ use pep440_rs::{Version, VersionSpecifier};
 
 /// The values that `platform` and `sys` report in the Pyodide that devices run.
 static ENVIRONMENT: LazyLock<BTreeMap<&str, &str>> = LazyLock::new(|| {
-    let text = include_str!("../../../clients/python/src/cluster_client/_packages/markers.json");
+    let text =
+        include_str!("../../../clients/python/src/cluster_client/_packing/_packages/markers.json");
     let mut values: BTreeMap<_, _> = serde_json::from_str(text).expect("the tests parse it");
     values.insert("extra", "");
     values

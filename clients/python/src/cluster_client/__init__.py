@@ -20,7 +20,7 @@ else:
 
     def __getattr__(name: str) -> object:
         if name == "__version__":  # It reads all source files.
-            return importlib.import_module("._version", __name__).version()
+            return importlib.import_module("._support._version", __name__).version()
         if name == "__all__" or (not name.startswith("_") and name in __getattr__("__all__")):
             return globals().setdefault(name, getattr(importlib.import_module("._exports", __name__), name))
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -2,11 +2,11 @@
 
 import sys
 
-from ._hash_seed import restart_with_fixed_seed
+from ._scripts._hash_seed import restart_with_fixed_seed
 
 if __name__ == "__main__":
     restart_with_fixed_seed()
 
-    from ._command import main
+    from ._scripts._command import main
 
     sys.exit(main())

@@ -20,9 +20,9 @@ from ._errors import (
     Unreachable,
     UntrustedOutput,
 )
-from ._packages._messages import PackageUpload
-from ._replace._block import replace_pools
-from ._results._comparison import Comparison
+from ._packing._packages._messages import PackageUpload
+from ._packing._results._comparison import Comparison
+from ._scripts._replace._block import replace_pools
 from ._support._options import CallOptions, Checks, JobOptions, WrongResults
 from ._support._values import ValueChanged
 from ._transport._job import Job, LogLine, Result

@@ -32,13 +32,13 @@ from joblib.parallel import (
 from ._api._executor import CAN_RUN_LOCALLY, ClusterExecutor
 from ._api._joblib_options import hybrid_options, inheritable_options, initializer_options, long_run_options
 from ._api._open_calls import abandon
-from ._calls._joblib import check_scikit_learn, joblib_batch
-from ._calls._seeds import seed_of
 from ._errors import CannotTravel, ClusterError, DeviceDiffers, RanLocally
-from ._packages._missing import missing_module_note
-from ._pickling._program import Packed, name_of
-from ._processes._pool import LocalPool
-from ._tasks._futures import TaskFuture
+from ._packing._calls._joblib import check_scikit_learn, joblib_batch
+from ._packing._calls._seeds import seed_of
+from ._packing._packages._missing import missing_module_note
+from ._packing._pickling._program import Packed, name_of
+from ._running._processes._pool import LocalPool
+from ._running._tasks._futures import TaskFuture
 from ._transport._groups import restrictions_of
 from ._transport._restrictions import current as current_restrictions
 from ._transport._settings import account

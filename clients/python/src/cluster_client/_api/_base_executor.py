@@ -14,15 +14,15 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, NoReturn
 
-from .._calls._batch_options import BatchOptions, Files, MapProgress, Options
-from .._calls._environment import Variables
-from .._calls._packing import Packer
 from .._codec._exceptions import printable
-from .._dispatch._connection import Connection
-from .._dispatch._dispatcher import Dispatcher
 from .._errors import CannotTravel, ClusterError
-from .._pickling._program import Packed, name_of
-from .._tasks._futures import TaskFuture
+from .._packing._calls._batch_options import BatchOptions, Files, MapProgress, Options
+from .._packing._calls._environment import Variables
+from .._packing._calls._packing import Packer
+from .._packing._pickling._program import Packed, name_of
+from .._running._dispatch._connection import Connection
+from .._running._dispatch._dispatcher import Dispatcher
+from .._running._tasks._futures import TaskFuture
 from .._transport import _restrictions
 from .._transport._groups import is_private, merged
 from ._context import JobContext, in_camel_case

@@ -8,14 +8,14 @@ from concurrent.futures import Future
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from .._calls._batch_options import BatchOptions, Files
-from .._calls._environment import Environment, variables_of
-from .._calls._exact import PoolState
-from .._calls._json import JsonRequests
-from .._calls._packing import JsonPacker, RecentFunction
 from .._errors import ClusterError
-from .._files._directories import expanded
-from .._files._sharing import Sharing
+from .._packing._calls._batch_options import BatchOptions, Files
+from .._packing._calls._environment import Environment, variables_of
+from .._packing._calls._exact import PoolState
+from .._packing._calls._json import JsonRequests
+from .._packing._calls._packing import JsonPacker, RecentFunction
+from .._packing._files._directories import expanded
+from .._packing._files._sharing import Sharing
 from .._support._options import CallOptions, JobOptions
 from .._support._task import Blob
 from .._transport._job import Job

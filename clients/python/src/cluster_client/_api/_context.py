@@ -8,12 +8,12 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from .._cache._cache import ResultCache
-from .._calls._batch_options import BatchOptions, JobJournal, Options
-from .._calls._exact import PoolState
-from .._calls._seeds import Seeds
-from .._calls._task_limit import TaskLimit
-from .._dispatch._connection import Connection
-from .._hybrid._run import HybridRun
+from .._packing._calls._batch_options import BatchOptions, JobJournal, Options
+from .._packing._calls._exact import PoolState
+from .._packing._calls._seeds import Seeds
+from .._packing._calls._task_limit import TaskLimit
+from .._running._dispatch._connection import Connection
+from .._running._hybrid._run import HybridRun
 from .._transport import _restrictions
 from .._transport._groups import merged
 from .._transport._script import stem_of

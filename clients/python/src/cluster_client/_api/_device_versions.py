@@ -10,12 +10,12 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from .._errors import ClusterError, OutOfTime, Refused, Unreachable
-from .._packages._environment import Environment
-from .._packages._finder import offer_of
-from .._packages._pins import SCIENTIFIC, Pins, offered_name, pins_of, valid_pins
-from .._packages._resolver import Offer
-from .._packages._side_directory import directory_with, last_offer, put_first_on_path, save_offer
-from .._packages._wheels import normalized, read_wheel
+from .._packing._packages._environment import Environment
+from .._packing._packages._finder import offer_of
+from .._packing._packages._pins import SCIENTIFIC, Pins, offered_name, pins_of, valid_pins
+from .._packing._packages._resolver import Offer
+from .._packing._packages._side_directory import directory_with, last_offer, put_first_on_path, save_offer
+from .._packing._packages._wheels import normalized, read_wheel
 from .._support._display import write_line
 from .._transport._api import ApiClient
 from .._transport._http import Http

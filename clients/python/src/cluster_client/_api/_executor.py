@@ -18,24 +18,24 @@ from .._cache._cache import Keeping, ResultCache, Resume, store_for
 from .._cache._entry import Lookup
 from .._cache._identifying._inputs import initializer_of
 from .._cache._policy import DEVICES_ONLY, with_local_processes
-from .._calls._batch_options import BatchOptions, Files
-from .._calls._environment import Env, variables_of
-from .._calls._exact import ExactRequests, PoolState
-from .._calls._task_limit import TaskLimit
 from .._codec import _registry
 from .._common._batches import run_batch
 from .._errors import CannotTravel, mention_hybrid
-from .._files._paths import Paths
-from .._files._sharing import Sharing
-from .._hybrid._local_workers import LocalWorkers
-from .._hybrid._options import check_counts, check_options
-from .._hybrid._run import HybridRun
-from .._pickling._program import name_of, packed_initializer
-from .._results import _unread
-from .._results._comparison import Comparison, compared
+from .._packing._calls._batch_options import BatchOptions, Files
+from .._packing._calls._environment import Env, variables_of
+from .._packing._calls._exact import ExactRequests, PoolState
+from .._packing._calls._task_limit import TaskLimit
+from .._packing._files._paths import Paths
+from .._packing._files._sharing import Sharing
+from .._packing._pickling._program import name_of, packed_initializer
+from .._packing._results import _unread
+from .._packing._results._comparison import Comparison, compared
+from .._running._hybrid._local_workers import LocalWorkers
+from .._running._hybrid._options import check_counts, check_options
+from .._running._hybrid._run import HybridRun
+from .._running._tasks._futures import CallFuture
 from .._support._display import notebook
 from .._support._options import ExecutorOptions, MapOptions
-from .._tasks._futures import CallFuture
 from .._transport._script import stem_of
 from ._base_executor import BaseExecutor
 from ._context import ExecutorContext

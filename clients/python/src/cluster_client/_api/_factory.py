@@ -13,16 +13,16 @@ from typing import Any, NamedTuple
 
 from .._cache._entry import Lookup
 from .._cache._hashing import HashingPacker, entry_of, part_of_batch
-from .._calls._chunk import Chunk
-from .._calls._packing import Packer, fitting
-from .._calls._request import Request, RequestFactory
-from .._calls._seeds import RandomStream
 from .._errors import CannotTravel
-from .._hybrid._run import HybridRun
-from .._pickling._program import Packed, check_callable, name_of, packed_all
+from .._packing._calls._chunk import Chunk
+from .._packing._calls._packing import Packer, fitting
+from .._packing._calls._request import Request, RequestFactory
+from .._packing._calls._seeds import RandomStream
+from .._packing._pickling._program import Packed, check_callable, name_of, packed_all
+from .._running._hybrid._run import HybridRun
+from .._running._tasks._futures import TaskFuture
+from .._running._tasks._task import Source, Task
 from .._support._task import Part
-from .._tasks._futures import TaskFuture
-from .._tasks._task import Source, Task
 
 
 class Submitted(NamedTuple):

@@ -14,9 +14,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from .._cache._cache import Resume
-from .._calls._batch_options import Files
-from .._calls._environment import Env
-from .._files._paths import Paths
+from .._packing._calls._batch_options import Files
+from .._packing._calls._environment import Env
+from .._packing._files._paths import Paths
 from .._support._options import ExecutorOptions
 from .._transport._api import ApiClient
 from .._transport._http import Http

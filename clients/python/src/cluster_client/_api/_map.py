@@ -11,15 +11,15 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple
 
-from .._calls._packing import MAX_ITEM_CHARACTERS, Packer
-from .._calls._seeds import Seeds, seed_of
-from .._dispatch._dispatcher import Dispatcher
 from .._errors import CannotTravel, OutOfTime, mention_hybrid, note_position
-from .._pickling._program import Packed
+from .._packing._calls._packing import MAX_ITEM_CHARACTERS, Packer
+from .._packing._calls._seeds import Seeds, seed_of
+from .._packing._pickling._program import Packed
+from .._running._dispatch._dispatcher import Dispatcher
+from .._running._tasks._futures import TaskFuture
+from .._running._tasks._task import Task
 from .._support._display import Progress, State
 from .._support._task import Outcome, Part
-from .._tasks._futures import TaskFuture
-from .._tasks._task import Task
 from .._transport._http import TOO_LATE
 from ._factory import TaskFactory
 from ._open_calls import OpenCalls, abandon, future_of

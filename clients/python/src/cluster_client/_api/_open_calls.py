@@ -9,12 +9,12 @@ from concurrent.futures import Future
 from concurrent.futures.process import BrokenProcessPool
 from typing import Any, Protocol
 
-from .._dispatch import _exit
-from .._pipeline import Pipeline, Runner
-from .._results import _unread
+from .._packing._results import _unread
+from .._running._dispatch import _exit
+from .._running._pipeline import Pipeline, Runner
+from .._running._tasks._futures import TaskFuture
+from .._running._tasks._task import Task
 from .._support._waiting import wait_for
-from .._tasks._futures import TaskFuture
-from .._tasks._task import Task
 from .._transport._script import Script
 
 

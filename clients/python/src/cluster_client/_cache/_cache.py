@@ -18,10 +18,10 @@ from pathlib import Path
 from typing import Any
 
 from .._codec._exceptions import printable
-from .._files._sharing import Sharing
-from .._packages._resolver import Offer
-from .._pickling._statements import Statements
-from .._results._reading import ExactReader
+from .._packing._files._sharing import Sharing
+from .._packing._packages._resolver import Offer
+from .._packing._pickling._statements import Statements
+from .._packing._results._reading import ExactReader
 from .._support._display import listed_paths, write_line
 from .._transport._api import ApiClient
 from ._identifying._fingerprint import Fingerprint, Hasher, NamingHasher, fingerprint_of

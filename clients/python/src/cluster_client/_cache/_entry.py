@@ -12,11 +12,11 @@ from concurrent.futures import Future
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from .._calls._exact import ExactRequests
 from .._common._state import Monitor
 from .._errors import ClusterError, OutOfTime
-from .._files._snapshot import SharedFiles
-from .._results._reading import ExactReader
+from .._packing._calls._exact import ExactRequests
+from .._packing._files._snapshot import SharedFiles
+from .._packing._results._reading import ExactReader
 from .._support._forking import no_fork
 from .._support._task import Outcome, Part
 from .._transport._results import Line

@@ -6,11 +6,11 @@ import hashlib
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from .._calls._packing import Packer
-from .._calls._request import Request
-from .._calls._seeds import RandomStream
 from .._common._batches import is_batch
-from .._pickling._program import Packed
+from .._packing._calls._packing import Packer
+from .._packing._calls._request import Request
+from .._packing._calls._seeds import RandomStream
+from .._packing._pickling._program import Packed
 from .._support._task import Part
 from ._entry import Entry, Lookup
 from ._identifying._fingerprint import Digest

@@ -1,6 +1,7 @@
 """Notices: reports from a call to the caller, such as that it has read a variable that was not sent.
 
-`_support/_notices.py` has the text of each kind, and `_results/_verdict.py` decides whether the call's result counts.
+`_support/_notices.py` has the text of each kind, and `_packing/_results/_verdict.py` decides whether the call's
+result counts.
 
 Notices are part of the result, also in checked jobs, where the results of devices must be equal. So add a notice each
 time its cause occurs, never once per interpreter, keep times and random names out of it, and add none for the one-time

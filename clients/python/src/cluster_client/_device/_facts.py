@@ -26,7 +26,7 @@ _LOCAL_NUMBER = re.compile(r""":[<>^+\d.]*n\}|format\(.*, ['"][<>^+\d.]*n['"]\)"
 _MAXSIZE = sys.maxsize
 _PROCESS_IDS = range(1000, 1 << 22)
 
-#: The values of `_calls/_facts.py`.
+#: The values of `_packing/_calls/_facts.py`.
 sent: dict[str, Any] = {}
 Install = Callable[[Any, str], None]
 

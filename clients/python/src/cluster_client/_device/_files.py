@@ -2,7 +2,7 @@
 
 An item may end in an object with the `manifest`, the `settings`, and the `files` and `bundles` that are attached. If a
 call opens a shared file that is not attached, the item is undone, and asks to run again with the section `needed`.
-`_files/_report.py` reads that and the sections `seen` and `files`.
+`_packing/_files/_report.py` reads that and the sections `seen` and `files`.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Imports that fail on a device, for `_packages/_missing.py`.
+"""Imports that fail on a device, for `_packing/_packages/_missing.py`.
 
 If the caller has offered the module, the item stops, and asks to run again with the section `imports`. Other modules
 give notices.

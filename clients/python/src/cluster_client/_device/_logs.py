@@ -55,7 +55,7 @@ def _plain(value: object) -> object:
 
 
 class Logs(CallHooks):
-    """Collects records for the section `logs`, each as the JSON that `_results/_logs.py` reads."""
+    """Collects records for the section `logs`, each as the JSON that `_packing/_results/_logs.py` reads."""
 
     def __init__(self) -> None:
         self._records: list[str] = []

@@ -1,4 +1,4 @@
-"""Reseeds a device's random number generators with a state that the client has chosen (see `_calls/_seeds.py`)."""
+"""Reseeds a device's random number generators with a state that `_packing/_calls/_seeds.py` has chosen."""
 
 from __future__ import annotations
 

@@ -75,7 +75,7 @@ globalThis.Date = Object.assign(Zoned, { Base, nameBuffer: name });
 
 
 def write(time: Any, values: dict[str, Any], _: object) -> None:
-    """Applies the values of `_calls/_time_zone.py`."""
+    """Applies the values of `_packing/_calls/_time_zone.py`."""
     if sys.platform != "emscripten":
         return
     zone = json.dumps([list(itertools.accumulate(values["steps"])), values["periods"], END_YEAR])

@@ -26,7 +26,7 @@ from typing import NamedTuple
 from urllib.parse import unquote, urlsplit
 
 from .._errors import OutOfTime, Unreachable
-from .._version import RELEASE
+from .._support._version import RELEASE
 from ._no_proxy import is_exempt
 
 _CONNECT_SECONDS = 10

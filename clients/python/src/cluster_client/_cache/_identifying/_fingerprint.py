@@ -15,20 +15,20 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from types import FunctionType, ModuleType
 from typing import Any, NamedTuple
 
-from ..._calls._joblib import portable
 from ..._codec import _registry
 from ..._common import _remote, _state
 from ..._common._variables import ATOMS
 from ..._errors import CannotTravel
-from ..._pickling import _modules, _shared
-from ..._pickling._definitions import FAILURES, Call, is_definition
-from ..._pickling._libraries import Mode, Reducer, is_unseeded_generator
-from ..._pickling._payload import Payload
-from ..._pickling._pickler import Namespace, Pickler, attempt
-from ..._pickling._program import Packed
-from ..._pickling._source import Definition
-from ..._pickling._stamp import Stamp
-from ..._pickling._withheld import Withheld
+from ..._packing._calls._joblib import portable
+from ..._packing._pickling import _modules, _shared
+from ..._packing._pickling._definitions import FAILURES, Call, is_definition
+from ..._packing._pickling._libraries import Mode, Reducer, is_unseeded_generator
+from ..._packing._pickling._payload import Payload
+from ..._packing._pickling._pickler import Namespace, Pickler, attempt
+from ..._packing._pickling._program import Packed
+from ..._packing._pickling._source import Definition
+from ..._packing._pickling._stamp import Stamp
+from ..._packing._pickling._withheld import Withheld
 
 _LARGE_BYTES = 16 << 10
 #: The modules whose objects are plain data or locks, and never a library's own global object.

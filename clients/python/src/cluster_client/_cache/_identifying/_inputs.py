@@ -12,11 +12,11 @@ import sys
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ..._calls._batch_options import BatchOptions
-from ..._calls._exact import ExactRequests
-from ..._pickling import _modules
-from ..._pickling._program import Packed, sources
-from ..._pickling._statements import Statements, dependencies
+from ..._packing._calls._batch_options import BatchOptions
+from ..._packing._calls._exact import ExactRequests
+from ..._packing._pickling import _modules
+from ..._packing._pickling._program import Packed, sources
+from ..._packing._pickling._statements import Statements, dependencies
 from .._observing._record import RECORD_FORMAT
 from ._fingerprint import Digest, Fingerprint, NamingHasher, fingerprint_of
 

@@ -10,8 +10,8 @@ import time
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from ..._calls._exact import working_directory
 from ..._origins import is_library_path
+from ..._packing._calls._exact import working_directory
 from .._observing._paths import is_ignored
 from .._observing._versions import DIRECTORY, MAX_HASHED_BYTES, Version, stamp_from, stamp_of, version_of
 

@@ -9,8 +9,8 @@ import os
 import sys
 from collections.abc import Iterator
 
-from ..._calls._exact import working_directory
 from ..._origins import PACKAGE_DIRECTORY_NAMES
+from ..._packing._calls._exact import working_directory
 from .._observing._versions import hash_of
 
 #: Maps a kind and a name to a version. An absent key equals None.

@@ -9,10 +9,10 @@ from collections.abc import Sequence
 from typing import Any
 
 from ..._errors import ClusterError
-from ..._pickling._definitions import named
-from ..._pickling._modules import is_own
-from ..._pickling._program import Packed
-from ..._results._outcomes import SentCode
+from ..._packing._pickling._definitions import named
+from ..._packing._pickling._modules import is_own
+from ..._packing._pickling._program import Packed
+from ..._packing._results._outcomes import SentCode
 
 
 def names_of(code: SentCode) -> list[list[str]]:

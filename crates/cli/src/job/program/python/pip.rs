@@ -15,9 +15,10 @@ const SCRIPT: &str = include_str!("pip_wheels.py");
 /// `PIP_MODULE` is the source of the Python client's module `_pip`, which `pip_wheels.py` imports. `MARKERS` has the
 /// values of pip's environment markers (such as `python_version`) on the devices that run jobs.
 const PIP_MODULE: &str =
-    include_str!("../../../../../../clients/python/src/cluster_client/_packages/_pip.py");
-const MARKERS: &str =
-    include_str!("../../../../../../clients/python/src/cluster_client/_packages/markers.json");
+    include_str!("../../../../../../clients/python/src/cluster_client/_packing/_packages/_pip.py");
+const MARKERS: &str = include_str!(
+    "../../../../../../clients/python/src/cluster_client/_packing/_packages/markers.json"
+);
 
 /// Declared dependencies, divided by where they come from.
 #[derive(Default, Deserialize)]

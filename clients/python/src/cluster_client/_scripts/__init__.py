@@ -1,0 +1,1 @@
+"""Runs unchanged scripts: the command line, and `replace_pools`. It runs on the caller."""
